@@ -1,5 +1,5 @@
 import type { MessageCodec, Reader, Writer } from '../bus/codec.ts'
-import { dotsLength, readDots, writeDots } from '../model/dot-codec.ts'
+import { dotsLength, readDots, writeDots } from '../model/versions/dot-codec.ts'
 import type { Key } from '../model/key.ts'
 import { at, durabilities, noReplyTo } from './coordinator/wire/options-wire.ts'
 import { clientCodecs } from './coordinator/wire/request-wire.ts'

@@ -1,9 +1,16 @@
 import { LimitNotes } from '../actors/ring/limit-notes.ts'
 import type { Fault } from '../model/fault.ts'
 import { limits } from '../model/limits.ts'
-import { type Allowance, excessFault, isLimited, type LimitedRequest, type LimitKind, UseLimits } from '../model/use-limits.ts'
+import {
+  type Allowance,
+  excessFault,
+  isLimited,
+  type LimitedRequest,
+  type LimitKind,
+  UseLimits
+} from '../model/load/use-limits.ts'
 import type { Log } from '../runtime/log.ts'
-import type { Metrics } from '../runtime/metrics.ts'
+import type { Metrics } from '../runtime/metrics/metrics.ts'
 
 export interface ClientLimitsOptions {
   readonly allowance: Allowance

@@ -1,7 +1,7 @@
 import type { SpanContext } from '@opentelemetry/api'
-import type { FinishedSpan, SpanSink } from '../runtime/finished-span.ts'
+import type { FinishedSpan, SpanSink } from '../runtime/tracing/finished-span.ts'
 import type { Random } from '../runtime/random.ts'
-import { isSampled, newSpanContext, parseTraceparent, traceparentOf } from '../runtime/trace-context.ts'
+import { isSampled, newSpanContext, parseTraceparent, traceparentOf } from '../runtime/tracing/trace-context.ts'
 
 /** @see https://www.w3.org/TR/trace-context/#tracestate-header, section 3.3.1.5: at least this many characters are passed on */
 const tracestateCharactersMax = 512

@@ -7,9 +7,9 @@ import { everyHost, hostOf, type NatsOptions, type ReadyBus, type ThreadAddress 
  */
 export async function connectNats(thread: ThreadAddress, options: NatsOptions, warn?: (text: string) => void): Promise<ReadyBus> {
   const [{ NatsBus }, { codecRegistry }, { clientHost, subjectScheme }] = await Promise.all([
-    import('./nats-bus.ts'),
+    import('./nats/nats-bus.ts'),
     import('./codec.ts'),
-    import('./subject.ts')
+    import('./subjects/subject.ts')
   ])
   const host = hostOf(thread)
   if (host === everyHost || host === clientHost) throw new RangeError(`the host name ${host} is reserved: choose another`)

@@ -1,10 +1,10 @@
 import type { Message } from './bus.ts'
-import { readPlain, writePlain } from './plain-value.ts'
-import { MalformedFrame, type Reader } from './reader.ts'
-import type { Writer } from './writer.ts'
+import { readPlain, writePlain } from './encoding/plain-value.ts'
+import { MalformedFrame, type Reader } from './encoding/reader.ts'
+import type { Writer } from './encoding/writer.ts'
 
-export { MalformedFrame, Reader } from './reader.ts'
-export { Writer } from './writer.ts'
+export { MalformedFrame, Reader } from './encoding/reader.ts'
+export { Writer } from './encoding/writer.ts'
 
 /**
  * A custom binary format for one kind of message. The envelope handles `replyTo`, so codecs must neither write nor read it. Later

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { ChangeOrder } from '../actors/membership/gossip-protocol.ts'
 import type { ChangeShown, DatacenterRemoved } from '../ops/admin.ts'
-import { pause } from '../runtime/clock.ts'
+import { pause } from '../runtime/time/clock.ts'
 import type { Cluster } from './connection/cluster.ts'
 import { describeCluster, askAdmin } from './connection/cluster-shapes.ts'
 import { interruptible } from './interruption.ts'

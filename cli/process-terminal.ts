@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { fchmodSync, fstatSync } from 'node:fs'
 import type { WriteStream } from 'node:tty'
-import { systemClock } from '../runtime/system-clock.ts'
+import { systemClock } from '../runtime/time/system-clock.ts'
 import { type ClientEnvironment, forTerminal, type Terminal, type TextSink } from './terminal.ts'
 import { processScreen } from './text/screen.ts'
 

@@ -1,5 +1,5 @@
 import { WorkFailure } from '../ops/work-failure.ts'
-import type { Clock } from '../runtime/clock.ts'
+import type { Clock } from '../runtime/time/clock.ts'
 import type { Cluster, ClusterOptions } from './connection/cluster.ts'
 import type { Screen } from './text/screen.ts'
 

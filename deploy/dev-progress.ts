@@ -1,5 +1,5 @@
-import { logDirectory } from '../storage/table.ts'
-import { bytesIn } from '../storage/table-map.ts'
+import { logDirectory } from '../storage/table/table.ts'
+import { bytesIn } from '../storage/table/table-map.ts'
 import { askHost } from './machine/host-question.ts'
 
 /** Pause between two lines. Even with the request to each host, a line appears at least every two seconds. */

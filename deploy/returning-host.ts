@@ -1,5 +1,5 @@
 import type { Store } from '../api/client/store.ts'
-import { errorOf } from '../runtime/crash.ts'
+import { errorOf } from '../runtime/supervision/crash.ts'
 import { healedHostIn } from './disk/set-aside.ts'
 import type { Host, RunningHost } from './running-host.ts'
 import type { FaultMessage } from './threads/fault-injection.ts'

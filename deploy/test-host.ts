@@ -1,27 +1,27 @@
 import type { HostMessage, HostReply } from '../actors/membership/host-protocol.ts'
 import type { SystemResources } from '../actors/ring/system-resources.ts'
 import { dataTree, systemTree, userKeeperSpec, workBehaviours } from '../actors/tree.ts'
-import { storeResources } from '../actors/vnode/store-resources.ts'
+import { storeResources } from '../actors/vnode/shared/store-resources.ts'
 import { wireCodecs } from '../actors/wire.ts'
 import { eventRelaySpec } from '../api/client/local-watches.ts'
 import { type Bus, type Ref, threadAddressOf } from '../bus/bus.ts'
 import { codecRegistry } from '../bus/codec.ts'
-import { MemoryNetwork } from '../bus/memory-bus.ts'
+import { MemoryNetwork } from '../bus/memory/memory-bus.ts'
 import type { UserTable } from '../model/access/user-table.ts'
 import { bucketDefaults } from '../model/bucket-properties.ts'
 import { fault } from '../model/fault.ts'
 import { versionWithRange } from '../model/wire-version.ts'
 import type { Behaviour, SupervisorSpec } from '../runtime/actor.ts'
 import { ActorSystem } from '../runtime/actor-system.ts'
-import type { Clock } from '../runtime/clock.ts'
+import type { Clock } from '../runtime/time/clock.ts'
 import { silentLog } from '../runtime/log.ts'
-import { MetricRegistry } from '../runtime/metrics.ts'
+import { MetricRegistry } from '../runtime/metrics/metrics.ts'
 import { systemRandom } from '../runtime/random.ts'
 import { memoryMembership, memorySettings } from '../simulation/memory-host.ts'
 import { CountingDotClock } from '../storage/dot-clock.ts'
-import { HostIdentity } from '../storage/host-identity.ts'
-import { MemoryStore } from '../storage/memory-store.ts'
-import { VirtualDisk } from '../storage/virtual-disk.ts'
+import { HostIdentity } from '../storage/directory/host-identity.ts'
+import { MemoryStore } from '../storage/simulated/memory-store.ts'
+import { VirtualDisk } from '../storage/simulated/virtual-disk.ts'
 import { version } from './version.ts'
 
 const cluster = 'carillon'
@@ -85,7 +85,7 @@ const inspector: Behaviour<undefined, HostMessage, undefined, readonly ActorSyst
       reply({ kind: 'host-description', host, tree, readiness: { ready: true, serves: true, missing: [] } })
     } else if (message.kind === 'collect-metrics') {
       const metrics = context.resources.map(thread => (thread.metrics as MetricRegistry).snapshot())
-      void import('../runtime/prometheus.ts')
+      void import('../runtime/metrics/prometheus.ts')
         .then(({ prometheusText }) => prometheusText(metrics))
         .then(text => reply({ kind: 'host-metrics', host, text }))
     } else {

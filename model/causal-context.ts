@@ -1,9 +1,9 @@
-import { MalformedBytes, readDots, writeDots, type Cursor } from './dot-codec.ts'
+import { MalformedBytes, readDots, writeDots, type Cursor } from './versions/dot-codec.ts'
 import { fault, type Fault } from './fault.ts'
 import { hash32 } from './hash.ts'
 import { limits } from './limits.ts'
-import * as vectors from './version-vector.ts'
-import type { Dot, VersionVector, VnodeId } from './version-vector.ts'
+import * as vectors from './versions/version-vector.ts'
+import type { Dot, VersionVector, VnodeId } from './versions/version-vector.ts'
 
 /**
  * What a client or replica has seen of one key: a version vector, plus single dots beyond it.

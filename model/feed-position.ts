@@ -1,4 +1,4 @@
-import { type Cursor, MalformedBytes, readVarint, varintLength, writeVarint } from './dot-codec.ts'
+import { type Cursor, MalformedBytes, readVarint, varintLength, writeVarint } from './versions/dot-codec.ts'
 import { type Fault, fault } from './fault.ts'
 import { hash32 } from './hash.ts'
 import type { Key } from './key.ts'

@@ -8,7 +8,7 @@ import type { StoreCore } from '../api/client/store-core.ts'
 import { threadAddressOf } from '../bus/bus.ts'
 import type { Act } from '../model/audit/audit.ts'
 import { fault } from '../model/fault.ts'
-import { type Cancellable, type Clock, untilNextMs } from '../runtime/clock.ts'
+import { type Cancellable, type Clock, untilNextMs } from '../runtime/time/clock.ts'
 import type { Admin } from './admin.ts'
 
 /** An admin request of a program, for the audit. */

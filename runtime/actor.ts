@@ -1,8 +1,8 @@
 import type { Message, Ref, ThreadAddress, UndeliveredReason } from '../bus/bus.ts'
 import type { Question, Reply } from './ask.ts'
-import type { CrashShown } from './crash.ts'
+import type { CrashShown } from './supervision/crash.ts'
 import type { Log } from './log.ts'
-import type { Metrics } from './metrics.ts'
+import type { Metrics } from './metrics/metrics.ts'
 
 export type TimerId = number
 

@@ -1,10 +1,10 @@
 import { type Address, actorOf, addressOf, type Message, type Ref, type ThreadAddress, threadOf } from '../bus/bus.ts'
 import { limits } from '../model/limits.ts'
-import type { Cancellable, Clock } from './clock.ts'
-import { type ErrorCopy, copyOfError, errorFromCopy, errorText } from './crash.ts'
+import type { Cancellable, Clock } from './time/clock.ts'
+import { type ErrorCopy, copyOfError, errorFromCopy, errorText } from './supervision/crash.ts'
 import { IdTable } from './id-table.ts'
-import type { Metrics } from './metrics.ts'
-import { undeliveredReasonOf } from './signal.ts'
+import type { Metrics } from './metrics/metrics.ts'
+import { undeliveredReasonOf } from './scheduling/signal.ts'
 
 /** The messages of `M` that have a `replyTo`, without it: `ask` fills it in. */
 export type Question<M> = M extends Message ? ('replyTo' extends keyof M ? Omit<M, 'replyTo'> : never) : never

@@ -46,7 +46,7 @@ export async function setUp() {
 
 /** Uses the code of the package, so this works only after a build. */
 async function findNatsServerPath() {
-  const { findNatsServer } = await fromBuild('bus/nats-binary.js')
+  const { findNatsServer } = await fromBuild('bus/server/nats-binary.js')
   const { CARILLON_NATS_SERVER: program, PATH: path } = process.env
   return (await findNatsServer(program, path).catch(() => undefined))?.path
 }

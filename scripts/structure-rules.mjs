@@ -31,7 +31,7 @@ export const layers = {
   storage: ['model/'],
   // The entry point gives the library its bus between hosts.
   'runtime/index.ts': ['runtime/', 'model/', ...ports, 'bus/actor-nats.ts'],
-  'runtime/system-clock.ts': ['runtime/', 'bus/real-time.ts'],
+  'runtime/time/system-clock.ts': ['runtime/', 'bus/real-time.ts'],
   runtime: ['model/', ...ports],
   actors: ['runtime/', 'model/', ...ports, 'bus/codec.ts'],
   // Of the operations only the types, for `store.admin`.
@@ -72,16 +72,16 @@ export const pureFolders = ['model/', 'actors/', 'runtime/']
 
 /** Adapters in these folders, which provide such access. */
 export const adapters = [
-  'runtime/system-clock.ts',
+  'runtime/time/system-clock.ts',
   'runtime/random.ts',
-  'runtime/worker-host.ts',
-  'runtime/worker-thread.ts',
-  'runtime/thread-life.ts',
-  'runtime/exit-guard.ts',
-  'runtime/jobs.ts',
-  'runtime/garbage-collection.ts',
-  'runtime/port-bus.ts',
-  'runtime/prometheus.ts'
+  'runtime/threads/worker-host.ts',
+  'runtime/threads/worker-thread.ts',
+  'runtime/threads/thread-life.ts',
+  'runtime/threads/exit-guard.ts',
+  'runtime/threads/jobs.ts',
+  'runtime/metrics/garbage-collection.ts',
+  'runtime/threads/port-bus.ts',
+  'runtime/metrics/prometheus.ts'
 ]
 
 export const impureMembers = /^(?:Date\.now|Math\.random|performance\.now|process\..+)$/

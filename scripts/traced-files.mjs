@@ -16,7 +16,7 @@ export function writeTracedFiles(top) {
   const modules = [
     // A thread's own modules lead to the packages that its bundle loads.
     ...threads.flatMap(name => [`./bundles/${name}.js`, `./${name}.js`]),
-    '../storage/table-walk.js',
+    '../storage/table/table-walk.js',
     '../ops/backup/part-check.js',
     '../ops/profile/profile-job.js',
     // Node before 20.19 and 22.12 loads these in place of the entry points that a tracer chooses.

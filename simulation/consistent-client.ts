@@ -7,7 +7,7 @@ import type {
 } from '../actors/coordinator/coordinator-protocol.ts'
 import { addressOf, type Ref, refTo, threadAddressOf } from '../bus/bus.ts'
 import { type Key, keyOfText } from '../model/key.ts'
-import { digestOf } from '../model/siblings-codec.ts'
+import { digestOf } from '../model/versions/siblings-codec.ts'
 import type { Behaviour, Context, TimerId } from '../runtime/actor.ts'
 import { valuesOf } from './final-reader.ts'
 import type { KeyHistories } from './key-histories.ts'

@@ -1,6 +1,6 @@
 import { BrokenInvariant, costlyAssertions } from '../model/assertion.ts'
-import type { Clock } from '../runtime/clock.ts'
-import type { CrashReport } from '../runtime/crash.ts'
+import type { Clock } from '../runtime/time/clock.ts'
+import type { CrashReport } from '../runtime/supervision/crash.ts'
 
 const crashesMax = 1_000
 

@@ -1,7 +1,7 @@
 import type { Change, ChangesPulled } from '../actors/feed/feed-protocol.ts'
 import { type Key, keyText } from '../model/key.ts'
-import { relation } from '../model/siblings.ts'
-import { decodeSiblings } from '../model/siblings-codec.ts'
+import { relation } from '../model/versions/siblings.ts'
+import { decodeSiblings } from '../model/versions/siblings-codec.ts'
 import { valuesOf } from './final-reader.ts'
 import { siblingsText } from './store-check.ts'
 

@@ -3,8 +3,8 @@ import { refTo, addressOf, type Ref, threadAddressOf } from '../bus/bus.ts'
 import type { Key } from '../model/key.ts'
 import type { ConsistencyLevel } from '../model/quorum.ts'
 import { shownVersions } from '../model/mergeable/folded.ts'
-import { decodeSiblings } from '../model/siblings-codec.ts'
-import { plainVersions } from '../model/value-coding.ts'
+import { decodeSiblings } from '../model/versions/siblings-codec.ts'
+import { plainVersions } from '../model/versions/value-coding.ts'
 import type { Behaviour, Context } from '../runtime/actor.ts'
 
 export interface FinalReaderArguments {

@@ -1,4 +1,4 @@
-import { hintsEnd, hintsStart } from '../model/hint.ts'
+import { hintsEnd, hintsStart } from '../model/repair/hint.ts'
 import { countOnDisk, ledgerOf, type LedgerTerms } from './ledger-check.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'
 

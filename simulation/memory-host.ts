@@ -1,7 +1,7 @@
 import { gossipDefaults, type SystemResources } from '../actors/ring/system-resources.ts'
-import type { StoreSettings } from '../actors/vnode/store-resources.ts'
+import type { StoreSettings } from '../actors/vnode/shared/store-resources.ts'
 import type { BucketProperties } from '../model/bucket-properties.ts'
-import type { Member } from '../model/membership.ts'
+import type { Member } from '../model/membership/membership.ts'
 
 /** What a host without a machine says about itself. */
 export type MemoryMember = Pick<Member, 'name' | 'uid' | 'dc' | 'threads' | 'version'>

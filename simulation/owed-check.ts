@@ -1,4 +1,4 @@
-import { owedEnd, owedStart } from '../model/owed.ts'
+import { owedEnd, owedStart } from '../model/repair/owed.ts'
 import { countOnDisk, ledgerOf, type LedgerTerms } from './ledger-check.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'
 

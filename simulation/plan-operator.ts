@@ -1,6 +1,6 @@
 import type { PlanOrder, WantedChange } from '../actors/membership/gossip-protocol.ts'
-import { isGone, type Member } from '../model/membership.ts'
-import { planIn } from '../model/plan.ts'
+import { isGone, type Member } from '../model/membership/membership.ts'
+import { planIn } from '../model/moves/plan.ts'
 import type { Random } from '../runtime/random.ts'
 import type { Machine, SimulatedCluster } from './simulated-cluster.ts'
 

@@ -1,8 +1,8 @@
 import { type BucketTable, entryOf, replicaCountsOf } from '../actors/ring/bucket-table.ts'
 import { ownersOf, type RingView } from '../actors/ring/ring-view.ts'
 import { bucketOf, type Key, keyText, partitionOf, positionOf, systemKeysEnd } from '../model/key.ts'
-import { decodeSiblings, encodeSiblings } from '../model/siblings-codec.ts'
-import { plainVersions } from '../model/value-coding.ts'
+import { decodeSiblings, encodeSiblings } from '../model/versions/siblings-codec.ts'
+import { plainVersions } from '../model/versions/value-coding.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'
 import { siblingsText } from './store-check.ts'
 

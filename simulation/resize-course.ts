@@ -1,5 +1,5 @@
 import type { GossipMessage } from '../actors/membership/gossip-protocol.ts'
-import { planIn } from '../model/plan.ts'
+import { planIn } from '../model/moves/plan.ts'
 import type { Random } from '../runtime/random.ts'
 import { nobody } from './fault-injector.ts'
 import type { FaultKind } from './fault-plan.ts'

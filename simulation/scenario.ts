@@ -1,4 +1,4 @@
-import type { LinkWeather } from '../bus/memory-bus.ts'
+import type { LinkWeather } from '../bus/memory/memory-bus.ts'
 import { type Random, SeededRandom } from '../runtime/random.ts'
 import { drawFaults, type FaultKind, type PlanBounds, type PlannedFault, survivable } from './fault-plan.ts'
 import { type Act, type ActKind, drawActs } from './operator/act.ts'

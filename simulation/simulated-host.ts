@@ -1,12 +1,12 @@
 import { type ThreadAddress, threadAddressOf } from '../bus/bus.ts'
-import type { MemoryNetwork } from '../bus/memory-bus.ts'
+import type { MemoryNetwork } from '../bus/memory/memory-bus.ts'
 import type { SupervisorSpec } from '../runtime/actor.ts'
 import type { ActorSystem } from '../runtime/actor-system.ts'
-import type { CrashReport } from '../runtime/crash.ts'
+import type { CrashReport } from '../runtime/supervision/crash.ts'
 import { silentLog } from '../runtime/log.ts'
-import { MetricRegistry } from '../runtime/metrics.ts'
+import { MetricRegistry } from '../runtime/metrics/metrics.ts'
 import type { Random } from '../runtime/random.ts'
-import type { HostClock, VirtualClock } from '../runtime/virtual-clock.ts'
+import type { HostClock, VirtualClock } from '../runtime/time/virtual-clock.ts'
 import { WatchedSystem, type Watcher } from './watched-system.ts'
 
 /** Parts of a simulation that its hosts use. */

@@ -1,8 +1,8 @@
-import { varintLength, writeVarint } from '../model/dot-codec.ts'
+import { varintLength, writeVarint } from '../model/versions/dot-codec.ts'
 import { type Key, systemKeysEnd } from '../model/key.ts'
-import type { Sibling } from '../model/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings } from '../model/siblings-codec.ts'
-import { deflated, deflatedMark, isDeflatable, isDeflated, type TypedValue } from '../model/value-coding.ts'
+import type { Sibling } from '../model/versions/siblings.ts'
+import { decodeSiblings, digestOf, encodeSiblings } from '../model/versions/siblings-codec.ts'
+import { deflated, deflatedMark, isDeflatable, isDeflated, type TypedValue } from '../model/versions/value-coding.ts'
 
 /** Header of a raw deflate block with uncompressed content: `01`, the length, and its complement. */
 const blockHeadBytes = 5

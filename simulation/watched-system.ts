@@ -1,5 +1,5 @@
 import type { Address, Envelope, Lane, Message, Ref } from '../bus/bus.ts'
-import type { ActorCell } from '../runtime/actor-cell.ts'
+import type { ActorCell } from '../runtime/scheduling/actor-cell.ts'
 import { ActorSystem, type ActorSystemOptions } from '../runtime/actor-system.ts'
 import type { TraceHash } from './trace-hash.ts'
 

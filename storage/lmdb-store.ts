@@ -6,16 +6,16 @@ import type { RangeOptions, Transaction } from 'lmdb'
 import { fault, type Fault } from '../model/fault.ts'
 import { type Key, systemKeysEnd } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
-import type { Summary } from '../model/summary.ts'
-import { CommitLog } from './commit-log.ts'
-import type { CommitLogOwner, SealedSegment } from './commit-log-owner.ts'
-import { tableRange } from './spacers.ts'
+import type { Summary } from '../model/repair/summary.ts'
+import { CommitLog } from './log/commit-log.ts'
+import type { CommitLogOwner, SealedSegment } from './log/commit-log-owner.ts'
+import { tableRange } from './table/spacers.ts'
 import { diskOperations, type FileOperations } from './file-operations.ts'
 import { HotCache, type HotCacheFigures } from './hot-cache.ts'
-import { logExtension, segmentNameOf } from './log-segment.ts'
+import { logExtension, segmentNameOf } from './log/log-segment.ts'
 import { Entry, MemoryTable, type Generation } from './memory-table.ts'
-import { type OutdatedPage, outdatedPage, outdatedRecordsMax, partitionsIn } from './outdated-records.ts'
-import { plainFormat, type RecordFormat } from './record.ts'
+import { type OutdatedPage, outdatedPage, outdatedRecordsMax, partitionsIn } from './records/outdated-records.ts'
+import { plainFormat, type RecordFormat } from './records/record.ts'
 import {
   type Completion,
   type Durability,
@@ -36,10 +36,10 @@ import {
   type Table,
   type TableSync,
   tablePrefixCharacters
-} from './table.ts'
-import { TablePrefetcher } from './table-prefetcher.ts'
-import { stampOf, stepRecords, TableSummaries } from './table-summaries.ts'
-import type { TableWriterPort } from './table-writer-protocol.ts'
+} from './table/table.ts'
+import { TablePrefetcher } from './table/table-prefetcher.ts'
+import { stampOf, stepRecords, TableSummaries } from './table/table-summaries.ts'
+import type { TableWriterPort } from './table/table-writer-protocol.ts'
 
 export interface LmdbStoreOptions {
   /** The host's data directory, which contains `table/` and `log/`. */

@@ -2,7 +2,7 @@ import type { Fault } from '../model/fault.ts'
 import type { KeyRange } from '../model/key-range.ts'
 import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
-import type { Summary } from '../model/summary.ts'
+import type { Summary } from '../model/repair/summary.ts'
 
 /** `committed` survives the death of the process, `flushed` survives power loss. */
 export type Durability = 'committed' | 'flushed'

@@ -2,8 +2,8 @@ import { stampIn } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault, type FaultCode } from '../../model/fault.ts'
 import { hexOf } from '../../model/hex-word.ts'
 import { type Key, keyBytesOf } from '../../model/key.ts'
-import { decodeSiblingsOrEmpty, digestOf } from '../../model/siblings-codec.ts'
-import type { Cancellable, Clock } from '../../runtime/clock.ts'
+import { decodeSiblingsOrEmpty, digestOf } from '../../model/versions/siblings-codec.ts'
+import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
 import type { DeleteRequest, GetRequest, Got, PutRequest, Written } from './coordinator-protocol.ts'
 
 type Unsent<R> = R extends unknown ? Omit<R, 'options' | 'hops' | 'replyTo'> : never

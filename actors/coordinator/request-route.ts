@@ -4,7 +4,7 @@ import { bucketFault, bucketOf, type Key, keyFault, keyLengthOf, partitionOf, po
 import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isInternalKey, isProbeKey } from '../../model/probe-key.ts'
-import { isDeflated } from '../../model/value-coding.ts'
+import { isDeflated } from '../../model/versions/value-coding.ts'
 import { propertiesOf } from '../ring/bucket-table.ts'
 import type { PeekRequest, PutRequest, StoreRequest } from './coordinator-protocol.ts'
 import type { CoordinatorContext, CoordinatorState, KeysBucket, Route, RoutedRequest } from './coordinator-state.ts'

@@ -1,6 +1,6 @@
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
-import type { ListerResources } from '../vnode/store-resources.ts'
+import type { ListerResources } from '../vnode/shared/store-resources.ts'
 import type { ListerNotice } from './change-lister-protocol.ts'
 import { ExpiryWatch } from './expiry-watch.ts'
 import type { ListChanges } from './feed-protocol.ts'

@@ -1,14 +1,14 @@
-import { lastExpiryOf, nextExpiryOf } from '../../model/erasure.ts'
+import { lastExpiryOf, nextExpiryOf } from '../../model/deletes/erasure.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { readIfSound, type StorePage } from '../../storage/record-store.ts'
 import type { BucketChoice } from '../ring/key-classes.ts'
-import { bucketsWith } from '../vnode/chosen-keys.ts'
-import { wholeSecond } from '../vnode/expiries.ts'
-import { type ScanContext, scanSlice } from '../vnode/sliced-scan.ts'
-import type { ListerResources } from '../vnode/store-resources.ts'
+import { bucketsWith } from '../vnode/scans/chosen-keys.ts'
+import { wholeSecond } from '../vnode/shared/expiries.ts'
+import { type ScanContext, scanSlice } from '../vnode/scans/sliced-scan.ts'
+import type { ListerResources } from '../vnode/shared/store-resources.ts'
 
 type Step = { readonly kind: 'expiries' }
 type WatchContext = ScanContext<Step> & Pick<Context<Step, ListerResources>, 'resources' | 'now' | 'wallMs'>

@@ -1,6 +1,6 @@
 import { encodePosition, type FeedPosition, type SnapshotPlace } from '../../model/feed-position.ts'
 import { limits } from '../../model/limits.ts'
-import { uidOf } from '../../model/version-vector.ts'
+import { uidOf } from '../../model/versions/version-vector.ts'
 import type { Change, ChangesPulled } from './feed-protocol.ts'
 
 /** The consumer's position in one thread's changes: see `FeedPosition.marks`. */

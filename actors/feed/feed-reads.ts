@@ -3,7 +3,7 @@ import { quorumOf } from '../../model/quorum.ts'
 import type { GetReply, GetRequest } from '../coordinator/coordinator-protocol.ts'
 import { bucketOf, type Key, keyBefore, partitionOf, positionOf } from '../../model/key.ts'
 import { coordinatorAddressOf, type HostView, isReachable, ownersOf, vnodeAddressOf } from '../ring/ring-view.ts'
-import { mergedBytes } from '../vnode/merged-bytes.ts'
+import { mergedBytes } from '../vnode/writes/merged-bytes.ts'
 import type { Page, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { FeedPorts } from './feed-ports.ts'
 

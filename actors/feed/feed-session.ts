@@ -3,7 +3,7 @@ import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { decodePosition, type FeedPosition, type SnapshotPlace } from '../../model/feed-position.ts'
 import { stampsId } from '../../model/consistent/shown-value.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
-import { uidOf } from '../../model/version-vector.ts'
+import { uidOf } from '../../model/versions/version-vector.ts'
 import { dataThreadOf, isReachable, ownersOf, type RingView } from '../ring/ring-view.ts'
 import { DeliveredChanges } from './delivered-changes.ts'
 import {

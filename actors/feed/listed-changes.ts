@@ -1,6 +1,6 @@
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import type { ChangeList, ListedChange } from '../vnode/change-list.ts'
+import type { ChangeList, ListedChange } from '../vnode/shared/change-list.ts'
 import { type ChangesListed, type ListChanges, resumed } from './feed-protocol.ts'
 import type { ChangesCounted, CountChanges } from './group-protocol.ts'
 

@@ -2,7 +2,7 @@ import { assert } from '../../model/assertion.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { isDoubted, isGone, type Member } from '../../model/membership.ts'
+import { isDoubted, isGone, type Member } from '../../model/membership/membership.ts'
 import { wireOfRecovery, wireOfResizes } from '../../model/wire-version.ts'
 import { type BucketEntry, changesAfter, isBlend, mergeEntries } from '../ring/bucket-entry.ts'
 import {

@@ -1,9 +1,9 @@
 import { assert } from '../../model/assertion.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { isListed } from '../../model/joint-join.ts'
-import { isOwner, remainingWithout } from '../../model/lost-hosts.ts'
-import { isDoubted, isGone, type Member, ringMembers, withStanding, displacedOf } from '../../model/membership.ts'
-import { isBeingHealed, planIn } from '../../model/plan.ts'
+import { isListed } from '../../model/moves/joint-join.ts'
+import { isOwner, remainingWithout } from '../../model/moves/lost-hosts.ts'
+import { isDoubted, isGone, type Member, ringMembers, withStanding, displacedOf } from '../../model/membership/membership.ts'
+import { isBeingHealed, planIn } from '../../model/moves/plan.ts'
 import {
   arrivalOf,
   atTurn,
@@ -20,7 +20,7 @@ import {
   promisedChange,
   promiseOf,
   ticketOf
-} from '../../model/ring-change.ts'
+} from '../../model/moves/ring-change.ts'
 import { wireOfJoinPromises } from '../../model/wire-version.ts'
 import { hasVotes, highestN } from '../ring/bucket-table.ts'
 import type { TransferPace } from '../ring/ring-view.ts'

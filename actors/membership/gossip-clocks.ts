@@ -1,4 +1,10 @@
-import { betterReading, type ClockOffset, clockReading, isClockApart, offsetsFromOthers } from '../../model/clock-offset.ts'
+import {
+  betterReading,
+  type ClockOffset,
+  clockReading,
+  isClockApart,
+  offsetsFromOthers
+} from '../../model/membership/clock-offset.ts'
 import type { HostClockOffset } from './gossip-protocol.ts'
 import { type GossipContext, type GossipState, type Heard, isLivingOther } from './gossip-state.ts'
 

@@ -1,5 +1,5 @@
-import { type Death, isGone, type Member } from '../../model/membership.ts'
-import { ticketOf } from '../../model/ring-change.ts'
+import { type Death, isGone, type Member } from '../../model/membership/membership.ts'
+import { ticketOf } from '../../model/moves/ring-change.ts'
 import { wireOfAll, wireOfRecovery } from '../../model/wire-version.ts'
 import { removeRow, setSelf } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, ringRowsOf, selfOf } from './gossip-state.ts'

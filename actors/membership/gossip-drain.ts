@@ -1,6 +1,6 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
-import { isGone, withState } from '../../model/membership.ts'
-import { membershipEpoch } from '../../model/ring-change.ts'
+import { isGone, withState } from '../../model/membership/membership.ts'
+import { membershipEpoch } from '../../model/moves/ring-change.ts'
 import type { CoordinatorMessage, HintsListed } from '../coordinator/coordinator-protocol.ts'
 import { haveAllSeen, renewed } from './gossip-changes.ts'
 import { gossipAgentOf } from './gossip-protocol.ts'

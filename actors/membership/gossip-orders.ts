@@ -1,10 +1,17 @@
 import type { Ref } from '../../bus/bus.ts'
-import { membersIn, otherDatacenters } from '../../model/datacenter.ts'
+import { membersIn, otherDatacenters } from '../../model/ring/datacenter.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { isOwner, lossOf, removalCommandOf } from '../../model/lost-hosts.ts'
-import { isDoubted, isGone, type Member, successorOf, withStanding, ringMembers } from '../../model/membership.ts'
-import { planIn } from '../../model/plan.ts'
-import { beingRemoved, type Change, changesOf, membershipEpoch, possibleWitnessesOf, ticketOf } from '../../model/ring-change.ts'
+import { isOwner, lossOf, removalCommandOf } from '../../model/moves/lost-hosts.ts'
+import { isDoubted, isGone, type Member, successorOf, withStanding, ringMembers } from '../../model/membership/membership.ts'
+import { planIn } from '../../model/moves/plan.ts'
+import {
+  beingRemoved,
+  type Change,
+  changesOf,
+  membershipEpoch,
+  possibleWitnessesOf,
+  ticketOf
+} from '../../model/moves/ring-change.ts'
 import { hasVotes } from '../ring/bucket-table.ts'
 import {
   hostsNeeded,

@@ -1,6 +1,6 @@
 import { hostOf, type ThreadAddress } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
-import { isDoubted, isGone, successorOf } from '../../model/membership.ts'
+import { isDoubted, isGone, successorOf } from '../../model/membership/membership.ts'
 import type { TimerId } from '../../runtime/actor.ts'
 import { readClock } from './gossip-clocks.ts'
 import { type Gossip, gossipAgentOf, type SwimMessage } from './gossip-protocol.ts'

@@ -1,10 +1,18 @@
 import { assert } from '../../model/assertion.ts'
-import { asJoined, isListed, isNewcomer, joinedGroupOf, withoutGroup } from '../../model/joint-join.ts'
-import type { Brief } from '../../model/member-list.ts'
-import { memberOf } from '../../model/member-list.ts'
-import { compareMembers, isDoubted, isGone, type Joiner, type Member, withStanding, withState } from '../../model/membership.ts'
-import { isBeingHealed } from '../../model/plan.ts'
-import { Suspicion, suspicionTimes } from '../../model/suspicion.ts'
+import { asJoined, isListed, isNewcomer, joinedGroupOf, withoutGroup } from '../../model/moves/joint-join.ts'
+import type { Brief } from '../../model/membership/member-list.ts'
+import { memberOf } from '../../model/membership/member-list.ts'
+import {
+  compareMembers,
+  isDoubted,
+  isGone,
+  type Joiner,
+  type Member,
+  withStanding,
+  withState
+} from '../../model/membership/membership.ts'
+import { isBeingHealed } from '../../model/moves/plan.ts'
+import { Suspicion, suspicionTimes } from '../../model/membership/suspicion.ts'
 import {
   type GossipContext,
   type GossipState,

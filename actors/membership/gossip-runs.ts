@@ -1,5 +1,5 @@
-import { type HostRun, lacksRun, withTicksOf } from '../../model/host-run.ts'
-import { isGone, type Member } from '../../model/membership.ts'
+import { type HostRun, lacksRun, withTicksOf } from '../../model/membership/host-run.ts'
+import { isGone, type Member } from '../../model/membership/membership.ts'
 import type { RunPort } from '../ring/system-resources.ts'
 import { learnTable } from './gossip-buckets.ts'
 import { type ClusterState, type Gossip, gossipAgentOf, type RunClaim, runStages } from './gossip-protocol.ts'

@@ -1,6 +1,6 @@
 import { hash32 } from '../../model/hash.ts'
 import { limits } from '../../model/limits.ts'
-import type { Member } from '../../model/membership.ts'
+import type { Member } from '../../model/membership/membership.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
 import { type Gossip, gossipAgentOf, type RowDigest } from './gossip-protocol.ts'
 import { takeRow } from './gossip-rows.ts'

@@ -1,7 +1,7 @@
 import type { Ref } from '../../bus/bus.ts'
 import type { MessageCodec, Reader, Writer } from '../../bus/codec.ts'
 import { hexWord } from '../../model/hex-word.ts'
-import type { Brief } from '../../model/member-list.ts'
+import type { Brief } from '../../model/membership/member-list.ts'
 import {
   type Death,
   deathOrders,
@@ -12,8 +12,8 @@ import {
   type Member,
   saysMore,
   standings
-} from '../../model/membership.ts'
-import { planOfText, planText } from '../../model/staged-plan.ts'
+} from '../../model/membership/membership.ts'
+import { planOfText, planText } from '../../model/moves/staged-plan.ts'
 import type { Beat, Gist, Gossip, RowDigest, SwimMessage } from './gossip-protocol.ts'
 
 /**

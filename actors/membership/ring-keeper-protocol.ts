@@ -1,6 +1,6 @@
 import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import type { Context } from '../../runtime/actor.ts'
-import { untilNextMs } from '../../runtime/clock.ts'
+import { untilNextMs } from '../../runtime/time/clock.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
 import type { BucketTable, ServedProperties } from '../ring/bucket-table.ts'
 import type { RingNews } from '../ring/ring-news.ts'

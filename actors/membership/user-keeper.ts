@@ -3,7 +3,7 @@ import { mergeUsers, type UserTable, usersDigest } from '../../model/access/user
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { wireOfUsers, wireRangeOf } from '../../model/wire-version.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
-import { untilNextMs } from '../../runtime/clock.ts'
+import { untilNextMs } from '../../runtime/time/clock.ts'
 import { type HostView, hostsOfAll, isReachable } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import { ringLeaseMs, subscribeToRing } from './ring-keeper-protocol.ts'

@@ -11,7 +11,7 @@ import {
 import { type HostLoad, loadBetween, type LoadSample } from '../../model/autoscale/load.ts'
 import { type Fate, fateOf, planSeen, type Submitted } from '../../model/autoscale/plan-watch.ts'
 import { assert } from '../../model/assertion.ts'
-import type { Counter } from '../../runtime/metrics.ts'
+import type { Counter } from '../../runtime/metrics/metrics.ts'
 import { gossipAgentOf, type PlanOrder, type PlanReply } from '../membership/gossip-protocol.ts'
 import type { HostMessage, HostReply } from '../membership/host-protocol.ts'
 import { selfIn, workerBehaviour, type WorkerContext, type WorkerState } from '../repair/worker.ts'

@@ -1,6 +1,6 @@
 import { type Ref, refTo } from '../../bus/bus.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
-import { digestOf } from '../../model/siblings-codec.ts'
+import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { wireOfAll, wireOfParcels } from '../../model/wire-version.ts'
 import { propertiesOf } from '../ring/bucket-table.ts'
 import type { BucketChoice } from '../ring/key-classes.ts'
@@ -25,8 +25,8 @@ import {
   type WorkerContext,
   type WorkerState
 } from '../repair/worker.ts'
-import { encodeParcel } from '../vnode/parcel.ts'
-import type { Stray } from '../vnode/stray-protocol.ts'
+import { encodeParcel } from '../vnode/moves/parcel.ts'
+import type { Stray } from '../vnode/moves/stray-protocol.ts'
 import type { Page, VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
 type StrayContext = WorkerContext<VnodeReply>

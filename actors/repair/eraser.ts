@@ -1,17 +1,23 @@
 import { addressOf, type Message, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
-import { agreedTimeOf } from '../../model/clock-offset.ts'
+import { agreedTimeOf } from '../../model/membership/clock-offset.ts'
 import { heldIn } from '../../model/consistent/held.ts'
-import { type Erasure, erasureOf, nextExpiryOf } from '../../model/erasure.ts'
+import { type Erasure, erasureOf, nextExpiryOf } from '../../model/deletes/erasure.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { isEntry } from '../../model/mergeable/entry.ts'
-import { hasVersion, live, merge, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, decodeSiblingsOrEmpty, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
+import { hasVersion, live, merge, type Siblings } from '../../model/versions/siblings.ts'
+import {
+  decodeSiblings,
+  decodeSiblingsOrEmpty,
+  digestOf,
+  encodeSiblings,
+  outlineOf
+} from '../../model/versions/siblings-codec.ts'
 import { wireOfAll, wireOfErasure } from '../../model/wire-version.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
-import { untilNextMs } from '../../runtime/clock.ts'
-import type { Counter } from '../../runtime/metrics.ts'
+import { untilNextMs } from '../../runtime/time/clock.ts'
+import type { Counter } from '../../runtime/metrics/metrics.ts'
 import { readIfSound } from '../../storage/record-store.ts'
 import type { CoordinatorMessage, PutReply } from '../coordinator/coordinator-protocol.ts'
 import { changeListerOn, type ExpiriesListed } from '../feed/change-lister-protocol.ts'
@@ -20,11 +26,11 @@ import { epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owner
 import { allBuckets, type BucketChoice } from '../ring/key-classes.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { type HostView, hostsOfAll, vnodeAddressOf, vnodeNameOf } from '../ring/ring-view.ts'
-import { bucketsWith } from '../vnode/chosen-keys.ts'
-import type { ErasureList, ErasureListView } from '../vnode/erasure-lists.ts'
-import type { ExpiriesLent } from '../vnode/expiry-protocol.ts'
-import { scanSlice } from '../vnode/sliced-scan.ts'
-import type { EraserResources } from '../vnode/store-resources.ts'
+import { bucketsWith } from '../vnode/scans/chosen-keys.ts'
+import type { ErasureList, ErasureListView } from '../vnode/shared/erasure-lists.ts'
+import type { ExpiriesLent } from '../vnode/deletes/expiry-protocol.ts'
+import { scanSlice } from '../vnode/scans/sliced-scan.ts'
+import type { EraserResources } from '../vnode/shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
 

@@ -1,7 +1,7 @@
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { fault, type Fault } from '../../model/fault.ts'
 import type { Context } from '../../runtime/actor.ts'
-import type { Counter } from '../../runtime/metrics.ts'
+import type { Counter } from '../../runtime/metrics/metrics.ts'
 import type { HostView } from '../ring/ring-view.ts'
 import { type ExchangeMessage, type ExchangeReply, exchangeResponderName } from './exchange-protocol.ts'
 import { sizeOfMessage } from './exchange-records.ts'

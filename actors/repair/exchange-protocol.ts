@@ -1,7 +1,7 @@
 import type { Ref } from '../../bus/bus.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
-import type { VersionVector } from '../../model/version-vector.ts'
+import type { VersionVector } from '../../model/versions/version-vector.ts'
 
 /** Name of the actor that handles `ExchangeMessage`: `HOST.system.exchange-responder`. */
 export const exchangeResponderName = 'exchange-responder'

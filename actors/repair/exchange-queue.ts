@@ -1,4 +1,4 @@
-import { encodeWords } from '../../model/tree-codec.ts'
+import { encodeWords } from '../../model/repair/tree-codec.ts'
 import type { NodesAsk } from './exchange-protocol.ts'
 import type { Share } from './exchange-shares.ts'
 

@@ -1,5 +1,5 @@
 import type { Ref } from '../../bus/bus.ts'
-import type { RootEntry } from '../../model/root-list.ts'
+import type { RootEntry } from '../../model/repair/root-list.ts'
 import { classesHash, classesIn, type KeyClasses } from '../ring/key-classes.ts'
 import { sourcesOf } from '../ring/gained-partitions.ts'
 import { type HostView, isReachable, preferenceOf, type RingView } from '../ring/ring-view.ts'

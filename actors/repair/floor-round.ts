@@ -1,12 +1,12 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { assert } from '../../model/assertion.ts'
-import { type FloorWitness, provenFloor, unsettledIn } from '../../model/floor.ts'
+import { type FloorWitness, provenFloor, unsettledIn } from '../../model/deletes/floor.ts'
 import type { Key } from '../../model/key.ts'
-import { MerkleTree } from '../../model/merkle-tree.ts'
+import { MerkleTree } from '../../model/repair/merkle-tree.ts'
 import { probeKeyOf } from '../../model/probe-key.ts'
-import { joinPurges, type Purges, purgesUnder } from '../../model/purges.ts'
-import { decodeSiblingsOrEmpty, digestOf } from '../../model/siblings-codec.ts'
-import { counterOf, descends, type VersionVector } from '../../model/version-vector.ts'
+import { joinPurges, type Purges, purgesUnder } from '../../model/deletes/purges.ts'
+import { decodeSiblingsOrEmpty, digestOf } from '../../model/versions/siblings-codec.ts'
+import { counterOf, descends, type VersionVector } from '../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfErasure } from '../../model/wire-version.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
@@ -16,7 +16,7 @@ import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../rin
 import type { SystemResources } from '../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { WorkMessage, WorkReply } from './work-protocol.ts'
-import type { TreeRoot } from '../vnode/merkle-protocol.ts'
+import type { TreeRoot } from '../vnode/repair/merkle-protocol.ts'
 
 export const phases = ['before', 'guard', 'prepare', 'roots', 'snapshot', 'compare', 'raise', 'sweep', 'flush'] as const
 type Phase = (typeof phases)[number]

@@ -1,5 +1,5 @@
 import { bucketOf, type Key } from '../../model/key.ts'
-import { digestOf } from '../../model/siblings-codec.ts'
+import { digestOf } from '../../model/versions/siblings-codec.ts'
 import type { HintsListed } from '../coordinator/coordinator-protocol.ts'
 import type { RingKeeperReply } from '../membership/ring-keeper-protocol.ts'
 import { propertiesOf } from '../ring/bucket-table.ts'

@@ -1,4 +1,4 @@
-import { schedule } from '../../model/lease.ts'
+import { schedule } from '../../model/repair/lease.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { type BucketTable, resizesOf } from '../ring/bucket-table.ts'

@@ -1,4 +1,4 @@
-import { isRunning, type Leasable, leasable, type LeaseTerms } from '../../model/lease.ts'
+import { isRunning, type Leasable, leasable, type LeaseTerms } from '../../model/repair/lease.ts'
 import { limits } from '../../model/limits.ts'
 import { type WorkFigures, type WorkItem, type WorkKind, workLeaseMs, type WorkLoss } from './work-protocol.ts'
 import type { WorkWanted } from './work-wanted.ts'

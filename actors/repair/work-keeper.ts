@@ -12,17 +12,17 @@ import {
   renew,
   revoke,
   schedule
-} from '../../model/lease.ts'
+} from '../../model/repair/lease.ts'
 import { limits } from '../../model/limits.ts'
 import type { AnyBehaviour, Behaviour, Context, TimerId } from '../../runtime/actor.ts'
-import type { Counter } from '../../runtime/metrics.ts'
+import type { Counter } from '../../runtime/metrics/metrics.ts'
 import { type BucketTable, highestN, keyClassesOf } from '../ring/bucket-table.ts'
 import { classesHash } from '../ring/key-classes.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { hostNamed, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
-import type { TreeMessage } from '../vnode/merkle-protocol.ts'
+import type { TreeMessage } from '../vnode/repair/merkle-protocol.ts'
 import { sharesOf } from './exchange-shares.ts'
 import { ResizeFill } from './resize-fill.ts'
 import { drawn, itemOf, type KeptItem, restMsOf, rhythms, settle, shown, terms } from './work-item.ts'

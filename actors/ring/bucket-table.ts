@@ -1,5 +1,5 @@
 import { bucketDefaults, type BucketProperties } from '../../model/bucket-properties.ts'
-import type { Era } from '../../model/era.ts'
+import type { Era } from '../../model/versions/era.ts'
 import { hash32 } from '../../model/hash.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import { groupBucket, lockBucket } from '../../model/key.ts'

@@ -1,6 +1,6 @@
-import type { Floor } from '../../model/floor.ts'
+import type { Floor } from '../../model/deletes/floor.ts'
 import type { Key } from '../../model/key.ts'
-import type { Purges } from '../../model/purges.ts'
+import type { Purges } from '../../model/deletes/purges.ts'
 import type { KeyClasses } from './key-classes.ts'
 
 /** A floor, as a replica stores it. */

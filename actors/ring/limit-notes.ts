@@ -1,6 +1,6 @@
-import type { LimitKind } from '../../model/use-limits.ts'
+import type { LimitKind } from '../../model/load/use-limits.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Counter, Metrics } from '../../runtime/metrics.ts'
+import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
 
 const logIntervalMs = 60_000
 

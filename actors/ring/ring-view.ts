@@ -1,6 +1,6 @@
 import type { Address, ThreadAddress } from '../../bus/bus.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
-import type { HostState, Standing } from '../../model/membership.ts'
+import type { HostState, Standing } from '../../model/membership/membership.ts'
 
 /** What other threads need to know about a host. */
 export interface HostView {

@@ -1,8 +1,8 @@
 import type { UserTable } from '../../model/access/user-table.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { Fault } from '../../model/fault.ts'
-import type { HostRun, RunHistory } from '../../model/host-run.ts'
-import type { Member } from '../../model/membership.ts'
+import type { HostRun, RunHistory } from '../../model/membership/host-run.ts'
+import type { Member } from '../../model/membership/membership.ts'
 import type { ScaleSettings } from '../moves/autoscaler-protocol.ts'
 import type { ClusterShape, ClusterState } from '../membership/gossip-protocol.ts'
 

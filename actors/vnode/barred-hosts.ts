@@ -1,6 +1,6 @@
 import { hostOf, type Message, type Ref } from '../../bus/bus.ts'
 import type { Context } from '../../runtime/actor.ts'
-import type { StoreResources } from './store-resources.ts'
+import type { StoreResources } from './shared/store-resources.ts'
 
 /** Whether the request comes from a host that is barred, see `barredOf`. It gets no reply, as if that host were still cut off. */
 export function isBarred(

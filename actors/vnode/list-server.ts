@@ -1,12 +1,12 @@
 import { addressOf, type Ref, refTo, type UndeliveredReason } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
-import { digestOf } from '../../model/siblings-codec.ts'
+import { digestOf } from '../../model/versions/siblings-codec.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { vnodeNameOf } from '../ring/ring-view.ts'
 import { isBarred } from './barred-hosts.ts'
 import { type CompareList, type ListReply, placesMax, type ReplicateList } from './list-protocol.ts'
-import type { StoreResources } from './store-resources.ts'
+import type { StoreResources } from './shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from './vnode-protocol.ts'
 
 type ListServerMessage = CompareList | ReplicateList | VnodeReply | { readonly kind: 'tick' }

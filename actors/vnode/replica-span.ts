@@ -2,8 +2,8 @@ import type { SpanContext } from '@opentelemetry/api'
 import type { Fault } from '../../model/fault.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import type { Context } from '../../runtime/actor.ts'
-import type { SpanSink } from '../../runtime/finished-span.ts'
-import { isSampled, namedSpanContext, parseTraceparent } from '../../runtime/trace-context.ts'
+import type { SpanSink } from '../../runtime/tracing/finished-span.ts'
+import { isSampled, namedSpanContext, parseTraceparent } from '../../runtime/tracing/trace-context.ts'
 
 type SpanningContext = Pick<Context, 'traceparent' | 'recently' | 'now'> & {
   readonly resources: { readonly spans: SpanSink | undefined }

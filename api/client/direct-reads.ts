@@ -4,7 +4,7 @@ import { ReplyTimes } from '../../actors/coordinator/reply-times.ts'
 import type { Peeked } from '../../actors/vnode/peek-protocol.ts'
 import { bucketOf } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
-import { digestOf } from '../../model/siblings-codec.ts'
+import { digestOf } from '../../model/versions/siblings-codec.ts'
 import type { CoordinatorHandle, Routes } from './routes.ts'
 
 const isServable = setsOnly('level', 'replicas', 'sloppy', 'durability')

@@ -2,8 +2,8 @@ import type { Got, Receipt, Strength, Written } from '../../actors/coordinator/c
 import { encodeContext, type CausalContext } from '../../model/causal-context.ts'
 import { hexOf } from '../../model/hex-word.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
-import { contextForClient, newestFirst, type Sibling } from '../../model/siblings.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { contextForClient, newestFirst, type Sibling } from '../../model/versions/siblings.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { asWritten, etagOf } from '../reading.ts'
 import { JsonCodec, type ValueCodec } from './value-codec.ts'
 

@@ -1,5 +1,5 @@
 import { clearTimeout, setTimeout } from '../../bus/real-time.ts'
-import type { JobPool } from '../../runtime/jobs.ts'
+import type { JobPool } from '../../runtime/threads/jobs.ts'
 import { badRequest } from './errors.ts'
 
 /** Combines the concurrent values of a key, newest first, into one. */
@@ -35,7 +35,7 @@ export class MergeCalls {
 
   async #callModule(module: URL, values: readonly unknown[], timeoutMs: number): Promise<unknown> {
     // Most programs have no such module, and need no threads.
-    this.#pool ??= import('../../runtime/jobs.ts').then(
+    this.#pool ??= import('../../runtime/threads/jobs.ts').then(
       jobs => new jobs.JobPool({ threadsMax: 1, queueMax: waitingMax, heapMbMax })
     )
     const result = await (await this.#pool).run(module, 'default', values, { timeoutMs })

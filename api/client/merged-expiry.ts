@@ -1,5 +1,5 @@
 import { limits } from '../../model/limits.ts'
-import type { Sibling } from '../../model/siblings.ts'
+import type { Sibling } from '../../model/versions/siblings.ts'
 import type { Version } from './found.ts'
 import type { Ttl } from './operation-options.ts'
 

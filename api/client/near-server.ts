@@ -1,6 +1,6 @@
 import type { RingView } from '../../actors/ring/ring-view.ts'
-import type { LinkAddress } from '../../bus/direct-links.ts'
-import { hostnameOf } from '../../bus/nats-tls.ts'
+import type { LinkAddress } from '../../bus/links/direct-links.ts'
+import { hostnameOf } from '../../bus/nats/nats-tls.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { tokenUser } from './client-login.ts'
 import type { ClientSettings } from './client-options.ts'

@@ -12,7 +12,7 @@ import {
   ttlOption,
   ttlSecondsFrom
 } from '../../actors/coordinator/option-table.ts'
-import { parseTraceparent } from '../../runtime/trace-context.ts'
+import { parseTraceparent } from '../../runtime/tracing/trace-context.ts'
 import type { CallOptions } from './abort.ts'
 import { badRequest } from './errors.ts'
 

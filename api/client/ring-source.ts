@@ -1,9 +1,9 @@
 import { isServing, type RingView } from '../../actors/ring/ring-view.ts'
 import { isToken } from '../../bus/bus.ts'
-import { betterReading, type ClockReading, clockReading } from '../../model/clock-offset.ts'
+import { betterReading, type ClockReading, clockReading } from '../../model/membership/clock-offset.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import type { Cancellable, Clock } from '../../runtime/clock.ts'
+import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
 import { textOfBytes } from '../json-value.ts'
 import { errorOf, type StoreError } from './errors.ts'
 

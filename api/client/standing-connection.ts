@@ -1,6 +1,6 @@
-import { isRefusal } from '../../bus/nats-connect.ts'
+import { isRefusal } from '../../bus/nats/nats-connect.ts'
 import { clearTimeout, setTimeout, wait } from '../../bus/real-time.ts'
-import { greetingServers, tlsFor } from '../../bus/server-search.ts'
+import { greetingServers, tlsFor } from '../../bus/nats/server-search.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { errorOf } from './errors.ts'
 import { type ConnectionEnd, ServerConnection, type ServerCredentials } from './server-connection.ts'

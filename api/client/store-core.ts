@@ -21,7 +21,7 @@ import {
 import { type Fault, fault } from '../../model/fault.ts'
 import { positionOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { type Clock, pause } from '../../runtime/clock.ts'
+import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { bytesType } from '../json-value.ts'
 import { type AttemptFigures, Attempts, type AttemptsOptions } from './attempts.ts'
 import type { ClientSpan } from './client-spans.ts'

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Msg, Subscription } from 'nats'
 import { clearInterval, realWallMs, setInterval } from '../../bus/real-time.ts'
-import { eventCountsSubject, eventSubscriptions } from '../../bus/subject.ts'
+import { eventCountsSubject, eventSubscriptions } from '../../bus/subjects/subject.ts'
 import { textOfBytes } from '../json-value.ts'
 import { type Counted, EventLedger } from './event-ledger.ts'
 import { EventQueue } from './event-queue.ts'

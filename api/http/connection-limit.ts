@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Log } from '../../runtime/log.ts'
-import type { Counter, Metrics } from '../../runtime/metrics.ts'
+import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
 
 /**
  * Requests wait while Node reports all connections that have timed out since its last check. So a server with many connections is

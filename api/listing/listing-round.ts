@@ -1,5 +1,5 @@
 import { type HostView, isReachable } from '../../actors/ring/ring-view.ts'
-import type { ParcelPair } from '../../actors/vnode/parcel.ts'
+import type { ParcelPair } from '../../actors/vnode/moves/parcel.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { isInRange, rangeUpTo, sortedIn } from '../../model/key-range.ts'
 import type { StoreCore } from '../client/store-core.ts'

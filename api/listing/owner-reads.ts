@@ -1,6 +1,6 @@
 import { dataThreadOf, type HostView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
-import { type RangeRead, type RangeReply, rangeServerName, type ReadRange } from '../../actors/vnode/range-protocol.ts'
-import { decodeParcel, type ParcelPair } from '../../actors/vnode/parcel.ts'
+import { type RangeRead, type RangeReply, rangeServerName, type ReadRange } from '../../actors/vnode/scans/range-protocol.ts'
+import { decodeParcel, type ParcelPair } from '../../actors/vnode/moves/parcel.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { bytesInShare, keysInShare } from '../../model/key-range.ts'

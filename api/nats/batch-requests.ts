@@ -1,5 +1,5 @@
 import type { QuorumOptions, StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
-import { processInbox } from '../../bus/subject.ts'
+import { processInbox } from '../../bus/subjects/subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'

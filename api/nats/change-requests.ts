@@ -1,7 +1,7 @@
 import type { Refused } from '../../actors/coordinator/coordinator-protocol.ts'
 import { type ChangesPulled, type PullChanges, wholeReply } from '../../actors/feed/feed-protocol.ts'
 import { isReachable } from '../../actors/ring/ring-view.ts'
-import { parseChangesSubject, processInbox } from '../../bus/subject.ts'
+import { parseChangesSubject, processInbox } from '../../bus/subjects/subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'

@@ -21,14 +21,14 @@ import {
   type ThreadAddress,
   threadOf
 } from '../../bus/bus.ts'
-import { clientHost, clientInbox, isAddress } from '../../bus/subject.ts'
+import { clientHost, clientInbox, isAddress } from '../../bus/subjects/subject.ts'
 import { type Access, fullAccess } from '../../model/access/access.ts'
 import { LoadCounts, type LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Metrics } from '../../runtime/metrics.ts'
-import { parseTraceparent } from '../../runtime/trace-context.ts'
+import type { Metrics } from '../../runtime/metrics/metrics.ts'
+import { parseTraceparent } from '../../runtime/tracing/trace-context.ts'
 import { type ClientLimits, clientNameOf } from '../client-limits.ts'
 import { clientRequestOf } from './client-request.ts'
 import { keysRefusal, refusalOf } from './request-keys.ts'

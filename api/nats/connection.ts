@@ -1,5 +1,5 @@
 import type { MsgHdrs, NatsConnection } from 'nats'
-import type { KvRequestSubject } from '../../bus/subject.ts'
+import type { KvRequestSubject } from '../../bus/subjects/subject.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 
 /** Parts of an application-account connection that the doors use. The owner of the connection closes it. */

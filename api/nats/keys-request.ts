@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
-import { encodeParcel } from '../../actors/vnode/parcel.ts'
+import { encodeParcel } from '../../actors/vnode/moves/parcel.ts'
 import { keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { wireOfAll, wireOfOrderedKeys } from '../../model/wire-version.ts'

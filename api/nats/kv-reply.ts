@@ -1,5 +1,5 @@
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
-import { withHeaders } from '../../bus/nats-wire.ts'
+import { withHeaders } from '../../bus/nats/nats-wire.ts'
 import { encodeContext } from '../../model/causal-context.ts'
 import { type Fault, fault, statusOf } from '../../model/fault.ts'
 import { bucketOf, type Key } from '../../model/key.ts'

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { type DeleteOf, type PutOf, touchOf } from '../client/store-core.ts'
 import type { QuorumOptions } from '../../actors/coordinator/coordinator-protocol.ts'
-import { keyHeader, type KvOperation, type KvRequestSubject } from '../../bus/subject.ts'
+import { keyHeader, type KvOperation, type KvRequestSubject } from '../../bus/subjects/subject.ts'
 import { type CausalContext, decodeContext } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault, type Key, keyFault, keyLengthOf, keyOf } from '../../model/key.ts'

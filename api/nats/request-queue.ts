@@ -1,6 +1,6 @@
 import type { Msg, Subscription } from 'nats'
 import { isReachable, type RingView } from '../../actors/ring/ring-view.ts'
-import { ownRequests, presenceSubject, requestGroup, type RequestKind, requestWildcard } from '../../bus/subject.ts'
+import { ownRequests, presenceSubject, requestGroup, type RequestKind, requestWildcard } from '../../bus/subjects/subject.ts'
 import type { DoorConnection } from './connection.ts'
 
 /**

@@ -8,12 +8,12 @@ import {
   type RequestKind,
   requestWildcard,
   ringSubject
-} from '../../bus/subject.ts'
-import { replySubject } from '../../bus/user-subject.ts'
+} from '../../bus/subjects/subject.ts'
+import { replySubject } from '../../bus/subjects/user-subject.ts'
 import { isFault } from '../../model/fault.ts'
 import type { Log } from '../../runtime/log.ts'
-import { untilNextMs } from '../../runtime/clock.ts'
-import type { Counter, Metrics } from '../../runtime/metrics.ts'
+import { untilNextMs } from '../../runtime/time/clock.ts'
+import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
 import { headersOf } from './connection.ts'
 import { faultReply, sendReply } from './kv-reply.ts'
 import { standInShares } from './request-queue.ts'

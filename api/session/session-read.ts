@@ -5,9 +5,9 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { hash32 } from '../../model/hash.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { anyOwner, hostNumber, type Keeper, markOf, type SeenKey, type Session } from '../../model/session/session.ts'
-import { emptySiblings, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
-import { epochOf, standInEpochs, uidOf } from '../../model/version-vector.ts'
+import { emptySiblings, type Siblings } from '../../model/versions/siblings.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
+import { epochOf, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
 
 /** Pause before the owners are asked again, in milliseconds. It doubles each time. */
 const pauseMsMin = 50

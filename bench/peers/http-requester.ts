@@ -1,6 +1,6 @@
 import { connect as connectTcp, isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import { hostnameOf, type TlsMaterial } from '../../bus/nats-tls.ts'
+import { hostnameOf, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import { OperationFailure, type Reply, replyMsMax } from './target.ts'
 
 /** Further requests wait for a free connection. The load limits their number. */

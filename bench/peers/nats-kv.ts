@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { NatsRequester } from './nats-requester.ts'
 import { createBucket, natsKvTarget, streamState } from './nats-kv-target.ts'
 import { type OpenTarget, PeerMissing } from './target.ts'
-import { findNatsServer } from '../../bus/nats-binary.ts'
+import { findNatsServer } from '../../bus/server/nats-binary.ts'
 import { debianProgram, programVersion } from './program.ts'
 import { type PeerRecipe, replicaFolders, startPeer, type RunningPeer } from './replicas.ts'
 

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { connect as connectTcp, isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import { hostnameOf, type TlsMaterial } from '../../bus/nats-tls.ts'
+import { hostnameOf, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import { OperationFailure, type Reply, replyMsMax, textOf } from './target.ts'
 
 const connectMsMax = 5_000

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { delimiter, join } from 'node:path'
-import { isExecutable } from '../../bus/nats-binary.ts'
+import { isExecutable } from '../../bus/server/nats-binary.ts'
 import { PeerMissing } from './target.ts'
 
 /** Folders to search after the PATH, since on Debian the PATH of an ordinary user lacks the folder of the daemons. */

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { findNatsServer } from '../../bus/nats-binary.ts'
-import { NatsServer } from '../../bus/nats-server.ts'
+import { findNatsServer } from '../../bus/server/nats-binary.ts'
+import { NatsServer } from '../../bus/server/nats-server.ts'
 import type { Bench } from '../question.ts'
 
 /**

@@ -1,15 +1,15 @@
 import type { MessagePort } from 'node:worker_threads'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { codecRegistry, type MessageCodec } from '../../bus/codec.ts'
-import { NatsBus } from '../../bus/nats-bus.ts'
-import { subjectScheme } from '../../bus/subject.ts'
+import { NatsBus } from '../../bus/nats/nats-bus.ts'
+import { subjectScheme } from '../../bus/subjects/subject.ts'
 import type { AnyBehaviour, Behaviour } from '../../runtime/actor.ts'
 import { ActorSystem } from '../../runtime/actor-system.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
-import { PortBus } from '../../runtime/port-bus.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
+import { PortBus } from '../../runtime/threads/port-bus.ts'
 import { systemRandom } from '../../runtime/random.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
-import { runThread } from '../../runtime/worker-thread.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
+import { runThread } from '../../runtime/threads/worker-thread.ts'
 
 /** One of two threads that send pings to each other. Its actor answers each ping with another one. */
 export interface PairThreadConfig {

@@ -1,6 +1,6 @@
 import { threadAddressOf } from '../../bus/bus.ts'
-import { PortExchange } from '../../runtime/port-bus.ts'
-import type { ThreadConfig } from '../../runtime/worker-host.ts'
+import { PortExchange } from '../../runtime/threads/port-bus.ts'
+import type { ThreadConfig } from '../../runtime/threads/worker-host.ts'
 import { ask } from '../question.ts'
 import { withServers } from './bench-servers.ts'
 import { measureThreadPair } from './thread-pair.ts'

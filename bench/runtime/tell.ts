@@ -3,9 +3,9 @@ import type { Ref } from '../../bus/bus.ts'
 import type { AnyBehaviour, Behaviour } from '../../runtime/actor.ts'
 import { ActorSystem } from '../../runtime/actor-system.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { SeededRandom } from '../../runtime/random.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import { ask, cpuNs } from '../question.ts'
 
 /* `node build/bench/runtime/tell.js [--seconds 1] [--json]` lets two actors send pings to each other, on the event loop. */

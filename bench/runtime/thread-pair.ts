@@ -1,9 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { BusFigures } from '../../bus/bus.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
-import { incarnationsFrom, ThreadGroup } from '../../runtime/thread-group.ts'
-import type { ThreadConfig, ThreadSpec } from '../../runtime/worker-host.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
+import { incarnationsFrom, ThreadGroup } from '../../runtime/threads/thread-group.ts'
+import type { ThreadConfig, ThreadSpec } from '../../runtime/threads/worker-host.ts'
 import { type Bench, cpuNs } from '../question.ts'
 import { cpuUs } from '../targets/processes.ts'
 

@@ -1,7 +1,7 @@
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
 import { LmdbStore, type LmdbStoreOptions } from '../../storage/lmdb-store.ts'
-import { connectTableWriter, type TableWriterRequest } from '../../storage/table-writer-protocol.ts'
-import { startTableWriter, type TableWriterOptions } from '../../storage/table-writer.ts'
+import { connectTableWriter, type TableWriterRequest } from '../../storage/table/table-writer-protocol.ts'
+import { startTableWriter, type TableWriterOptions } from '../../storage/table/table-writer.ts'
 
 /** A store like that of a data thread, and a function that closes it and its table writer. */
 export interface OpenStore {

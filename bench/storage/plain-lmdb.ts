@@ -1,4 +1,4 @@
-import { openTableForWriting, tablePrefix } from '../../storage/table.ts'
+import { openTableForWriting, tablePrefix } from '../../storage/table/table.ts'
 import type { Bench } from '../question.ts'
 import { distinctKeys, keysOf, measurePuts, partitionOfNumber, report } from './load.ts'
 

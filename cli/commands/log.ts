@@ -10,7 +10,7 @@ import type { LogLevelsShown, PartLevelShown } from '../../ops/log/log-levels.ts
 import { logLinesDefault } from '../../ops/log/log-operations.ts'
 import type { AdminRequest } from '../../ops/operations.ts'
 import { shaped } from '../../ops/reply-shape.ts'
-import { pause } from '../../runtime/clock.ts'
+import { pause } from '../../runtime/time/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { askAdmin } from '../connection/cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { counted } from '../../api/wording.ts'
 import { type RepairFigures, RepairProgress } from '../../ops/repair/repair-progress.ts'
-import { pause } from '../../runtime/clock.ts'
+import { pause } from '../../runtime/time/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { askAdmin } from '../connection/cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'

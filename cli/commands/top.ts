@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type Clock, pause } from '../../runtime/clock.ts'
+import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { type ClusterNow, ClusterWatch } from '../connection/cluster-watch.ts'
 import { interruptible, until } from '../interruption.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'

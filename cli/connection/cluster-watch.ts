@@ -2,7 +2,7 @@ import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import type { BusiestOfHosts } from '../../ops/busiest/busiest.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
-import type { Cancellable, Clock } from '../../runtime/clock.ts'
+import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
 import type { Cluster } from './cluster.ts'
 import { describeCluster, askAdmin } from './cluster-shapes.ts'
 

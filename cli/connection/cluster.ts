@@ -5,7 +5,7 @@ import type { MergeTrial } from '../../api/client/merge-trial.ts'
 import type { Ttl } from '../../api/client/operation-options.ts'
 import type { ChangesOptions, StoreChange } from '../../api/client/change-feed.ts'
 import type { WatchGap } from '../../api/client/watch.ts'
-import type { KeyFileKind } from '../../bus/nats-keys.ts'
+import type { KeyFileKind } from '../../bus/nats/nats-keys.ts'
 import type { SilentHost } from '../text/silent-host.ts'
 
 /** How to reach a cluster. */

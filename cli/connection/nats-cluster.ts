@@ -1,7 +1,7 @@
 import { connect as connectTcp } from 'node:net'
 import { connectWith, loggedIn } from '../../api/client/client.ts'
 import { clientSettings } from '../../api/client/client-options.ts'
-import { authenticatorIn } from '../../bus/nats-keys.ts'
+import { authenticatorIn } from '../../bus/nats/nats-keys.ts'
 import { limits } from '../../model/limits.ts'
 import { defaultServers } from '../options.ts'
 import { UsageError } from '../terminal.ts'

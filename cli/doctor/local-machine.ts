@@ -1,7 +1,7 @@
 import { hostname, networkInterfaces } from 'node:os'
 import { dirname, resolve } from 'node:path'
 import { existsSync } from 'node:fs'
-import { findNatsServer } from '../../bus/nats-binary.ts'
+import { findNatsServer } from '../../bus/server/nats-binary.ts'
 import { isAloneIn, renamingOf } from '../../deploy/disk/cluster-file.ts'
 import type { Configuration } from '../../deploy/configuration/configuration.ts'
 import { ConfigurationError } from '../../deploy/configuration/configuration-error.ts'
@@ -9,7 +9,7 @@ import { defaultConfigurationPath } from '../../deploy/configuration/configurati
 import { settings } from '../../deploy/configuration/configuration-schema.ts'
 import { addressBytesOf, dataThreadsOf, takenPorts } from '../../deploy/disk/host-room.ts'
 import { machineFacts } from '../../deploy/machine/machine-facts.ts'
-import { identityIn, otherHostOf } from '../../storage/host-identity.ts'
+import { identityIn, otherHostOf } from '../../storage/directory/host-identity.ts'
 import { configurationOf } from '../commands/configuration.ts'
 import type { LocalFacts } from './local-findings.ts'
 

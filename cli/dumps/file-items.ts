@@ -1,5 +1,5 @@
 import { bufferOf } from '../../api/json-value.ts'
-import type { Clock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
 import { begins, type HeadedStream, withHead, UnreadableForm } from '../pairs/first-bytes.ts'
 import type { ImportFile } from '../pairs/import-file.ts'
 import { type ImportItem, lineItems } from '../pairs/import-item.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
 import type { Cluster, Found, RequestOptions } from '../connection/cluster.ts'
 import { InFlight } from './in-flight.ts'
 import { until } from '../interruption.ts'

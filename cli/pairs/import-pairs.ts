@@ -1,5 +1,5 @@
 import { faultStatus, type Fault } from '../../model/fault.ts'
-import { type Clock, pause } from '../../runtime/clock.ts'
+import { type Clock, pause } from '../../runtime/time/clock.ts'
 import type { Cluster, RequestOptions } from '../connection/cluster.ts'
 import { until } from '../interruption.ts'
 import { base64Of, keyText } from '../text/pair-text.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
 
 /**
  * Initial number in flight; it grows while work completes quickly. Higher: more initial load on a slow cluster. Lower: a fast

@@ -1,4 +1,4 @@
-import type { Clock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
 import { forTerminal, type Terminal } from '../terminal.ts'
 
 /** Progress of long-running work. */

@@ -1,5 +1,5 @@
 import type { ActorDescription } from '../../runtime/actor.ts'
-import type { CrashShown } from '../../runtime/crash.ts'
+import type { CrashShown } from '../../runtime/supervision/crash.ts'
 import { type ActorRow, actorRows, idOf, threadOf } from './actor-rows.ts'
 import { counted, oneLine, timeText } from './text.ts'
 import { waitWords, type WorkRow, workWords } from './work-words.ts'

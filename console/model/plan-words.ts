@@ -1,7 +1,7 @@
 import type { HostShown } from '../../ops/cluster/cluster.ts'
 import { healingText } from '../../ops/plans/healing-text.ts'
 import type { ChangeStaged, HealingShown } from '../../ops/plans/plan.ts'
-import { fairShares } from '../../model/fair-share.ts'
+import { fairShares } from '../../model/ring/fair-share.ts'
 import { durationText, oneLine, visible } from './text.ts'
 
 /** Body of `POST /api/v1/plan`. */

@@ -1,6 +1,6 @@
 import { listed } from '../../api/wording.ts'
 import type { ActorNamed } from '../../ops/actors/actors.ts'
-import type { ActorShown } from '../../runtime/actor-order.ts'
+import type { ActorShown } from '../../runtime/inspection/actor-order.ts'
 import { spreadJson } from '../model/json-layout.ts'
 import { grouped, oneLine, timeText, visible } from '../model/text.ts'
 import { actorPath } from '../paths.ts'

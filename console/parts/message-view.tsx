@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { WatchedMessage, WatchShown } from '../../runtime/message-watch.ts'
+import type { WatchedMessage, WatchShown } from '../../runtime/inspection/message-watch.ts'
 import { counted, grouped, oneLine } from '../model/text.ts'
 import { actorPath } from '../paths.ts'
 import { refresh, usePoll } from '../polling.ts'

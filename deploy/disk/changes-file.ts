@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
-import type { ChangeList, SavedChanges } from '../../actors/vnode/change-list.ts'
+import type { ChangeList, SavedChanges } from '../../actors/vnode/shared/change-list.ts'
 import type { Log } from '../../runtime/log.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
-import { replaceFile } from '../../storage/durable-file.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
+import { replaceFile } from '../../storage/directory/durable-file.ts'
 
 /** The life of a data thread that saves or restores its list. */
 export interface ChangesPlace {

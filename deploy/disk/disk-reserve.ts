@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { appendFileSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { replaceFile } from '../../storage/durable-file.ts'
+import { replaceFile } from '../../storage/directory/durable-file.ts'
 
 /**
  * Reserved disk space, freed when a host starts on a full disk. A start needs space, because it moves the log of the last run to

@@ -1,6 +1,6 @@
-import { usableCores } from '../../bus/usable-cores.ts'
+import { usableCores } from '../../bus/server/usable-cores.ts'
 import type { Log } from '../../runtime/log.ts'
-import { addressSpaceLeft } from '../../storage/address-space.ts'
+import { addressSpaceLeft } from '../../storage/table/address-space.ts'
 import type { HostSettings, SettingName } from '../configuration/configuration-schema.ts'
 import { settings } from '../configuration/configuration-schema.ts'
 import { prepareData } from './data-room.ts'

@@ -1,6 +1,6 @@
 import type { LmdbStore } from '../../storage/lmdb-store.ts'
-import { RecordCipher } from '../../storage/record-cipher.ts'
-import { type Background, RecordRenewal } from '../../storage/record-renewal.ts'
+import { RecordCipher } from '../../storage/records/record-cipher.ts'
+import { type Background, RecordRenewal } from '../../storage/records/record-renewal.ts'
 
 /** Encrypts the records of a data thread. */
 export class ThreadEncryption {

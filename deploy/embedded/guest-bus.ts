@@ -1,5 +1,5 @@
 import { type Bus, type BusFigures, type Envelope, type Receiver, type ThreadAddress, threadOf } from '../../bus/bus.ts'
-import { type Frame, frameTo } from '../../bus/encoded-bus.ts'
+import { type Frame, frameTo } from '../../bus/delivery/encoded-bus.ts'
 import type { HolderConnection } from './holder-connection.ts'
 
 /** Carries the frames of a guest's `EncodedBus` over its present connection. Frames are never kept for a later one. */

@@ -1,5 +1,5 @@
 import { createConnection, type Socket } from 'node:net'
-import { systemClock } from '../../runtime/system-clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import { HostStartError } from '../host-start-error.ts'
 import { type FramePacket, type Hello, type Packet, receivePackets, sendPacket, type Welcome } from './packets.ts'
 import { withSocketPath } from './shared-folder.ts'

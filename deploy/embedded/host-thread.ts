@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { ownLaunch } from '../../model/node-launch.ts'
-import { guardExit, guardProcessExit } from '../../runtime/exit-guard.ts'
+import { guardExit, guardProcessExit } from '../../runtime/threads/exit-guard.ts'
 import type { EmbeddedStart, EmbeddedNews, EmbeddedOrder, Opened } from '../embedded-thread.ts'
 import { HostStartError } from '../host-start-error.ts'
 import { moduleOf } from '../threads/thread-settings.ts'

@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Log } from '../../runtime/log.ts'
-import { replaceFile } from '../../storage/durable-file.ts'
-import { versionedContent } from '../../storage/versioned-file.ts'
+import { replaceFile } from '../../storage/directory/durable-file.ts'
+import { versionedContent } from '../../storage/directory/versioned-file.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import { type SharedTerms, valuesOf } from './shared-terms.ts'
 

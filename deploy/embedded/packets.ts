@@ -3,12 +3,12 @@ import type { ThreadAddress } from '../../bus/bus.ts'
 import { MalformedFrame, Reader, Writer } from '../../bus/codec.ts'
 import { isObject } from '../../model/value-checks.ts'
 import type { LocalAct } from '../../ops/local-store.ts'
-import type { ProcessName } from '../../storage/directory-lock.ts'
+import type { ProcessName } from '../../storage/directory/directory-lock.ts'
 import type { SharedTerms } from './shared-terms.ts'
 
 /*
  * What travels on the socket of a shared store. A packet is the length of the rest (u32) and a tag (u8), followed by
- *   tag 0   a frame of the bus: flush (varint), thread (u8 length, text), then messages to the end, as in `bus/envelope.ts`
+ *   tag 0   a frame of the bus: flush (varint), thread (u8 length, text), then messages to the end, as in `bus/encoding/envelope.ts`
  *   tag 1   any other kind, as JSON
  */
 const frameTag = 0

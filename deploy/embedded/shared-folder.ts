@@ -11,8 +11,8 @@ import {
   writeFileSync
 } from 'node:fs'
 import { join } from 'node:path'
-import { mayBeRunning, type ProcessName } from '../../storage/directory-lock.ts'
-import { lockFile } from '../../storage/kernel-lock.ts'
+import { mayBeRunning, type ProcessName } from '../../storage/directory/directory-lock.ts'
+import { lockFile } from '../../storage/directory/kernel-lock.ts'
 import { dataFailure } from '../disk/data-room.ts'
 import { HostStartError } from '../host-start-error.ts'
 import { isGuestName } from '../threads/embedded-bus.ts'

@@ -1,7 +1,7 @@
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import type { ActorAnswer, ActorOrder, NamedOrder } from '../../runtime/actor-order.ts'
+import type { ActorAnswer, ActorOrder, NamedOrder } from '../../runtime/inspection/actor-order.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
-import { errorOf, errorText } from '../../runtime/crash.ts'
+import { errorOf, errorText } from '../../runtime/supervision/crash.ts'
 
 export interface HostActorsOptions {
   readonly host: string

@@ -2,11 +2,11 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { NatsConnection } from 'nats'
 import type { Gate } from '../../api/access/gate.ts'
 import { tokenIn } from '../../api/http/caller.ts'
-import type { Credentials } from '../../bus/nats-config.ts'
+import type { Credentials } from '../../bus/server/nats-config.ts'
 import { isAtLeast } from '../../model/access/role.ts'
-import { monitorSubject } from '../../bus/subject.ts'
-import { connectToNats } from '../../bus/nats-connect.ts'
-import { natsTls, type TlsMaterial } from '../../bus/nats-tls.ts'
+import { monitorSubject } from '../../bus/subjects/subject.ts'
+import { connectToNats } from '../../bus/nats/nats-connect.ts'
+import { natsTls, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import type { Audit } from '../../model/audit/audit.ts'
 
 export interface MonitorDoorOptions {

@@ -1,6 +1,6 @@
 import type { Fault } from '../../model/fault.ts'
-import { ActorControl } from '../../runtime/actor-control.ts'
-import type { ActorAnswer, NamedOrder } from '../../runtime/actor-order.ts'
+import { ActorControl } from '../../runtime/inspection/actor-control.ts'
+import type { ActorAnswer, NamedOrder } from '../../runtime/inspection/actor-order.ts'
 import type { ActorSystem } from '../../runtime/actor-system.ts'
 import { shownText } from './shown-text.ts'
 import { type ProfileOrder, profileThread } from '../../ops/profile/thread-profile.ts'

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { freemem, totalmem } from 'node:os'
 import type { DataBytes, DiskFacts, KernelFacts, MachineFacts, MemoryFacts } from '../../model/machine-facts.ts'
-import { addressSpaceLeft } from '../../storage/address-space.ts'
+import { addressSpaceLeft } from '../../storage/table/address-space.ts'
 import { diskOf } from '../scale/load-sample.ts'
 
 /**

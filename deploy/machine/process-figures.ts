@@ -1,7 +1,7 @@
-import { EventLoopDelay } from '../../runtime/event-loop-delay.ts'
-import { watchGarbageCollection } from '../../runtime/garbage-collection.ts'
-import type { Metrics } from '../../runtime/metrics.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
+import { EventLoopDelay } from '../../runtime/metrics/event-loop-delay.ts'
+import { watchGarbageCollection } from '../../runtime/metrics/garbage-collection.ts'
+import type { Metrics } from '../../runtime/metrics/metrics.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 
 const thread = 'main'
 

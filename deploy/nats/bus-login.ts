@@ -1,5 +1,5 @@
-import { authenticatorIn, type KeyFileKind } from '../../bus/nats-keys.ts'
-import type { Authenticator, NatsLogin } from '../../bus/nats-login.ts'
+import { authenticatorIn, type KeyFileKind } from '../../bus/nats/nats-keys.ts'
+import type { Authenticator, NatsLogin } from '../../bus/nats/nats-login.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import { textOfFile } from '../security/host-secrets.ts'
 

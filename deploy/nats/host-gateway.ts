@@ -1,4 +1,4 @@
-import { gatewayNameOf, type NatsGateway } from '../../bus/nats-gateway.ts'
+import { gatewayNameOf, type NatsGateway } from '../../bus/server/nats-gateway.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 
 /** The gateway of the host's nats-server; undefined if neither `gateway.port` nor `gateway.join` is set. */

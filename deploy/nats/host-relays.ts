@@ -1,7 +1,7 @@
 import type { NatsConnection } from 'nats'
 import { RequestRelay } from '../../api/nats/request-relay.ts'
 import type { Log } from '../../runtime/log.ts'
-import { MetricRegistry, type MetricSnapshot } from '../../runtime/metrics.ts'
+import { MetricRegistry, type MetricSnapshot } from '../../runtime/metrics/metrics.ts'
 import { doorConnection } from '../threads/door-connection.ts'
 import { requestPrefixOf } from './host-gateway.ts'
 import { logOf } from '../../ops/log/log-parts.ts'

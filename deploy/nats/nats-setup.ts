@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { accessSync, constants, existsSync, chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { findNatsServer, type NatsBinary, ownNatsFolder } from '../../bus/nats-binary.ts'
+import { findNatsServer, type NatsBinary, ownNatsFolder } from '../../bus/server/nats-binary.ts'
 import { programRunner, type RunProgram } from '../machine/program-run.ts'
 
 export interface NatsRelease {

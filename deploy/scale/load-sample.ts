@@ -1,7 +1,7 @@
 import { type StatsFs, statfsSync } from 'node:fs'
-import { usableCores } from '../../bus/usable-cores.ts'
+import { usableCores } from '../../bus/server/usable-cores.ts'
 import type { LoadSample } from '../../model/autoscale/load.ts'
-import { durationBounds, type MetricSnapshot } from '../../runtime/metrics.ts'
+import { durationBounds, type MetricSnapshot } from '../../runtime/metrics/metrics.ts'
 
 /** Metrics that count requests refused because of overload. */
 const refusals: readonly string[] = ['actor_messages_refused_total']

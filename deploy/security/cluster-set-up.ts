@@ -3,7 +3,7 @@ import { copyFile, mkdir, readdir, rename, writeFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { isToken } from '../../bus/bus.ts'
-import { hostPort } from '../../bus/nats-tls.ts'
+import { hostPort } from '../../bus/nats/nats-tls.ts'
 import { makeCertificates } from './certificates.ts'
 
 /** The ports that a new cluster can be given, each for the setting `NAME.port`, with what a host uses beyond loopback otherwise. */

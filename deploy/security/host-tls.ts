@@ -1,6 +1,6 @@
 import { createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto'
 import { isIP } from 'node:net'
-import type { TlsMaterial } from '../../bus/nats-tls.ts'
+import type { TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import { pemOfText } from '../../api/file-text.ts'
 import { addressOfHost, hasTls } from '../configuration/configuration-security.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'

@@ -1,6 +1,6 @@
-import type { Cancellable, Clock } from '../../runtime/clock.ts'
+import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Metrics } from '../../runtime/metrics.ts'
+import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import { checkedTls, daysLeft, type HostTls, readTls, type TlsTexts } from './host-tls.ts'
 

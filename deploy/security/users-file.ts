@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import type { UserTable } from '../../model/access/user-table.ts'
-import { stateFile } from '../../storage/state-files.ts'
-import { versionedContent } from '../../storage/versioned-file.ts'
+import { stateFile } from '../../storage/directory/state-files.ts'
+import { versionedContent } from '../../storage/directory/versioned-file.ts'
 import { replaceWithReserve } from '../disk/disk-reserve.ts'
 
 const formatVersion = 1

@@ -1,5 +1,5 @@
 import { clearTimeout, performance, setImmediate, setTimeout } from '../../bus/real-time.ts'
-import type { Cancellable, Clock } from '../../runtime/clock.ts'
+import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
 
 const realNow = performance.now.bind(performance)
 

@@ -10,7 +10,7 @@ import type { Bus, Message, Ref } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { localPorts } from '../../ops/local-store.ts'
-import { pause } from '../../runtime/clock.ts'
+import { pause } from '../../runtime/time/clock.ts'
 import type * as TestHost from '../test-host.ts'
 import { TestClock } from './test-clock.ts'
 

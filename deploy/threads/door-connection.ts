@@ -1,6 +1,6 @@
 import { errors, type NatsConnection } from 'nats'
-import { connectToNats, loginOptions } from '../../bus/nats-connect.ts'
-import { natsTls } from '../../bus/nats-tls.ts'
+import { connectToNats, loginOptions } from '../../bus/nats/nats-connect.ts'
+import { natsTls } from '../../bus/nats/nats-tls.ts'
 import type { Log } from '../../runtime/log.ts'
 import { busLoginOf } from '../nats/bus-login.ts'
 import type { CommonSettings } from './thread-settings.ts'

@@ -3,9 +3,9 @@ import type { MessagePort } from 'node:worker_threads'
 import { wireCodecs } from '../../actors/wire.ts'
 import { type Envelope, hostOf, isToken, type Receiver, type ThreadAddress, threadAddressOf, threadOf } from '../../bus/bus.ts'
 import { codecRegistry } from '../../bus/codec.ts'
-import { EncodedBus, type Frame, frameTo } from '../../bus/encoded-bus.ts'
+import { EncodedBus, type Frame, frameTo } from '../../bus/delivery/encoded-bus.ts'
 import { WrappedBus } from '../../bus/wrapped-bus.ts'
-import { PortBus } from '../../runtime/port-bus.ts'
+import { PortBus } from '../../runtime/threads/port-bus.ts'
 
 /** A guest is a store on the socket of a shared directory. Its address is that of a thread with this prefix. */
 const guestPrefix = 'guest-'

@@ -1,8 +1,8 @@
 import type { MessagePort } from 'node:worker_threads'
 import type { Log } from '../../runtime/log.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import type { Epoch } from '../../storage/dot-clock.ts'
-import type { HostIdentity } from '../../storage/host-identity.ts'
+import type { HostIdentity } from '../../storage/directory/host-identity.ts'
 
 const retryMs = 1_000
 /** Pause between two epochs of a thread, so that losses in quick succession cost a single epoch. */

@@ -1,7 +1,7 @@
 import type { Envelope } from '../../bus/bus.ts'
 import { WrappedBus } from '../../bus/wrapped-bus.ts'
 import type { Key } from '../../model/key.ts'
-import type { Summary } from '../../model/summary.ts'
+import type { Summary } from '../../model/repair/summary.ts'
 import type { Completion, Durability, RecordStore, Recount, StoreFigures, StorePage } from '../../storage/record-store.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { FinishedSpan } from '../../runtime/finished-span.ts'
+import type { FinishedSpan } from '../../runtime/tracing/finished-span.ts'
 
 type Attributes = FinishedSpan['attributes']
 

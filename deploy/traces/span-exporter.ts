@@ -1,8 +1,8 @@
 import { limits } from '../../model/limits.ts'
-import type { Cancellable, Clock } from '../../runtime/clock.ts'
-import type { FinishedSpan, SpanSink } from '../../runtime/finished-span.ts'
+import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
+import type { FinishedSpan, SpanSink } from '../../runtime/tracing/finished-span.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Counter, Metrics } from '../../runtime/metrics.ts'
+import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
 
 /** A receiver may reject some spans of every other batch, so that is logged once in this time. */
 const rejectionLogMs = 3_600_000

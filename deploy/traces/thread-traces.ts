@@ -1,9 +1,9 @@
 import { DoorTraces } from '../../api/door-traces.ts'
-import type { SpanSink } from '../../runtime/finished-span.ts'
+import type { SpanSink } from '../../runtime/tracing/finished-span.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Metrics } from '../../runtime/metrics.ts'
+import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { systemRandom } from '../../runtime/random.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
 import type { CommonSettings } from '../threads/thread-settings.ts'
 

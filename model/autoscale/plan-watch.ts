@@ -1,6 +1,6 @@
-import type { Member } from '../membership.ts'
-import { planIn, progressOf } from '../plan.ts'
-import type { StagedChange } from '../staged-plan.ts'
+import type { Member } from '../membership/membership.ts'
+import { planIn, progressOf } from '../moves/plan.ts'
+import type { StagedChange } from '../moves/staged-plan.ts'
 
 /** A plan that the autoscaler has submitted: joins, or one leave. */
 export interface Submitted {

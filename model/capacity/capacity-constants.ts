@@ -20,14 +20,14 @@ const idleMeshes = 'meshes of 12 and 30 bare nats-servers'
  * values. Times depend on the machine on which they were measured; replace them with your own.
  */
 export const capacityConstants = Object.freeze({
-  pageBytes: constant(4_096, 'B', 'a page of LMDB', 'storage/table.ts, mdb_stat'),
+  pageBytes: constant(4_096, 'B', 'a page of LMDB', 'storage/table/table.ts, mdb_stat'),
   pageHeaderBytes: constant(16, 'B', 'of a page that LMDB keeps for itself', 'LMDB, mdb.c: PAGEHDRSZ'),
   nodeBytes: constant(10, 'B', 'a pair’s place in a page: header and pointer', 'LMDB, mdb.c: NODESIZE and indx_t'),
   keyBytes: constant(
     10,
     'B',
     'beside the key: partition 2, a bucket’s name of 7 and the byte behind it',
-    'model/key.ts, storage/table.ts'
+    'model/key.ts, storage/table/table.ts'
   ),
   ascendingFill: constant(
     0.91,
@@ -45,13 +45,13 @@ export const capacityConstants = Object.freeze({
     39,
     'B',
     'beside the value: header 6, and a key’s version with one vector entry, one dot, flags and time',
-    'storage/record.ts, model/siblings-codec.ts; test/model/capacity/capacity-constants.test.ts counts it'
+    'storage/records/record.ts, model/versions/siblings-codec.ts; test/model/capacity/capacity-constants.test.ts counts it'
   ),
   vectorEntryBytes: constant(
     10,
     'B',
     'a further replica that has minted a version of the key',
-    'model/dot-codec.ts; counted by the same test'
+    'model/versions/dot-codec.ts; counted by the same test'
   ),
   fencePages: constant(1, 'pages', 'of spacers behind each partition', 'docs/storage.md, The files'),
   copiesOfTouched: constant(
@@ -101,7 +101,7 @@ export const capacityConstants = Object.freeze({
     'memory table of a data thread at most',
     'model/limits.ts: memoryTableBytesMax'
   ),
-  treeBytes: constant(1_024, 'B', 'the top of a partition’s Merkle tree, whatever its size', 'model/summary.ts'),
+  treeBytes: constant(1_024, 'B', 'the top of a partition’s Merkle tree, whatever its size', 'model/repair/summary.ts'),
   joinPairUs: constant(18, 'µs', 'that a joining host needs for a pair', muchData),
   joinByteUs: constant(0.07, 'µs/B', 'more for each byte of key and value', muchData),
   routeBytes: constant(370_000, 'B', 'a route of a nats-server', idleMeshes),

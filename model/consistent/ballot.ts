@@ -1,7 +1,7 @@
-import type { Sibling } from '../siblings.ts'
-import { deflatedMark, isDeflated } from '../value-coding.ts'
-import { familyMarks, familyOf } from '../version-family.ts'
-import type { Dot, VnodeId } from '../version-vector.ts'
+import type { Sibling } from '../versions/siblings.ts'
+import { deflatedMark, isDeflated } from '../versions/value-coding.ts'
+import { familyMarks, familyOf } from '../versions/version-family.ts'
+import type { Dot, VnodeId } from '../versions/version-vector.ts'
 
 /**
  * Orders the versions of a key in a consistent bucket: by round, then by dot. A host that wants to decide a key picks a round

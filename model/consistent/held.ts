@@ -1,7 +1,7 @@
 import { type CausalContext, emptyContext, withCounter, withDot } from '../causal-context.ts'
-import { merge, type Sibling, type Siblings, write } from '../siblings.ts'
-import { contextOfBytes, holdsAllOf, type SiblingsOutline } from '../siblings-codec.ts'
-import { counterOf, type Dot } from '../version-vector.ts'
+import { merge, type Sibling, type Siblings, write } from '../versions/siblings.ts'
+import { contextOfBytes, holdsAllOf, type SiblingsOutline } from '../versions/siblings-codec.ts'
+import { counterOf, type Dot } from '../versions/version-vector.ts'
 import {
   type Ballot,
   ballotOf,

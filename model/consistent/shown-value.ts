@@ -1,7 +1,7 @@
 import { type CausalContext, emptyContext } from '../causal-context.ts'
-import { emptySiblings, type Sibling, type Siblings } from '../siblings.ts'
-import { digestOf, encodeSiblings } from '../siblings-codec.ts'
-import { counterOf, type VnodeId } from '../version-vector.ts'
+import { emptySiblings, type Sibling, type Siblings } from '../versions/siblings.ts'
+import { digestOf, encodeSiblings } from '../versions/siblings-codec.ts'
+import { counterOf, type VnodeId } from '../versions/version-vector.ts'
 import { withoutBallot } from './ballot.ts'
 
 /**

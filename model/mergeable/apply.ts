@@ -2,8 +2,8 @@ import * as contexts from '../causal-context.ts'
 import type { CausalContext } from '../causal-context.ts'
 import { nextModifiedMs } from '../consistent/shown-value.ts'
 import { type Fault, fault } from '../fault.ts'
-import { merge, newest, type Sibling, type Siblings } from '../siblings.ts'
-import { epochOf, standInEpochs, uidOf, type VnodeId } from '../version-vector.ts'
+import { merge, newest, type Sibling, type Siblings } from '../versions/siblings.ts'
+import { epochOf, standInEpochs, uidOf, type VnodeId } from '../versions/version-vector.ts'
 import {
   type AppliedIds,
   isSameId,

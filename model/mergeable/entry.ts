@@ -1,9 +1,9 @@
-import type { Sibling } from '../siblings.ts'
-import { MalformedBytes } from '../dot-codec.ts'
+import type { Sibling } from '../versions/siblings.ts'
+import { MalformedBytes } from '../versions/dot-codec.ts'
 import type { AppliedIds } from './applied-ids.ts'
 import { decodeLog, encodeLog, joinedLog, type MutationLog } from './mutation-log.ts'
-import { MalformedValue, plainType, plainVersion } from '../value-coding.ts'
-import { familyMarks, familyOf } from '../version-family.ts'
+import { MalformedValue, plainType, plainVersion } from '../versions/value-coding.ts'
+import { familyMarks, familyOf } from '../versions/version-family.ts'
 
 /**
  * One part of a mergeable value. Each part is a version of the key with a dot of its own. Replicas merge the parts like any

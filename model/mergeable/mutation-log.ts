@@ -1,6 +1,6 @@
-import { type Cursor, MalformedBytes, readVarint, varintLength, writeVarint } from '../dot-codec.ts'
+import { type Cursor, MalformedBytes, readVarint, varintLength, writeVarint } from '../versions/dot-codec.ts'
 import { hash53, hashOfText } from '../hash.ts'
-import type { VnodeId } from '../version-vector.ts'
+import type { VnodeId } from '../versions/version-vector.ts'
 import { isSameId, type MutationId } from './applied-ids.ts'
 import type { Step } from './mutation.ts'
 

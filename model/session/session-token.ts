@@ -1,7 +1,7 @@
-import { MalformedBytes, readVarint, varintLength, writeVarint, type Cursor } from '../dot-codec.ts'
+import { MalformedBytes, readVarint, varintLength, writeVarint, type Cursor } from '../versions/dot-codec.ts'
 import { type Fault, fault, isFault } from '../fault.ts'
 import { hash32 } from '../hash.ts'
-import type { Dot } from '../version-vector.ts'
+import type { Dot } from '../versions/version-vector.ts'
 import { anyOwner, Session } from './session.ts'
 
 /** Maximum number of characters in a token, or in any text that a client sends in its place. */

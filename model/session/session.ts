@@ -1,8 +1,8 @@
 import { type CausalContext, covers } from '../causal-context.ts'
 import { hash32 } from '../hash.ts'
 import type { Key } from '../key.ts'
-import type { Siblings } from '../siblings.ts'
-import { type Dot, isSameDot } from '../version-vector.ts'
+import type { Siblings } from '../versions/siblings.ts'
+import { type Dot, isSameDot } from '../versions/version-vector.ts'
 
 const markSeed = 0x5e55_1011
 const markBits = 64

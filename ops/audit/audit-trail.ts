@@ -1,6 +1,6 @@
 import type { Act, Audit, Refusal } from '../../model/audit/audit.ts'
 import type { AuditNote } from '../../model/audit/audit-note.ts'
-import type { Clock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
 import { CountedLines } from '../log/counted-lines.ts'
 
 const secretNames = /token|secret|password|credential/i

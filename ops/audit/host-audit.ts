@@ -9,11 +9,11 @@ import {
   type AuditQuery
 } from '../../model/audit/audit-note.ts'
 import { limits } from '../../model/limits.ts'
-import type { Clock } from '../../runtime/clock.ts'
-import { errorOf, errorText } from '../../runtime/crash.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
+import { errorOf, errorText } from '../../runtime/supervision/crash.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Counter, Metrics } from '../../runtime/metrics.ts'
-import { AuditFiles } from '../../storage/audit-files.ts'
+import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
+import { AuditFiles } from '../../storage/directory/audit-files.ts'
 
 export interface HostAuditOptions {
   /** Data directory of the host. */

@@ -1,6 +1,6 @@
 import { AuditTrail } from './audit-trail.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
-import type { Seat } from '../../runtime/worker-thread.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
+import type { Seat } from '../../runtime/threads/worker-thread.ts'
 
 /** Name under which threads send entries to the main thread. */
 export const auditNote = 'audit-note'

@@ -1,7 +1,7 @@
 import type { GroupName } from '../../actors/feed/group-protocol.ts'
 import { classesHash } from '../../actors/ring/key-classes.ts'
 import { printable } from '../../api/wording.ts'
-import type { Clock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
 import type { CutBegun } from './backup.ts'
 import { WorkFailure } from '../work-failure.ts'
 import { BackupJournal } from './backup-journal.ts'

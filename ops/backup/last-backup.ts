@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Clock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Metrics } from '../../runtime/metrics.ts'
-import { replaceFileLater } from '../../storage/durable-file.ts'
+import type { Metrics } from '../../runtime/metrics/metrics.ts'
+import { replaceFileLater } from '../../storage/directory/durable-file.ts'
 
 /**
  * When the last good backup that this host heard of began. The file `last-backup` in the data directory keeps the time over a

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { KeyClasses } from '../../actors/ring/key-classes.ts'
-import { MalformedBytes } from '../../model/dot-codec.ts'
+import { MalformedBytes } from '../../model/versions/dot-codec.ts'
 import { BackupDirectory } from './backup-directory.ts'
 import type { Manifest, PartCut } from './manifest.ts'
 import { recordsOfPart } from './part-records.ts'

@@ -1,6 +1,6 @@
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
-import type { RestoreMessage } from '../../actors/vnode/floor-protocol.ts'
+import type { RestoreMessage } from '../../actors/vnode/deletes/floor-protocol.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { wireOfAll, wireOfRecovery } from '../../model/wire-version.ts'
 import { leastW, tryVnode } from './backup.ts'

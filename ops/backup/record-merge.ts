@@ -3,11 +3,11 @@ import { counterSeen, covers } from '../../model/causal-context.ts'
 import { hasBallot } from '../../model/consistent/ballot.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import { shownContext } from '../../model/consistent/shown-value.ts'
-import { isErased } from '../../model/erasure.ts'
+import { isErased } from '../../model/deletes/erasure.ts'
 import { bucketOf } from '../../model/key.ts'
 import { isEntry } from '../../model/mergeable/entry.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
-import { emptySiblings, hasVersion, isDeleted, merge, newest, relation, type Siblings } from '../../model/siblings.ts'
+import { emptySiblings, hasVersion, isDeleted, merge, newest, relation, type Siblings } from '../../model/versions/siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
 import {
   deleteSeen,

@@ -1,8 +1,8 @@
 import { ClassLookup, classesFrom, classesIn, type KeyClasses } from '../../actors/ring/key-classes.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import type { Key } from '../../model/key.ts'
-import { MerkleTree } from '../../model/merkle-tree.ts'
-import { digestOf } from '../../model/siblings-codec.ts'
+import { MerkleTree } from '../../model/repair/merkle-tree.ts'
+import { digestOf } from '../../model/versions/siblings-codec.ts'
 import type { CutTree, Manifest } from './manifest.ts'
 
 /** The Merkle trees that a vnode with these records would have, one for each class of keys. */

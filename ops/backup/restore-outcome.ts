@@ -1,6 +1,6 @@
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { Key } from '../../model/key.ts'
-import type { Siblings } from '../../model/siblings.ts'
+import type { Siblings } from '../../model/versions/siblings.ts'
 
 export interface RestoreRecord {
   readonly key: Key

@@ -1,10 +1,10 @@
-import type { ConnectedClient } from '../../bus/connected-client.ts'
+import type { ConnectedClient } from '../../bus/links/connected-client.ts'
 import type { BusiestShown } from '../../actors/membership/host-protocol.ts'
 import { LoadHistory, type NamedLoad, noLoad, placesWith, sumOf } from '../../model/busiest/load-history.ts'
 import { type Load, loadOf, type LoadsTaken } from '../../model/busiest/load-counts.ts'
 import { limits } from '../../model/limits.ts'
-import type { Cancellable, Clock } from '../../runtime/clock.ts'
-import type { Metrics } from '../../runtime/metrics.ts'
+import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
+import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import type { ClientLoad, ThreadLoad } from './thread-load.ts'
 
 export interface BusiestWatchOptions {

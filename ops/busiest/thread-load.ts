@@ -1,6 +1,6 @@
 import type { Address } from '../../bus/bus.ts'
-import type { ConnectedClient } from '../../bus/connected-client.ts'
-import { clientInbox } from '../../bus/subject.ts'
+import type { ConnectedClient } from '../../bus/links/connected-client.ts'
+import { clientInbox } from '../../bus/subjects/subject.ts'
 import type { Load, LoadCounts, LoadsTaken } from '../../model/busiest/load-counts.ts'
 import type { RequestLoads } from '../../model/busiest/request-loads.ts'
 

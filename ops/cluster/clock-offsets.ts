@@ -1,6 +1,6 @@
 import type { ClocksReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { refTo, addressOf, type Message, threadAddressOf } from '../../bus/bus.ts'
-import { isClockApart } from '../../model/clock-offset.ts'
+import { isClockApart } from '../../model/membership/clock-offset.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 

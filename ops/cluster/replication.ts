@@ -1,10 +1,10 @@
 import type { CoordinatorMessage } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { OwedListed } from '../../actors/coordinator/datacenters/adopt-protocol.ts'
-import type { OwedMessage, OwedReply } from '../../actors/vnode/owed-protocol.ts'
+import type { OwedMessage, OwedReply } from '../../actors/vnode/repair/owed-protocol.ts'
 import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { bucketOf, type Key, keyBytesOf } from '../../model/key.ts'
-import { owedTagOf } from '../../model/owed.ts'
+import { owedTagOf } from '../../model/repair/owed.ts'
 import { badRequest, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 

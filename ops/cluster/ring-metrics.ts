@@ -1,5 +1,5 @@
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
-import type { Metrics } from '../../runtime/metrics.ts'
+import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { partitionsAtRisk } from './ring-quorum.ts'
 
 const states: readonly HostView['state'][] = ['joining', 'up', 'leaving', 'suspect', 'down']

@@ -1,6 +1,6 @@
 import type { GroupStatus } from '../../actors/feed/group-protocol.ts'
-import { MetricRegistry, type MetricSnapshot } from '../../runtime/metrics.ts'
-import { prometheusText } from '../../runtime/prometheus.ts'
+import { MetricRegistry, type MetricSnapshot } from '../../runtime/metrics/metrics.ts'
+import { prometheusText } from '../../runtime/metrics/prometheus.ts'
 
 /** The labels of groups that the caller may not see. Alerts thus work for a user without grants. */
 const others = Object.freeze({ bucket: '_others', group: '_others' })

@@ -1,8 +1,8 @@
 import { type DiskGrowth, FigureHistory, type HistoryShown } from '../../model/history/figure-history.ts'
 import { backgroundBetween, figuresBetween, type HostTotals, noTotals } from '../../model/history/host-totals.ts'
 import { limits } from '../../model/limits.ts'
-import type { Cancellable, Clock } from '../../runtime/clock.ts'
-import { type Metrics, silentMetrics } from '../../runtime/metrics.ts'
+import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
+import { type Metrics, silentMetrics } from '../../runtime/metrics/metrics.ts'
 
 /** Samples the figures of this host at a fixed interval, and keeps the last hour of samples. */
 export class HostHistory {

@@ -1,7 +1,7 @@
 import { faultStatus } from '../../model/fault.ts'
 import type { Buckets, HostTotals } from '../../model/history/host-totals.ts'
-import { mergedMetrics } from '../../runtime/merged-metrics.ts'
-import type { MetricSnapshot, SeriesSnapshot } from '../../runtime/metrics.ts'
+import { mergedMetrics } from '../../runtime/metrics/merged-metrics.ts'
+import type { MetricSnapshot, SeriesSnapshot } from '../../runtime/metrics/metrics.ts'
 
 const overload = 'overloaded'
 /** On this code the client tries another host. Every direct get receives it for ten minutes after a host comes back. */

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import type { RouteOptions } from 'fastify'
-import type { ParcelPair } from '../../actors/vnode/parcel.ts'
+import type { ParcelPair } from '../../actors/vnode/moves/parcel.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'

@@ -6,7 +6,7 @@ import type { ListingQuery } from '../../api/listing/listing-query.ts'
 import { readingOf } from '../../api/reading.ts'
 import { type Access, knowsKeys, mayUse } from '../../model/access/access.ts'
 import { type Key, keyBytesOf, keyOf, lockBucket } from '../../model/key.ts'
-import { claimIn } from '../../model/lock-holder.ts'
+import { claimIn } from '../../model/consistent/lock-holder.ts'
 import { keyPartOf } from '../../api/request-members.ts'
 
 export interface LockShown {

@@ -1,5 +1,5 @@
 import { RepeatedLines, type Repetition } from './repeated-lines.ts'
-import type { Cancellable, Clock } from '../../runtime/clock.ts'
+import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
 
 /** Counts repeated lines, and writes the counts when they are due. The timer runs only while lines are repeating. */
 export class CountedLines<L extends { readonly atMs: number }> {

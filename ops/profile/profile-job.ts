@@ -1,5 +1,5 @@
 import { limits } from '../../model/limits.ts'
-import { type CpuProfile, profileTableOf, type ProfileTable } from '../../runtime/cpu-profile.ts'
+import { type CpuProfile, profileTableOf, type ProfileTable } from '../../runtime/inspection/cpu-profile.ts'
 
 /** Folder of the compiled files. Source locations in a profile are relative to it. */
 const home = new URL('../..', import.meta.url).href

@@ -1,4 +1,4 @@
-import type { CallFrame } from '../../runtime/cpu-profile.ts'
+import type { CallFrame } from '../../runtime/inspection/cpu-profile.ts'
 import { positionInModule } from './bundle-positions.ts'
 
 /** Request from the main thread to the thread that is profiled. */

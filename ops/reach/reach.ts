@@ -2,7 +2,7 @@ import type { HostConnections } from '../../actors/membership/host-protocol.ts'
 import type { ProbesReach, ReachedMember } from '../../actors/membership/reach-protocol.ts'
 import type { HostView } from '../../actors/ring/ring-view.ts'
 import { limits } from '../../model/limits.ts'
-import type { PeerConnection } from '../../model/peer-connection.ts'
+import type { PeerConnection } from '../../model/membership/peer-connection.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { answered, askHost } from '../host-questions.ts'
 

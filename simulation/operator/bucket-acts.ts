@@ -1,7 +1,7 @@
 import type { PropertyChanges } from '../../model/bucket-properties.ts'
 import { keyOfText, keyText } from '../../model/key.ts'
 import { holdsLog } from '../../model/mergeable/entry.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { answered } from '../../ops/host-questions.ts'
 import { pick } from './act.ts'
 import { without } from './expected.ts'

@@ -1,7 +1,7 @@
 import { entryOf } from '../../actors/ring/bucket-table.ts'
 import { bucketDefaults, type PropertyChanges } from '../../model/bucket-properties.ts'
 import { bucketOf, type Key, keyOfText, keyText } from '../../model/key.ts'
-import type { Sibling } from '../../model/siblings.ts'
+import type { Sibling } from '../../model/versions/siblings.ts'
 import type { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
 import { answered } from '../../ops/host-questions.ts'

@@ -1,7 +1,7 @@
 import type { Message, Ref, ThreadAddress } from '../../bus/bus.ts'
 import type { ActorSpec, ChildSpec, Context, TimerId } from '../../runtime/actor.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Metrics } from '../../runtime/metrics.ts'
+import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { digestOfValues } from './digest.ts'
 import { type RecordedResources, standsFor } from './recorded-resources.ts'
 import type { Recorder } from './recorder.ts'

@@ -1,5 +1,5 @@
 import { Writer } from '../../bus/codec.ts'
-import { errorOf, errorText } from '../../runtime/crash.ts'
+import { errorOf, errorText } from '../../runtime/supervision/crash.ts'
 import { entryTags, resultTags, type StepHead, toMicroseconds } from './recorded-steps.ts'
 import { NameWriter, writeValue } from './value-codec.ts'
 

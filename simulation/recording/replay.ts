@@ -1,6 +1,6 @@
 import type { ThreadAddress } from '../../bus/bus.ts'
 import type { AnyBehaviour } from '../../runtime/actor.ts'
-import { errorOf, errorText } from '../../runtime/crash.ts'
+import { errorOf, errorText } from '../../runtime/supervision/crash.ts'
 import { ReplayedAnswers, Unanswered } from './replayed-answers.ts'
 import { ReplayedContext, type ReplayedMessage } from './replayed-context.ts'
 import { ReplayedResources } from './replayed-resources.ts'

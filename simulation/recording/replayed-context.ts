@@ -1,7 +1,7 @@
 import { addressOf, hostOf, type Message, type Ref, refTo, type ThreadAddress } from '../../bus/bus.ts'
 import type { ChildSpec, Context, TimerId } from '../../runtime/actor.ts'
 import { type Log, silentLog } from '../../runtime/log.ts'
-import { type Metrics, silentMetrics } from '../../runtime/metrics.ts'
+import { type Metrics, silentMetrics } from '../../runtime/metrics/metrics.ts'
 import { digestOfValues } from './digest.ts'
 import type { ReplayedAnswers } from './replayed-answers.ts'
 import { markStandIn } from './replayed-resources.ts'

@@ -1,4 +1,4 @@
-import type { ActorCell } from '../../runtime/actor-cell.ts'
+import type { ActorCell } from '../../runtime/scheduling/actor-cell.ts'
 import type { ActorSystem } from '../../runtime/actor-system.ts'
 import type { ActorSpec } from '../../runtime/actor.ts'
 import { recordedBehaviour } from './recorded-behaviour.ts'

@@ -1,6 +1,6 @@
 import { type Key, keyText, systemKeysEnd } from '../../model/key.ts'
-import { relation, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { relation, type Siblings } from '../../model/versions/siblings.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { siblingsText } from '../store-check.ts'
 
 /**

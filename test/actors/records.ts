@@ -1,5 +1,5 @@
-import type { Sibling } from '../../model/siblings.ts'
-import { encodeSiblings } from '../../model/siblings-codec.ts'
+import type { Sibling } from '../../model/versions/siblings.ts'
+import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 
 /** An encoded record with a single version: the first write to its key. */
 export function recordOf(vnode: number, counter: number, change: Partial<Sibling> = {}): Uint8Array {

@@ -8,7 +8,7 @@ import { chooseCut, nextCutId } from '../../ops/backup/cut-choice.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
 import { planPrune, prune } from '../../ops/backup/prune.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 

@@ -2,7 +2,7 @@ import t from 'tap'
 import { PauseWatch, timeoutAfter } from '../../api/client/blocked-time.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { keyOfText } from '../../model/key.ts'
-import { type Clock, pause } from '../../runtime/clock.ts'
+import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { acceptAll, Coordinators, putOf, rejection, type RequestHandler } from './client-coordinators.ts'
 import { view } from './client-store-rig.ts'
 

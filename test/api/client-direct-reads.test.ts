@@ -4,7 +4,7 @@ import type { Peeked } from '../../actors/vnode/peek-protocol.ts'
 import type { Message } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
-import { digestOf } from '../../model/siblings-codec.ts'
+import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { recordOf } from '../actors/records.ts'
 import { Coordinators, got, ringOf } from './client-coordinators.ts'
 

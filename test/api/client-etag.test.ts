@@ -1,6 +1,6 @@
 import t from 'tap'
 import { etagOf } from '../../api/reading.ts'
-import { digestOf } from '../../model/siblings-codec.ts'
+import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { recordOf } from '../actors/records.ts'
 import fc from '../properties.ts'
 

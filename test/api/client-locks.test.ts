@@ -5,8 +5,8 @@ import { testStore } from '../../deploy/testing/test-store.ts'
 import { shownContext, shownDigest, shownRecord } from '../../model/consistent/shown-value.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText, lockBucket } from '../../model/key.ts'
-import { encodeSiblings } from '../../model/siblings-codec.ts'
-import { VirtualClock } from '../../runtime/virtual-clock.ts'
+import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 
 const lost = fault('timeout', 'no reply', { outcome: 'indeterminate' })
 const taken = (code: 'key_exists' | 'precondition_failed') => fault(code, 'held', { etag: '"1"', retryAfterMs: 4_000 })

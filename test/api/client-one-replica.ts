@@ -2,8 +2,8 @@ import type { StoreRequest } from '../../actors/coordinator/coordinator-protocol
 import { emptyContext } from '../../model/causal-context.ts'
 import { fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
-import { contextAfterWrite, emptySiblings, isDeleted, write, type Siblings } from '../../model/siblings.ts'
-import { digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
+import { contextAfterWrite, emptySiblings, isDeleted, write, type Siblings } from '../../model/versions/siblings.ts'
+import { digestOf, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { RequestHandler } from './client-coordinators.ts'
 
 /** A single replica with real versions and contexts, for the coordinators of a test. */

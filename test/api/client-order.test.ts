@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import t from 'tap'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { type Key, positionOf } from '../../model/key.ts'
-import { pause } from '../../runtime/clock.ts'
+import { pause } from '../../runtime/time/clock.ts'
 import { acceptAll, rejection } from './client-coordinators.ts'
 import { storeRig } from './client-store-rig.ts'
 

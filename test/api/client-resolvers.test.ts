@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import type { MergeFailure } from '../../api/client/resolvers.ts'
-import type { VirtualClock } from '../../runtime/virtual-clock.ts'
+import type { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { storeRig } from './client-store-rig.ts'
 
 type Cart = readonly string[]

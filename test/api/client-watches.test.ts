@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import { ClusterConnection } from '../../api/client/cluster-connection.ts'
 import type { WatchGap } from '../../api/client/watch.ts'
-import type { NatsServer } from '../../bus/nats-server.ts'
+import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { natsServerFor, ownPorts } from '../bus/nats-fixture.ts'
 import { until } from '../runtime/until.ts'
 import { natsRig, type NatsRig } from './nats-rig.ts'

@@ -3,7 +3,7 @@ import type { Got, PutRequest } from '../../actors/coordinator/coordinator-proto
 import { gotReply } from '../../api/nats/kv-reply.ts'
 import { isFault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
-import { deflated, isDeflatable, type TypedValue } from '../../model/value-coding.ts'
+import { deflated, isDeflatable, type TypedValue } from '../../model/versions/value-coding.ts'
 import { recordOf } from '../actors/records.ts'
 import { got } from './client-coordinators.ts'
 import { storeRig, view } from './client-store-rig.ts'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
-import { arrivalOf } from '../../model/ring-change.ts'
+import { arrivalOf } from '../../model/moves/ring-change.ts'
 import { movesShown } from '../../ops/plans/moves.ts'
 import { withHostChanges } from '../actors/host-views.ts'
 import { httpRig, problemOf } from './http-rig.ts'

@@ -2,7 +2,7 @@ import { connect, type AddressInfo, type Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import t, { type Test } from 'tap'
 import type { HttpSettings } from '../../api/http/settings.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { until } from '../runtime/until.ts'
 import { httpRig, rawAnswer } from './http-rig.ts'
 

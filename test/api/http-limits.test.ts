@@ -1,7 +1,7 @@
 import { get, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
-import { MetricRegistry } from '../../runtime/metrics.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { until } from '../runtime/until.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 import { clusterToken, gateFor, userWith } from './user-tokens.ts'

@@ -1,7 +1,7 @@
 import { fastify } from 'fastify'
 import t from 'tap'
 import { measureRequests } from '../../api/http/http-door.ts'
-import { MetricRegistry, metricSeriesMax } from '../../runtime/metrics.ts'
+import { MetricRegistry, metricSeriesMax } from '../../runtime/metrics/metrics.ts'
 
 t.test('HTTP metrics: more routes than a metric can have series → the last ones are counted together as `other`', async t => {
   const app = fastify()

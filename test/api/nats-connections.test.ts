@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import t from 'tap'
-import { Endpoint } from '../../bus/endpoint.ts'
+import { Endpoint } from '../../bus/links/endpoint.ts'
 import { natsRig } from './nats-rig.ts'
 
 interface Client {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { fault } from '../../model/fault.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { undeliveredMessage } from '../../runtime/signal.ts'
+import { undeliveredMessage } from '../../runtime/scheduling/signal.ts'
 import { natsRig } from './nats-rig.ts'
 import { code, header } from './raw-nats-client.ts'
 

@@ -1,7 +1,7 @@
 import { createConnection } from 'node:net'
 import { connect, errors, headers, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'
-import { clientsAtServers } from '../../bus/connected-client.ts'
+import { clientsAtServers } from '../../bus/links/connected-client.ts'
 import { limits } from '../../model/limits.ts'
 import { until } from '../runtime/until.ts'
 import { kvDoorContract } from './kv-door-contract.ts'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { HostView } from '../../actors/ring/ring-view.ts'
 import { observeRing } from '../../ops/cluster/ring-metrics.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { withHostChanges } from '../actors/host-views.ts'
 import { ringOfHosts } from './small-store.ts'
 

@@ -1,7 +1,7 @@
 import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { writeConfigFile } from '../../bus/nats-server.ts'
+import { writeConfigFile } from '../../bus/server/nats-server.ts'
 import { folderFor } from './nats-fixture.ts'
 
 t.test('config file: no new file can be made → overwritten within its size; a longer text changes nothing', async t => {

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { connect as connectTls, type SecureVersion } from 'node:tls'
 import t from 'tap'
-import { Endpoint } from '../../bus/endpoint.ts'
+import { Endpoint } from '../../bus/links/endpoint.ts'
 import { issue, type Issued } from '../deploy/certificate-files.ts'
 
 /** Logs in at the endpoint. @returns whether it answered a PING; false if it closed the connection */

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { codecRegistry, Writer } from '../../bus/codec.ts'
-import { magic, version } from '../../bus/frame.ts'
-import { Inbox } from '../../bus/inbox.ts'
+import { magic, version } from '../../bus/encoding/frame.ts'
+import { Inbox } from '../../bus/delivery/inbox.ts'
 
 t.test('a frame of a million empty messages → the rest is dropped after a few, instead of an error for each', async t => {
   const errors: Error[] = []

@@ -1,7 +1,7 @@
 import { connect } from 'nats'
 import t, { type Test } from 'tap'
-import { Interest } from '../../bus/interest.ts'
-import type { NatsServer } from '../../bus/nats-server.ts'
+import { Interest } from '../../bus/nats/interest.ts'
+import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { until } from '../runtime/until.ts'
 import { natsServerFor, ownPorts } from './nats-fixture.ts'
 

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert/strict'
 import t from 'tap'
-import { type LinkCommands, LinkParser, LinkProtocolError } from '../../bus/link-parser.ts'
+import { type LinkCommands, LinkParser, LinkProtocolError } from '../../bus/links/link-parser.ts'
 import { limits } from '../../model/limits.ts'
 import fc from '../properties.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { addressOf, type Bus, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
-import { MemoryNetwork, type MemoryNetworkOptions } from '../../bus/memory-bus.ts'
+import { MemoryNetwork, type MemoryNetworkOptions } from '../../bus/memory/memory-bus.ts'
 import { busContract } from '../contract/bus-contract.ts'
 import { type BusHarness, contractCodec, envelopeTo, numberedMessage, Recorder } from '../contract/bus-harness.ts'
 

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { claimBasePort } from '../../bench/peers/free-ports.ts'
-import { findNatsServer } from '../../bus/nats-binary.ts'
-import type { NatsPorts } from '../../bus/nats-config.ts'
-import { NatsServer, type NatsServerOptions } from '../../bus/nats-server.ts'
+import { findNatsServer } from '../../bus/server/nats-binary.ts'
+import type { NatsPorts } from '../../bus/server/nats-config.ts'
+import { NatsServer, type NatsServerOptions } from '../../bus/server/nats-server.ts'
 
 export const anyPorts = Object.freeze({ client: -1, route: -1, monitor: -1 })
 

@@ -1,6 +1,6 @@
 // test: slow
 import t from 'tap'
-import type { NatsServer } from '../../bus/nats-server.ts'
+import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { freeBasePort, until } from '../cluster/cluster-rig.ts'
 import { proxyTo } from './proxies.ts'
 import { natsServerFor } from './nats-fixture.ts'

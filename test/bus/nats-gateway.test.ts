@@ -1,5 +1,5 @@
 import t from 'tap'
-import { natsConfigText } from '../../bus/nats-config.ts'
+import { natsConfigText } from '../../bus/server/nats-config.ts'
 
 const credentials = (user: string) => ({ user, password: 'secret' })
 const base = {

@@ -1,7 +1,7 @@
 /*
  * A minimal host process for a test to kill. It starts a nats-server in the given folder, prints its pid and port, and waits.
  */
-import { NatsServer } from '../../bus/nats-server.ts'
+import { NatsServer } from '../../bus/server/nats-server.ts'
 import { anyPorts, natsBinary } from './nats-fixture.ts'
 
 const server = await NatsServer.start({

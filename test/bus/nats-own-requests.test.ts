@@ -1,8 +1,8 @@
 import { connect, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'
-import type { NatsGateway } from '../../bus/nats-gateway.ts'
-import type { NatsServer } from '../../bus/nats-server.ts'
-import { ownRequests, passedOnRequests, requestKinds, requestWildcard } from '../../bus/subject.ts'
+import type { NatsGateway } from '../../bus/server/nats-gateway.ts'
+import type { NatsServer } from '../../bus/server/nats-server.ts'
+import { ownRequests, passedOnRequests, requestKinds, requestWildcard } from '../../bus/subjects/subject.ts'
 import { until } from '../cluster/cluster-rig.ts'
 import { natsServerFor } from './nats-fixture.ts'
 

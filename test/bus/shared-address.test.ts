@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type Address, addressOf, sharedAddressOf } from '../../bus/bus.ts'
-import { clientThread } from '../../bus/subject.ts'
+import { clientThread } from '../../bus/subjects/subject.ts'
 import fc from '../properties.ts'
 
 const secret = '0123456789abcdef0123456789abcdef'

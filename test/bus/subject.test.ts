@@ -12,7 +12,7 @@ import {
   threadSubscriptions,
   undeliveredSubject,
   undeliveredBatch
-} from '../../bus/subject.ts'
+} from '../../bus/subjects/subject.ts'
 import fc from '../properties.ts'
 
 const thread = threadAddressOf('a', 'data-0')

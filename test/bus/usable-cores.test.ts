@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os'
 import t from 'tap'
-import { usableCores } from '../../bus/usable-cores.ts'
+import { usableCores } from '../../bus/server/usable-cores.ts'
 
 const status = (list: string): string => `Name:\tnode\nCpus_allowed:\tff\nCpus_allowed_list:\t${list}\n`
 

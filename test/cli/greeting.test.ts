@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import type { Test } from 'tap'
 import t from 'tap'
-import { greetingOf, greetingServers, tlsFor } from '../../bus/server-search.ts'
+import { greetingOf, greetingServers, tlsFor } from '../../bus/nats/server-search.ts'
 import { ownPorts } from '../bus/nats-fixture.ts'
 
 /** Starts a TCP server on loopback. @returns its address */

@@ -1,5 +1,5 @@
 import { crc32c } from '../../cli/dumps/nats/s2-stream.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 
 /** An S2 stream of blocks that are not compressed. */
 export function s2(content: Buffer): Buffer {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { SlowRequestShown, SlowShown } from '../../ops/slow/slow.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 

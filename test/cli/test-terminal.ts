@@ -3,7 +3,7 @@ import { allCommands } from '../../cli/commands.ts'
 import type { Cluster, ClusterOptions } from '../../cli/connection/cluster.ts'
 import type { ClientEnvironment, Terminal } from '../../cli/terminal.ts'
 import type { SilentHost } from '../../cli/text/silent-host.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 
 /** A terminal that is not a screen, and records what is written to it. */
 export class TestTerminal implements Terminal {

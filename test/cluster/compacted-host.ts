@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
-import { tableFiles } from '../../storage/table.ts'
+import { tableFiles } from '../../storage/table/table.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 
 export async function compactedHost(t: Test, cluster: DevCluster): Promise<void> {

@@ -5,7 +5,7 @@ import type { DevCluster } from '../../deploy/dev.ts'
 import type { ProfileShown } from '../../ops/profile/profile.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { connect } from '../../api/client/client.ts'
-import type { CpuProfile } from '../../runtime/cpu-profile.ts'
+import type { CpuProfile } from '../../runtime/inspection/cpu-profile.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 

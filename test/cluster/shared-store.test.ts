@@ -14,7 +14,7 @@ import { runHost } from '../../deploy/host.ts'
 import { version } from '../../deploy/version.ts'
 import { type OpenOptions, openStore, type Store, type StoreError } from '../../index.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { PortExchange } from '../../runtime/port-bus.ts'
+import { PortExchange } from '../../runtime/threads/port-bus.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 
 const index = new URL('../../index.js', import.meta.url).href

@@ -1,6 +1,6 @@
 import type { Fault } from '../../model/fault.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
-import { Summary } from '../../model/summary.ts'
+import { Summary } from '../../model/repair/summary.ts'
 import type { Completion, Durability, RecordStore, Recount } from '../../storage/record-store.ts'
 
 /** What the contract suite needs of a store adapter: one disk, on which it opens one store after another. */

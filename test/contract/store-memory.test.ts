@@ -1,6 +1,6 @@
 import t from 'tap'
-import { MemoryStore } from '../../storage/memory-store.ts'
-import { VirtualDisk } from '../../storage/virtual-disk.ts'
+import { MemoryStore } from '../../storage/simulated/memory-store.ts'
+import { VirtualDisk } from '../../storage/simulated/virtual-disk.ts'
 import { storeContract } from './record-store-contract.ts'
 
 storeContract(t, async () => {

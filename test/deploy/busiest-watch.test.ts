@@ -1,11 +1,11 @@
 import t from 'tap'
-import type { ConnectedClient } from '../../bus/connected-client.ts'
+import type { ConnectedClient } from '../../bus/links/connected-client.ts'
 import { BusiestWatch } from '../../ops/busiest/busiest-watch.ts'
 import type { ThreadLoad } from '../../ops/busiest/thread-load.ts'
 import { noLoad } from '../../model/busiest/load-history.ts'
 import { limits } from '../../model/limits.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
-import { VirtualClock } from '../../runtime/virtual-clock.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 
 function rig(clientAt: (inbox: string) => ConnectedClient) {
   const clock = new VirtualClock()

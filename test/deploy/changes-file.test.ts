@@ -1,7 +1,7 @@
 import { readdirSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { ChangeList } from '../../actors/vnode/change-list.ts'
+import { ChangeList } from '../../actors/vnode/shared/change-list.ts'
 import { type ChangesPlace, restoreChanges, saveChanges } from '../../deploy/disk/changes-file.ts'
 import { keyOf } from '../../model/key.ts'
 import { silentLog } from '../../runtime/log.ts'

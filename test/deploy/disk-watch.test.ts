@@ -1,8 +1,8 @@
 import t from 'tap'
 import { DiskWatch } from '../../deploy/disk/disk-watch.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
-import { VirtualClock } from '../../runtime/virtual-clock.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 
 /** A disk of 100 bytes with the mark at 0.9. */
 async function rig() {

@@ -5,9 +5,9 @@ import type { HistoryFigure, IntervalFigures } from '../../model/history/host-to
 import { FigureHistory, type HistoryShown } from '../../model/history/figure-history.ts'
 import { figuresBetween, historyFigures, noTotals, quantileOf } from '../../model/history/host-totals.ts'
 import { limits } from '../../model/limits.ts'
-import { loopDelayBounds } from '../../runtime/event-loop-delay.ts'
-import { durationBounds, MetricRegistry } from '../../runtime/metrics.ts'
-import { VirtualClock } from '../../runtime/virtual-clock.ts'
+import { loopDelayBounds } from '../../runtime/metrics/event-loop-delay.ts'
+import { durationBounds, MetricRegistry } from '../../runtime/metrics/metrics.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 
 const intervalMs = limits.historyIntervalMs
 

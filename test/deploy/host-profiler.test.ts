@@ -4,10 +4,10 @@ import { summaryOf, type ThreadProfile } from '../../ops/profile/profile-summary
 import { profileThread } from '../../ops/profile/thread-profile.ts'
 import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { profileTableOf } from '../../runtime/cpu-profile.ts'
+import { profileTableOf } from '../../runtime/inspection/cpu-profile.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
-import { VirtualClock } from '../../runtime/virtual-clock.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 
 const table = profileTableOf({ nodes: [], startTime: 0, endTime: 0 }, 1)
 

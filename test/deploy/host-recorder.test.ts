@@ -5,8 +5,8 @@ import type { FoundActors, RecordOrder } from '../../deploy/inspection/thread-re
 import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { silentMetrics } from '../../runtime/metrics.ts'
-import { VirtualClock } from '../../runtime/virtual-clock.ts'
+import { silentMetrics } from '../../runtime/metrics/metrics.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { readRecording } from '../../simulation/recording/recording-file.ts'
 
 const bytesMax = limits.recordingBytesMin

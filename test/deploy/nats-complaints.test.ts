@@ -2,7 +2,7 @@ import t from 'tap'
 import { natsComplaints } from '../../deploy/nats/host-nats.ts'
 import { noAudit, type Refusal } from '../../model/audit/audit.ts'
 import { type Log, type LogFields, silentLog } from '../../runtime/log.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 
 t.test(
   'nats-server log: another host refuses connections → logged at debug level; other connection errors → as warnings',

@@ -6,10 +6,10 @@ import { setAsideIfHealed, watchSetAside } from '../../deploy/disk/set-aside.ts'
 import { startHost } from '../../deploy/host.ts'
 import { ReturningHost } from '../../deploy/returning-host.ts'
 import type { RunningHost } from '../../deploy/running-host.ts'
-import type { Member } from '../../model/membership.ts'
+import type { Member } from '../../model/membership/membership.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { memoryMembership } from '../../simulation/memory-host.ts'
-import { identityIn, openIdentity } from '../../storage/host-identity.ts'
+import { identityIn, openIdentity } from '../../storage/directory/host-identity.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 
 const healed = { state: 'removed', isHealed: true } as const

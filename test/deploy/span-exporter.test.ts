@@ -4,10 +4,10 @@ import { OtlpReceiver } from '../../deploy/traces/otlp-receiver.ts'
 import { otlpBody } from '../../deploy/traces/otlp-body.ts'
 import { SpanExporter, type SpanExporterOptions } from '../../deploy/traces/span-exporter.ts'
 import { limits } from '../../model/limits.ts'
-import type { FinishedSpan } from '../../runtime/finished-span.ts'
+import type { FinishedSpan } from '../../runtime/tracing/finished-span.ts'
 import type { Log, LogFields } from '../../runtime/log.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
-import { VirtualClock } from '../../runtime/virtual-clock.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { TraceReceiver } from './trace-receiver.ts'
 
 const span = (number: number): FinishedSpan => ({

@@ -1,7 +1,7 @@
 // npm run fuzz: tries the parsers of outside input with damaged and hostile inputs. See docs/testing.md.
 import { parseArgs } from 'node:util'
 import { Worker } from 'node:worker_threads'
-import { terminateThread } from '../../runtime/exit-guard.ts'
+import { terminateThread } from '../../runtime/threads/exit-guard.ts'
 import type { FuzzOrder, FuzzReport } from './fuzz-worker.ts'
 import { inputOf } from './fuzzed-parser.ts'
 import { type Finding, type ParserTally, tryCase } from './fuzzer.ts'

@@ -1,7 +1,7 @@
 import { addressOf, type Envelope, type Message, threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
-import { digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
-import { vnodeIdOf } from '../../model/version-vector.ts'
+import { digestOf, encodeSiblings } from '../../model/versions/siblings-codec.ts'
+import { vnodeIdOf } from '../../model/versions/version-vector.ts'
 
 /** The messages that real hosts send between two threads for a put and a get of 100 bytes. */
 const sender = threadAddressOf('host-1', 'data-0')

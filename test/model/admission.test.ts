@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Admission } from '../../model/admission.ts'
+import { Admission } from '../../model/load/admission.ts'
 import fc from '../properties.ts'
 
 const terms = { targetMs: 100, burstMs: 250, waitMsMax: 500, patienceMsMax: 5_000, alertMs: 2_000 }

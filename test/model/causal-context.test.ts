@@ -16,7 +16,7 @@ import {
 } from '../../model/causal-context.ts'
 import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { vnodeIdOf } from '../../model/version-vector.ts'
+import { vnodeIdOf } from '../../model/versions/version-vector.ts'
 import fc from '../properties.ts'
 
 const vnode = fc.oneof(

@@ -6,7 +6,7 @@ import {
   type ClockOffset,
   isClockApart,
   offsetsFromOthers
-} from '../../model/clock-offset.ts'
+} from '../../model/membership/clock-offset.ts'
 import fc from '../properties.ts'
 
 const exact = (...offsets: number[]): ClockOffset[] => offsets.map(offsetMs => ({ offsetMs, errorMs: 0 }))

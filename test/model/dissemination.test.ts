@@ -1,6 +1,6 @@
 import t from 'tap'
-import { Dissemination, spreadLimit } from '../../model/dissemination.ts'
-import { ProbeOrder } from '../../model/probe-order.ts'
+import { Dissemination, spreadLimit } from '../../model/membership/dissemination.ts'
+import { ProbeOrder } from '../../model/membership/probe-order.ts'
 import { SeededRandom } from '../../runtime/random.ts'
 import fc from '../properties.ts'
 

@@ -1,8 +1,16 @@
 import t from 'tap'
 import { covers as isSeen } from '../../model/causal-context.ts'
-import { admitted, isPurgeable, keptBeside, provenFloor, stripped, unsettledIn, withoutPurged } from '../../model/floor.ts'
-import { hasVersion, merge, type Sibling, type Siblings } from '../../model/siblings.ts'
-import { covers, descends, type VersionVector } from '../../model/version-vector.ts'
+import {
+  admitted,
+  isPurgeable,
+  keptBeside,
+  provenFloor,
+  stripped,
+  unsettledIn,
+  withoutPurged
+} from '../../model/deletes/floor.ts'
+import { hasVersion, merge, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
+import { covers, descends, type VersionVector } from '../../model/versions/version-vector.ts'
 import fc from '../properties.ts'
 
 const ids = [3, 5, 8]

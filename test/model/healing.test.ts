@@ -1,8 +1,8 @@
 import t from 'tap'
-import { type HealingFacts, judgeHealing } from '../../model/healing.ts'
-import { barredOf } from '../../model/lost-hosts.ts'
-import type { Member } from '../../model/membership.ts'
-import { changesOf, membershipEpoch } from '../../model/ring-change.ts'
+import { type HealingFacts, judgeHealing } from '../../model/moves/healing.ts'
+import { barredOf } from '../../model/moves/lost-hosts.ts'
+import type { Member } from '../../model/membership/membership.ts'
+import { changesOf, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { newHost } from './members.ts'
 
 type Row = Partial<Member>

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { HighWater, keptFreeBytes } from '../../model/high-water.ts'
+import { HighWater, keptFreeBytes } from '../../model/load/high-water.ts'
 import fc from '../properties.ts'
 
 const gb = 2 ** 30

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { hash32 } from '../../model/hash.ts'
-import { HotKeys } from '../../model/hot-keys.ts'
+import { HotKeys } from '../../model/load/hot-keys.ts'
 import fc from '../properties.ts'
 
 const hashOf = (key: number): number => hash32(Buffer.from(`user:${key}`), 0)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { IntakeLimit } from '../../model/intake-limit.ts'
+import { IntakeLimit } from '../../model/load/intake-limit.ts'
 import { limits } from '../../model/limits.ts'
 
 const { intakePeriodMs, intakeRequestsMin, admissionAlertMs } = limits

@@ -14,7 +14,7 @@ import {
   renew,
   revoke,
   schedule
-} from '../../model/lease.ts'
+} from '../../model/repair/lease.ts'
 import fc from '../properties.ts'
 
 const terms: LeaseTerms = { leaseMs: 5_000, crashesMax: 2, backoff: { baseMs: 1_000, maxMs: 8_000 }, runningMax: 2 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { sortLowest } from '../../model/lowest.ts'
+import { sortLowest } from '../../model/ring/lowest.ts'
 import fc from '../properties.ts'
 
 function lowestOf(numbers: readonly number[], count: number): { readonly front: number[]; readonly all: number[] } {

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { aboutOf, briefOf, memberOf, MemberList } from '../../model/member-list.ts'
-import { successorOf, withState } from '../../model/membership.ts'
-import { arrivalOf } from '../../model/ring-change.ts'
+import { aboutOf, briefOf, memberOf, MemberList } from '../../model/membership/member-list.ts'
+import { successorOf, withState } from '../../model/membership/membership.ts'
+import { arrivalOf } from '../../model/moves/ring-change.ts'
 import fc from '../properties.ts'
 import { anyMember, newHost } from './members.ts'
 

@@ -1,4 +1,4 @@
-import { hostStates, type Member, standings } from '../../model/membership.ts'
+import { hostStates, type Member, standings } from '../../model/membership/membership.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
 import fc from '../properties.ts'
 

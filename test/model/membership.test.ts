@@ -1,6 +1,6 @@
 import t from 'tap'
-import { compareMembers, type Member, ringMembers, withState } from '../../model/membership.ts'
-import { membershipEpoch } from '../../model/ring-change.ts'
+import { compareMembers, type Member, ringMembers, withState } from '../../model/membership/membership.ts'
+import { membershipEpoch } from '../../model/moves/ring-change.ts'
 import fc from '../properties.ts'
 import { anyMember, newHost } from './members.ts'
 

@@ -10,7 +10,7 @@ import {
   treeDepthMax,
   treeFanOut,
   treeHashOf
-} from '../../model/merkle-tree.ts'
+} from '../../model/repair/merkle-tree.ts'
 import fc from '../properties.ts'
 
 const keyOf = (index: number) => keyOfText('b', `k${index}`)

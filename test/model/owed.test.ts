@@ -1,7 +1,16 @@
 import t from 'tap'
-import { OwedLedger } from '../../actors/vnode/owed-ledger.ts'
+import { OwedLedger } from '../../actors/vnode/shared/owed-ledger.ts'
 import { type Key, keyOfText, systemKeysEnd } from '../../model/key.ts'
-import { decodeOwed, encodeOwed, keyOfOwed, owedEnd, owedKeyOf, owedStart, owedTagOf, tagOfOwed } from '../../model/owed.ts'
+import {
+  decodeOwed,
+  encodeOwed,
+  keyOfOwed,
+  owedEnd,
+  owedKeyOf,
+  owedStart,
+  owedTagOf,
+  tagOfOwed
+} from '../../model/repair/owed.ts'
 import fc from '../properties.ts'
 
 t.test(

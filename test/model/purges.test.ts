@@ -1,7 +1,7 @@
 import t from 'tap'
 import { limits } from '../../model/limits.ts'
-import { joinPurges, purgedIn, purgeOf, type Purges, purgesUnder } from '../../model/purges.ts'
-import { counterOf, covers } from '../../model/version-vector.ts'
+import { joinPurges, purgedIn, purgeOf, type Purges, purgesUnder } from '../../model/deletes/purges.ts'
+import { counterOf, covers } from '../../model/versions/version-vector.ts'
 import fc from '../properties.ts'
 
 t.test('purges: any tombstones, in any order → each bucket has exactly the highest counters of its own', async t => {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { QueueWait } from '../../model/admission.ts'
+import { QueueWait } from '../../model/load/admission.ts'
 import fc from '../properties.ts'
 
 t.test('queue wait: no marks in the queue → no wait; otherwise the wait of the oldest mark', async t => {

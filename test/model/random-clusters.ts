@@ -1,8 +1,8 @@
-import { fairShares } from '../../model/fair-share.ts'
-import type { Member } from '../../model/membership.ts'
-import { freeSeat } from '../../model/seat.ts'
-import { atTurn, changesOf } from '../../model/ring-change.ts'
-import { type Ring, ringOf } from '../../model/ring.ts'
+import { fairShares } from '../../model/ring/fair-share.ts'
+import type { Member } from '../../model/membership/membership.ts'
+import { freeSeat } from '../../model/ring/seat.ts'
+import { atTurn, changesOf } from '../../model/moves/ring-change.ts'
+import { type Ring, ringOf } from '../../model/ring/ring.ts'
 import { newHost } from './members.ts'
 
 export const replicas = 3

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { RateLimits, TokenBucket } from '../../model/rate-limits.ts'
+import { RateLimits, TokenBucket } from '../../model/load/rate-limits.ts'
 import fc from '../properties.ts'
 
 t.test('token bucket: 10 a second, burst of 3 → three at once, then one every 100 ms, and the wait until then', async t => {

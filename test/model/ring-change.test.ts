@@ -8,7 +8,7 @@ import {
   standings,
   withStanding,
   withState
-} from '../../model/membership.ts'
+} from '../../model/membership/membership.ts'
 import {
   arrivalOf,
   atTurn,
@@ -18,7 +18,7 @@ import {
   movingNow,
   promiseOf,
   ticketOf
-} from '../../model/ring-change.ts'
+} from '../../model/moves/ring-change.ts'
 import fc from '../properties.ts'
 import { newHost } from './members.ts'
 

@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
-import { ringMembers, type Member } from '../../model/membership.ts'
-import { atTurn, changesOf } from '../../model/ring-change.ts'
+import { ringMembers, type Member } from '../../model/membership/membership.ts'
+import { atTurn, changesOf } from '../../model/moves/ring-change.ts'
 import {
   randomHost,
   type Dice,

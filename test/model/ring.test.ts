@@ -1,7 +1,7 @@
 import t from 'tap'
-import { withState, type Member } from '../../model/membership.ts'
-import { freeSeat } from '../../model/seat.ts'
-import { fallbacksOf, ringOf, type Ring } from '../../model/ring.ts'
+import { withState, type Member } from '../../model/membership/membership.ts'
+import { freeSeat } from '../../model/ring/seat.ts'
+import { fallbacksOf, ringOf, type Ring } from '../../model/ring/ring.ts'
 import fc from '../properties.ts'
 import { newHost } from './members.ts'
 import {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { blockRow, namedRow, seatRows } from '../../model/seat-rows.ts'
+import { blockRow, namedRow, seatRows } from '../../model/ring/seat-rows.ts'
 
 t.test('rows: any row → equal steps between 0 and 1, shuffled', async t => {
   for (const row of [...seatRows(64, 3, 7, 40), namedRow(64, 9)]) {

@@ -1,9 +1,9 @@
 import t from 'tap'
 import { emptyContext, withCounter, withDot } from '../../model/causal-context.ts'
-import { MalformedBytes, readVarint, varintLength, writeVarint } from '../../model/dot-codec.ts'
-import { emptySiblings, relation, type Sibling, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
-import { vnodeIdOf } from '../../model/version-vector.ts'
+import { MalformedBytes, readVarint, varintLength, writeVarint } from '../../model/versions/dot-codec.ts'
+import { emptySiblings, relation, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
+import { decodeSiblings, digestOf, encodeSiblings } from '../../model/versions/siblings-codec.ts'
+import { vnodeIdOf } from '../../model/versions/version-vector.ts'
 import fc from '../properties.ts'
 
 const vnode = fc.oneof(

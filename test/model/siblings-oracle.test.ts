@@ -10,9 +10,17 @@ import {
   type CausalContext
 } from '../../model/causal-context.ts'
 import { isFault } from '../../model/fault.ts'
-import { contextAfterWrite, emptySiblings, merge, relation, write, type Sibling, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
-import { vnodeIdOf } from '../../model/version-vector.ts'
+import {
+  contextAfterWrite,
+  emptySiblings,
+  merge,
+  relation,
+  write,
+  type Sibling,
+  type Siblings
+} from '../../model/versions/siblings.ts'
+import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
+import { vnodeIdOf } from '../../model/versions/version-vector.ts'
 import fc from '../properties.ts'
 
 /**

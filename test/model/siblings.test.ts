@@ -14,7 +14,7 @@ import {
   write,
   type Sibling,
   type Siblings
-} from '../../model/siblings.ts'
+} from '../../model/versions/siblings.ts'
 import fc from '../properties.ts'
 
 const sibling = (vnode: number, counter: number, more: Partial<Sibling> = {}): Sibling => ({

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Suspicion, suspicionTimes, LocalHealth } from '../../model/suspicion.ts'
+import { Suspicion, suspicionTimes, LocalHealth } from '../../model/membership/suspicion.ts'
 import fc from '../properties.ts'
 
 t.test('suspicion: one accuser → the longest time; each confirmation shortens it, down to the shortest', async t => {

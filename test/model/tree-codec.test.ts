@@ -1,7 +1,7 @@
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
-import { firstChildOf, MerkleTree, nodeAt, treeFanOut, treeHashOf } from '../../model/merkle-tree.ts'
-import { decodeRoots, digestOfRoots, encodeRoots } from '../../model/root-list.ts'
+import { firstChildOf, MerkleTree, nodeAt, treeFanOut, treeHashOf } from '../../model/repair/merkle-tree.ts'
+import { decodeRoots, digestOfRoots, encodeRoots } from '../../model/repair/root-list.ts'
 import {
   decodeWords,
   differingChildren,
@@ -10,7 +10,7 @@ import {
   encodeListed,
   encodeWords,
   type ListedKey
-} from '../../model/tree-codec.ts'
+} from '../../model/repair/tree-codec.ts'
 import fc from '../properties.ts'
 
 const keyOf = (index: number) => keyOfText('b', `k${index}`)

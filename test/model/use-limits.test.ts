@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Excess, UseLimits } from '../../model/use-limits.ts'
+import { type Excess, UseLimits } from '../../model/load/use-limits.ts'
 import fc from '../properties.ts'
 
 const request = (id: string, bytes = 10, deadlineMs = 1_000) => ({ id, bytes, deadlineMs })

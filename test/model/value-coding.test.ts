@@ -1,11 +1,11 @@
 import { randomFillSync } from 'node:crypto'
 import t from 'tap'
 import { deflateRawSync } from 'node:zlib'
-import { writeVarint } from '../../model/dot-codec.ts'
+import { writeVarint } from '../../model/versions/dot-codec.ts'
 import { emptyContext, withCounter } from '../../model/causal-context.ts'
 import { limits } from '../../model/limits.ts'
-import { merge, type Sibling, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
+import { merge, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
+import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import {
   deflated,
   isDeflatable,
@@ -15,7 +15,7 @@ import {
   plainVersion,
   plainVersions,
   type TypedValue
-} from '../../model/value-coding.ts'
+} from '../../model/versions/value-coding.ts'
 import fc from '../properties.ts'
 
 const version = (given: TypedValue, vnode = 1, counter = 1): Sibling => ({

@@ -11,7 +11,7 @@ import {
   uidOf,
   vnodeIdOf,
   type VersionVector
-} from '../../model/version-vector.ts'
+} from '../../model/versions/version-vector.ts'
 import fc from '../properties.ts'
 
 const vnode = fc.oneof(fc.integer({ min: 1, max: 6 }), fc.integer({ min: 0, max: 2 ** 52 - 1 }))

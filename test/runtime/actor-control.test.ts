@@ -1,10 +1,10 @@
 import t from 'tap'
 import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { ActorControl } from '../../runtime/actor-control.ts'
-import type { ActorAnswer, ActorOrder, ActorShown } from '../../runtime/actor-order.ts'
-import type { WatchShown } from '../../runtime/message-watch.ts'
-import { stateView } from '../../runtime/state-view.ts'
+import { ActorControl } from '../../runtime/inspection/actor-control.ts'
+import type { ActorAnswer, ActorOrder, ActorShown } from '../../runtime/inspection/actor-order.ts'
+import type { WatchShown } from '../../runtime/inspection/message-watch.ts'
+import { stateView } from '../../runtime/inspection/state-view.ts'
 import { actor, refOf, type Rig, rig, root, tell } from './rig.ts'
 
 /** A thread with two actors, and its control. */

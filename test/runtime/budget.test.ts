@@ -4,7 +4,7 @@ import { limits } from '../../model/limits.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { ActorSystem } from '../../runtime/actor-system.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { BusyClock } from '../simulation/busy-clock.ts'
 import { actor, type ProbeMessage, rig, root, tell } from './rig.ts'
 

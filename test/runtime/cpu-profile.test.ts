@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type CpuProfile, profileTableOf } from '../../runtime/cpu-profile.ts'
+import { type CpuProfile, profileTableOf } from '../../runtime/inspection/cpu-profile.ts'
 import fc from '../properties.ts'
 
 const frame = (functionName: string, url = 'file:///home/build/a.js', lineNumber = 0) => ({

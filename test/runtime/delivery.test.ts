@@ -2,7 +2,7 @@ import t from 'tap'
 import type { Address, Bus, BusFigures, Envelope, Message, Receiver, Ref, ThreadAddress } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
 import type { Context } from '../../runtime/actor.ts'
-import { type VirtualClock, VirtualClock as Clock } from '../../runtime/virtual-clock.ts'
+import { type VirtualClock, VirtualClock as Clock } from '../../runtime/time/virtual-clock.ts'
 import { type LogFields, silentLog } from '../../runtime/log.ts'
 import { actor, type ProbeMessage, refOf, rig, root, tell } from './rig.ts'
 

@@ -1,8 +1,8 @@
 import t from 'tap'
-import type { Clock } from '../../runtime/clock.ts'
-import { EventLoopDelay } from '../../runtime/event-loop-delay.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
-import { VirtualClock } from '../../runtime/virtual-clock.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
+import { EventLoopDelay } from '../../runtime/metrics/event-loop-delay.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 
 t.test('event loop: busy for 700 ms → one delay between 0.5 and 1 s, under the kind of its thread', async t => {
   const clock = new VirtualClock()

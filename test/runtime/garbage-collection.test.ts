@@ -2,8 +2,8 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
-import { watchGarbageCollection } from '../../runtime/garbage-collection.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
+import { watchGarbageCollection } from '../../runtime/metrics/garbage-collection.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { until } from './until.ts'
 
 setFlagsFromString('--expose-gc')

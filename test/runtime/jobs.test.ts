@@ -1,5 +1,5 @@
 import t from 'tap'
-import { JobPool } from '../../runtime/jobs.ts'
+import { JobPool } from '../../runtime/threads/jobs.ts'
 
 const module = new URL('./fixtures/job.js', import.meta.url)
 

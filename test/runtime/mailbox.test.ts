@@ -1,5 +1,5 @@
 import t from 'tap'
-import { MessageQueue, Mailbox } from '../../runtime/mailbox.ts'
+import { MessageQueue, Mailbox } from '../../runtime/scheduling/mailbox.ts'
 import fc from '../properties.ts'
 
 t.test('mailbox: any puts and takes → a lane is a first-in first-out queue that refuses messages over its limit', t => {

@@ -1,9 +1,9 @@
 import t from 'tap'
-import { MetricRegistry, metricSeriesMax } from '../../runtime/metrics.ts'
-import { prometheusText } from '../../runtime/prometheus.ts'
+import { MetricRegistry, metricSeriesMax } from '../../runtime/metrics/metrics.ts'
+import { prometheusText } from '../../runtime/metrics/prometheus.ts'
 import { SeededRandom } from '../../runtime/random.ts'
-import { ThreadFigures } from '../../runtime/worker-host.ts'
-import { newSpanContext, parseTraceparent, traceparentOf } from '../../runtime/trace-context.ts'
+import { ThreadFigures } from '../../runtime/threads/worker-host.ts'
+import { newSpanContext, parseTraceparent, traceparentOf } from '../../runtime/tracing/trace-context.ts'
 import fc from '../properties.ts'
 
 t.test('metrics: counters, gauges and histograms of two threads → one Prometheus page with their sums', async t => {

@@ -8,7 +8,7 @@ import {
   type ThreadAddress,
   threadAddressOf
 } from '../../bus/bus.ts'
-import { PortBus, PortExchange, portUnconfirmedMax } from '../../runtime/port-bus.ts'
+import { PortBus, PortExchange, portUnconfirmedMax } from '../../runtime/threads/port-bus.ts'
 import { until } from './until.ts'
 
 const a = threadAddressOf('h', 'a')

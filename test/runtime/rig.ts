@@ -1,11 +1,11 @@
 import type { Bus, Message, Ref } from '../../bus/bus.ts'
 import type { ActorSpec, AnyBehaviour, Behaviour, Context, SupervisorSpec } from '../../runtime/actor.ts'
 import { ActorSystem, type Gateway } from '../../runtime/actor-system.ts'
-import type { CrashReport } from '../../runtime/crash.ts'
+import type { CrashReport } from '../../runtime/supervision/crash.ts'
 import { type Log, silentLog } from '../../runtime/log.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { SeededRandom } from '../../runtime/random.ts'
-import { type HostClock, VirtualClock } from '../../runtime/virtual-clock.ts'
+import { type HostClock, VirtualClock } from '../../runtime/time/virtual-clock.ts'
 
 export interface Rig {
   readonly clock: VirtualClock

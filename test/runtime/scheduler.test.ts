@@ -1,10 +1,10 @@
 import t from 'tap'
 import type { Message, Ref } from '../../bus/bus.ts'
-import type { Sighting } from '../../runtime/taps.ts'
+import type { Sighting } from '../../runtime/inspection/taps.ts'
 import { limits } from '../../model/limits.ts'
 import type { AnyBehaviour, Context } from '../../runtime/actor.ts'
-import { RunQueue } from '../../runtime/run-queue.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
+import { RunQueue } from '../../runtime/scheduling/run-queue.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import { actor, type ProbeMessage, refOf, rig, root, tell } from './rig.ts'
 
 t.test('scheduler: an actor floods itself with messages → another gets its turn after 64 of them at most', t => {

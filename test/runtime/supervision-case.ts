@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { ActorDescription, ActorSpec, ChildSpec, RestartType, SupervisorSpec } from '../../runtime/actor.ts'
-import { Shutdown } from '../../runtime/child.ts'
+import { Shutdown } from '../../runtime/supervision/child.ts'
 import { actor, type ProbeMessage, refOf, type Rig, rig, tell } from './rig.ts'
 
 /**

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { MemoryNetwork } from '../../bus/memory-bus.ts'
+import { MemoryNetwork } from '../../bus/memory/memory-bus.ts'
 import { type Message, threadAddressOf } from '../../bus/bus.ts'
-import { VirtualClock } from '../../runtime/virtual-clock.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { actor, refOf, type ProbeMessage, rig, root, tell } from './rig.ts'
 
 t.test(

@@ -1,10 +1,15 @@
 // test: slow
 import t from 'tap'
 import { type Log, type LogFields, silentLog } from '../../runtime/log.ts'
-import { SharedLogLevel } from '../../runtime/shared-log-level.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
-import { incarnationsFrom, ThreadGroup, type ThreadGroupOptions, type ThreadGroupSpec } from '../../runtime/thread-group.ts'
-import type { ThreadEnd, ThreadSpec, WorkerHost } from '../../runtime/worker-host.ts'
+import { SharedLogLevel } from '../../runtime/threads/shared-log-level.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
+import {
+  incarnationsFrom,
+  ThreadGroup,
+  type ThreadGroupOptions,
+  type ThreadGroupSpec
+} from '../../runtime/threads/thread-group.ts'
+import type { ThreadEnd, ThreadSpec, WorkerHost } from '../../runtime/threads/worker-host.ts'
 import type { ThreadFixtureConfig } from './fixtures/thread.ts'
 import { until } from './until.ts'
 

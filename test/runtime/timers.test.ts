@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { TimerId } from '../../runtime/actor.ts'
 import { limits } from '../../model/limits.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import fc from '../properties.ts'
 import { actor, refOf, rig, root, tell } from './rig.ts'
 

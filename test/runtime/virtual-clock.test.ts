@@ -1,6 +1,6 @@
 import t from 'tap'
 import { SeededRandom } from '../../runtime/random.ts'
-import { VirtualClock } from '../../runtime/virtual-clock.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import fc from '../properties.ts'
 
 t.test(

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
-import { planIn } from '../../model/plan.ts'
+import { planIn } from '../../model/moves/plan.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { AutoscalerRig, settings } from './autoscaler-rig.ts'
 import { rootTree } from './root-tree.ts'

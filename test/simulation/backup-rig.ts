@@ -12,7 +12,7 @@ import type { Manifest } from '../../ops/backup/manifest.ts'
 import { type RestoreFigures, type RestoreOptions, RestoreRun } from '../../ops/backup/restore-run.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
-import type { Clock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 
 const stepMs = 5

@@ -3,7 +3,7 @@ import type { ClocksReply } from '../../actors/membership/gossip-protocol.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { clocksShown } from '../../ops/cluster/clock-offsets.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
-import { clockOffsetMsMax, isClockApart } from '../../model/clock-offset.ts'
+import { clockOffsetMsMax, isClockApart } from '../../model/membership/clock-offset.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { MembershipCluster } from '../../simulation/membership-cluster.ts'
 

@@ -5,7 +5,7 @@ import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.t
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { type CausalContext, emptyContext } from '../../model/causal-context.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
-import { digestOf } from '../../model/siblings-codec.ts'
+import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { ConsistentCrew } from '../../simulation/consistent-crew.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import { backupDirectory, BackupOperator } from './backup-rig.ts'

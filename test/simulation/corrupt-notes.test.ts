@@ -1,7 +1,7 @@
 import t from 'tap'
 import { decodeFloor, floorsEnd, floorsStart } from '../../actors/ring/floor-codec.ts'
 import { type Key, keyOfText, systemKeysEnd } from '../../model/key.ts'
-import { owedEnd, owedStart } from '../../model/owed.ts'
+import { owedEnd, owedStart } from '../../model/repair/owed.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import { type SimulatedClient, servingCluster } from './serving-cluster.ts'
 import { areAllEqual, datacenters, keysNamed, owedOnDisk } from './datacenters-cluster.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { areEqual, sumOf } from './exchange-cluster.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { membersIn } from '../../model/datacenter.ts'
+import { membersIn } from '../../model/ring/datacenter.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { areAllEqual, type DatacentersRig, datacenters, keysNamed, owedOnDisk } from './datacenters-cluster.ts'
 

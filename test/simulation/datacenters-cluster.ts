@@ -1,7 +1,7 @@
 import { type Key, keyOfText, systemKeysEnd } from '../../model/key.ts'
-import { membersIn } from '../../model/datacenter.ts'
-import { keyOfOwed, owedEnd, owedStart } from '../../model/owed.ts'
-import { membershipEpoch } from '../../model/ring-change.ts'
+import { membersIn } from '../../model/ring/datacenter.ts'
+import { keyOfOwed, owedEnd, owedStart } from '../../model/repair/owed.ts'
+import { membershipEpoch } from '../../model/moves/ring-change.ts'
 import type { SimulatedCluster, SimulationOptions } from '../../simulation/simulated-cluster.ts'
 import { type SimulatedClient, servingCluster } from './serving-cluster.ts'
 

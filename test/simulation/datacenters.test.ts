@@ -1,7 +1,7 @@
 // test: quick
 import t from 'tap'
-import { membersIn } from '../../model/datacenter.ts'
-import { ringOf } from '../../model/ring.ts'
+import { membersIn } from '../../model/ring/datacenter.ts'
+import { ringOf } from '../../model/ring/ring.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { datacenters, keysNamed, partitions } from './datacenters-cluster.ts'
 

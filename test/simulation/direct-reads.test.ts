@@ -3,7 +3,7 @@ import type { Got, Written } from '../../actors/coordinator/coordinator-protocol
 import { StoreCore } from '../../api/client/store-core.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import { crashesOf, startAll, watchRing } from './exchange-cluster.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import fc from '../properties.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { areEqual } from './exchange-cluster.ts'

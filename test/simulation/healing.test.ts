@@ -1,6 +1,6 @@
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
-import { isHealing } from '../../model/ring-change.ts'
+import { isHealing } from '../../model/moves/ring-change.ts'
 import { versionWithRange, wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
 import { keys, LostHostsRig } from './lost-hosts-rig.ts'
 

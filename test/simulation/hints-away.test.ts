@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import { keyOfText } from '../../model/key.ts'
-import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
+import { decodeSiblings, digestOf } from '../../model/versions/siblings-codec.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { HintsCluster } from './hints-cluster.ts'
 

@@ -1,7 +1,7 @@
 // test: quick
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { HintsCluster } from './hints-cluster.ts'
 

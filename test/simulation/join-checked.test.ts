@@ -1,8 +1,8 @@
 // test: seconds 90
 import t from 'tap'
-import { decodeParcel, encodeParcel } from '../../actors/vnode/parcel.ts'
+import { decodeParcel, encodeParcel } from '../../actors/vnode/moves/parcel.ts'
 import type { VnodeMessage } from '../../actors/vnode/vnode-protocol.ts'
-import { digestOf } from '../../model/siblings-codec.ts'
+import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import type { Machine, SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import { contentsOf, crashesOf, keyAt, place, recordOf, rowOf, stoppedCluster } from './exchange-cluster.ts'

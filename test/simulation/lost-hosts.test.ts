@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
-import { ringOf } from '../../model/ring.ts'
+import { ringOf } from '../../model/ring/ring.ts'
 import { versionWithRange, wireOfRecovery } from '../../model/wire-version.ts'
 import { downMs, keys, LostHostsRig, partitions } from './lost-hosts-rig.ts'
 

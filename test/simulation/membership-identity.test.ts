@@ -1,7 +1,7 @@
 import t from 'tap'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
-import { isGone } from '../../model/membership.ts'
-import { membershipEpoch } from '../../model/ring-change.ts'
+import { isGone } from '../../model/membership/membership.ts'
+import { membershipEpoch } from '../../model/moves/ring-change.ts'
 import { MembershipCluster } from '../../simulation/membership-cluster.ts'
 
 const seeds = [1, 2, 3]

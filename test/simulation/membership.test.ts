@@ -1,8 +1,8 @@
 // test: quick
 import t, { type Test } from 'tap'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
-import type { LinkWeather } from '../../bus/memory-bus.ts'
-import { membershipEpoch } from '../../model/ring-change.ts'
+import type { LinkWeather } from '../../bus/memory/memory-bus.ts'
+import { membershipEpoch } from '../../model/moves/ring-change.ts'
 import type { Log, LogFields } from '../../runtime/log.ts'
 import { MembershipCluster, type MembershipOptions, type Opinion } from '../../simulation/membership-cluster.ts'
 

@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap'
 import { entriesOf } from '../../model/causal-context.ts'
 import { keyOfText } from '../../model/key.ts'
-import { isGone } from '../../model/membership.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { isGone } from '../../model/membership/membership.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { MachineSnapshot } from '../../simulation/simulated-cluster.ts'
 import { servingCluster, type SimulatedClient } from './serving-cluster.ts'
 

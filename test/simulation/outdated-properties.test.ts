@@ -1,10 +1,10 @@
 import t, { type Test } from 'tap'
 import type { Envelope } from '../../bus/bus.ts'
-import { MemoryBus } from '../../bus/memory-thread.ts'
+import { MemoryBus } from '../../bus/memory/memory-thread.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
-import { decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
+import { decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
 import { backupDirectory, BackupOperator } from './backup-rig.ts'
 import { servingCluster } from './serving-cluster.ts'
 

@@ -3,7 +3,7 @@ import { readingOf } from '../../api/reading.ts'
 import { type CausalContext, decodeContext, entriesOf } from '../../model/causal-context.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { servingCluster } from './serving-cluster.ts'
 
 const key = keyOfText('b', 'k')

@@ -1,8 +1,8 @@
 // test: quick
 import t, { type Test } from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
-import { isDeleted } from '../../model/siblings.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { isDeleted } from '../../model/versions/siblings.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { areEqual, place, recordOf, sumOf } from './exchange-cluster.ts'

@@ -2,9 +2,9 @@ import t from 'tap'
 import { execFile } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { addressSpaceOf } from '../../storage/address-space.ts'
-import { mapProblem, tableMapFor } from '../../storage/table-map.ts'
-import { tableDirectory } from '../../storage/table.ts'
+import { addressSpaceOf } from '../../storage/table/address-space.ts'
+import { mapProblem, tableMapFor } from '../../storage/table/table-map.ts'
+import { tableDirectory } from '../../storage/table/table.ts'
 
 const program = fileURLToPath(new URL('./table-reader.js', import.meta.url))
 const unlimited = 'Max address space         unlimited            unlimited            bytes\n'

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { limits } from '../../model/limits.ts'
-import { AuditFiles } from '../../storage/audit-files.ts'
+import { AuditFiles } from '../../storage/directory/audit-files.ts'
 
 function directoryFor(t: Test): string {
   const parent = mkdtempSync(join(tmpdir(), 'carillon-audit-'))

@@ -1,6 +1,6 @@
 import { keyOfText, type Key } from '../../model/key.ts'
 import type { Fault } from '../../model/fault.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { Completion, RecordStore } from '../../storage/record-store.ts'
 import { recordOf } from '../actors/records.ts'
 import { isSummaryRight } from '../contract/store-harness.ts'

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { checkCopiedTable } from '../../storage/table-check.ts'
-import { openTableForReading, openTableForWriting, tableDirectory, tableFiles } from '../../storage/table.ts'
+import { checkCopiedTable } from '../../storage/table/table-check.ts'
+import { openTableForReading, openTableForWriting, tableDirectory, tableFiles } from '../../storage/table/table.ts'
 import fc from '../properties.ts'
 
 const keys = Array.from({ length: 300 }, (_, index) => `key-${index}`)

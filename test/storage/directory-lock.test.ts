@@ -3,10 +3,10 @@ import { once } from 'node:events'
 import { cpSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { DirectoryLock } from '../../storage/directory-lock.ts'
+import { DirectoryLock } from '../../storage/directory/directory-lock.ts'
 
 const program = `
-  import { DirectoryLock } from '${new URL('../../storage/directory-lock.js', import.meta.url).href}'
+  import { DirectoryLock } from '${new URL('../../storage/directory/directory-lock.js', import.meta.url).href}'
   process.on('message', directory => {
     try {
       process.send(DirectoryLock.take(directory).isHeldByKernel)

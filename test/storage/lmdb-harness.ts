@@ -10,9 +10,9 @@ import {
   type TableWriterClient,
   type TableWriterReply,
   type TableWriterRequest
-} from '../../storage/table-writer-protocol.ts'
-import { startTableWriter, type TableWriter, type TableWriterOptions } from '../../storage/table-writer.ts'
-import { openTableForWriting, tablePrefix } from '../../storage/table.ts'
+} from '../../storage/table/table-writer-protocol.ts'
+import { startTableWriter, type TableWriter, type TableWriterOptions } from '../../storage/table/table-writer.ts'
+import { openTableForWriting, tablePrefix } from '../../storage/table/table.ts'
 import type { StoreHarness } from '../contract/store-harness.ts'
 import { FaultyFiles } from './faulty-files.ts'
 

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path'
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
-import { isMark } from '../../storage/log-position.ts'
+import { isMark } from '../../storage/log/log-position.ts'
 import { put } from '../contract/store-harness.ts'
 import fc from '../properties.ts'
 import { LmdbHarness } from './lmdb-harness.ts'

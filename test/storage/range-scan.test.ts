@@ -1,5 +1,5 @@
 import t from 'tap'
-import { RangeScan } from '../../actors/vnode/range-scan.ts'
+import { RangeScan } from '../../actors/vnode/scans/range-scan.ts'
 import type { Key } from '../../model/key.ts'
 import { rangeBeyond, rangeOfPrefix } from '../../model/key-range.ts'
 import type { RecordStore } from '../../storage/record-store.ts'

@@ -31,11 +31,11 @@ import {
   segmentSeed,
   writeEntry,
   type SegmentName
-} from '../../storage/log-segment.ts'
-import { tableDamage, walkTable } from '../../storage/table-check.ts'
-import { startTableWriter } from '../../storage/table-writer.ts'
-import { isMark } from '../../storage/log-position.ts'
-import { isStamp } from '../../storage/table-summaries.ts'
+} from '../../storage/log/log-segment.ts'
+import { tableDamage, walkTable } from '../../storage/table/table-check.ts'
+import { startTableWriter } from '../../storage/table/table-writer.ts'
+import { isMark } from '../../storage/log/log-position.ts'
+import { isStamp } from '../../storage/table/table-summaries.ts'
 import { put, scanAll } from '../contract/store-harness.ts'
 import fc from '../properties.ts'
 import { LmdbHarness, tableWriterOf } from './lmdb-harness.ts'
@@ -343,7 +343,7 @@ void t.test('table: its last pages were never written, since nothing needs them 
 void t.test('table check: run as a process on a missing table → it fails and says so', t => {
   t.throws(
     () =>
-      execFileSync(process.execPath, [new URL('../../storage/table-walk.js', import.meta.url).pathname, '/nowhere'], {
+      execFileSync(process.execPath, [new URL('../../storage/table/table-walk.js', import.meta.url).pathname, '/nowhere'], {
         stdio: 'pipe'
       }),
     /there is no table/

@@ -1,8 +1,8 @@
 import { mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { reusableBytes } from '../../storage/table-map.ts'
-import { openTableForWriting, tableDirectory, tablePrefix } from '../../storage/table.ts'
+import { reusableBytes } from '../../storage/table/table-map.ts'
+import { openTableForWriting, tableDirectory, tablePrefix } from '../../storage/table/table.ts'
 
 t.test('table: 3,000 records are removed → their pages count as free, and later records use them', async t => {
   const directory = t.testdir()

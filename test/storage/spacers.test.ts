@@ -1,6 +1,6 @@
 import t from 'tap'
 import { keyOfText, type Key } from '../../model/key.ts'
-import { openTableForWriting, tablePrefix, type Table } from '../../storage/table.ts'
+import { openTableForWriting, tablePrefix, type Table } from '../../storage/table/table.ts'
 import { Outcome, scanAll } from '../contract/store-harness.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
 

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { renameStateFiles, stateFile } from '../../storage/state-files.ts'
+import { renameStateFiles, stateFile } from '../../storage/directory/state-files.ts'
 
 const names = ['identity', 'cluster', 'runs', 'users', 'record-keys'] as const
 

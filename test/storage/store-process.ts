@@ -1,9 +1,9 @@
 import { once } from 'node:events'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
-import type { CompactionOptions } from '../../storage/compaction.ts'
+import type { CompactionOptions } from '../../storage/table/compaction.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
-import { connectTableWriter, type StoreOrder, type TableWriterRequest } from '../../storage/table-writer-protocol.ts'
-import { startTableWriter } from '../../storage/table-writer.ts'
+import { connectTableWriter, type StoreOrder, type TableWriterRequest } from '../../storage/table/table-writer-protocol.ts'
+import { startTableWriter } from '../../storage/table/table-writer.ts'
 import { ContinuousWriter } from './continuous-writer.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { parentPort, workerData, type MessagePort } from 'node:worker_threads'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
-import { connectTableWriter } from '../../storage/table-writer-protocol.ts'
+import { connectTableWriter } from '../../storage/table/table-writer-protocol.ts'
 import { ContinuousWriter } from './continuous-writer.ts'
 
 /** A data thread that tests terminate. It writes continuously, and posts acknowledged numbers to its parent. */

@@ -3,10 +3,10 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { type Key, keyOfText } from '../../model/key.ts'
-import { endOfPairs } from '../../storage/spacers.ts'
-import { newestMeta } from '../../storage/table-check.ts'
-import { leafKeys, TablePrefetcher } from '../../storage/table-prefetcher.ts'
-import { openTableForWriting, tableDirectory, tablePrefix } from '../../storage/table.ts'
+import { endOfPairs } from '../../storage/table/spacers.ts'
+import { newestMeta } from '../../storage/table/table-check.ts'
+import { leafKeys, TablePrefetcher } from '../../storage/table/table-prefetcher.ts'
+import { openTableForWriting, tableDirectory, tablePrefix } from '../../storage/table/table.ts'
 
 const directory = t.testdir()
 const table = openTableForWriting(directory)

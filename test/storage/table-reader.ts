@@ -1,5 +1,5 @@
 import { keyOfText } from '../../model/key.ts'
-import { openTableForWriting, tableMapOf, tablePrefix, tableRecord } from '../../storage/table.ts'
+import { openTableForWriting, tableMapOf, tablePrefix, tableRecord } from '../../storage/table/table.ts'
 
 /**
  * Fills a table, or only reads it, as a process: `node table-reader.js DIRECTORY FIRST COUNT`. It writes COUNT records from number

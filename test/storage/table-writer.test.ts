@@ -2,7 +2,7 @@ import { mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { startTableWriter } from '../../storage/table-writer.ts'
+import { startTableWriter } from '../../storage/table/table-writer.ts'
 import { until } from '../runtime/until.ts'
 
 t.test('I3: the data directory cannot be reached for a while → the table writer reports it, retries, and completes', async t => {

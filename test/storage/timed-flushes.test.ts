@@ -2,7 +2,7 @@ import { constants, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { directFlag, diskOperations, type FileOperations } from '../../storage/file-operations.ts'
-import { FlushWatch, timedFlushes } from '../../storage/timed-flushes.ts'
+import { FlushWatch, timedFlushes } from '../../storage/log/timed-flushes.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 
 t.test('flushes: a plain write, an fdatasync, a durable write → the last two are timed, and all are carried out', async t => {

@@ -1,4 +1,4 @@
-import { Admission, admissionTerms, QueueWait } from '../../../model/admission.ts'
+import { Admission, admissionTerms, QueueWait } from '../../../model/load/admission.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Context } from '../../../runtime/actor.ts'

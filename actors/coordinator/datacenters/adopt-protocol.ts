@@ -2,7 +2,7 @@ import type { Ref } from '../../../bus/bus.ts'
 import type { Fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import type { Durability } from '../../../storage/record-store.ts'
-import type { HintFigures } from '../../vnode/hint-ledger.ts'
+import type { HintFigures } from '../../vnode/shared/hint-ledger.ts'
 
 /** Messages between datacenters, handled by the coordinator. */
 export type AdoptMessage =

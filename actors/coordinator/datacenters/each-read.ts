@@ -1,7 +1,7 @@
 import { refTo, type UndeliveredReason } from '../../../bus/bus.ts'
 import type { Fault } from '../../../model/fault.ts'
-import { merge } from '../../../model/siblings.ts'
-import { decodeSiblings, encodeSiblings } from '../../../model/siblings-codec.ts'
+import { merge } from '../../../model/versions/siblings.ts'
+import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { gotFrom, startRead } from '../reads/client-read.ts'
 import type { Acknowledgement, CoordinatorMessage, GetReply } from '../coordinator-protocol.ts'
 import {

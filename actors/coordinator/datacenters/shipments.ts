@@ -1,12 +1,12 @@
 import { refTo } from '../../../bus/bus.ts'
 import type { Ref } from '../../../bus/bus.ts'
 import type { Key } from '../../../model/key.ts'
-import { owedTagOf } from '../../../model/owed.ts'
-import { digestOf } from '../../../model/siblings-codec.ts'
-import type { Counter, Metrics } from '../../../runtime/metrics.ts'
+import { owedTagOf } from '../../../model/repair/owed.ts'
+import { digestOf } from '../../../model/versions/siblings-codec.ts'
+import type { Counter, Metrics } from '../../../runtime/metrics/metrics.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import type { CoordinatorMessage } from '../coordinator-protocol.ts'
-import type { StoreResources } from '../../vnode/store-resources.ts'
+import type { StoreResources } from '../../vnode/shared/store-resources.ts'
 import {
   coordinatorAddressOf,
   type DatacenterView,

@@ -1,5 +1,5 @@
 import { assert } from '../../../model/assertion.ts'
-import { digestOf } from '../../../model/siblings-codec.ts'
+import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { wantsRepair } from '../../ring/ring-view.ts'
 import { type Compared, firstPeerSlot, type ListReply } from '../../vnode/list-protocol.ts'
 import { ClientRead, gotOf, startRead } from './client-read.ts'

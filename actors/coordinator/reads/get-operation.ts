@@ -1,8 +1,8 @@
 import type { UndeliveredReason } from '../../../bus/bus.ts'
 import type { Fault } from '../../../model/fault.ts'
-import { type Floor, type FloorAnswer, withoutPurged } from '../../../model/floor.ts'
-import { keptBy, merge, relation, type Siblings } from '../../../model/siblings.ts'
-import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../../model/siblings-codec.ts'
+import { type Floor, type FloorAnswer, withoutPurged } from '../../../model/deletes/floor.ts'
+import { keptBy, merge, relation, type Siblings } from '../../../model/versions/siblings.ts'
+import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import {
   type CoordinatorContext,
   type CoordinatorState,

@@ -1,5 +1,5 @@
 import { limits } from '../../../model/limits.ts'
-import type { Counter, Metrics } from '../../../runtime/metrics.ts'
+import type { Counter, Metrics } from '../../../runtime/metrics/metrics.ts'
 
 /** Label for all buckets without a counter of their own. It is not a valid bucket name, so it cannot collide. */
 const othersLabel = '_others'

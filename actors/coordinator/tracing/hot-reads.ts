@@ -1,4 +1,4 @@
-import { HotKeys } from '../../../model/hot-keys.ts'
+import { HotKeys } from '../../../model/load/hot-keys.ts'
 import { type Key, keyText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 

@@ -1,6 +1,6 @@
 import { type Ref, sharedAddressOf } from '../../../bus/bus.ts'
 import { hash32 } from '../../../model/hash.ts'
-import { traceIdOf } from '../../../runtime/trace-context.ts'
+import { traceIdOf } from '../../../runtime/tracing/trace-context.ts'
 
 /**
  * The id of a request in errors, logs and `carillon slow`. A traced request uses its trace id. Otherwise the client and the

@@ -1,8 +1,14 @@
 import type { SpanContext } from '@opentelemetry/api'
 import { hostOf } from '../../../bus/bus.ts'
 import type { Context } from '../../../runtime/actor.ts'
-import type { SpanSink } from '../../../runtime/finished-span.ts'
-import { isSampled, namedSpanContext, newSpanContext, parseTraceparent, traceparentOf } from '../../../runtime/trace-context.ts'
+import type { SpanSink } from '../../../runtime/tracing/finished-span.ts'
+import {
+  isSampled,
+  namedSpanContext,
+  newSpanContext,
+  parseTraceparent,
+  traceparentOf
+} from '../../../runtime/tracing/trace-context.ts'
 import type { StoreRequest } from '../coordinator-protocol.ts'
 
 /** The trace that a request belongs to, and the coordinator's own span in it. */

@@ -1,7 +1,7 @@
 import { type FaultCode, isTrouble } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Context } from '../../../runtime/actor.ts'
-import type { Counter, Metrics } from '../../../runtime/metrics.ts'
+import type { Counter, Metrics } from '../../../runtime/metrics/metrics.ts'
 import { type EndedRequest, KeptRequest } from './kept-request.ts'
 import type { ListSlow, SlowRequest } from './slow-protocol.ts'
 

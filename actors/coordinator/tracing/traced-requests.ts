@@ -1,6 +1,6 @@
 import { bucketOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
-import type { FinishedSpan, SpanSink } from '../../../runtime/finished-span.ts'
+import type { FinishedSpan, SpanSink } from '../../../runtime/tracing/finished-span.ts'
 import { type EndedRequest, isOver } from './kept-request.ts'
 import type { RequestPart } from './request-spans.ts'
 import type { RequestTrace } from './request-trace.ts'

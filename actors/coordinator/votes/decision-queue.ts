@@ -1,6 +1,6 @@
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
-import type { Sibling } from '../../../model/siblings.ts'
+import type { Sibling } from '../../../model/versions/siblings.ts'
 import type { DotSource } from '../../../storage/record-store.ts'
 import type { DecidedRequest } from './decided-request.ts'
 import { LockLeases } from './lock-leases.ts'

@@ -1,8 +1,8 @@
 import { covers, counterSeen } from '../../../model/causal-context.ts'
 import { roundsId } from '../../../model/consistent/ballot.ts'
 import { heldIn } from '../../../model/consistent/held.ts'
-import type { Sibling, Siblings } from '../../../model/siblings.ts'
-import { counterOf, type Dot, isSameDot } from '../../../model/version-vector.ts'
+import type { Sibling, Siblings } from '../../../model/versions/siblings.ts'
+import { counterOf, type Dot, isSameDot } from '../../../model/versions/version-vector.ts'
 import type { DecidedRequest, Effect } from './decided-request.ts'
 
 interface SentValue extends Dot {

@@ -1,9 +1,9 @@
 import type { Ref, UndeliveredReason } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
 import { roundsId } from '../../../model/consistent/ballot.ts'
-import type { Siblings } from '../../../model/siblings.ts'
-import { decodeSiblings } from '../../../model/siblings-codec.ts'
-import { counterOf } from '../../../model/version-vector.ts'
+import type { Siblings } from '../../../model/versions/siblings.ts'
+import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { counterOf } from '../../../model/versions/version-vector.ts'
 import type { ReplicaSet } from '../../ring/ring-index.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import {

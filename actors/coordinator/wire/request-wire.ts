@@ -1,8 +1,8 @@
-import { type UndeliveredMessage, undeliveredKind } from '../../../runtime/signal.ts'
+import { type UndeliveredMessage, undeliveredKind } from '../../../runtime/scheduling/signal.ts'
 import type { UndeliveredReason } from '../../../bus/bus.ts'
 import type { MessageCodec, Reader, Writer } from '../../../bus/codec.ts'
 import { type CausalContext, readContext } from '../../../model/causal-context.ts'
-import { dotsLength, writeDots } from '../../../model/dot-codec.ts'
+import { dotsLength, writeDots } from '../../../model/versions/dot-codec.ts'
 import { isFault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import type {

@@ -1,7 +1,7 @@
 import type { MessageCodec } from '../../../bus/codec.ts'
 import type { Key } from '../../../model/key.ts'
 import { noReplyTo } from './options-wire.ts'
-import type { VoteMessage, VoteReply } from '../../vnode/vote-protocol.ts'
+import type { VoteMessage, VoteReply } from '../../vnode/writes/vote-protocol.ts'
 
 type Message<K extends VoteMessage['kind']> = MessageCodec<Extract<VoteMessage, { kind: K }>>
 type Reply<K extends VoteReply['kind']> = MessageCodec<Extract<VoteReply, { kind: K }>>

@@ -1,9 +1,9 @@
 import { covers, entriesOf } from '../../../model/causal-context.ts'
-import { isErased } from '../../../model/erasure.ts'
+import { isErased } from '../../../model/deletes/erasure.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { expiredVersions } from '../../../model/mergeable/folded.ts'
 import { mutationType } from '../../../model/mergeable/mutation.ts'
-import type { Siblings } from '../../../model/siblings.ts'
+import type { Siblings } from '../../../model/versions/siblings.ts'
 import type { StoreRequest } from '../coordinator-protocol.ts'
 import { keepTtl } from '../option-table.ts'
 

@@ -1,5 +1,5 @@
-import { type Compression, deflated, isDeflatable, type TypedValue } from '../../../model/value-coding.ts'
-import type { Counter, Histogram, Metrics } from '../../../runtime/metrics.ts'
+import { type Compression, deflated, isDeflatable, type TypedValue } from '../../../model/versions/value-coding.ts'
+import type { Counter, Histogram, Metrics } from '../../../runtime/metrics/metrics.ts'
 
 /** Histogram bounds for compressing one value, in seconds: 10 µs to 5 ms. */
 const secondsBounds: readonly number[] = Object.freeze([

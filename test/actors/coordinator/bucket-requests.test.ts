@@ -1,7 +1,7 @@
 import t from 'tap'
 import { BucketRequests } from '../../../actors/coordinator/tracing/bucket-requests.ts'
 import { limits } from '../../../model/limits.ts'
-import { MetricRegistry } from '../../../runtime/metrics.ts'
+import { MetricRegistry } from '../../../runtime/metrics/metrics.ts'
 
 function rig() {
   const metrics = new MetricRegistry()

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { StoreReply } from '../../../actors/coordinator/coordinator-protocol.ts'
-import { live } from '../../../model/siblings.ts'
-import { decodeSiblings, digestOf } from '../../../model/siblings-codec.ts'
+import { live } from '../../../model/versions/siblings.ts'
+import { decodeSiblings, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { CoordinatorRig, type RigOptions } from './coordinator-rig.ts'
 
 /** Answers for the other hosts: they hold the same records as this one, and store what they receive. */

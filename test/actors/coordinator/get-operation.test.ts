@@ -1,8 +1,8 @@
 import t from 'tap'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import { fault } from '../../../model/fault.ts'
-import { live } from '../../../model/siblings.ts'
-import { decodeSiblings } from '../../../model/siblings-codec.ts'
+import { live } from '../../../model/versions/siblings.ts'
+import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { CoordinatorRig, key, recordBy, type RigOptions } from './coordinator-rig.ts'
 
 const rigOf = (options: RigOptions = {}): CoordinatorRig => new CoordinatorRig({ ...options, hasNoLists: true })

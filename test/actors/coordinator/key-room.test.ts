@@ -1,10 +1,10 @@
 import t from 'tap'
 import type { VnodeMessage } from '../../../actors/vnode/vnode-protocol.ts'
 import { limits } from '../../../model/limits.ts'
-import type { Siblings } from '../../../model/siblings.ts'
-import { decodeSiblings, encodeSiblings } from '../../../model/siblings-codec.ts'
-import { deflated } from '../../../model/value-coding.ts'
-import { vnodeIdOf } from '../../../model/version-vector.ts'
+import type { Siblings } from '../../../model/versions/siblings.ts'
+import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { deflated } from '../../../model/versions/value-coding.ts'
+import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import { CoordinatorRig, key } from './coordinator-rig.ts'
 
 /** Puts without a context, one after the other, until one is refused. */

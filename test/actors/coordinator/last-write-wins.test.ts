@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { VnodeMessage } from '../../../actors/vnode/vnode-protocol.ts'
-import { newest, type Sibling } from '../../../model/siblings.ts'
-import { decodeSiblings } from '../../../model/siblings-codec.ts'
+import { newest, type Sibling } from '../../../model/versions/siblings.ts'
+import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { CoordinatorRig, key, recordBy } from './coordinator-rig.ts'
 
 const hourMs = 3_600_000

@@ -2,7 +2,7 @@ import t from 'tap'
 import type { DecidedRequest } from '../../../actors/coordinator/votes/decided-request.ts'
 import { LockLeases } from '../../../actors/coordinator/votes/lock-leases.ts'
 import { keyOfText, lockBucket } from '../../../model/key.ts'
-import { holderOf } from '../../../model/lock-holder.ts'
+import { holderOf } from '../../../model/consistent/lock-holder.ts'
 
 const takenMs = 1_000_000
 const request = { kind: 'put', key: keyOfText(lockBucket, 'a'), mode: 'create', ifMatch: '', ttlSeconds: 60 }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { fault } from '../../../model/fault.ts'
-import { live } from '../../../model/siblings.ts'
+import { live } from '../../../model/versions/siblings.ts'
 import { CoordinatorRig } from './coordinator-rig.ts'
 
 const diskFull = fault('storage_full', 'the disk is full')

@@ -3,7 +3,7 @@ import type { Got } from '../../../actors/coordinator/coordinator-protocol.ts'
 import type { VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
-import { decodeSiblings, digestOf } from '../../../model/siblings-codec.ts'
+import { decodeSiblings, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { CoordinatorRig, key, recordBy } from './coordinator-rig.ts'
 
 const same: VnodeReply = { kind: 'same' }

@@ -2,7 +2,7 @@ import t from 'tap'
 import type { DecidedRequest, Effect } from '../../../actors/coordinator/votes/decided-request.ts'
 import { SentValues } from '../../../actors/coordinator/votes/sent-values.ts'
 import { heldIn, mergeHeld, withIntent, withValue } from '../../../model/consistent/held.ts'
-import { emptySiblings, type Sibling, type Siblings } from '../../../model/siblings.ts'
+import { emptySiblings, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
 
 const [ours, theirs] = [1001, 2001]
 const valueBy = (vnode: number, counter: number): Sibling => ({

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { FinishedSpan } from '../../../runtime/finished-span.ts'
-import { parseTraceparent } from '../../../runtime/trace-context.ts'
+import type { FinishedSpan } from '../../../runtime/tracing/finished-span.ts'
+import { parseTraceparent } from '../../../runtime/tracing/trace-context.ts'
 import { CoordinatorRig } from './coordinator-rig.ts'
 
 const traceId = '0af7651916cd43dd8448eb211c80319c'

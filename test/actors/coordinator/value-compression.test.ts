@@ -1,9 +1,9 @@
 import t from 'tap'
-import type { Compression } from '../../../model/value-coding.ts'
-import { plainVersion } from '../../../model/value-coding.ts'
+import type { Compression } from '../../../model/versions/value-coding.ts'
+import { plainVersion } from '../../../model/versions/value-coding.ts'
 import type { VnodeMessage } from '../../../actors/vnode/vnode-protocol.ts'
 import { emptyContext } from '../../../model/causal-context.ts'
-import { decodeSiblings, encodeSiblings } from '../../../model/siblings-codec.ts'
+import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { CoordinatorRig } from './coordinator-rig.ts'
 
 const json = Buffer.from(JSON.stringify(Array.from({ length: 40 }, (_, id) => ({ id, name: `name-${id}` }))))

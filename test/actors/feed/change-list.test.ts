@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ChangeList } from '../../../actors/vnode/change-list.ts'
+import { ChangeList } from '../../../actors/vnode/shared/change-list.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
 import { CountingDotClock } from '../../../storage/dot-clock.ts'
 

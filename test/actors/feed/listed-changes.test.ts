@@ -1,7 +1,7 @@
 import t from 'tap'
 import { type ListChanges, resumed } from '../../../actors/feed/feed-protocol.ts'
 import { listedFor, mergedHoldMs } from '../../../actors/feed/listed-changes.ts'
-import { ChangeList } from '../../../actors/vnode/change-list.ts'
+import { ChangeList } from '../../../actors/vnode/shared/change-list.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
 import { CountingDotClock } from '../../../storage/dot-clock.ts'
 

@@ -4,7 +4,7 @@ import { wireCodecs } from '../../../actors/wire.ts'
 import type { Message } from '../../../bus/bus.ts'
 import { codecRegistry, Reader, Writer } from '../../../bus/codec.ts'
 import { silentLog } from '../../../runtime/log.ts'
-import { MetricRegistry } from '../../../runtime/metrics.ts'
+import { MetricRegistry } from '../../../runtime/metrics/metrics.ts'
 
 t.test('requests for changes with their client → decoded with it; without one, they are as in earlier releases', async t => {
   const codec = codecRegistry(wireCodecs)

@@ -3,7 +3,7 @@ import type { SwimMessage } from '../../../actors/membership/gossip-protocol.ts'
 import { wireCodecs } from '../../../actors/wire.ts'
 import type { Message } from '../../../bus/bus.ts'
 import { codecRegistry, MalformedFrame, Reader, Writer } from '../../../bus/codec.ts'
-import { deathOrders, hostStates, type Member, type Standing } from '../../../model/membership.ts'
+import { deathOrders, hostStates, type Member, type Standing } from '../../../model/membership/membership.ts'
 import fc from '../../properties.ts'
 
 const codec = codecRegistry(wireCodecs)

@@ -5,7 +5,7 @@ import type { HostView } from '../../../actors/ring/ring-view.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import { fault } from '../../../model/fault.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
-import { digestOf } from '../../../model/siblings-codec.ts'
+import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { hostOfName, recordBy } from '../coordinator/coordinator-rig.ts'
 import { clusterOf, WorkerRig } from '../repair/worker-rig.ts'
 

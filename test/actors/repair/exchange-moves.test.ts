@@ -6,8 +6,8 @@ import type { HostView } from '../../../actors/ring/ring-view.ts'
 import type { SystemResources } from '../../../actors/ring/system-resources.ts'
 import { addressOf, refTo, threadAddressOf } from '../../../bus/bus.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
-import { treeHashOf } from '../../../model/merkle-tree.ts'
-import { decodeWords, encodeWords } from '../../../model/tree-codec.ts'
+import { treeHashOf } from '../../../model/repair/merkle-tree.ts'
+import { decodeWords, encodeWords } from '../../../model/repair/tree-codec.ts'
 import { recordOf } from '../../simulation/exchange-cluster.ts'
 
 const share = { partition: 5, n: 3 }

@@ -4,8 +4,8 @@ import type { HintsListed } from '../../../actors/coordinator/coordinator-protoc
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import { fault } from '../../../model/fault.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
-import type { HostState } from '../../../model/membership.ts'
-import { digestOf } from '../../../model/siblings-codec.ts'
+import type { HostState } from '../../../model/membership/membership.ts'
+import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { hostOfName, recordBy, uidOfHost } from '../coordinator/coordinator-rig.ts'
 import { clusterOf, type SentMessage, WorkerRig } from './worker-rig.ts'
 

@@ -8,10 +8,10 @@ import { bucketDefaults } from '../../../model/bucket-properties.ts'
 import type { Behaviour } from '../../../runtime/actor.ts'
 import { ActorSystem } from '../../../runtime/actor-system.ts'
 import { silentLog } from '../../../runtime/log.ts'
-import { silentMetrics } from '../../../runtime/metrics.ts'
+import { silentMetrics } from '../../../runtime/metrics/metrics.ts'
 import { SeededRandom } from '../../../runtime/random.ts'
-import { undeliveredMessage } from '../../../runtime/signal.ts'
-import { VirtualClock } from '../../../runtime/virtual-clock.ts'
+import { undeliveredMessage } from '../../../runtime/scheduling/signal.ts'
+import { VirtualClock } from '../../../runtime/time/virtual-clock.ts'
 import { ringViewOf } from '../host-views.ts'
 
 export type SentMessage = Message & { readonly replyTo?: Ref }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { RingIndex } from '../../../actors/ring/ring-index.ts'
-import type { HostState } from '../../../model/membership.ts'
+import type { HostState } from '../../../model/membership/membership.ts'
 import { hostViewOf, ringViewOf } from '../host-views.ts'
 
 /** The ring as host a sees it. Hosts are named a, b, c and so on; the first three own partition 0. */

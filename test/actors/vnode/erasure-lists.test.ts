@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ErasureLists } from '../../../actors/vnode/erasure-lists.ts'
+import { ErasureLists } from '../../../actors/vnode/shared/erasure-lists.ts'
 import { keyOfText } from '../../../model/key.ts'
 
 const key = (second: number) => keyOfText('b', `k${second}`)

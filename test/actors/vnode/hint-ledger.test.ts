@@ -1,10 +1,10 @@
 import t from 'tap'
-import { HintLedger } from '../../../actors/vnode/hint-ledger.ts'
-import { storeResources, type StoreSettings } from '../../../actors/vnode/store-resources.ts'
-import { vnodeIdOf } from '../../../model/version-vector.ts'
+import { HintLedger } from '../../../actors/vnode/shared/hint-ledger.ts'
+import { storeResources, type StoreSettings } from '../../../actors/vnode/shared/store-resources.ts'
+import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import { CountingDotClock, type Epoch } from '../../../storage/dot-clock.ts'
-import { MemoryStore } from '../../../storage/memory-store.ts'
-import { VirtualDisk } from '../../../storage/virtual-disk.ts'
+import { MemoryStore } from '../../../storage/simulated/memory-store.ts'
+import { VirtualDisk } from '../../../storage/simulated/virtual-disk.ts'
 import fc from '../../properties.ts'
 
 function isBalanced({ figures }: HintLedger): boolean {

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { mergedBytes } from '../../../actors/vnode/merged-bytes.ts'
+import { mergedBytes } from '../../../actors/vnode/writes/merged-bytes.ts'
 import { type CausalContext, emptyContext, withCounter, withDot } from '../../../model/causal-context.ts'
-import { merge, relation, resolveLastWriteWins, type Sibling, type Siblings } from '../../../model/siblings.ts'
-import { decodeSiblings, encodeSiblings, holdsAllOf, outlineOf } from '../../../model/siblings-codec.ts'
+import { merge, relation, resolveLastWriteWins, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
+import { decodeSiblings, encodeSiblings, holdsAllOf, outlineOf } from '../../../model/versions/siblings-codec.ts'
 import fc from '../../properties.ts'
 
 /** A dot never names two values, so the whole version is derived from it. */

@@ -1,11 +1,11 @@
 import t from 'tap'
-import { updateFault } from '../../../actors/vnode/value-update.ts'
+import { updateFault } from '../../../actors/vnode/writes/value-update.ts'
 import { keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { storedEntry } from '../../../model/mergeable/entry.ts'
-import type { Siblings } from '../../../model/siblings.ts'
-import { encodeSiblings } from '../../../model/siblings-codec.ts'
-import { vnodeIdOf } from '../../../model/version-vector.ts'
+import type { Siblings } from '../../../model/versions/siblings.ts'
+import { encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 
 const key = keyOfText('b', 'k')
 

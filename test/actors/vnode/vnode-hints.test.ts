@@ -1,6 +1,6 @@
 import t from 'tap'
-import { hintKeyOf, hintsEnd, hintsStart } from '../../../model/hint.ts'
-import { digestOf } from '../../../model/siblings-codec.ts'
+import { hintKeyOf, hintsEnd, hintsStart } from '../../../model/repair/hint.ts'
+import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import fc from '../../properties.ts'
 import { CoordinatorRig, key, recordBy, uidOfHost } from '../coordinator/coordinator-rig.ts'
 

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { encodeParcel } from '../../../actors/vnode/parcel.ts'
+import { encodeParcel } from '../../../actors/vnode/moves/parcel.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import type { Ref } from '../../../bus/bus.ts'
-import { vnodeIdOf } from '../../../model/version-vector.ts'
+import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import { CoordinatorRig, key } from '../coordinator/coordinator-rig.ts'
 import { recordOf } from '../records.ts'
 

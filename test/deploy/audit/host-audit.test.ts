@@ -5,8 +5,8 @@ import t, { type Test } from 'tap'
 import { HostAudit } from '../../../ops/audit/host-audit.ts'
 import type { AuditQuery } from '../../../model/audit/audit-note.ts'
 import { silentLog } from '../../../runtime/log.ts'
-import { MetricRegistry } from '../../../runtime/metrics.ts'
-import { VirtualClock } from '../../../runtime/virtual-clock.ts'
+import { MetricRegistry } from '../../../runtime/metrics/metrics.ts'
+import { VirtualClock } from '../../../runtime/time/virtual-clock.ts'
 
 const all: AuditQuery = { oldestMs: 1e15, newestMs: -1e15, kind: '', text: '', entriesMax: 100 }
 const act = { door: 'http', arguments: {}, outcome: 'done', address: '10.0.0.7', identity: 'token' } as const

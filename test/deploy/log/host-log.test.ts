@@ -4,7 +4,7 @@ import { levelsOf } from '../../../deploy/host.ts'
 import { limits } from '../../../model/limits.ts'
 import type { LogQuery } from '../../../model/log/log-line.ts'
 import type { Log, LogFields } from '../../../runtime/log.ts'
-import { VirtualClock } from '../../../runtime/virtual-clock.ts'
+import { VirtualClock } from '../../../runtime/time/virtual-clock.ts'
 
 interface Written {
   readonly level: string

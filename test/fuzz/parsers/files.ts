@@ -34,9 +34,9 @@ import {
   segmentHeaderBytes,
   segmentSeed,
   writeEntry
-} from '../../../storage/log-segment.ts'
-import { segmentContent } from '../../../storage/segment-reader.ts'
-import { VersionedFileError, versionedContent } from '../../../storage/versioned-file.ts'
+} from '../../../storage/log/log-segment.ts'
+import { segmentContent } from '../../../storage/log/segment-reader.ts'
+import { VersionedFileError, versionedContent } from '../../../storage/directory/versioned-file.ts'
 import type { Draw } from '../draw.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
 import { hostileJson, jsonLike } from '../hostile-json.ts'
@@ -64,7 +64,7 @@ export const fileParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<Buffer>({
     name: 'log segment',
-    covers: ['storage/log-segment.ts', 'storage/segment-reader.ts'],
+    covers: ['storage/log/log-segment.ts', 'storage/log/segment-reader.ts'],
     make: logSegment,
     seal: sealedLog,
     async call(bytes) {
@@ -116,7 +116,7 @@ export const fileParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<string>({
     name: 'file of the data directory',
-    covers: ['storage/versioned-file.ts', 'model/audit/audit-chain.ts'],
+    covers: ['storage/directory/versioned-file.ts', 'model/audit/audit-chain.ts'],
     make: draw => jsonLike(draw, { version: 1, users: { alice: { role: 'admin' } }, previous: '0' }),
     call(text) {
       entryOf(text)

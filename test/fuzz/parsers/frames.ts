@@ -5,14 +5,14 @@ import { clientRequestOf } from '../../../api/nats/client-request.ts'
 import { sampleEnvelopes } from '../sample-messages.ts'
 import { addressOf, type Envelope, type Message, threadAddressOf, type ThreadAddress } from '../../../bus/bus.ts'
 import { type Codec, codecRegistry, MalformedFrame, Reader, Writer } from '../../../bus/codec.ts'
-import { CreditLedger, reserveNote, writeNote } from '../../../bus/credit.ts'
-import { announcedAddress } from '../../../bus/direct-links.ts'
-import { writeEnvelope } from '../../../bus/envelope.ts'
-import { hasNote, isAsking, isPiece, magic, version } from '../../../bus/frame.ts'
-import { Inbox } from '../../../bus/inbox.ts'
-import { pieceCountOf, PieceCollector, writePiece } from '../../../bus/pieces.ts'
-import { readPlain, writePlain } from '../../../bus/plain-value.ts'
-import { clientThread } from '../../../bus/subject.ts'
+import { CreditLedger, reserveNote, writeNote } from '../../../bus/delivery/credit.ts'
+import { announcedAddress } from '../../../bus/links/direct-links.ts'
+import { writeEnvelope } from '../../../bus/encoding/envelope.ts'
+import { hasNote, isAsking, isPiece, magic, version } from '../../../bus/encoding/frame.ts'
+import { Inbox } from '../../../bus/delivery/inbox.ts'
+import { pieceCountOf, PieceCollector, writePiece } from '../../../bus/encoding/pieces.ts'
+import { readPlain, writePlain } from '../../../bus/encoding/plain-value.ts'
+import { clientThread } from '../../../bus/subjects/subject.ts'
 import { PacketReader, packetBytes } from '../../../deploy/embedded/packets.ts'
 import { isFault } from '../../../model/fault.ts'
 import { keyOfText } from '../../../model/key.ts'
@@ -36,9 +36,9 @@ export const frameParsers: readonly FuzzedParser[] = [
     name: 'frame of a host',
     covers: [
       'bus/codec.ts',
-      'bus/envelope.ts',
-      'bus/credit.ts',
-      'bus/address-cache.ts',
+      'bus/encoding/envelope.ts',
+      'bus/delivery/credit.ts',
+      'bus/encoding/address-cache.ts',
       'actors/coordinator/wire/request-wire.ts'
     ],
     make: draw => frameOf(draw, host, () => (draw.chance(0.3) ? draw.pick(samples) : drawnEnvelope(draw, host))),
@@ -74,7 +74,7 @@ export const frameParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'pieces of a message',
     share: 0.03,
-    covers: ['bus/pieces.ts'],
+    covers: ['bus/encoding/pieces.ts'],
     make(draw) {
       const writer = new Writer()
       const message = Buffer.alloc(draw.pick([1, 300_000, 600_000]))
@@ -91,7 +91,7 @@ export const frameParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<Buffer>({
     name: 'msgpack',
-    covers: ['bus/plain-value.ts'],
+    covers: ['bus/encoding/plain-value.ts'],
     make(draw) {
       // An array in an array, and so on.
       if (draw.chance(0.05)) return Buffer.alloc(draw.pick([63, 64, 65, 60_000]), 0x91)
@@ -104,7 +104,7 @@ export const frameParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<string>({
     name: 'address of a thread',
-    covers: ['bus/direct-links.ts'],
+    covers: ['bus/links/direct-links.ts'],
     make: draw => jsonLike(draw, { url: 'nats://127.0.0.1:7420', user: 'a', password: 'b' }),
     call: text => announcedAddress(Buffer.from(text))
   })

@@ -3,13 +3,19 @@ import { Duplex } from 'node:stream'
 import type { Socket } from 'node:net'
 import { headersOf } from '../../../api/nats/connection.ts'
 import { kvRequestOf } from '../../../api/nats/kv-request.ts'
-import type { EndpointAccount } from '../../../bus/endpoint-account.ts'
-import { EndpointConnection } from '../../../bus/endpoint-connection.ts'
-import { type LinkCommands, LinkParser, LinkProtocolError, ServerParser } from '../../../bus/link-parser.ts'
-import { LinkWatch } from '../../../bus/link-watch.ts'
-import { WireMessage } from '../../../bus/nats-wire.ts'
-import { isInboxSubject, isSubjectTail, parseChangesSubject, parseKvSubject, undeliveredBatch } from '../../../bus/subject.ts'
-import { SubscriptionTable } from '../../../bus/subscription-table.ts'
+import type { EndpointAccount } from '../../../bus/links/endpoint-account.ts'
+import { EndpointConnection } from '../../../bus/links/endpoint-connection.ts'
+import { type LinkCommands, LinkParser, LinkProtocolError, ServerParser } from '../../../bus/links/link-parser.ts'
+import { LinkWatch } from '../../../bus/links/link-watch.ts'
+import { WireMessage } from '../../../bus/nats/nats-wire.ts'
+import {
+  isInboxSubject,
+  isSubjectTail,
+  parseChangesSubject,
+  parseKvSubject,
+  undeliveredBatch
+} from '../../../bus/subjects/subject.ts'
+import { SubscriptionTable } from '../../../bus/links/subscription-table.ts'
 import { encodeContext } from '../../../model/causal-context.ts'
 import { isFault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
@@ -31,20 +37,20 @@ const context = encodeContext({ vector: [2 ** 20, 7], cloud: [] })
 export const natsParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'NATS protocol',
-    covers: ['bus/link-parser.ts'],
+    covers: ['bus/links/link-parser.ts'],
     make: protocol,
     call: bytes => sameInChunks(bytes, 'client')
   }),
   fuzzed<Buffer>({
     name: 'NATS protocol of servers',
-    covers: ['bus/link-parser.ts', 'bus/nats-wire.ts'],
+    covers: ['bus/links/link-parser.ts', 'bus/nats/nats-wire.ts'],
     make: serverProtocol,
     call: bytes => sameInChunks(bytes, 'server')
   }),
   fuzzed<Buffer>({
     name: 'NATS connection',
     share: 0.2,
-    covers: ['bus/endpoint-connection.ts'],
+    covers: ['bus/links/endpoint-connection.ts'],
     make: protocol,
     call: connection
   }),
@@ -61,7 +67,7 @@ export const natsParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<string>({
     name: 'NATS subject',
-    covers: ['bus/subject.ts'],
+    covers: ['bus/subjects/subject.ts'],
     make: subject,
     call(text) {
       undeliveredBatch(text)

@@ -1,15 +1,15 @@
 import { crc32 } from 'node:zlib'
-import { decodeParcel, encodeParcel } from '../../../actors/vnode/parcel.ts'
+import { decodeParcel, encodeParcel } from '../../../actors/vnode/moves/parcel.ts'
 import assert from 'node:assert/strict'
 import { decodeFloor, encodeFloor } from '../../../actors/ring/floor-codec.ts'
 import { isFault } from '../../../model/fault.ts'
 import { keyOfText } from '../../../model/key.ts'
-import { MalformedBytes } from '../../../model/dot-codec.ts'
+import { MalformedBytes } from '../../../model/versions/dot-codec.ts'
 import { shownVersions } from '../../../model/mergeable/folded.ts'
 import { mergeableTypes } from '../../../model/mergeable/bucket-type.ts'
 import { assignmentOf, mutationOf } from '../../../model/mergeable/mutation.ts'
-import { decodeOwed, encodeOwed } from '../../../model/owed.ts'
-import { decodeRoots, encodeRoots } from '../../../model/root-list.ts'
+import { decodeOwed, encodeOwed } from '../../../model/repair/owed.ts'
+import { decodeRoots, encodeRoots } from '../../../model/repair/root-list.ts'
 import {
   contextOfBytes,
   decodeSiblings,
@@ -18,12 +18,12 @@ import {
   haveEqualHeaders,
   holdsAllOf,
   outlineOf
-} from '../../../model/siblings-codec.ts'
-import { planOfText, planText } from '../../../model/staged-plan.ts'
-import { decodeWords, differingChildren, differingKeys, encodeListed } from '../../../model/tree-codec.ts'
-import { MalformedValue, plainVersions } from '../../../model/value-coding.ts'
+} from '../../../model/versions/siblings-codec.ts'
+import { planOfText, planText } from '../../../model/moves/staged-plan.ts'
+import { decodeWords, differingChildren, differingKeys, encodeListed } from '../../../model/repair/tree-codec.ts'
+import { MalformedValue, plainVersions } from '../../../model/versions/value-coding.ts'
 import { hash32 } from '../../../model/hash.ts'
-import { plainFormat, recordHeaderBytes, recordSeed, writeChecksum } from '../../../storage/record.ts'
+import { plainFormat, recordHeaderBytes, recordSeed, writeChecksum } from '../../../storage/records/record.ts'
 import { CorruptRecord } from '../../../storage/record-store.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
 import { hostileJson, jsonLike } from '../hostile-json.ts'
@@ -39,8 +39,8 @@ export const recordParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'siblings',
     covers: [
-      'model/siblings-codec.ts',
-      'model/value-coding.ts',
+      'model/versions/siblings-codec.ts',
+      'model/versions/value-coding.ts',
       'model/mergeable/entry.ts',
       'model/mergeable/folded.ts',
       'model/mergeable/mutation-log.ts'
@@ -62,7 +62,7 @@ export const recordParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<Buffer>({
     name: 'stored record',
-    covers: ['storage/record.ts'],
+    covers: ['storage/records/record.ts'],
     make(draw) {
       const payload = draw.bytes(1_024)
       const bytes = Buffer.alloc(plainFormat.sizeOf(payload))
@@ -80,7 +80,7 @@ export const recordParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<Buffer>({
     name: 'parcels of records',
-    covers: ['actors/vnode/parcel.ts'],
+    covers: ['actors/vnode/moves/parcel.ts'],
     make: draw =>
       encodeParcel(draw.list(8, () => ({ key, siblings: Buffer.alloc(draw.below(3), 1), digest: draw.whole() }))) as Buffer,
     seal(bytes) {
@@ -92,7 +92,7 @@ export const recordParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<Buffer>({
     name: 'Merkle trees',
-    covers: ['model/tree-codec.ts', 'model/root-list.ts'],
+    covers: ['model/repair/tree-codec.ts', 'model/repair/root-list.ts'],
     make: draw =>
       draw.chance(0.5)
         ? (encodeListed(draw.list(8, () => ({ hash: draw.whole(2 ** 32 - 1), digest: draw.whole() }))) as Buffer)
@@ -110,7 +110,7 @@ export const recordParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<Buffer>({
     name: 'notes of replication',
-    covers: ['model/owed.ts', 'actors/ring/floor-codec.ts'],
+    covers: ['model/repair/owed.ts', 'actors/ring/floor-codec.ts'],
     make: draw =>
       draw.chance(0.5)
         ? Buffer.from(encodeOwed({ sinceMs: draw.whole(), digest: draw.whole(), siblings: draw.bytes(64) }))
@@ -123,7 +123,7 @@ export const recordParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<string>({
     name: 'staged plan',
-    covers: ['model/staged-plan.ts'],
+    covers: ['model/moves/staged-plan.ts'],
     make: draw =>
       jsonLike(
         draw,

@@ -1,8 +1,8 @@
 import { type CausalContext, emptyContext, withCounter, withDot } from '../../../model/causal-context.ts'
 import { encodeLog } from '../../../model/mergeable/mutation-log.ts'
-import type { Sibling, Siblings } from '../../../model/siblings.ts'
-import { deflated } from '../../../model/value-coding.ts'
-import { vnodeIdOf } from '../../../model/version-vector.ts'
+import type { Sibling, Siblings } from '../../../model/versions/siblings.ts'
+import { deflated } from '../../../model/versions/value-coding.ts'
+import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import type { Draw } from '../draw.ts'
 
 /** As hosts store them: plain values, parts of mergeable values, ballots, and compressed ones. */

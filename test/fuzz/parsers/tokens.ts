@@ -6,7 +6,7 @@ import { hash32 } from '../../../model/hash.ts'
 import { keyOfText } from '../../../model/key.ts'
 import { sessionOf, tokenOf } from '../../../model/session/session-token.ts'
 import { Session } from '../../../model/session/session.ts'
-import { parseTraceparent } from '../../../runtime/trace-context.ts'
+import { parseTraceparent } from '../../../runtime/tracing/trace-context.ts'
 import type { Draw } from '../draw.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
 import { drawnContext } from './siblings-drawn.ts'
@@ -15,7 +15,7 @@ import { drawnContext } from './siblings-drawn.ts'
 export const tokenParsers: readonly FuzzedParser[] = [
   fuzzed<string>({
     name: 'context',
-    covers: ['model/causal-context.ts', 'model/dot-codec.ts'],
+    covers: ['model/causal-context.ts', 'model/versions/dot-codec.ts'],
     make: draw => encodeContext(drawnContext(draw, draw.chance(0.0005) ? 1_100 : 6)),
     seal: token => sealed(token, '', 0x0c0_47e87),
     call(token) {
@@ -44,7 +44,7 @@ export const tokenParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<string>({
     name: 'traceparent',
-    covers: ['runtime/trace-context.ts'],
+    covers: ['runtime/tracing/trace-context.ts'],
     make: draw => `00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-0${draw.below(4)}`,
     call: parseTraceparent
   })

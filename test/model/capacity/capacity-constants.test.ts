@@ -2,8 +2,8 @@ import t from 'tap'
 import { capacityConstants as known } from '../../../model/capacity/capacity-constants.ts'
 import { tablePages } from '../../../model/capacity/table-pages.ts'
 import { limits } from '../../../model/limits.ts'
-import { encodeSiblings } from '../../../model/siblings-codec.ts'
-import { recordHeaderBytes } from '../../../storage/record.ts'
+import { encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { recordHeaderBytes } from '../../../storage/records/record.ts'
 
 const valueBytes = 100
 

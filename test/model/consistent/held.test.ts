@@ -11,10 +11,10 @@ import {
 import { heldIn, mergeHeld, replacesAll, votesFor, withIntent, withValue } from '../../../model/consistent/held.ts'
 import { nextModifiedMs, shownRecord, stampOf } from '../../../model/consistent/shown-value.ts'
 import { shownVersions } from '../../../model/mergeable/folded.ts'
-import { emptySiblings, merge, type Sibling, type Siblings } from '../../../model/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../../model/siblings-codec.ts'
-import { deflatedMark } from '../../../model/value-coding.ts'
-import { vnodeIdOf } from '../../../model/version-vector.ts'
+import { emptySiblings, merge, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
+import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../../model/versions/siblings-codec.ts'
+import { deflatedMark } from '../../../model/versions/value-coding.ts'
+import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import fc from '../../properties.ts'
 
 const valueOf = (text: string, more: Partial<Sibling> = {}): Sibling => ({

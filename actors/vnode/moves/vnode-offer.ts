@@ -1,0 +1,50 @@
+import type { Key } from '../../../model/key.ts'
+import { digestOf, outlineOf, type SiblingsOutline } from '../../../model/versions/siblings-codec.ts'
+import { refuse, SettledWrites } from '../writes/acknowledgement.ts'
+import { damagedParcel, decodeParcel } from './parcel.ts'
+import type { VnodeContext } from '../shared/store-resources.ts'
+import type { VnodeFloors } from '../deletes/vnode-floor.ts'
+import type { VnodeHints } from '../repair/vnode-hints.ts'
+import type { Offer, OfferOutcome } from '../vnode-protocol.ts'
+import type { VnodeRecords } from '../writes/vnode-records.ts'
+
+interface Offered {
+  readonly partition: number
+  readonly floors: VnodeFloors
+  readonly records: VnodeRecords
+  readonly hints: VnodeHints
+}
+
+/** Stores those records of a parcel whose keys are unknown here, and confirms those that are here already. It never merges. */
+export function takeOffer({ partition, floors, records, hints }: Offered, offer: Offer, context: VnodeContext): void {
+  const { frame: parcel, isDry, replyTo } = offer
+  if (context.postpone(offer.work, offer)) return
+  const pairs = decodeParcel(parcel)
+  if (pairs === undefined) return refuse(replyTo, damagedParcel, context)
+  const { store } = context.resources
+  const writes = new SettledWrites(partition, context, why => {
+    context.send(replyTo, why === undefined ? { kind: 'offer-taken', outcomes } : { kind: 'failed', fault: why })
+  })
+  const commit = (key: Key, before: Uint8Array | undefined, after: Uint8Array, outline?: SiblingsOutline): boolean =>
+    records.commit({ key, before, after, outline, origin: 'copied', durability: 'flushed' }, writes.expect(), context)
+  let hasWritten = false
+  const outcomes = pairs.map(({ key, siblings, digest }): OfferOutcome => {
+    const before = store.read(partition, key, true)
+    if (hints.withHints(key, before, context) !== before) return 'other'
+    if (before !== undefined) {
+      if (digestOf(before) !== (digest ?? digestOf(siblings))) return 'other'
+      // The record may not be flushed yet. One flushed write makes all earlier ones durable.
+      if (!isDry && !hasWritten) commit(key, before, before)
+      hasWritten = true
+      return 'same'
+    }
+    if (digest !== undefined) return 'other'
+    const outline = outlineOf(siblings)
+    if (outline.dots.length === 0 || !floors.admitsAll(key, outline.dots)) return 'other'
+    if (isDry) return 'new'
+    if (!commit(key, undefined, siblings, outline)) return 'other'
+    hasWritten = true
+    return 'new'
+  })
+  writes.close()
+}

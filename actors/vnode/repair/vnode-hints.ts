@@ -1,0 +1,235 @@
+import type { Ref } from '../../../bus/bus.ts'
+import { counterSeen, entriesOf } from '../../../model/causal-context.ts'
+import { type Fault, fault } from '../../../model/fault.ts'
+import {
+  hintKeyOf,
+  hintsEnd,
+  hintsStart,
+  hintsStartOf,
+  keyOfHint,
+  standInIdOf,
+  targetOfHint
+} from '../../../model/repair/hint.ts'
+import type { Key } from '../../../model/key.ts'
+import { limits } from '../../../model/limits.ts'
+import { emptySiblings, merge, newest, type Siblings } from '../../../model/versions/siblings.ts'
+import { decodeSiblings, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { CorruptRecord, type Durability } from '../../../storage/record-store.ts'
+import { refuse, stored } from '../writes/acknowledgement.ts'
+import type { HintLedger, PartitionHints } from '../shared/hint-ledger.ts'
+import { mergedBytes } from '../writes/merged-bytes.ts'
+import { scanSlice } from '../scans/sliced-scan.ts'
+import type { VnodeContext } from '../shared/store-resources.ts'
+import { updateFault } from '../writes/value-update.ts'
+import type { VnodeOwed } from './vnode-owed.ts'
+import type { HintInspected, HintMessage, VnodeReply, Write } from '../vnode-protocol.ts'
+import { conditionFault } from '../writes/write-condition.ts'
+import { stampOf, withVersion, writtenContext, noSize, roomFault, sizeAfter, sizeOf } from '../writes/minting.ts'
+
+const scanPairs = 1_000
+const pageBytesMax = 256 * 1024
+
+/**
+ * The hints that one vnode keeps for hosts that are away, until a handoff agent delivers them. They are records of the
+ * partition, so they are as durable as any write. The ledger counts them.
+ * @see DeCandia et al., Dynamo (SOSP 2007), section 4.6
+ */
+export class VnodeHints {
+  readonly #partition: number
+  readonly #owed: VnodeOwed
+  readonly #ledger: HintLedger
+  readonly #hints: PartitionHints
+
+  constructor(partition: number, owed: VnodeOwed, context: VnodeContext) {
+    this.#owed = owed
+    this.#partition = partition
+    this.#ledger = context.resources.shared.hints
+    this.#ledger.report(context.metrics)
+    this.#hints = this.#ledger.partition(partition) ?? this.#ledger.open(partition, this.#count(context))
+  }
+
+  receive(message: HintMessage, context: VnodeContext): void {
+    switch (message.kind) {
+      case 'hint':
+        return this.#keep(message, context)
+      case 'hint-delivered':
+        return this.#forget(message, context)
+      case 'hints-page':
+        return this.#page(message, context)
+    }
+  }
+
+  /** Merges `own` with all hints for the key, as a reader should see them. Costs nothing if there are no hints. */
+  withHints(key: Key, own: Uint8Array | undefined, context: VnodeContext): Uint8Array | undefined {
+    if (this.#hints.targets.size === 0) return own
+    const kept = this.#mergedHintsOf(key, context)
+    if (kept === emptySiblings) return own
+    return encodeSiblings(own === undefined ? kept : merge(decodeSiblings(own), kept))
+  }
+
+  /**
+   * Mints a write in place of the owners, none of which can be reached, and keeps it as a hint for the owner `target`.
+   * @param own this host's own record of the key, from a time when it was an owner
+   */
+  mint(message: Write, target: number, own: Uint8Array | undefined, context: VnodeContext): void {
+    const { dots } = context.resources
+    const local = this.#mergedHintsOf(message.key, context)
+    const known = own === undefined ? local : merge(decodeSiblings(own), local)
+    const unmet = conditionFault(message.condition, known, context.wallMs())
+    if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
+    const vnode = standInIdOf(dots.vnode)
+    const counter = dots.next()
+    const { value, contentType, expiresMs, tombstone } = message
+    const modifiedMs = stampOf(message.modifiedMs, known, message.resolver)
+    const sibling = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
+    const resolved = withVersion(message, local, sibling, this.#hints.isComplete && dots.hasNoGaps, context)
+    if ('code' in resolved) return refuse(message.replyTo, resolved, context)
+    const siblings = encodeSiblings(resolved)
+    const sizeBefore = local === emptySiblings ? noSize : sizeOf(local, encodeSiblings(local).length)
+    const size = sizeAfter(message, resolved, siblings.length)
+    const room = message.update === undefined ? roomFault(sizeBefore, size) : updateFault(message, resolved, undefined, context)
+    const why = room ?? entriesFault(resolved, local)
+    if (why !== undefined) return refuse(message.replyTo, why, context)
+    if (message.owes !== undefined) this.#owed.owe(message.key, message.owes, siblings, false, message.resolver, context)
+    if (!this.#write(target, message.key, siblings, message.durability, message.replyTo, context)) return
+    context.send<VnodeReply>(message.replyTo, {
+      kind: 'minted',
+      siblings,
+      context: writtenContext(message, resolved, sibling)
+    })
+  }
+
+  inspect(key: Key, context: VnodeContext): HintInspected[] {
+    const found: HintInspected[] = []
+    for (const target of this.#hints.targets) {
+      const record = context.resources.store.read(this.#partition, hintKeyOf(target, key))
+      if (record === undefined) continue
+      const { modifiedMs = 0 } = newest(decodeSiblings(record)) ?? {}
+      found.push({ target, ageMs: Math.max(0, context.wallMs() - modifiedMs) })
+    }
+    return found
+  }
+
+  get pending(): number {
+    let pending = 0
+    for (const count of this.#hints.pending.values()) pending += count
+    return pending
+  }
+
+  /** Counts the hints on disk, by target. Runs once after the thread starts, before the vnode serves requests. */
+  #count({ resources }: VnodeContext): ReadonlyMap<number, number> {
+    const found = new Map<number, number>()
+    let after: Key | undefined = hintsStart
+    while (after !== undefined) {
+      const { pairs, corrupt, next } = resources.store.scan(this.#partition, after, scanPairs, hintsEnd)
+      for (const key of [...pairs.map(pair => pair.key), ...corrupt]) {
+        const target = targetOfHint(key)
+        found.set(target, (found.get(target) ?? 0) + 1)
+      }
+      after = next
+    }
+    return found
+  }
+
+  #mergedHintsOf(key: Key, context: VnodeContext): Siblings {
+    let merged = emptySiblings
+    for (const target of this.#hints.targets) {
+      const record = context.resources.store.read(this.#partition, hintKeyOf(target, key))
+      if (record !== undefined) merged = merge(merged, decodeSiblings(record))
+    }
+    return merged
+  }
+
+  #keep(message: Extract<HintMessage, { kind: 'hint' }>, context: VnodeContext): void {
+    const { target, key, siblings, resolver, durability, replyTo } = message
+    const before = context.resources.store.read(this.#partition, hintKeyOf(target, key))
+    this.#write(target, key, mergedBytes(before, siblings, resolver), durability, replyTo, context)
+  }
+
+  /** @returns false if the store refused the write at once, before any reader could see it */
+  #write(
+    target: number,
+    key: Key,
+    siblings: Uint8Array,
+    durability: Durability,
+    replyTo: Ref<VnodeReply>,
+    context: VnodeContext
+  ): boolean {
+    const { store } = context.resources
+    const hintKey = hintKeyOf(target, key)
+    const replaces = store.read(this.#partition, hintKey) !== undefined
+    this.#hints.targets.add(target)
+    this.#hints.unsettled++
+    const settled = (why: Fault | undefined): void => {
+      if (why === undefined) this.#ledger.kept(this.#hints, target, replaces)
+      // This may have been a write that this host minted and other hosts have.
+      else this.#hints.isComplete = false
+      this.#ledger.settled(this.#hints)
+      context.send<VnodeReply>(replyTo, why === undefined ? stored[durability] : { kind: 'failed', fault: why })
+    }
+    return store.write(this.#partition, hintKey, siblings, durability, { settled })
+  }
+
+  #forget({ target, key, digest }: Extract<HintMessage, { kind: 'hint-delivered' }>, context: VnodeContext): void {
+    const { store, dots } = context.resources
+    const hintKey = hintKeyOf(target, key)
+    const record = this.#readable(hintKey, context)
+    // A later write was merged into the hint; it has to be delivered too.
+    if (record === undefined || digestOf(record) !== digest) return
+    if (counterSeen(decodeSiblings(record).context, standInIdOf(dots.vnode)) > 0) this.#hints.isComplete = false
+    this.#hints.unsettled++
+    const settled = (why: Fault | undefined): void => {
+      if (why === undefined) this.#ledger.delivered(this.#hints, target)
+      // The hint is still on disk, and will be delivered again.
+      else context.log.warn({ target, code: why.code }, `could not erase a delivered hint: ${why.detail}`)
+      this.#ledger.settled(this.#hints)
+    }
+    store.erase(this.#partition, hintKey, { settled })
+  }
+
+  /** A damaged hint was never delivered, so it is kept. */
+  #readable(hintKey: Key, context: VnodeContext): Uint8Array | undefined {
+    try {
+      return context.resources.store.read(this.#partition, hintKey)
+    } catch (error) {
+      if (!(error instanceof CorruptRecord)) throw error
+      context.log.error({ partition: this.#partition, target: targetOfHint(hintKey) }, error.message)
+      return undefined
+    }
+  }
+
+  #page(message: Extract<HintMessage, { kind: 'hints-page' }>, context: VnodeContext): void {
+    const { target, after, pairsMax, replyTo } = message
+    const start = hintsStartOf(target)
+    const from = after === undefined ? start : hintKeyOf(target, after)
+    const end = `${start}\xff` as Key
+    const slice = { partition: this.#partition, after: from, pairsMax: Math.min(pairsMax, limits.listPageMax), end }
+    const page = scanSlice(slice, message.work, message, context)
+    if (page === undefined) return
+    if (page.corrupt.length > 0) {
+      context.log.error(
+        { partition: this.#partition, target, hints: page.corrupt.length },
+        'keeping hints that fail their checksum'
+      )
+    }
+    const pairs: { key: Key; siblings: Uint8Array }[] = []
+    let bytes = 0
+    let next = page.next
+    for (const { key, record } of page.pairs) {
+      bytes += key.length + record.length
+      if (bytes > pageBytesMax && pairs.length > 0) {
+        next = hintKeyOf(target, pairs.at(-1)!.key)
+        break
+      }
+      pairs.push({ key: keyOfHint(key), siblings: record })
+    }
+    context.send<VnodeReply>(replyTo, { kind: 'hints', pairs, next: next === undefined ? undefined : keyOfHint(next) })
+  }
+}
+
+function entriesFault(written: Siblings, local: Siblings): Fault | undefined {
+  const entries = entriesOf(written.context)
+  if (entries <= limits.standInEntriesMax || entries <= entriesOf(local.context)) return undefined
+  const detail = `the owners of the key are away, and ${entries} writes were made in their place, over the limit of ${limits.standInEntriesMax}: try again when they are back`
+  return fault('unavailable', detail, { limit: limits.standInEntriesMax, size: entries, outcome: 'refused' })
+}

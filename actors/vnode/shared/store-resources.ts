@@ -1,0 +1,154 @@
+import type { BucketProperties } from '../../../model/bucket-properties.ts'
+import { RequestLoads } from '../../../model/busiest/request-loads.ts'
+import { SteadyClock } from '../../../model/membership/clock-offset.ts'
+import type { Context } from '../../../runtime/actor.ts'
+import type { SpanSink } from '../../../runtime/tracing/finished-span.ts'
+import type { DotClock, DotSource, RecordReader, RecordStore } from '../../../storage/record-store.ts'
+import { ChangeList, type ChangeSink } from './change-list.ts'
+import { ColdReads } from './cold-reads.ts'
+import { ErasureLists } from './erasure-lists.ts'
+import { type HintCounts, HintLedger } from './hint-ledger.ts'
+import { OwedLedger } from './owed-ledger.ts'
+import { RecentKeys } from './recent-keys.ts'
+import { ReplicaReader, type ServedRing } from './replica-reader.ts'
+import type { VnodeMessage } from '../vnode-protocol.ts'
+
+/** What data threads need to know about this host's disk space. The main thread measures it; coordinators read it. */
+export interface HostRoom {
+  /** Share of the disk in use, if that is above the high-water mark; otherwise 0. Clients may then only delete. */
+  fullShare: number
+}
+
+/**
+ * Counts the writes of each partition that failed after readers could see them: a Merkle tree that includes one is wrong. Such
+ * a write may outlive its vnode.
+ */
+export class WriteFaults {
+  readonly #counts = new Map<number, number>()
+
+  add(partition: number): void {
+    this.#counts.set(partition, this.countIn(partition) + 1)
+  }
+
+  countIn(partition: number): number {
+    return this.#counts.get(partition) ?? 0
+  }
+}
+
+/**
+ * What the actors of one data thread share, because a message for each request would cost too much, or because it describes the
+ * store and so has to outlive an actor. No actor gets all of it: the types below give each member to its one writer.
+ * @see docs/architecture.md, What actors share
+ */
+export interface SharedState {
+  readonly ring: ServedRing
+  readonly loads: RequestLoads
+  readonly room: HostRoom
+  /** The partitions whose vnodes have started. */
+  readonly partitions: Set<number>
+  readonly hints: HintLedger
+  readonly owed: OwedLedger
+  readonly erasable: ErasureLists
+  readonly writeFaults: WriteFaults
+  readonly recentKeys: RecentKeys
+  readonly changes: ChangeList
+  readonly clock: SteadyClock
+  readonly reader: ReplicaReader
+  readonly cold: ColdReads
+}
+
+/** What any actor of the thread may read. */
+interface SharedView {
+  readonly ring: Readonly<ServedRing>
+  readonly room: Readonly<HostRoom>
+  readonly partitions: ReadonlySet<number>
+  readonly hints: HintCounts
+  readonly owed: Pick<OwedLedger, 'isOpen' | 'figures' | 'oldestMs' | 'pending'>
+  readonly erasable: Pick<ErasureLists, 'listOf'>
+  readonly clock: Pick<SteadyClock, 'timeAt'>
+  /** These two are ways to read the store, and keep their counts and queues to themselves. */
+  readonly reader: ReplicaReader
+  readonly cold: ColdReads
+}
+
+/** What a data thread provides to an actor. @typeParam Own the shared members that this kind of actor changes */
+export interface StoreResources<Own = unknown> {
+  readonly store: RecordReader
+  readonly settings: StoreSettings
+  readonly shared: Omit<SharedView, keyof Own> & Own
+  /** Where the spans of traced requests go; undefined: they are not exported. */
+  readonly spans: SpanSink | undefined
+}
+
+/** Only vnodes write records. Each changes only what belongs to its partition. */
+export interface VnodeResources extends StoreResources<VnodeOwn> {
+  readonly store: RecordStore
+  readonly dots: DotClock
+}
+
+interface VnodeOwn extends Pick<SharedState, 'partitions' | 'hints' | 'owed' | 'erasable' | 'writeFaults' | 'recentKeys'> {
+  readonly changes: ChangeSink
+}
+
+export interface CoordinatorResources extends StoreResources<Pick<SharedState, 'ring' | 'loads'>> {
+  /** For the ballots of consistent buckets. */
+  readonly dots: DotSource
+}
+
+export type ListerResources = StoreResources<Pick<SharedState, 'changes'>>
+export type EraserResources = StoreResources<Pick<SharedState, 'clock'>>
+
+/** All of it, for the code that assembles a thread. That code alone changes `room`. */
+export interface ThreadResources extends VnodeResources {
+  readonly shared: SharedState
+}
+
+export type VnodeContext = Context<VnodeMessage, VnodeResources>
+
+export function storeResources(store: RecordStore, dots: DotClock, settings: StoreSettings, spans?: SpanSink): ThreadResources {
+  const ring: ServedRing = { epoch: '', voting: '', resizes: '', hasAllData: true }
+  const hints = new HintLedger(dots.isFresh)
+  const reader = new ReplicaReader(store, hints, ring)
+  const ledgers = { owed: new OwedLedger(), writeFaults: new WriteFaults(), loads: new RequestLoads() }
+  return {
+    store,
+    dots,
+    settings,
+    shared: {
+      ring,
+      room: { fullShare: 0 },
+      partitions: new Set(),
+      reader,
+      cold: new ColdReads(store.prefetcher),
+      hints,
+      ...ledgers,
+      changes: new ChangeList(dots),
+      recentKeys: new RecentKeys(),
+      erasable: new ErasureLists(),
+      clock: new SteadyClock()
+    },
+    spans
+  }
+}
+
+export interface StoreSettings {
+  /** Properties of buckets that do not set their own. */
+  readonly defaults: BucketProperties
+  /** In an embedded host: a random id that lasts until all stores of the directory have ended. It has one opening at a time. */
+  readonly opening?: string | undefined
+  /** Limit on the size of key and value together, in bytes. */
+  readonly pairBytesMax: number
+  readonly requestTimeoutMs: number
+  /** How long a read waits for its replicas before it asks the others. */
+  readonly hedgeMs: number
+  /** Share of reads that ask every replica in order to find stale ones, from 0 to 1. */
+  readonly readRepairChance: number
+  /** Requests that take at least this many milliseconds are recorded, with what each replica did. 0: none are. */
+  readonly slowRequestMs: number
+  /** Share of requests from TypeScript clients that are traced even though they carry no trace context. */
+  readonly traceShare: number
+  /** Change feeds that one client may have open; 0 or undefined: no limit. */
+  readonly watchersMax?: number
+  /** Whether accepted writes are published as change events. */
+  readonly events: boolean
+}

@@ -1,0 +1,33 @@
+import { keptBy, merge, type Siblings } from '../../../model/versions/siblings.ts'
+import {
+  decodeSiblings,
+  encodeSiblings,
+  haveEqualHeaders,
+  holdsAllOf,
+  outlineOf,
+  type SiblingsOutline
+} from '../../../model/versions/siblings-codec.ts'
+import type { Resolver } from '../vnode-protocol.ts'
+
+/**
+ * Merges the stored and the incoming record. Returns one of the two unchanged if the other adds nothing.
+ * @param outline the outline of `incoming`, if the caller already has it
+ */
+export function mergedBytes(
+  before: Uint8Array | undefined,
+  incoming: Uint8Array,
+  resolver: Resolver,
+  outline: SiblingsOutline = outlineOf(incoming)
+): Uint8Array {
+  if (before === undefined) return incoming
+  if (haveEqualHeaders(before, incoming) && outline.dots.length <= 2) return before
+  // The usual case: the incoming record has seen everything that is stored, and replaces it.
+  const isOne = resolver !== 'last-write-wins' || outline.dots.length <= 2
+  if (isOne && holdsAllOf(outline, before)) return incoming
+  const ours = decodeSiblings(before)
+  const theirs: Siblings = decodeSiblings(incoming)
+  const merged = merge(ours, theirs)
+  const resolved = keptBy(resolver, merged)
+  if (resolved === theirs) return incoming
+  return resolved === ours ? before : encodeSiblings(resolved)
+}

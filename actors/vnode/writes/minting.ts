@@ -1,0 +1,174 @@
+import { type CausalContext, counterSeen, covers, emptyContext, join } from '../../../model/causal-context.ts'
+import { clearedIn } from '../../../model/deletes/clearing.ts'
+import { isOfLaterEra, withEra, withoutEra } from '../../../model/versions/era.ts'
+import { type Fault, fault } from '../../../model/fault.ts'
+import { writeStandIn } from '../../../model/repair/hint.ts'
+import { limits } from '../../../model/limits.ts'
+import { applied, nothingToRenew } from '../../../model/mergeable/apply.ts'
+import {
+  contextAfterWrite,
+  contextForClient,
+  keptBy,
+  merge,
+  newest,
+  renewed,
+  type Sibling,
+  type Siblings,
+  stampOfWrite,
+  write
+} from '../../../model/versions/siblings.ts'
+import { contextOfBytes, decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { plainRecordLength } from '../../../model/versions/value-coding.ts'
+import { isPlainVersion } from '../../../model/versions/version-family.ts'
+import type { VnodeContext } from '../shared/store-resources.ts'
+import type { Resolver, Write } from '../vnode-protocol.ts'
+
+/** Size of a key on one replica: its concurrent versions, and the bytes of its record with uncompressed values. */
+export interface KeySize {
+  readonly versions: number
+  readonly bytes: number
+  /** How many of the versions do not count. */
+  readonly expired?: number
+}
+
+export const noSize: KeySize = Object.freeze({ versions: 0, bytes: 0 })
+
+/**
+ * Uses the uncompressed size of the values: replicas may store the same value in different forms, but all readers receive the
+ * plain one. The many parts that a bucket's former type may have left are no concurrent values.
+ * @param recordBytes size of the siblings as stored here
+ */
+export function sizeOf({ versions }: Siblings, recordBytes: number): KeySize {
+  let plain = 0
+  for (const version of versions) if (isPlainVersion(version)) plain++
+  return { versions: plain, bytes: plainRecordLength(versions, recordBytes) }
+}
+
+/** The size that counts against the limits after a write: see `unexpired` of `Write`. */
+export function sizeAfter({ unexpired, modifiedMs }: Write, written: Siblings, recordBytes: number): KeySize {
+  const size = sizeOf(written, recordBytes)
+  if (unexpired === undefined) return size
+  const counted = written.versions.filter(isPlainVersion)
+  return { ...size, expired: counted.filter(({ expiresMs }) => expiresMs !== 0 && expiresMs <= modifiedMs).length }
+}
+
+/**
+ * The fault for a write that would take the key over its limits. A write that makes the key smaller is always accepted.
+ * Replicas that were cut off from each other may exceed the limits together, and clients must be able to resolve such a key.
+ */
+export function roomFault(before: KeySize, after: KeySize): Fault | undefined {
+  const remedy = 'read it and write a merged value with the context of that read, or delete it'
+  if (after.versions - (after.expired ?? 0) > limits.siblingsMax && after.versions > before.versions) {
+    const detail = `the key has reached its limit of ${limits.siblingsMax} concurrent values: ${remedy}`
+    return fault('too_many_siblings', detail, { limit: limits.siblingsMax, size: before.versions, outcome: 'refused' })
+  }
+  if (after.bytes > limits.keyRecordBytesMax && after.bytes > before.bytes) {
+    const detail = `the key would be ${after.bytes} bytes in ${after.versions} concurrent values, over the limit of ${limits.keyRecordBytesMax}: ${remedy}`
+    return fault('too_many_siblings', detail, { limit: limits.keyRecordBytesMax, size: after.bytes, outcome: 'refused' })
+  }
+  return undefined
+}
+
+/**
+ * Whether only the first owner may add versions to the key, so that concurrent writes on several hosts cannot exceed its limits.
+ */
+export function isCrowded(before: KeySize, after: KeySize): boolean {
+  return (
+    after.versions > before.versions &&
+    before.versions > 0 &&
+    (after.versions > limits.siblingsMax / 8 || after.bytes > limits.keyRecordBytesMax / 8)
+  )
+}
+
+/**
+ * Timestamp for a new version. In a last-write-wins bucket it is later than that of any known version, so that the later write
+ * wins even if the hosts' clocks differ.
+ */
+export function stampOf(modifiedMs: number, known: Siblings, resolver: Resolver): number {
+  if (resolver !== 'last-write-wins') return modifiedMs
+  return stampOfWrite(Math.max(modifiedMs, (newest(known)?.modifiedMs ?? -1) + 1))
+}
+
+/**
+ * After a merge, finds a version that the sender has not seen. If the last write wins, it has won over the incoming one.
+ * Otherwise it stays as a sibling.
+ * @returns its timestamp; undefined if there is none
+ */
+export function rivalStampOf(merged: Uint8Array, incoming: Uint8Array, resolver: Resolver): number | undefined {
+  if (merged === incoming) return undefined
+  if (resolver !== 'last-write-wins') {
+    const { versions } = decodeSiblings(merged)
+    const seen = contextOfBytes(incoming)
+    return versions.length < 2 ? undefined : versions.find(({ vnode, counter }) => !covers(seen, vnode, counter))?.modifiedMs
+  }
+  const won = newest(decodeSiblings(merged))
+  const received = newest(decodeSiblings(incoming))
+  if (won === undefined || received === undefined || (won.vnode === received.vnode && won.counter === received.counter))
+    return undefined
+  return won.modifiedMs
+}
+
+const forgottenDots = fault(
+  'unavailable',
+  'the key has a value from a run that this host has forgotten, so it starts a new epoch: try again',
+  { outcome: 'refused' }
+)
+const unknownDots = fault(
+  'bad_request',
+  'the context refers to writes that this host never made: read the key again and send the context of that read',
+  { outcome: 'refused' }
+)
+
+/**
+ * Adds the version of a write to what this replica holds, as an owner or as a stand-in.
+ * @param hasNoGaps see `write`
+ */
+export function withVersion(
+  message: Write,
+  local: Siblings,
+  sibling: Sibling,
+  hasNoGaps: boolean,
+  context: VnodeContext
+): Siblings | Fault {
+  const { vnode, counter } = sibling
+  const seen = withoutEra(message.context ?? emptyContext)
+  if (counterSeen(seen, vnode) >= counter || counterSeen(local.context, vnode) >= counter) {
+    // A client can forge a context, but not a version. This one is from a run that the directory has forgotten.
+    if (!local.versions.some(version => version.vnode === vnode && version.counter >= counter)) return unknownDots
+    context.resources.dots.abandon()
+    return forgottenDots
+  }
+  if (message.renews !== undefined)
+    return (
+      renewed(inEra(merge(local, message.renews), message), sibling, message.resolver, context.wallMs(), hasNoGaps) ??
+      nothingToRenew
+    )
+  const isOutdated = message.isSetImplied === true && isOfLaterEra(local.context, message.era)
+  const replaced = message.replacesAll === true && !isOutdated ? join(local.context, seen) : seen
+  const add = message.standIn === undefined ? write : writeStandIn
+  if (message.clears !== undefined) {
+    const { seen: cleared, modifiedMs } = clearedIn(local, message.clears, message.modifiedMs)
+    return keptBy(message.resolver, add(local, cleared, { ...sibling, modifiedMs }, hasNoGaps))
+  }
+  const kept = message.unexpired === undefined ? local : merge(local, message.unexpired)
+  if (message.update === undefined)
+    return keptBy(message.resolver, add(inEra(kept, message), replaced, afterRemains(sibling, kept), hasNoGaps))
+  const { dots } = context.resources
+  return applied(local, message.update, { hasNoGaps, next: () => dots.next(), nowMs: context.wallMs(), ...sibling })
+}
+
+function inEra(record: Siblings, { era }: Write): Siblings {
+  const context = withEra(record.context, era)
+  return context === record.context ? record : { context, versions: record.versions }
+}
+
+/** Stamps a value later than what the bucket's former type has left in its record, which would otherwise hide it. */
+function afterRemains(sibling: Sibling, known: Siblings): Sibling {
+  if (sibling.tombstone || known.versions.every(isPlainVersion)) return sibling
+  return { ...sibling, modifiedMs: Math.max(sibling.modifiedMs, Math.floor(newest(known)!.modifiedMs) + 1) }
+}
+
+/** The context for the reply to a write. One that covers a touch must also cover the values that it renewed. */
+export function writtenContext({ update, renews, context }: Write, written: Siblings, dot: Sibling): CausalContext {
+  return (update ?? renews) === undefined ? contextAfterWrite(written, context ?? emptyContext, dot) : contextForClient(written)
+}

@@ -1,0 +1,63 @@
+import { type Fault, fault } from '../../../model/fault.ts'
+import { keyLengthOf } from '../../../model/key.ts'
+import { limits } from '../../../model/limits.ts'
+import type { ValueUpdate } from '../../../model/mergeable/apply.ts'
+import { entryOf, kindOf, totalOf } from '../../../model/mergeable/entry.ts'
+import { mergedValue } from '../../../model/mergeable/folded.ts'
+import type { Mutation } from '../../../model/mergeable/mutation.ts'
+import { emptySiblings, merge, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
+import { decodeSiblingsOrEmpty, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import type { VnodeContext } from '../shared/store-resources.ts'
+import type { Write } from '../vnode-protocol.ts'
+
+/** Limit on what one vnode adds to a counter, so that the sum over all vnodes is a safe integer. */
+const totalMax = Math.floor(Number.MAX_SAFE_INTEGER / limits.replicasMax)
+
+const nothing = new Uint8Array(0)
+const emptyValues = Object.freeze({ counter: '0', set: '[]', map: '{}', register: 'null', flag: 'false' })
+
+/** Why the changed value cannot be stored: it is too large and has grown, or a counter has left the range of safe integers. */
+export function updateFault(
+  message: Write,
+  after: Siblings,
+  before: Uint8Array | undefined,
+  context: VnodeContext
+): Fault | undefined {
+  const limit = context.resources.settings.pairBytesMax
+  const nowMs = context.wallMs()
+  if (after.versions.some(isInexact)) {
+    const detail = `the counter would exceed its limit of ${totalMax}: use several counters`
+    return fault('bad_request', detail, { limit: totalMax, outcome: 'refused' })
+  }
+  const size = keyLengthOf(message.key) + valueBytes(after, nowMs)
+  const recordBytes = encodeSiblings(after).length
+  if (size <= limit && recordBytes <= limits.keyRecordBytesMax) return undefined
+  const known = merge(decodeSiblingsOrEmpty(before ?? nothing), message.update?.known ?? emptySiblings)
+  if (size <= keyLengthOf(message.key) + valueBytes(known, nowMs)) return undefined
+  return size > limit
+    ? tooLarge('key and value', size, limit)
+    : tooLarge('the value with its versions', recordBytes, limits.keyRecordBytesMax)
+}
+
+function tooLarge(what: string, size: number, limit: number): Fault {
+  const detail = `${what} would be ${size} bytes, over the limit of ${limit}: remove something, or use several keys`
+  return fault('too_large', detail, { limit, size, outcome: 'refused' })
+}
+
+/** The value that a client sees after its change, as JSON. */
+export function valueAfter({ mutation }: ValueUpdate, record: Uint8Array | undefined, nowMs: number): Uint8Array {
+  return mergedValue(decodeSiblingsOrEmpty(record ?? nothing), nowMs)[0]?.value ?? emptyValueOf(mutation)
+}
+
+/** The reply to a mutation after which the key has no value. */
+export function emptyValueOf({ type }: Mutation): Uint8Array {
+  return Buffer.from(emptyValues[type], 'utf8')
+}
+
+function isInexact(version: Sibling): boolean {
+  return kindOf(version) === 'total' && Math.abs(totalOf(entryOf(version)!).sum) > totalMax
+}
+
+function valueBytes(siblings: Siblings, nowMs: number): number {
+  return mergedValue(siblings, nowMs)[0]?.value.length ?? 0
+}

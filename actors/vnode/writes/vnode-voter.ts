@@ -1,0 +1,122 @@
+import type { Ref } from '../../../bus/bus.ts'
+import { assert, costlyAssertions } from '../../../model/assertion.ts'
+import { bucketOf, type Key } from '../../../model/key.ts'
+import { type Ballot, compareBallots, noBallot, roundsId } from '../../../model/consistent/ballot.ts'
+import { heldIn, mergeHeld, replacesAll, votesFor } from '../../../model/consistent/held.ts'
+import { hasVersion } from '../../../model/versions/siblings.ts'
+import { decodeSiblings, encodeSiblings, outlineOf, type SiblingsOutline } from '../../../model/versions/siblings-codec.ts'
+import { counterOf } from '../../../model/versions/version-vector.ts'
+import { takesNoVotes } from '../../ring/bucket-table.ts'
+import { Acknowledgement } from './acknowledgement.ts'
+import { ReplicaSpan } from '../replica-span.ts'
+import type { VnodeContext } from '../shared/store-resources.ts'
+import type { VnodeFloors } from '../deletes/vnode-floor.ts'
+import type { VnodeReply } from '../vnode-protocol.ts'
+import type { VnodeRecords } from './vnode-records.ts'
+import type { VoteMessage, VoteReply } from './vote-protocol.ts'
+
+type Vote = Extract<VoteMessage, { kind: 'vote' }>
+type Confirm = Extract<VoteMessage, { kind: 'confirm' }>
+
+const voted: VoteReply = Object.freeze({ kind: 'voted' })
+const abstained: VoteReply = Object.freeze({ kind: 'abstained' })
+
+/**
+ * One owner's votes on the keys of consistent buckets. The record of a key holds what the owner has voted for: the value, and the
+ * intent of a host that may write next.
+ * @see Rystsov, CASPaxos: Replicated State Machines without logs (2018), section 2.2: acceptors
+ */
+export class VnodeVoter {
+  readonly #partition: number
+  readonly #records: VnodeRecords
+  readonly #floors: VnodeFloors
+  /** Number of votes that are not flushed yet. */
+  readonly #votes: { readonly partition: number; unsettled: number }
+
+  constructor(partition: number, records: VnodeRecords, floors: VnodeFloors) {
+    this.#partition = partition
+    this.#votes = { partition, unsettled: 0 }
+    this.#records = records
+    this.#floors = floors
+  }
+
+  get isIdle(): boolean {
+    return this.#votes.unsettled === 0
+  }
+
+  receive(message: VoteMessage, context: VnodeContext): void {
+    const { voting, news } = context.resources.shared.ring
+    if (voting !== message.ring || (news !== undefined && takesNoVotes(news.table, bucketOf(message.key))))
+      return context.send<VoteReply>(message.replyTo, abstained)
+    if (message.kind === 'vote') this.#vote(message, context)
+    else this.#confirm(message, context)
+  }
+
+  #confirm({ key, round, vnode, counter, replyTo }: Confirm, context: VnodeContext): void {
+    const span = ReplicaSpan.begin('read', key, context)
+    const { store } = context.resources
+    const before = store.read(this.#partition, key)
+    context.resources.shared.reader.count(this.#partition)
+    const { ballot, isOpen } = before === undefined ? nothingHeld : heldIn(decodeSiblings(before))
+    // A value that is not flushed could be lost after a reader has seen it. Such a value may also have come from a repair.
+    const isSame = !isOpen && store.isSettled(this.#partition, key) && compareBallots(ballot, { round, vnode, counter }) === 0
+    span?.end()
+    context.send<VoteReply>(replyTo, isSame ? voted : { kind: 'outvoted', round: ballot.round })
+  }
+
+  #vote(message: Vote, context: VnodeContext): void {
+    const { key, replyTo, siblings } = message
+    const before = context.resources.store.read(this.#partition, key)
+    if (before !== undefined) {
+      const outline = outlineOf(siblings)
+      if (replacesAll(outline, before) && this.#floors.admitsAll(key, outline.dots))
+        return this.#write(message, before, siblings, outline, voted, context)
+    }
+    const own = before === undefined ? undefined : decodeSiblings(before)
+    const proposed = decodeSiblings(siblings)
+    const { ballot, isOpen } = heldIn(proposed)
+    const held = own === undefined ? undefined : heldIn(own)
+    const purgedRound = this.#purgedRound(key)
+    if (!votesFor(ballot, held, purgedRound))
+      return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: Math.max(held?.ballot.round ?? 0, purgedRound) })
+    const admitted = this.#floors.isAny ? this.#floors.admit(key, before, proposed, undefined, replyTo, context) : proposed
+    // The floors refused the whole record, and have replied to the sender.
+    if (admitted === undefined) return
+    if (admitted !== proposed && !hasVersion(admitted, ballot))
+      return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: purgedRound })
+    const merged = own === undefined ? admitted : mergeHeld(own, admitted)
+    const record = merged === own ? before! : merged === proposed ? siblings : encodeSiblings(merged)
+    const reply: VoteReply = isOpen && merged !== proposed ? { kind: 'voted', siblings: record } : voted
+    this.#write(message, before, record, undefined, reply, context)
+  }
+
+  /** Writes the record even if it is already here: a vote promises durability, and the stored record may not be flushed yet. */
+  #write(
+    { key, replyTo, siblings }: Vote,
+    before: Uint8Array | undefined,
+    record: Uint8Array,
+    outline: SiblingsOutline | undefined,
+    reply: VoteReply,
+    context: VnodeContext
+  ): void {
+    if (costlyAssertions.areOn && before !== undefined) assertMayVote(before, siblings, record)
+    const done = new Acknowledgement(replyTo as Ref<VnodeReply>, key, this.#votes, context, reply)
+    // Feeds have to read the key, since a single vote does not decide its value.
+    this.#records.commit({ key, before, after: record, outline, origin: 'merged', durability: 'flushed' }, done, context)
+  }
+
+  /** The highest round that a record purged from this replica can have had. */
+  #purgedRound(key: Key): number {
+    const floor = this.#floors.isAny ? this.#floors.vectorFor(key) : undefined
+    return floor === undefined ? 0 : counterOf(floor, roundsId)
+  }
+}
+
+/** What Paxos needs of an acceptor. The shortcut for a value that replaces everything has to keep it too. */
+function assertMayVote(before: Uint8Array, proposed: Uint8Array, after: Uint8Array): void {
+  const highestIn = (record: Uint8Array): Ballot => heldIn(decodeSiblings(record)).ballot
+  assert(compareBallots(highestIn(proposed), highestIn(before)) >= 0, 'an owner never votes below a ballot that it holds')
+  assert(compareBallots(highestIn(after), highestIn(proposed)) === 0, 'an owner stores the ballot that it votes for')
+}
+
+const nothingHeld = Object.freeze({ ballot: noBallot, isOpen: false })

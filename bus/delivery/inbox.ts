@@ -1,0 +1,139 @@
+import { AddressCache } from '../encoding/address-cache.ts'
+import { type Envelope, hostOf, type ThreadAddress } from '../bus.ts'
+import { type Codec, MalformedFrame, Reader } from '../codec.ts'
+import { type CreditLedger, readNote } from './credit.ts'
+import { readEnvelope } from '../encoding/envelope.ts'
+import { hasNote, isAsking, isPiece, magic, version } from '../encoding/frame.ts'
+import { PieceCollector } from '../encoding/pieces.ts'
+import { clientHost } from '../subjects/subject.ts'
+
+/** The rest of a frame is dropped after this many malformed messages. An error per byte would block the thread for seconds. */
+const malformedInFrameMax = 16
+
+/** Decodes the frames that a thread receives. */
+export class Inbox {
+  /** Number of messages and frames that could not be decoded. */
+  malformed = 0
+  /** Number of messages delivered. */
+  messages = 0
+  readonly #self: ThreadAddress
+  readonly #codec: Codec
+  readonly #addresses = new AddressCache()
+  readonly #reader = new Reader()
+  readonly #onMalformed: ((error: Error) => void) | undefined
+  readonly #fromClientsOnly: boolean
+  readonly #ledger: CreditLedger | undefined
+  readonly #pieces = new PieceCollector()
+  /** Flags of the current frame. */
+  #flags = 0
+
+  /**
+   * @param onMalformed called for each frame or message that is dropped
+   * @param fromClientsOnly accept only frames of application clients, and reply only to their sender
+   * @param ledger the ledger of the `Outbox`; if undefined, credit notes are ignored
+   */
+  constructor(
+    self: ThreadAddress,
+    codec: Codec,
+    onMalformed?: (error: Error) => void,
+    fromClientsOnly = false,
+    ledger?: CreditLedger
+  ) {
+    this.#self = self
+    this.#codec = codec
+    this.#onMalformed = onMalformed
+    this.#fromClientsOnly = fromClientsOnly
+    this.#ledger = ledger
+  }
+
+  /** Bytes of incomplete messages, of which some pieces are missing. */
+  get waitingBytes(): number {
+    return this.#pieces.waitingBytes
+  }
+
+  /**
+   * Delivers each message of a frame, in order. Malformed messages are counted and dropped. The messages after them are still
+   * read if the length is intact. Throws only errors of `deliver`.
+   * @param frame the receiver may keep views of it
+   * @param exceptOwn skip frames that this thread itself has sent to every host
+   */
+  open(frame: Uint8Array, deliver: (envelope: Envelope) => void, exceptOwn = false): void {
+    const reader = this.#reader
+    let envelope: Envelope | undefined
+    let sender: ThreadAddress
+    try {
+      sender = this.#readHeader(reader.open(frame), exceptOwn)
+    } catch (error) {
+      this.#drop(error)
+      return
+    }
+    if (exceptOwn && sender === this.#self) return
+    if ((this.#flags & isPiece) !== 0) return this.#takePiece(sender, deliver)
+    const { buffer, end } = reader
+    const { seed } = this.#addresses
+    let at = reader.position
+    const malformedBefore = this.malformed
+    while (at < end && this.malformed - malformedBefore < malformedInFrameMax) {
+      envelope = undefined
+      try {
+        // The receiver may have opened another frame in the meantime.
+        reader.open(buffer, at, end)
+        const length = reader.varint()
+        if (length > reader.remaining) {
+          at = end
+          reader.fail(`a message of ${length} bytes does not fit in what is left`)
+        }
+        at = reader.position + length
+        reader.end = at
+        envelope = readEnvelope(reader, this.#self, sender, seed, this.#fromClientsOnly, this.#codec, this.#addresses)
+      } catch (error) {
+        if (at < reader.position && reader.end === end) at = end
+        this.#drop(error)
+      }
+      if (envelope !== undefined) {
+        this.messages++
+        deliver(envelope)
+      }
+    }
+    reader.close()
+  }
+
+  #takePiece(sender: ThreadAddress, deliver: (envelope: Envelope) => void): void {
+    const reader = this.#reader
+    let envelope: Envelope
+    try {
+      // Messages that clients may send to a door fit in one frame.
+      if (this.#fromClientsOnly) reader.fail('clients send no pieces')
+      const message = this.#pieces.take(sender, reader)
+      if (message === undefined) return
+      const { seed } = this.#addresses
+      envelope = readEnvelope(reader.open(message), this.#self, sender, seed, false, this.#codec, this.#addresses)
+    } catch (error) {
+      return this.#drop(error)
+    } finally {
+      reader.close()
+    }
+    this.messages++
+    deliver(envelope)
+  }
+
+  #readHeader(reader: Reader, exceptOwn: boolean): ThreadAddress {
+    if (reader.u8() !== magic) reader.fail('it does not begin as a frame does')
+    const written = reader.u8()
+    if (written !== version) reader.fail(`wire version ${written} is not known, ${version} is`)
+    const flags = reader.u8()
+    this.#flags = flags
+    const sender = this.#addresses.thread(reader)
+    if (this.#fromClientsOnly && hostOf(sender) !== clientHost) reader.fail('its sender is not a client')
+    if ((flags & hasNote) === 0) this.#ledger?.without(sender)
+    else if (!exceptOwn || sender !== this.#self) readNote(reader, sender, this.#ledger, (flags & isAsking) !== 0)
+    return sender
+  }
+
+  #drop(error: unknown): void {
+    this.malformed++
+    if (this.#onMalformed === undefined) return
+    // A codec may throw other errors for malformed input.
+    this.#onMalformed(error instanceof MalformedFrame ? error : new MalformedFrame(String(error), this.#reader.position))
+  }
+}

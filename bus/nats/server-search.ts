@@ -1,0 +1,134 @@
+import { connect } from 'node:net'
+import { hostnameOf, type TlsMaterial, withNames } from './nats-tls.ts'
+import { wait } from '../real-time.ts'
+
+/** What a nats-server sends on every new connection. */
+export interface Greeting {
+  /** Name of the server's host. */
+  readonly host: string
+  /** Client addresses of the other servers in the cluster. */
+  readonly others: readonly string[]
+}
+
+const natsPort = 4222
+/**
+ * How long to wait for one server before the next is tried in parallel. Lower: finds one sooner if several are frozen, but opens
+ * more sockets.
+ */
+const nextMs = 100
+/** How long a server may take to greet. */
+const greetingMsMax = 1_000
+/** Number of further servers tried in one round. They may not be reachable from here. */
+const othersMax = 4
+const greetingBytesMax = 256 * 1024
+const loopback = /^(?:127\.|localhost$|::1$)/
+
+/**
+ * The servers that greet, the quickest first. Hosts and clients look here for a server to replace the one that they leave.
+ * @param left `host:port` of the server being left
+ * @param given the configured servers
+ * @param others further servers of the cluster
+ */
+export async function* greetingServers(
+  left: string,
+  given: readonly string[],
+  others: readonly string[]
+): AsyncGenerator<string, undefined> {
+  let wanted = serversBeside(left, given, others)
+  for (;;) {
+    const found = await firstToGreet(wanted)
+    if (found === undefined) return
+    yield found
+    wanted = wanted.filter(server => server !== found)
+  }
+}
+
+/** A configured server may show a certificate for any of the configured names. Any other server must match its own name. */
+export function tlsFor(server: string, given: readonly string[], tls: TlsMaterial | undefined): TlsMaterial | undefined {
+  if (tls === undefined) return undefined
+  return withNames(tls, given.includes(server) ? [...(tls.names ?? []), ...given.flatMap(each => hostnameOf(each) ?? [])] : [])
+}
+
+/** The servers to try, in order: the configured ones, then further ones, each shuffled. The one being left comes last. */
+export function serversBeside(left: string, given: readonly string[], others: readonly string[]): string[] {
+  const isLeft = (server: string): boolean => left !== '' && server.endsWith(left)
+  const further = others.filter(server => !given.includes(server) && !isLeft(server))
+  return [...shuffled(given.filter(server => !isLeft(server))), ...shuffled(further).slice(0, othersMax), ...given.filter(isLeft)]
+}
+
+function shuffled(servers: readonly string[]): string[] {
+  return servers
+    .map(server => ({ server, order: Math.random() }))
+    .sort((a, b) => a.order - b.order)
+    .map(({ server }) => server)
+}
+
+/** @returns the first server that greets, tried in this order; undefined if none does */
+async function firstToGreet(servers: readonly string[]): Promise<string | undefined> {
+  const asked: Promise<string>[] = []
+  const first = (): Promise<string | undefined> => Promise.any(asked).catch(() => undefined)
+  for (const server of servers) {
+    asked.push(greetingOf(server, AbortSignal.timeout(greetingMsMax)).then(() => server))
+    const found = await Promise.race([first(), wait(nextMs, undefined)])
+    if (found !== undefined) return found
+  }
+  return first()
+}
+
+/**
+ * Waits for a server's greeting. The kernel accepts connections even for a frozen server, which then sends nothing.
+ * @param server `nats://HOST:PORT`, `tls://HOST:PORT` or `HOST:PORT`
+ * @throws {Error} the server cannot be reached, sends something else, or sends nothing before the signal
+ */
+export function greetingOf(server: string, signal: AbortSignal): Promise<Greeting> {
+  const { port } = new URL(server.includes('://') ? server : `nats://${server}`)
+  const hostname = hostnameOf(server) ?? server
+  return new Promise((resolve, reject) => {
+    let text = ''
+    const socket = connect({ host: hostname, port: port === '' ? natsPort : Number(port) })
+    const end = (): void => {
+      signal.removeEventListener('abort', giveUp)
+      socket.destroy()
+    }
+    const fail = (why: Error): void => {
+      end()
+      reject(why)
+    }
+    const giveUp = (): void =>
+      fail(new Error(socket.connecting ? 'it cannot be reached' : 'it accepts connections but does not answer'))
+    signal.addEventListener('abort', giveUp)
+    socket.setEncoding('latin1')
+    socket.on('error', fail)
+    socket.on('close', () => fail(new Error('it closed the connection without a greeting')))
+    socket.on('data', (chunk: string) => {
+      text += chunk
+      const at = text.indexOf('\r\n')
+      if (at < 0 && text.length < greetingBytesMax) return
+      const greeting = greetingIn(text.slice(0, at), server, hostname)
+      if (greeting === undefined) return fail(new Error('it is not a NATS server'))
+      end()
+      resolve(greeting)
+    })
+  })
+}
+
+function greetingIn(line: string, server: string, hostname: string): Greeting | undefined {
+  if (!line.startsWith('INFO ')) return undefined
+  try {
+    const { server_name: host, connect_urls: urls } = JSON.parse(line.slice(5)) as Record<string, unknown>
+    const scheme = server.startsWith('tls://') ? 'tls://' : 'nats://'
+    const others = Array.isArray(urls) ? urls.filter(url => typeof url === 'string').map(url => `${scheme}${url}`) : []
+    return { host: typeof host === 'string' ? host : '', others: others.filter(other => isUsableByClient(other, hostname)) }
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * Whether the client may use an address that the server announced. A loopback address qualifies only if the client connected over
+ * loopback. Otherwise it points to the client's own machine, which must not receive the credentials.
+ */
+function isUsableByClient(other: string, hostname: string): boolean {
+  const name = hostnameOf(other)
+  return name !== undefined && (loopback.test(hostname) || !loopback.test(name))
+}

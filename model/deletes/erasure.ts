@@ -1,0 +1,59 @@
+import { isIntent } from '../consistent/ballot.ts'
+import { expiredVersions, expiryTimes } from '../mergeable/folded.ts'
+import { hasVersion, type Sibling, type Siblings, stampStepMs } from '../versions/siblings.ts'
+
+/*
+ * What becomes of values that have expired.
+ * @see docs/decisions/0035-erasing-expired-values.md
+ */
+
+/** How the expired versions of a record are erased. */
+export interface Erasure {
+  readonly expired: readonly Sibling[]
+  /** The record without them. Its context still covers them, so a merge removes them from any replica. */
+  readonly rest: Siblings
+  /** Set if no value remains: a tombstone with these times replaces the record instead. */
+  readonly tombstone?: Pick<Sibling, 'modifiedMs' | 'expiresMs'>
+}
+
+/** @returns undefined if nothing had expired by `byMs` */
+export function erasureOf(siblings: Siblings, byMs: number): Erasure | undefined {
+  const expired = expiredVersions(siblings, byMs)
+  if (expired.length === 0) return undefined
+  const rest = withoutVersions(siblings, expired)
+  if (rest.versions.some(({ tombstone }) => !tombstone)) return { expired, rest }
+  // If the last write wins, the tombstone must lose against every write that the expired value would have lost against.
+  const modifiedMs = Math.max(...siblings.versions.map(version => version.modifiedMs)) + stampStepMs
+  return { expired, rest, tombstone: { modifiedMs, expiresMs: lastExpiryOf(siblings, byMs) } }
+}
+
+export function withoutVersions({ context, versions }: Siblings, removed: readonly Sibling[]): Siblings {
+  const gone = new Set(removed)
+  return { context, versions: versions.filter(version => !gone.has(version)) }
+}
+
+/** Whether a version is the tombstone of an expired value. It keeps the time of expiry, which a client's delete does not have. */
+export function isErased({ tombstone, expiresMs }: Pick<Sibling, 'tombstone' | 'expiresMs'>): boolean {
+  return tombstone && expiresMs !== 0
+}
+
+/** The first time after `afterMs` at which a value of the record expires; Infinity if there is none. */
+export function nextExpiryOf({ versions }: Siblings, afterMs = 0): number {
+  return Math.min(...expiryTimes(versions).filter(expiresMs => expiresMs > afterMs))
+}
+
+/** The last time up to `byMs` at which a value of the record expired, even if it was erased since; 0 if there is none. */
+export function lastExpiryOf({ versions }: Siblings, byMs: number): number {
+  const erased = versions.filter(isErased).map(({ expiresMs }) => expiresMs)
+  return Math.max(0, ...[...expiryTimes(versions), ...erased].filter(expiresMs => expiresMs <= byMs))
+}
+
+/** Whether a change of a record is only a step of erasing what has expired, so that readers see no difference. */
+export function isOnlyErasure(before: Siblings, after: Siblings, nowMs: number): boolean {
+  const expired = expiredVersions(before, nowMs)
+  return (
+    expired.length > 0 &&
+    after.versions.every(version => isErased(version) || isIntent(version) || hasVersion(before, version)) &&
+    withoutVersions(before, expired).versions.every(version => version.tombstone || hasVersion(after, version))
+  )
+}

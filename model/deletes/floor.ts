@@ -1,0 +1,170 @@
+import { covers as isSeen } from '../causal-context.ts'
+import { hasVersion, type Sibling, type Siblings } from '../versions/siblings.ts'
+import { counterOf, covers, descends, join, type VersionVector } from '../versions/version-vector.ts'
+
+/**
+ * A floor for the keys of a partition (of one class): one counter for each vnode id. Events up to that counter that the replica
+ * does not hold are obsolete for ever. The proof is in docs/decisions/0009-tombstones-by-floors.md. Floors replace tombstones: a
+ * replica with a floor can drop them, and still distinguishes a deleted version that returns from a new one.
+ */
+export type Floor = VersionVector
+
+/**
+ * The part of `incoming` that a replica with `floor` accepts.
+ *
+ * A version that the floor covers, but that the replica's own record has not seen, was purged here, with its tombstone or
+ * earlier. There is one exception. If the sender holds the version although its floor is at least as high, this replica has lost
+ * it.
+ * @param local this replica's record of the key; undefined if there is none
+ * @param senders the sender's floor, if it gave one
+ * @returns `incoming` itself if everything is accepted; undefined if nothing is
+ */
+export function admitted(
+  floor: Floor,
+  local: Siblings | undefined,
+  incoming: Siblings,
+  senders: Floor | undefined
+): Siblings | undefined {
+  let purged = 0
+  let purgedValues = 0
+  const isPurged = incoming.versions.map(version => {
+    const { vnode, counter, tombstone } = version
+    if (!covers(floor, vnode, counter)) return false
+    if (local !== undefined && isSeen(local.context, vnode, counter)) return false
+    if (!tombstone && senders !== undefined && descends(senders, floor)) return false
+    purged++
+    if (!tombstone) purgedValues++
+    return true
+  })
+  if (purged === 0) return incoming
+  const versions = incoming.versions.filter((_, index) => !isPurged[index])
+  if (versions.length === 0) return undefined
+  return purgedValues === 0 ? { context: incoming.context, versions } : claimingNothingElse(versions)
+}
+
+/**
+ * A record whose context holds only the dots of these versions. This replica may be the one that is wrong, so it must not claim
+ * to have replaced versions that it refused or dropped.
+ */
+function claimingNothingElse(versions: readonly Sibling[]): Siblings {
+  return { context: { vector: [], cloud: versions.flatMap(({ vnode, counter }) => [vnode, counter]) }, versions }
+}
+
+/** Whether a record holds only tombstones, and the floor already covers them. */
+export function isPurgeable(floor: Floor, { context, versions }: Siblings): boolean {
+  for (const { vnode, counter, tombstone } of versions) if (!tombstone || !covers(floor, vnode, counter)) return false
+  return descends(floor, context.vector) && coversAll(floor, context.cloud)
+}
+
+/**
+ * What remains of a record after another replica has reported everything in it as obsolete.
+ * @param own the floor of the replica that holds the record
+ * @param others the floor of the replica that reported it obsolete
+ * @returns `held` itself if nothing is dropped; undefined if nothing remains
+ */
+export function stripped(held: Siblings, own: Floor | undefined, others: Floor): Siblings | undefined {
+  if (own !== undefined && isPurgeable(own, held)) return undefined
+  // A replica whose own floor is at least as high, and that still holds the record, is right.
+  if (own !== undefined && descends(own, others)) return held
+  const versions = held.versions.filter(({ vnode, counter }) => !covers(others, vnode, counter))
+  if (versions.length === held.versions.length) return held
+  return versions.length === 0 ? undefined : claimingNothingElse(versions)
+}
+
+/**
+ * What a new owner keeps of its own record of a key when it takes a partition over from another owner.
+ * @param floor the other owner's floor, read before `theirs`
+ * @param theirs the other owner's record; undefined if it has none
+ * @returns `own` itself if nothing is dropped; undefined if nothing remains
+ */
+export function keptBeside(own: Siblings, floor: Floor, theirs: Siblings | undefined): Siblings | undefined {
+  const isKnown = ({ vnode, counter }: Sibling): boolean =>
+    theirs !== undefined &&
+    (isSeen(theirs.context, vnode, counter) ||
+      theirs.versions.some(version => version.vnode === vnode && version.counter === counter))
+  const versions = own.versions.filter(version => !covers(floor, version.vnode, version.counter) || isKnown(version))
+  if (versions.length === own.versions.length) return own
+  return versions.length === 0 ? undefined : claimingNothingElse(versions)
+}
+
+/** One replica's answer to a read. */
+export interface FloorAnswer {
+  readonly siblings: Siblings
+  readonly floor: Floor | undefined
+}
+
+/**
+ * The merged answers of the replicas, without versions that one of them has purged. This hides an old value on a disk that was
+ * rolled back.
+ * @param merged the merge of all answers
+ * @returns `merged` itself if nothing is left out
+ */
+export function withoutPurged(merged: Siblings, answers: readonly FloorAnswer[]): Siblings {
+  const versions = merged.versions.filter(version => version.tombstone || !isPurged(version, answers))
+  return versions.length === merged.versions.length ? merged : { context: merged.context, versions }
+}
+
+function isPurged({ vnode, counter }: Sibling, answers: readonly FloorAnswer[]): boolean {
+  const holds = ({ siblings }: FloorAnswer) =>
+    siblings.versions.some(version => version.vnode === vnode && version.counter === counter)
+  return answers.some(({ siblings, floor }) => {
+    if (floor === undefined || !covers(floor, vnode, counter) || isSeen(siblings.context, vnode, counter)) return false
+    return !answers.some(other => other.floor !== undefined && holds(other) && descends(other.floor, floor))
+  })
+}
+
+/** The statement of one owner, taken before and after all hosts were asked which vnode ids still mint. */
+export interface FloorWitness {
+  readonly floor: Floor
+  readonly seenBefore: VersionVector
+  readonly seen: VersionVector
+}
+
+/**
+ * The floor that equal replicas prove.
+ * @param witnesses all owners, whose records were found to be equal
+ * @param minting [vnode id, counter, …] of all ids that still mint; writes above the counter may be in flight
+ */
+export function provenFloor(witnesses: readonly FloorWitness[], minting: readonly number[]): Floor {
+  const caps = new Map<number, number>()
+  for (let at = 0; at < minting.length; at += 2) {
+    const vnode = minting[at]!
+    caps.set(vnode, Math.min(caps.get(vnode) ?? Number.POSITIVE_INFINITY, minting[at + 1]!))
+  }
+  let floor: Floor = []
+  const [first] = witnesses
+  if (first === undefined) return floor
+  const proven: number[] = []
+  for (let at = 0; at < first.seen.length; at += 2) {
+    const vnode = first.seen[at]!
+    let counter = caps.get(vnode) ?? Number.POSITIVE_INFINITY
+    for (const { seen, seenBefore } of witnesses)
+      counter = Math.min(counter, counterOf(seen, vnode), counterOf(seenBefore, vnode))
+    if (counter > 0) proven.push(vnode, counter)
+  }
+  floor = proven
+  for (const witness of witnesses) floor = join(floor, witness.floor)
+  return floor
+}
+
+/**
+ * The limits that a key sets to a new floor while its writes are in flight. The floor must stay below a version that an owner has
+ * not seen, and below a tombstone if an owner still holds what it replaced.
+ * @param records what each owner holds of the key
+ * @returns [vnode id, counter, …], as for `minting` in `provenFloor`
+ */
+export function unsettledIn(records: readonly Siblings[]): number[] {
+  return records.flatMap(own => {
+    const isReplaced = (version: Sibling): boolean =>
+      isSeen(own.context, version.vnode, version.counter) && !hasVersion(own, version)
+    const isAhead = records.some(({ versions }) => versions.some(isReplaced))
+    return own.versions.flatMap(({ vnode, counter, tombstone }) =>
+      (tombstone && isAhead) || records.some(({ context }) => !isSeen(context, vnode, counter)) ? [vnode, counter - 1] : []
+    )
+  })
+}
+
+function coversAll(floor: Floor, dots: readonly number[]): boolean {
+  for (let at = 0; at < dots.length; at += 2) if (!covers(floor, dots[at]!, dots[at + 1]!)) return false
+  return true
+}

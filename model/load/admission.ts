@@ -1,0 +1,122 @@
+import { limits } from '../limits.ts'
+
+/**
+ * Measures from outside how long the head of a queue has waited, so that messages need no timestamps. Marks pass through the
+ * queue along with the messages. Everything ahead of the oldest mark still in the queue has waited at least as long as that mark.
+ * The result never exceeds the true wait, and is short of it by at most the time between two marks.
+ */
+export class QueueWait {
+  /** Ring buffer of the times at which the marks in the queue were added. */
+  readonly #putAtMs: Float64Array
+  #head = 0
+  #marks = 0
+
+  /** @param marksMax marks that may be in the queue at once; above it `wantsMark` is false */
+  constructor(marksMax: number) {
+    this.#putAtMs = new Float64Array(marksMax)
+  }
+
+  get marks(): number {
+    return this.#marks
+  }
+
+  /** Whether another mark may be added. */
+  get wantsMark(): boolean {
+    return this.#marks < this.#putAtMs.length
+  }
+
+  /** A mark is added at the end of the queue. @param nowMs not less than before */
+  put(nowMs: number): void {
+    if (!this.wantsMark) throw new RangeError(`${this.#marks} marks are already in the queue: check wantsMark first`)
+    this.#putAtMs[(this.#head + this.#marks) % this.#putAtMs.length] = nowMs
+    this.#marks++
+  }
+
+  /** The mark that was added at that time has left the queue. Earlier ones still missing were lost because the queue was full. */
+  passed(putAtMs: number): void {
+    while (this.#marks > 0 && this.#oldestMs <= putAtMs) {
+      this.#head = (this.#head + 1) % this.#putAtMs.length
+      this.#marks--
+    }
+  }
+
+  /** Lower bound on the wait of the message that leaves the queue now; 0 if no mark is behind it. */
+  waitedMs(nowMs: number): number {
+    return this.#marks === 0 ? 0 : Math.max(0, nowMs - this.#oldestMs)
+  }
+
+  get #oldestMs(): number {
+    return this.#putAtMs[this.#head] as number
+  }
+}
+
+/** Thresholds for refusing requests because their queue is too long, in milliseconds. */
+export interface AdmissionTerms {
+  /** Target wait. Requests that waited less are always accepted. */
+  readonly targetMs: number
+  /** In a burst, requests may wait longer than the target for up to this long. */
+  readonly burstMs: number
+  /** Requests that waited this long are refused. */
+  readonly waitMsMax: number
+  /** A request that has more time left extends both limits to that time, up to this. */
+  readonly patienceMsMax: number
+  /** After a refusal, waits over the target are refused for this long without another burst allowance. */
+  readonly alertMs: number
+}
+
+/** Thresholds for a host's own queues. */
+export const admissionTerms: AdmissionTerms = Object.freeze({
+  targetMs: limits.admissionTargetMs,
+  burstMs: limits.admissionBurstMs,
+  waitMsMax: limits.admissionWaitMsMax,
+  patienceMsMax: limits.admissionPatienceMsMax,
+  alertMs: limits.admissionAlertMs
+})
+
+/**
+ * Decides whether to accept a request, by how long it has waited. A queue that empties now and then is a burst and is served. A
+ * queue in which every request has waited longer than the target for a while is a standing queue, which only adds delay. Then
+ * requests over the target are refused, which is cheap, until the queue is shorter. So the server is never idle, and accepted
+ * requests have waited no longer than the target. Refusals arrive about as quickly.
+ * @see Nichols, Jacobson: Controlling Queue Delay (ACM Queue, 2012); Maurer: Fail at Scale (ACM Queue, 2015)
+ */
+export class Admission {
+  readonly #terms: AdmissionTerms
+  /** Time since which every request has waited longer than the target; Infinity if the last one did not. */
+  #standingSinceMs = Number.POSITIVE_INFINITY
+  #lastMs = Number.NEGATIVE_INFINITY
+  #alertUntilMs = Number.NEGATIVE_INFINITY
+
+  constructor(terms: AdmissionTerms) {
+    this.#terms = terms
+  }
+
+  /**
+   * @param waitedMs how long the request has waited
+   * @param nowMs monotonic
+   * @param leftMs time until the request's deadline
+   */
+  takes(waitedMs: number, nowMs: number, leftMs = 0): boolean {
+    const { targetMs, burstMs, waitMsMax, patienceMsMax, alertMs } = this.#terms
+    // No request arrived for this long, so there was no standing queue.
+    if (nowMs - this.#lastMs > burstMs) this.#standingSinceMs = Number.POSITIVE_INFINITY
+    this.#lastMs = nowMs
+    if (waitedMs < targetMs) {
+      this.#standingSinceMs = Number.POSITIVE_INFINITY
+      return true
+    }
+    if (this.#standingSinceMs > nowMs) this.#standingSinceMs = nowMs
+    const patienceMs = Math.min(leftMs, patienceMsMax)
+    const isBurst =
+      nowMs >= this.#alertUntilMs &&
+      waitedMs < Math.max(waitMsMax, patienceMs) &&
+      nowMs - this.#standingSinceMs < Math.max(burstMs, patienceMs)
+    if (!isBurst) this.#alertUntilMs = nowMs + alertMs
+    return isBurst
+  }
+
+  /** Whether waits over the target are refused immediately. */
+  isAlert(nowMs: number): boolean {
+    return nowMs < this.#alertUntilMs
+  }
+}

@@ -1,0 +1,59 @@
+import { displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
+import { quorumOf } from '../quorum.ts'
+import { ringOf, type RingOptions } from '../ring/ring.ts'
+import { beingRemoved, changesOf } from './ring-change.ts'
+
+/** The owners that are down, including the former selves of hosts that lost their disks. */
+function downOwnersOf(members: readonly Member[]): readonly Member[] {
+  return ringMembers(members).filter(({ state }) => state === 'down')
+}
+
+/** Number of owners that remain once `subject` is gone, and all hosts that are leaving or being removed. */
+export function remainingWithout(subject: Member, members: readonly Member[]): number {
+  const removed = beingRemoved(members)
+  const succeeded = new Set(changesOf(members).map(({ replaced }) => replaced))
+  const stays = (member: Member): boolean => member.standing === 'up' && (!removed.has(member.uid) || succeeded.has(member))
+  return ringMembers(members).filter(member => member.uid !== subject.uid && stays(member)).length
+}
+
+/** Whether the member has a place on the present ring. */
+export function isOwner({ uid, state, standing }: Member, members: readonly Member[]): boolean {
+  return !isGone(state) && (standing === 'up' || standing === 'leaving') && !displacedOf(members).has(uid)
+}
+
+/**
+ * What it costs to give up the owners that are down, in words for an operator.
+ * @returns undefined if every write that a quorum has acknowledged is on another host as well
+ */
+export function lossOf(members: readonly Member[], shape: RingOptions): string | undefined {
+  const down = downOwnersOf(members).map(({ name }) => name)
+  if (down.length === 0) return undefined
+  const { owners } = ringOf(members, shape)
+  const harmed = owners.filter(names => names.filter(name => down.includes(name)).length >= quorumOf(names.length))
+  if (harmed.length === 0) return undefined
+  const empty = harmed.filter(names => names.every(name => down.includes(name))).length
+  return (
+    `${harmed.length} of ${owners.length} partitions have most of their replicas on ${down.join(', ')}: writes that reached no other host are lost, and locks that are held may be given out again` +
+    (empty === 0 ? '' : `; ${empty} of them have no other replica, and may need a restore from a backup`)
+  )
+}
+
+/** The command that removes a host. @param hostsNeeded the highest n of any bucket */
+export function removalCommandOf(name: string, members: readonly Member[], hostsNeeded: number): string {
+  const down = downOwnersOf(members)
+  const owner = down.find(member => member.name === name)
+  const isRisky = owner !== undefined && (down.length > 1 || remainingWithout(owner, members) < hostsNeeded)
+  return `carillon remove ${name}${isRisky ? ' --accept-loss' : ''}`
+}
+
+/**
+ * Names of the hosts that replicas ignore: those that are removed, or are being removed and do not use the ring of this `epoch`.
+ * Such a host may still run. What it wrote by its old ring would miss the copy to the new owners.
+ */
+export function barredOf(members: readonly Member[], epoch: string): readonly string[] {
+  const going = new Set(members.flatMap(({ state, removing }) => (isGone(state) ? [] : (removing ?? []))))
+  const isBarred = ({ uid, state, seen }: Member): boolean => state === 'removed' || (going.has(uid) && seen !== epoch)
+  const names = new Set(members.filter(isBarred).map(({ name }) => name))
+  for (const member of members) if (!isGone(member.state) && !isBarred(member)) names.delete(member.name)
+  return [...names]
+}

@@ -1,0 +1,130 @@
+import { type Fault, fault } from '../fault.ts'
+import { limits } from '../limits.ts'
+import { displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
+import { afterChange, namedIn } from './plan.ts'
+import { atTurn, beingRemoved } from './ring-change.ts'
+import { isWeight, type StagedChange } from './staged-plan.ts'
+
+/** What a plan is checked against. */
+export interface PlanSetting {
+  readonly members: readonly Member[]
+  /** The highest number of replicas that any bucket uses. At least as many hosts must remain. */
+  readonly hostsNeeded: number
+}
+
+/**
+ * Checks whether these changes can be carried out one after the other.
+ * @returns the first obstacle, in words for an operator; undefined if there is none
+ */
+export function whyNotPlanned(changes: readonly StagedChange[], { members, hostsNeeded }: PlanSetting): Fault | undefined {
+  if (changes.length > limits.planChangesMax)
+    return bad(
+      `the plan has ${changes.length} changes, over the limit of ${limits.planChangesMax}: commit a part, then stage the rest`,
+      {
+        limit: limits.planChangesMax,
+        size: changes.length
+      }
+    )
+  const named = new Set<number>()
+  const nameOf = (uid: number): string => members.find(member => member.uid === uid)?.name ?? `host ${uid}`
+  let after = atTurn(members, undefined)
+  for (const change of changes) {
+    const why = whyNot(change, members)
+    if (why !== undefined) return why
+    for (const uid of namedIn(change)) {
+      if (named.has(uid)) return bad(`${nameOf(uid)} is already in the plan: stage only one change for each host`)
+      named.add(uid)
+    }
+    const newcomer = members.find(({ uid }) => uid === change.uid)
+    const isNew = change.kind === 'join' || change.kind === 'replace'
+    after = afterChange(
+      change,
+      isNew && newcomer !== undefined ? [...after.filter(({ uid }) => uid !== newcomer.uid), newcomer] : after
+    )
+    const left = ringMembers(after).length
+    if (change.kind === 'leave' && left < hostsNeeded) {
+      const detail = `without ${nameOf(change.uid)} only ${left} hosts would remain, but buckets need ${hostsNeeded} replicas: add another host first`
+      return bad(detail, { limit: hostsNeeded, size: left })
+    }
+  }
+  return undefined
+}
+
+function bad(detail: string, figures?: { readonly limit: number; readonly size: number }): Fault {
+  return figures === undefined ? fault('bad_request', detail) : fault('bad_request', detail, figures)
+}
+
+function whyNot(change: StagedChange, members: readonly Member[]): Fault | undefined {
+  const member = members.find(({ uid }) => uid === change.uid)
+  if (member === undefined || isGone(member.state))
+    return bad(
+      `${member?.name ?? `host ${change.uid}`} is gone, or came back without its data: stage another change, or abort the plan`
+    )
+  switch (change.kind) {
+    case 'join':
+      return whyNotJoin(member)
+    case 'leave':
+      return whyNotLeave(member, members)
+    case 'remove':
+      return bad(`a removal cannot be staged: run carillon remove ${member.name}`)
+    case 'weight':
+      return whyNotWeigh(member, change.weight, members)
+    default:
+      return whyNotReplace(member, change.replaced, members)
+  }
+}
+
+function whyNotJoin({ name, standing, isWaiting }: Member): Fault | undefined {
+  if (standing !== 'joining') return bad(`${name} is already a member`)
+  return isWaiting === true ? undefined : bad(`${name} is already joining`)
+}
+
+function whyNotLeave(member: Member, members: readonly Member[]): Fault | undefined {
+  const { name, state } = member
+  if (state === 'down') return bad(`${name} is down: restart it so that it can leave, or remove it (carillon remove ${name})`)
+  return whyNotSteady(member, members)
+}
+
+function whyNotWeigh(member: Member, weight: number, members: readonly Member[]): Fault | undefined {
+  const { name } = member
+  if (!isWeight(weight)) return bad(`weight is ${weight}: use a number from ${limits.weightMin} to ${limits.weightMax}`)
+  if (member.weight === weight) return bad(`${name} already has weight ${weight}`)
+  return whyNotSteady(member, members)
+}
+
+function whyNotReplace(member: Member, replaced: number, members: readonly Member[]): Fault | undefined {
+  const old = members.find(({ uid }) => uid === replaced)
+  if (old === undefined || isGone(old.state)) return bad('the host to replace is gone')
+  const { name } = member
+  if (old === member || old.name === name)
+    return bad(`${name} cannot replace itself: if it has lost its disk, start it again under the same name`)
+  if (member.standing !== 'joining')
+    return bad(`${name} is already a member: replace a host only with one that is waiting or joining`)
+  if (members.some(other => other.name === name && other !== member && !isGone(other.state)))
+    return bad(`${name} is already replacing its former self`)
+  if (member.dc !== old.dc || member.zone !== old.zone)
+    return bad(
+      `${name} is in zone ${member.zone} of ${member.dc}, ${old.name} in zone ${old.zone} of ${old.dc}: use a host in the same zone`
+    )
+  const why = whyNotSteady(old, members)
+  if (why === undefined || old.state !== 'down' || beingRemoved(members).has(old.uid)) return why
+  return bad(
+    `${old.name} went down during another change: run carillon remove ${old.name}, then carillon join ${name} and carillon commit`
+  )
+}
+
+/** A host can take only one change at a time, because the outcome of a change in progress is not known yet. */
+function whyNotSteady(member: Member, members: readonly Member[]): Fault | undefined {
+  const { name, uid, standing, removing, nextWeight, replaces } = member
+  if (standing === 'joining') return bad(`${name} is still joining: wait until it is up`)
+  if (standing !== 'up') return bad(`${name} is already leaving`)
+  if (nextWeight !== undefined) return bad(`${name} is changing its weight: wait until that is done`)
+  if (removing !== undefined) return bad(`${name} is carrying out the removal of a host: wait until that is done`)
+  if (replaces !== undefined) return bad(`${name} has just replaced another host: wait until that one is gone`)
+  if (displacedOf(members).has(uid)) return bad(`${name} has been replaced by another host`)
+  if (members.some(other => other.replaces === uid && other.standing === 'joining' && !isGone(other.state)))
+    return bad(`${name} is being replaced by another host`)
+  if (members.some(other => other.removing === uid && !isGone(other.state)))
+    return bad(`${name} has been declared dead and is being removed: wait until that is done`)
+  return undefined
+}

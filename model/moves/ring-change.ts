@@ -1,0 +1,371 @@
+import { hash32, mix32 } from '../hash.ts'
+import { hexWord } from '../hex-word.ts'
+import { asListed, companionsOf, hasOwnName, isListed } from './joint-join.ts'
+import { displacedOf, isDoubted, isGone, type Member, placeOf, ringMembers, successorOf } from '../membership/membership.ts'
+import { wireOfAll, wireOfAttempts, wireOfJointJoinsAndHealing, wireOfRecovery } from '../wire-version.ts'
+
+/**
+ * A change of one host's place on the ring. It is announced and ended in the row of the host that carries it out. So no other
+ * host can revert it at the moment at which it completes.
+ */
+export interface Change {
+  readonly kind: 'join' | 'leave' | 'remove' | 'weight' | 'replace'
+  /** The host whose place changes. */
+  readonly subject: Member
+  /** The host that carries out the change: the subject itself, or another host if the subject is dead. */
+  readonly by: Member
+  /** Ticket of the row, see `ticketOf`. */
+  readonly ticket: number
+  /** For a `replace`: the host whose place the subject takes. */
+  readonly replaced?: Member
+  /** For a `join` of several hosts: the newcomers that join with the subject. */
+  readonly companions?: readonly Member[]
+}
+
+/**
+ * A host's promise to use the ring of a change for its writes. It lasts until the change is ended or started over by the host
+ * that carries it out.
+ */
+export interface Promised {
+  /** Uid of the host whose place changes. */
+  readonly subject: number
+  /** The latest of the tickets under which the change was announced. */
+  readonly ticket: number
+  /**
+   * The hosts that had announced the change, each with its ticket, or for a join its incarnation. The promise holds as long as
+   * one of them still announces it under the same number. Promises saved by earlier releases lack this field: they hold for any
+   * ticket up to `ticket`.
+   */
+  readonly announced?: readonly (readonly [uid: number, ticket: number])[]
+}
+
+/**
+ * All announced changes, in the order in which they run. Hosts that replace a failed host of the same name come first, because no
+ * other change can complete while the failed one is a member. The others are ordered by ticket. Changes of the same host share the
+ * earliest turn. A host that was declared dead carries out nothing, so promises to it end.
+ * @param withOrphans whether to include replacements whose newcomer has lost its disk, since a promise may still hold for one
+ */
+export function changesOf(members: readonly Member[], withOrphans = false): readonly Change[] {
+  // Fast path: there is almost never a change, and every host calls this whenever it hears of another host.
+  if (!members.some(announcesChange)) return []
+  const changes: (Change & { readonly rank: number; turn: number })[] = []
+  const dead = declaredDead(members)
+  const condemned = new Set(
+    members.flatMap(({ uid, state, removing }) => (isGone(state) || dead.has(uid) ? [] : (removing ?? [])))
+  )
+  const displaced = displacedOf(members)
+  for (const by of members) {
+    if (isGone(by.state) || dead.has(by.uid)) continue
+    const ticket = by.ticket ?? by.incarnation
+    const change = {
+      subject: by,
+      by,
+      ticket,
+      turn: ticket,
+      rank: isHealing(by) && !isHealingSuspended(by.removing!, members) ? -1 : 1
+    }
+    if (by.standing === 'joining' && by.isWaiting !== true && by.replaces === undefined)
+      changes.push({
+        ...change,
+        kind: 'join',
+        rank: replacesAnother(by, members) ? 0 : 1,
+        ...(by.joinsWith && { companions: companionsOf(by, members) })
+      })
+    if (by.standing === 'leaving' && !displaced.has(by.uid)) changes.push({ ...change, kind: 'leave' })
+    // A host that has been declared dead does not complete its own change of weight, so nothing waits for it.
+    if (by.standing === 'up' && by.nextWeight !== undefined && !condemned.has(by.uid) && !displaced.has(by.uid))
+      changes.push({ ...change, kind: 'weight' })
+    const replaced = replacedBy(by, members, withOrphans && hasLaterSelf(by, members))
+    if (replaced !== undefined && !displaced.has(replaced.uid)) changes.push({ ...change, kind: 'replace', replaced })
+    if (by.removing === undefined || by.replaces === by.removing) continue
+    const subject = members.find(({ uid }) => uid === by.removing)
+    if (subject === undefined || isGone(subject.state)) continue
+    if (subject.standing === 'up' || subject.standing === 'leaving') changes.push({ ...change, kind: 'remove', subject })
+  }
+  if (changes.length < 2) return changes
+  for (const change of changes) {
+    for (const { subject, ticket } of changes) if (subject === change.subject) change.turn = Math.min(change.turn, ticket)
+  }
+  return changes.sort((a, b) => a.rank - b.rank || a.turn - b.turn || a.subject.uid - b.subject.uid || a.by.uid - b.by.uid)
+}
+
+/** Whether the host takes another out without an operator. That goes before all other changes, since the other may return. */
+export function isHealing({ dead, removing }: Member): boolean {
+  return dead?.some(({ uid, order }) => uid === removing && order === 'heal') === true
+}
+
+/**
+ * Whether another owner has lost its disk while healing takes this one out. Healing cannot end before that host's successor has
+ * joined, and the successor needs the subject, which may now have the only copy of a write.
+ */
+export function isHealingSuspended(subject: number, members: readonly Member[]): boolean {
+  const owners = ringMembers(members)
+  return (
+    owners.some(({ uid }) => uid === subject) &&
+    owners.some(each => each.uid !== subject && successorOf(each, members) !== undefined)
+  )
+}
+
+function announcesChange({ standing, nextWeight, removing }: Member): boolean {
+  return standing === 'joining' || standing === 'leaving' || nextWeight !== undefined || removing !== undefined
+}
+
+function replacesAnother({ name }: Member, members: readonly Member[]): boolean {
+  return members.some(other => other.name === name && other.standing !== 'joining' && !isGone(other.state))
+}
+
+/**
+ * The member that a joining host is about to replace. Undefined if that member is leaving by itself or is gone. Also undefined if
+ * the newcomer has since lost its disk and come back under the same name with a new identity. The new one then waits or joins
+ * like any other host.
+ */
+function replacedBy(by: Member, members: readonly Member[], isKept: boolean): Member | undefined {
+  if (by.replaces === undefined || by.standing !== 'joining' || by.isWaiting === true) return undefined
+  if (
+    !isKept &&
+    members.some(each => each.name === by.name && !isGone(each.state) && each.incarnation > by.incarnation && each.uid !== by.uid)
+  )
+    return undefined
+  return members.find(({ uid, state, standing }) => uid === by.replaces && standing === 'up' && !isGone(state))
+}
+
+/**
+ * The change in progress. Changes run one at a time, since a ring with only one of two changes applied was never prepared. If a
+ * joining host stops responding, other hosts may join before it, because writes must not wait for it. But no host leaves or is
+ * removed until it has joined or is gone. So all hosts of one epoch agree on which host leaves, even if some are unreachable.
+ * @param promised what this host has promised; that change continues even if another now comes before it
+ * @param bindsJoins whether the hosts have to agree on which host joins from the start. Consistent buckets need this, or two majorities of
+ * owners might not overlap. Then a joining host that stops responding holds up the others until it is back or removed,
+ * unless the epoch says which host joins
+ */
+export function movingNow(members: readonly Member[], promised?: Promised, bindsJoins = false): Change | undefined {
+  const changes = changesOf(members)
+  const kept = promised === undefined ? undefined : promisedChange(members, promised)
+  if (kept !== undefined) return kept
+  if (bindsJoins && changes.length > 0 && !joinsTogether(members))
+    return changes.find(({ kind, subject }) => kind !== 'join' || !hasLaterSelf(subject, members))
+  let isHeldUp = false
+  for (const change of changes) {
+    if (change.kind !== 'join' ? !isHeldUp : change.subject.state === 'joining') return change
+    isHeldUp = true
+  }
+  return undefined
+}
+
+/** Whether a host has lost its disk and joins again under its name. */
+export function hasLaterSelf({ name, uid, incarnation }: Member, members: readonly Member[]): boolean {
+  return members.some(
+    other =>
+      other.name === name &&
+      other.uid !== uid &&
+      other.standing === 'joining' &&
+      !isGone(other.state) &&
+      other.incarnation > incarnation
+  )
+}
+
+/**
+ * The owners and companions that a silent host may have told that its change has ended. They would serve by the new ring. A host
+ * that uses this epoch has not been told.
+ */
+export function possibleWitnessesOf({ by, companions = [] }: Change, members: readonly Member[]): readonly Member[] {
+  const epoch = membershipEpoch(members)
+  return [...ringMembers(members), ...companions].filter(
+    ({ name, uid, state, seen }) => name !== by.name && uid !== by.removing && (isDoubted(state) || seen !== epoch)
+  )
+}
+
+/** Whether the host of a change has lost its disk, and no host is left that may know of the end of that change. */
+function isAbandoned(change: Change, members: readonly Member[]): boolean {
+  const { by } = change
+  const isLost = by.standing === 'joining' ? hasLaterSelf(by, members) : hasLostDisk(by, members)
+  if (!isLost) return false
+  const removed = beingRemoved(members)
+  return possibleWitnessesOf(change, members).every(each => removed.has(each.uid) || hasLaterSelf(each, members))
+}
+
+/**
+ * The change for which a promise still holds; undefined if none does. If the disk of an abandoned change comes back after all, its
+ * host starts over, as after any restart.
+ */
+export function promisedChange(members: readonly Member[], promised: Promised): Change | undefined {
+  return changesOf(members, true).find(change => {
+    const { kind, subject, by, ticket } = change
+    return (
+      subject.uid === promised.subject &&
+      (promised.announced?.some(([uid, then]) => uid === by.uid && then === (kind === 'join' ? by.incarnation : ticket)) ??
+        ticket <= promised.ticket) &&
+      !isAbandoned(change, members)
+    )
+  })
+}
+
+/** Whether the member is down, and a successor is taking its name and place. */
+export function hasLostDisk(member: Member, members: readonly Member[]): boolean {
+  return member.state === 'down' && successorOf(member, members) !== undefined
+}
+
+/**
+ * The promise that a host makes when it reports that it has its data for the ring after this change. A joining host may take its
+ * place at any moment after that report, also behind a partition, so a suspicion does not end the promise.
+ * @param promisesJoins false while some joining hosts may not release promises: there is none for a join then
+ */
+export function promiseOf(
+  { kind, subject, ticket }: Change,
+  members: readonly Member[],
+  promisesJoins = false
+): Promised | undefined {
+  if (kind === 'join')
+    return promisesJoins ? { subject: subject.uid, ticket, announced: [[subject.uid, subject.incarnation]] } : undefined
+  const announced = changesOf(members, true)
+    .filter(change => change.subject === subject)
+    .map(({ by, ticket }) => [by.uid, ticket] as const)
+  return { subject: subject.uid, ticket: Math.max(...announced.map(([, ticket]) => ticket)), announced }
+}
+
+/** The members of the ring while one change is in progress. Hosts that wait for their turn keep their old place. */
+export function atTurn<M extends Member>(members: readonly M[], moving: Change | undefined): readonly M[] {
+  const displaced = displacedOf(members)
+  return members.flatMap(member => {
+    if (member.standing === 'drained' || displaced.has(member.uid)) return []
+    if (moving?.companions !== undefined && member.standing === 'joining' && isListed(member, moving.by.joinsWith))
+      return asListed(member, moving.by.joinsWith!)
+    const isSubject = member.uid === moving?.subject.uid
+    if (member.standing === 'joining') return isSubject && member.isWaiting !== true ? asNewcomer(member, moving) : []
+    const isGoing = isSubject ? moving.kind === 'leave' || moving.kind === 'remove' : member.uid === moving?.replaced?.uid
+    const standing = isGoing ? 'leaving' : 'up'
+    const { nextWeight, ...rest } = member
+    const row = nextWeight === undefined || (isSubject && moving.kind === 'weight') ? member : (rest as M)
+    return row.standing === standing ? row : { ...row, standing }
+  })
+}
+
+/** A replacement takes over the place and weight of the host it replaces, so that only that host's data moves. */
+function asNewcomer<M extends Member>(member: M, moving: Change | undefined): M {
+  const replaced = moving?.replaced
+  return replaced === undefined ? member : inPlaceOf(member, replaced)
+}
+
+/** A member with the seat, weight and place of another. */
+export function inPlaceOf<M extends Member>(member: M, replaced: Member): M {
+  const { seat: _, ...rest } = member
+  const { weight, seat } = replaced
+  return { ...(rest as M), weight, place: placeOf(replaced), ...(seat === undefined ? {} : { seat }) }
+}
+
+/** Uids of the members that a row lists as dead, and that have not shown themselves since. */
+export function declaredDead(members: readonly Member[]): ReadonlySet<number> {
+  const uids = new Set<number>()
+  for (const { state, dead } of members) {
+    if (dead === undefined || isGone(state)) continue
+    for (const { uid, incarnation, order } of dead) {
+      if (order === 'heal' && isHealingSuspended(uid, members)) continue
+      if (members.some(each => each.uid === uid && each.incarnation <= incarnation && !isGone(each.state))) uids.add(uid)
+    }
+  }
+  return uids
+}
+
+/** Members that an operator has declared dead, so that nothing waits for them. */
+export function beingRemoved(members: readonly Member[]): ReadonlySet<number> {
+  const uids = new Set(declaredDead(members))
+  // With earlier releases in the cluster, the removal itself is the only declaration.
+  for (const { kind, subject, by, replaced } of changesOf(members)) {
+    const uid = kind === 'remove' ? subject.uid : replaced?.uid
+    if (uid !== undefined && by.removing === uid && by.dead?.some(death => death.uid === uid) !== true) uids.add(uid)
+  }
+  return uids
+}
+
+/**
+ * The value that a host reports when it has its data for the ring after a change: 8 hex digits.
+ * @param subject uid of the host whose place changes
+ */
+export function arrivalOf(epoch: string, subject: number): string {
+  return hexWord(mix32(Number.parseInt(epoch, 16), subject))
+}
+
+/** In a join of several hosts, the value that a host reports when it has its data, but has not promised anything yet. */
+export function copiedOf(arrival: string): string {
+  return arrivalOf(arrival, 0)
+}
+
+/** The ticket for a new change of the ring. It is higher than that of any member, so that earlier requests come first. */
+export function ticketOf(members: readonly Member[]): number {
+  return members.reduce((highest, { incarnation, ticket = 0 }) => Math.max(highest, incarnation, ticket), 0) + 1
+}
+
+/**
+ * A hash of everything that the ring depends on: names, identities, weights, zones, datacenters, seats, standings and the tickets
+ * of pending changes. Heartbeats and suspicions are left out, but a joining host that refutes a suspicion begins a new epoch. So
+ * does the suspicion itself if another host could join instead.
+ * @returns 8 hex digits; equal on all hosts that have equal views
+ */
+export function membershipEpoch(all: readonly Member[]): string {
+  const members = withoutQueued(all)
+  const rows = [...ringMembers(members, 'present'), ...ringMembers(members, 'future')].map(
+    ({ name, uid, weight, zone, dc, seat, standing, place }) =>
+      JSON.stringify([name, uid, weight, zone, dc, seat, standing, ...(place === undefined ? [] : [place])])
+  )
+  const changes = changesOf(members)
+  // The turn of a join matters only relative to other kinds of change.
+  const hasOnlyJoins = changes.every(({ kind }) => kind === 'join')
+  const turns = hasOnlyJoins
+    ? []
+    : changes.map(({ kind, subject, by, ticket, replaced }) =>
+        JSON.stringify([
+          kind,
+          subject.uid,
+          by.uid,
+          ticket,
+          ...(replaced === undefined ? [] : [replaced.uid, by.removing ?? 0]),
+          ...(kind === 'weight' ? [subject.nextWeight] : [])
+        ])
+      )
+  // A dead host is no source, so its death and its return both start the copying over.
+  const dead = [...declaredDead(all)].sort((a, b) => a - b).map(uid => `dead ${uid}`)
+  return hash32(new TextEncoder().encode([...rows, ...turns, ...dead, ...attemptsOf(changes, members)].join('\n')), 0)
+    .toString(16)
+    .padStart(8, '0')
+}
+
+/**
+ * Leaves out the newcomers that wait behind a group, so that they do not make it start over. One that has reported an arrival
+ * stays, because a host may have promised its join.
+ */
+function withoutQueued(members: readonly Member[]): readonly Member[] {
+  const moving = movingNow(members)
+  if (moving?.companions === undefined) return members
+  const changes = changesOf(members)
+  const queued = changes
+    .slice(changes.findIndex(({ by }) => by === moving.by))
+    .flatMap(({ kind, by }) => (kind === 'join' && !isListed(by, moving.by.joinsWith) ? by : []))
+    .filter(each => each.arrived === '' && hasOwnName(each, members))
+  return members.filter(member => !queued.includes(member))
+}
+
+/**
+ * The attempts of joining hosts. Hosts that suspect a joining host write without it. Once it refutes that, its copy may lack
+ * such writes, so the refutation begins a new epoch, in which everything is compared again.
+ */
+function attemptsOf(changes: readonly Change[], members: readonly Member[]): readonly string[] {
+  const isContested = changes.length > 1 && joinsTogether(members)
+  return changes
+    .filter(change => hasAttempts(change, members))
+    .map(({ by }) => `${by.uid} ${by.incarnation}${isContested && isDoubted(by.state) ? ' silent' : ''}`)
+}
+
+/** Whether the change brings in a new host, and starts over whenever that host refutes a suspicion. */
+export function hasAttempts({ kind }: Change, members: readonly Member[]): boolean {
+  if (kind !== 'join' && kind !== 'replace') return false
+  return wireOf(members) >= (kind === 'join' ? wireOfAttempts : wireOfRecovery)
+}
+
+/** Whether all members support joins of several hosts in one change. */
+export function joinsTogether(members: readonly Member[]): boolean {
+  return wireOf(members) >= wireOfJointJoinsAndHealing
+}
+
+function wireOf(members: readonly Member[]): number {
+  return wireOfAll(members.filter(({ state }) => !isGone(state)))
+}

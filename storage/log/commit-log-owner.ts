@@ -1,0 +1,38 @@
+import type { Fault } from '../../model/fault.ts'
+import type { FileOperations } from '../file-operations.ts'
+import type { Generation } from '../memory-table.ts'
+import type { RecordFormat } from '../records/record.ts'
+
+export interface CommitLogOptions {
+  /** Folder of the segments. */
+  readonly directory: string
+  readonly thread: number
+  readonly generation: number
+  readonly segmentBytes: number
+  readonly batchBytesMax: number
+  readonly batchRecordsMax: number
+  /** A segment that contains anything is sealed after this long, however small it is. */
+  readonly sealAfterMs: number
+  /** Committed data is flushed after this long, even if no write waits for it. */
+  readonly lazyFlushMs: number
+  readonly files: FileOperations
+  readonly format: RecordFormat
+}
+
+/** A completed segment, ready to be moved to the table. */
+export interface SealedSegment {
+  readonly path: string
+  readonly number: number
+  /** Size of header and batches. Anything after that is left from an earlier use of the file. */
+  readonly bytes: number
+}
+
+export interface CommitLogOwner {
+  /** Entries appended from now on go to segment `number`: start a generation of the memory table. */
+  begun(number: number): Generation
+  sealed(segment: SealedSegment): void
+  /** The disk rejected a write. In this turn, everything unsettled is refused and removed from the memory table. */
+  failed(fault: Fault): void
+  /** Generation `number` and newer ones will never be sealed. They are empty. */
+  abandoned(number: number): void
+}

@@ -1,0 +1,206 @@
+import { existsSync, readdirSync } from 'node:fs'
+import { rename, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
+import { flushFolder } from '../directory/durable-file.ts'
+import {
+  bySegment,
+  logExtension,
+  segmentFile,
+  type SegmentName,
+  segmentNameOf,
+  spareExtension,
+  startsSeries
+} from './log-segment.ts'
+import { readSegment } from './segment-reader.ts'
+import { summariesStart, type TableChange } from '../table/table-summaries.ts'
+import { logDirectory, type Table } from '../table/table.ts'
+
+/** How much of the log the table holds. */
+interface Position {
+  /** Rises with each segment that is completely in the table, and with each recovery. */
+  readonly step: number
+  /** The run whose segments come next. */
+  readonly generation?: number | undefined
+  /** By thread: the number of the last segment that was begun. */
+  readonly numbers: Readonly<Record<number, number>>
+  /** The segment that was begun last. */
+  readonly last?: { readonly name: SegmentName; readonly entries: number; readonly isDone: boolean }
+}
+
+const firstPosition: Position = { step: 1, numbers: {} }
+/** The keys of all summaries are longer. */
+const positionKey = summariesStart
+/** The thread in the names of the marks. No host has that many. */
+const markThread = 65_534
+/** The mark with this number says that there is another one. A copy may miss that one while it is renamed. */
+const markedStep = 0
+
+/**
+ * Whether a file of the log's folder is a mark: an empty file whose number is the table's step. It is named like a spare segment.
+ * Releases that keep no position delete those before they write to the table, and so turn the check off.
+ */
+export function isMark(file: string): boolean {
+  return file.endsWith(spareExtension) && segmentNameOf(file)?.thread === markThread
+}
+
+/** The segments in a data directory, in the order in which they must be applied. */
+export function segmentsIn(directory: string): SegmentName[] {
+  const files = readdirSync(logDirectory(directory)).filter(file => file.endsWith(logExtension))
+  return files.flatMap(file => segmentNameOf(file) ?? []).sort(bySegment)
+}
+
+/**
+ * Unlike `LogPosition`, this also works on directories of earlier releases.
+ * @param generation of the last run, according to the host's identity
+ * @throws {Error} if the log has a segment of a later run
+ */
+export function checkGeneration(directory: string, generation: number | undefined): void {
+  const last = existsSync(logDirectory(directory)) ? segmentsIn(directory).at(-1) : undefined
+  if (last !== undefined && generation !== undefined && last.generation > generation)
+    throw new Error(mixedFiles(directory, `${segmentFile(last)} is of a later run than the identity file`))
+}
+
+/** Why a directory is refused, with the ways back. */
+function mixedFiles(directory: string, evidence: string): string {
+  return `the files in ${directory} come from different times (${evidence}), as after a copy over a used directory or of a running host. Empty the directory, then put back a copy of the stopped host, let the host join its cluster again, or restore a backup. If this is the only copy, move ${logDirectory(directory)} away to open the table alone, which may lack writes. See docs/recovery.md#open-the-only-copy`
+}
+
+/**
+ * Ties the table and the log's folder together, so that files from different times are noticed. Each of these is durable before
+ * the next: a segment; its records, led by a note that it was begun; the next step in the table; that step in the name of the
+ * mark; the removal of the segment. So after a crash the mark is at most one step behind, and the segments continue the table.
+ */
+export class LogPosition {
+  readonly #directory: string
+  readonly #commit: (change: TableChange) => Promise<void>
+  /** As in the table; undefined if an earlier release wrote that, or the entry is damaged. */
+  #position: Position | undefined
+  readonly #isDamaged: boolean
+  /** The step in the name of the mark; undefined while the folder has none that can be trusted. */
+  #marked: number | undefined
+
+  /** @param commit resolves once the change is durable */
+  constructor(directory: string, table: Table, commit: (change: TableChange) => Promise<void>) {
+    this.#directory = directory
+    this.#commit = commit
+    const bytes = table.getBinary(positionKey)
+    this.#isDamaged = bytes !== undefined && (bytes.length <= 4 || bytes.readUInt32LE(0) !== crc32(bytes.subarray(4)))
+    if (bytes !== undefined && !this.#isDamaged) this.#position = JSON.parse(bytes.toString('utf8', 4)) as Position
+  }
+
+  /** Call it before the first recovery, unless the table is new. @throws {Error} if no crash can have left these files */
+  async check(): Promise<void> {
+    const [first, ...steps] = this.#marks()
+    if (first !== markedStep || this.#isDamaged) return
+    const evidence = await this.#mismatch(steps, segmentsIn(this.#directory))
+    if (evidence !== undefined) throw new Error(mixedFiles(this.#directory, evidence))
+    if (steps.length === 1 && this.#position !== undefined) this.#marked = steps[0]
+  }
+
+  /** Moves a durable segment to the table. Its file may be removed afterwards. @param apply commits its records */
+  async advance(name: SegmentName, entries: number, apply: () => Promise<void>): Promise<void> {
+    await this.#moveMark()
+    // A failed segment that this one replaces must not come back after a power loss.
+    if (startsSeries(name)) await flushFolder(logDirectory(this.#directory))
+    const before = this.#position ?? firstPosition
+    const begun = { ...before, numbers: { ...before.numbers, [name.thread]: name.number } }
+    // The note shares the commit of the first records. A retry must not start before both have ended.
+    const commits = [this.#save({ ...begun, last: { name, entries, isDone: false } }), apply()]
+    await Promise.allSettled(commits)
+    await Promise.all(commits)
+    await this.#save({ ...begun, step: begun.step + 1, last: { name, entries, isDone: true } })
+    await this.#moveMark()
+  }
+
+  /**
+   * A recovery is complete, so segments are numbered from 1 again.
+   * @param thread undefined: all threads
+   */
+  async restart(generation: number | undefined, thread: number | undefined): Promise<void> {
+    const { step, numbers } = this.#position ?? firstPosition
+    try {
+      await this.#moveMark()
+      await this.#save({ step: step + 1, generation, numbers: thread === undefined ? {} : { ...numbers, [thread]: 0 } })
+      if (this.#marked !== undefined) return await this.#moveMark()
+      for (const mark of [step + 1, markedStep]) {
+        await writeFile(this.#pathOf(mark), '')
+        await flushFolder(logDirectory(this.#directory))
+      }
+      this.#marked = step + 1
+    } catch {
+      // A host must start on a full disk too. Its files are then not checked at the next start.
+      this.#marked = undefined
+      await this.#moveMark()
+    }
+  }
+
+  /** @param steps those of the marks */
+  async #mismatch(steps: readonly number[], segments: readonly SegmentName[]): Promise<string | undefined> {
+    if (this.#position === undefined) return segments.length === 0 ? undefined : 'the table is older than the log'
+    const { step, last } = this.#position
+    const hasLast = last !== undefined && segments.some(name => bySegment(name, last.name) === 0)
+    const mayLag = last === undefined || (last.isDone && hasLast)
+    // Further marks do no harm without segments: a copy was laid over a host that had stopped cleanly.
+    const fits = steps.includes(step) || (mayLag && steps.includes(step - 1))
+    if (!fits || (steps.length > 1 && segments.length > 0))
+      return `the table is at step ${step}, the log at ${steps.join(' and ') || 'none'}`
+    if (hasLast) {
+      const file = segmentFile(last.name)
+      const { entries, damage } = await readSegment(join(logDirectory(this.#directory), file), last.name, undefined)
+      if (entries < last.entries && damage.length === 0) return `${file} is older than the table`
+    } else if (last?.isDone === false) return `the table holds only a part of ${segmentFile(last.name)}, which is missing`
+    return gapIn(segments, this.#position)
+  }
+
+  async #save(position: Position): Promise<void> {
+    const bytes = Buffer.concat([Buffer.alloc(4), Buffer.from(JSON.stringify(position))])
+    bytes.writeUInt32LE(crc32(bytes.subarray(4)))
+    await this.#commit([positionKey, bytes])
+    this.#position = position
+  }
+
+  /** Brings the mark to the table's step, or removes marks that cannot be trusted. Neither needs space on the disk. */
+  async #moveMark(): Promise<void> {
+    const { step } = this.#position ?? firstPosition
+    if (this.#marked === step) return
+    const log = logDirectory(this.#directory)
+    const marks = this.#marks()
+    if (this.#marked !== undefined && marks.length === 2) {
+      await rename(this.#pathOf(marks[1]!), this.#pathOf(step))
+      await flushFolder(log)
+      this.#marked = step
+      return
+    }
+    this.#marked = undefined
+    for (const mark of marks) {
+      await rm(this.#pathOf(mark), { force: true })
+      await flushFolder(log)
+    }
+  }
+
+  /** The numbers of the marks, ascending. */
+  #marks(): number[] {
+    const files = readdirSync(logDirectory(this.#directory)).filter(isMark)
+    return files.sort().map(file => segmentNameOf(file)!.number)
+  }
+
+  #pathOf(step: number): string {
+    const file = segmentFile({ generation: 0, thread: markThread, number: step })
+    return join(logDirectory(this.#directory), file.replace(logExtension, spareExtension))
+  }
+}
+
+/** @returns why the segments do not continue the table; undefined if they do */
+function gapIn(segments: readonly SegmentName[], { generation, numbers, last }: Position): string | undefined {
+  const reached = { ...numbers }
+  for (const name of segments) {
+    if (last !== undefined && bySegment(name, last.name) === 0) continue
+    const before = reached[name.thread] ?? 0
+    if (generation !== undefined && name.generation !== generation) return `${segmentFile(name)} is of another run than the table`
+    if (name.number <= before) return `${segmentFile(name)} is older than the table`
+    if (name.number > before + 1 && !startsSeries(name)) return `the segment before ${segmentFile(name)} is missing`
+    reached[name.thread] = name.number
+  }
+  return undefined
+}

@@ -1,0 +1,165 @@
+import { createCipheriv, createDecipheriv, createHash, randomFillSync } from 'node:crypto'
+import { hash32 } from '../../model/hash.ts'
+import type { Key } from '../../model/key.ts'
+import {
+  checksumFaultOf,
+  encryptedFlag,
+  formatVersion,
+  plainFormat,
+  type RecordFormat,
+  recordHeaderBytes,
+  recordSeed,
+  writeChecksum,
+  writeKey
+} from './record.ts'
+import { CorruptRecord } from '../record-store.ts'
+
+/** Identifies a key in the records that it encrypts: 8 hex digits that are derived from the key but do not reveal it. */
+export type KeyId = string
+
+/** The key id of records that are not encrypted. */
+export const noKey: KeyId = 'none'
+
+export const keyBytes = 32
+const nonceBytes = 12
+const nonceRandomBytes = 8
+const tagBytes = 16
+const [idAt, nonceAt] = [recordHeaderBytes, recordHeaderBytes + 4]
+const tagAt = nonceAt + nonceBytes
+const bodyAt = tagAt + tagBytes
+const algorithm = 'aes-256-gcm'
+
+interface RecordKey {
+  readonly id: KeyId
+  readonly secret: Uint8Array
+}
+
+/** A record is intact, but encrypted under a key that this host does not have. */
+export class UnknownKey extends Error {
+  constructor(id: KeyId) {
+    super(`a record is encrypted under the key ${id}, which this host does not have: add it to storage.keys`)
+    this.name = 'UnknownKey'
+  }
+}
+
+export function keyIdOf(secret: Uint8Array): KeyId {
+  return createHash('sha256').update('carillon record key').update(secret).digest('hex').slice(0, 8)
+}
+
+/**
+ * Encrypts records with AES-256-GCM. An encrypted record has the header of a plain one (`record.ts`), then:
+ *
+ *     6   u32  id of the key
+ *     10  12   nonce: 8 random bytes for each start of a thread, and a counter
+ *     22  16   authentication tag, which also covers partition and key
+ *     38  …    encrypted payload
+ *
+ * The checksum covers all of this, so damage can be detected without the key and is repaired like any other damage.
+ */
+export class RecordCipher implements RecordFormat {
+  #keys: readonly RecordKey[]
+  readonly #nonce = Buffer.allocUnsafe(nonceBytes)
+  #count = 0
+  #place: Buffer = Buffer.allocUnsafe(1_024)
+
+  /** @param keys the first one encrypts; the others only decrypt */
+  constructor(keys: readonly Uint8Array[]) {
+    this.#keys = recordKeys(keys)
+    this.#beginNonces()
+  }
+
+  /** Replaces the keys. */
+  renew(keys: readonly Uint8Array[]): void {
+    this.#keys = recordKeys(keys)
+    this.#beginNonces()
+  }
+
+  get current(): KeyId {
+    return this.#keys[0]!.id
+  }
+
+  sizeOf(payload: Uint8Array): number {
+    return bodyAt + payload.length
+  }
+
+  write(target: Uint8Array, at: number, partition: number, key: Key, payload: Uint8Array): number {
+    const { id, secret } = this.#keys[0]!
+    const cipher = createCipheriv(algorithm, secret, this.#nextNonce())
+    cipher.setAAD(this.#placeOf(partition, key))
+    const body = cipher.update(payload)
+    cipher.final()
+    const end = at + bodyAt + body.length
+    target[at] = formatVersion
+    target[at + 1] = encryptedFlag
+    for (let byte = 0; byte < 4; byte++) target[at + idAt + byte] = Number.parseInt(id.slice(2 * byte, 2 * byte + 2), 16)
+    target.set(this.#nonce, at + nonceAt)
+    target.set(cipher.getAuthTag(), at + tagAt)
+    target.set(body, at + bodyAt)
+    writeChecksum(target, at, hash32(target.subarray(at + idAt, end), recordSeed(partition, key)))
+    return end
+  }
+
+  /** @throws {UnknownKey} if the record's key is missing. Such a record is not damaged, so it must not be repaired */
+  read(packed: Buffer, length: number, partition: number, key: Key, allocate = Buffer.allocUnsafe): Uint8Array {
+    if (packed[1] !== encryptedFlag || packed[0] !== formatVersion) {
+      const payload = plainFormat.read(packed, length, partition, key, allocate)
+      // The checksum does not cover the flags.
+      if (length >= bodyAt && Buffer.isBuffer(this.#decrypted(packed, length, partition, key)))
+        throw new CorruptRecord(key, 'its flags are those of a plain record, but it is encrypted')
+      return payload
+    }
+    if (length < bodyAt) throw new CorruptRecord(key, `it has ${length} bytes, fewer than its header`)
+    const why = checksumFaultOf(packed, hash32(packed.subarray(idAt, length), recordSeed(partition, key)))
+    if (why !== undefined) throw new CorruptRecord(key, why)
+    const body = this.#decrypted(packed, length, partition, key)
+    if (body === undefined) throw new UnknownKey(packed.toString('hex', idAt, nonceAt))
+    if (body === 'changed') throw new CorruptRecord(key, 'it was changed without the encryption key')
+    const payload = allocate(body.length)
+    payload.set(body)
+    return payload
+  }
+
+  /** @returns undefined if the record's key is missing, or 'changed' if authentication fails */
+  #decrypted(packed: Buffer, length: number, partition: number, key: Key): Buffer | 'changed' | undefined {
+    const id = packed.toString('hex', idAt, nonceAt)
+    const secret = this.#keys.find(each => each.id === id)?.secret
+    if (secret === undefined) return undefined
+    const decipher = createDecipheriv(algorithm, secret, packed.subarray(nonceAt, tagAt), { authTagLength: tagBytes })
+    decipher.setAAD(this.#placeOf(partition, key))
+    decipher.setAuthTag(packed.subarray(tagAt, bodyAt))
+    const body = decipher.update(packed.subarray(bodyAt, length))
+    try {
+      decipher.final()
+    } catch {
+      return 'changed'
+    }
+    return body
+  }
+
+  isCurrent(packed: Buffer): boolean {
+    return packed[1] === encryptedFlag && packed.toString('hex', idAt, nonceAt) === this.current
+  }
+
+  #beginNonces(): void {
+    randomFillSync(this.#nonce, 0, nonceRandomBytes)
+    this.#count = 0
+  }
+
+  #nextNonce(): Buffer {
+    if (this.#count === 2 ** 32) this.#beginNonces()
+    this.#nonce.writeUInt32LE(this.#count++, nonceRandomBytes)
+    return this.#nonce
+  }
+
+  #placeOf(partition: number, key: Key): Buffer {
+    if (key.length + 2 > this.#place.length) this.#place = Buffer.allocUnsafe(key.length + 2)
+    this.#place.writeUInt16LE(partition)
+    return this.#place.subarray(0, writeKey(this.#place, 2, key))
+  }
+}
+
+function recordKeys(secrets: readonly Uint8Array[]): readonly RecordKey[] {
+  if (secrets.length === 0 || secrets.some(secret => secret.length !== keyBytes))
+    throw new RangeError(`records need one key or more, each of ${keyBytes} bytes`)
+  return secrets.map(secret => ({ id: keyIdOf(secret), secret }))
+}

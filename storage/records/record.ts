@@ -1,0 +1,111 @@
+import { hash32 } from '../../model/hash.ts'
+import type { Key } from '../../model/key.ts'
+import { CorruptRecord } from '../record-store.ts'
+
+/**
+ * Format of one record, in the log and in the table:
+ *
+ *     0  u8   format version
+ *     1  u8   flags; bit 0 is reserved for compression, bit 1: encrypted, see `record-cipher.ts`
+ *     2  u32  XXH32 of the payload, little endian, seeded with `recordSeed`
+ *     6  …    payload
+ */
+export const recordHeaderBytes = 6
+
+export const formatVersion = 1
+export const encryptedFlag = 2
+
+/** How a store writes records to its log and table, and reads them there. */
+export interface RecordFormat {
+  /** Size of the packed record. */
+  sizeOf(payload: Uint8Array): number
+  /** @returns the end of the packed record in `target` */
+  write(target: Uint8Array, at: number, partition: number, key: Key, payload: Uint8Array): number
+  /**
+   * Verifies a packed record and copies its payload.
+   * @param packed may be longer than the record, because LMDB returns a reused buffer
+   * @param length size of the record
+   * @param allocate allocates the copy; default: Node's pool of small buffers
+   * @throws {CorruptRecord} if the checksum does not match, or the format is unknown
+   */
+  read(packed: Buffer, length: number, partition: number, key: Key, allocate?: (bytes: number) => Buffer): Uint8Array
+  /** Whether the record is in the current format and, if encrypted, under the current key. */
+  isCurrent(packed: Buffer): boolean
+}
+
+/**
+ * Hash of partition and key. It seeds the checksum, so that a record stored under the wrong key is detected. FNV-1a over the
+ * key's characters, each of which is one byte, so the string need not be converted.
+ */
+export function recordSeed(partition: number, key: Key): number {
+  let hash = Math.imul(0x811c9dc5 ^ partition, 0x01000193)
+  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193)
+  return hash >>> 0
+}
+
+/** Below this many characters, a loop is faster than a call into Node. */
+const loopCharactersMax = 64
+
+/** Writes the bytes of a key. @returns the end of the key in `target` */
+export function writeKey(target: Buffer, at: number, key: string): number {
+  const length = key.length
+  if (length > loopCharactersMax) target.latin1Write(key, at, length)
+  else for (let index = 0; index < length; index++) target[at + index] = key.charCodeAt(index)
+  return at + length
+}
+
+/** @returns the end of the record in `target` */
+export function packRecord(target: Uint8Array, at: number, partition: number, key: Key, payload: Uint8Array): number {
+  target[at] = formatVersion
+  target[at + 1] = 0
+  writeChecksum(target, at, hash32(payload, recordSeed(partition, key)))
+  target.set(payload, at + recordHeaderBytes)
+  return at + recordHeaderBytes + payload.length
+}
+
+/** @param at start of the packed record */
+export function writeChecksum(target: Uint8Array, at: number, checksum: number): void {
+  target[at + 2] = checksum
+  target[at + 3] = checksum >>> 8
+  target[at + 4] = checksum >>> 16
+  target[at + 5] = checksum >>> 24
+}
+
+/** @returns undefined if the record has this checksum */
+export function checksumFaultOf(packed: Buffer, actual: number): string | undefined {
+  const stored = (packed[2]! | (packed[3]! << 8) | (packed[4]! << 16) | (packed[5]! << 24)) >>> 0
+  return stored === actual ? undefined : `its checksum is ${actual.toString(16)}, stored is ${stored.toString(16)}`
+}
+
+/** See `RecordFormat.read`. */
+export function unpackRecord(
+  packed: Buffer,
+  length: number,
+  partition: number,
+  key: Key,
+  allocate: (bytes: number) => Buffer = Buffer.allocUnsafe
+): Uint8Array {
+  if (length < recordHeaderBytes) throw new CorruptRecord(key, `it has ${length} bytes, fewer than its header`)
+  if (packed[0] !== formatVersion) throw new CorruptRecord(key, `its format version is ${packed[0]}, expected ${formatVersion}`)
+  if (packed[1] !== 0) throw new CorruptRecord(key, `its flags are ${packed[1]}, none is known`)
+  const payload = allocate(length - recordHeaderBytes)
+  packed.copy(payload, 0, recordHeaderBytes, length)
+  const why = checksumFaultOf(packed, hash32(payload, recordSeed(partition, key)))
+  if (why !== undefined) throw new CorruptRecord(key, why)
+  return payload
+}
+
+/** Like `unpackRecord`, without a copy. @returns undefined if the record is damaged */
+export function payloadView(packed: Buffer, partition: number, key: Key): Uint8Array | undefined {
+  if (packed.length < recordHeaderBytes || packed[0] !== formatVersion || packed[1] !== 0) return undefined
+  const payload = new Uint8Array(packed.buffer, packed.byteOffset + recordHeaderBytes, packed.length - recordHeaderBytes)
+  return checksumFaultOf(packed, hash32(payload, recordSeed(partition, key))) === undefined ? payload : undefined
+}
+
+/** Records that are not encrypted. */
+export const plainFormat: RecordFormat = Object.freeze({
+  sizeOf: (payload: Uint8Array) => recordHeaderBytes + payload.length,
+  write: packRecord,
+  read: unpackRecord,
+  isCurrent: (packed: Buffer) => packed[1] === 0
+})

@@ -1,0 +1,184 @@
+import { spawn } from 'node:child_process'
+import { closeSync, existsSync, fstatSync, openSync, readSync, truncateSync } from 'node:fs'
+import type { FileHandle } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { ownLaunch } from '../../model/node-launch.ts'
+import { TablePage } from './table-page.ts'
+import { tableDirectory } from './table.ts'
+
+const whatToDo = 'empty the data directory and let the host take its data from the replicas, or restore a backup'
+const metaBytes = 4096
+const metaMagic = 0xbeefc0de
+const metaVersion = 2
+/** The root of an empty tree. */
+const noPage = 2 ** 48 - 1
+/** Time limit of the walk. An intact file needs far less. */
+const walkMsMin = 60_000
+const walkBytesPerMs = 10_000
+
+export interface Meta {
+  readonly pageBytes: number
+  readonly lastPage: number
+  readonly transaction: number
+  /** The tree of records: its levels, numbers of pages and entries, and the page of its root. */
+  readonly depth: number
+  readonly leaves: number
+  readonly overflowPages: number
+  readonly entries: number
+  readonly root: number
+  /** The root of the tree of free pages. */
+  readonly freeRoot: number
+}
+
+interface TableFile {
+  readonly path: string
+  readonly size: number
+  readonly first: Meta | undefined
+  readonly second: Meta | undefined
+}
+
+/**
+ * Checks the table before it is mapped. LMDB maps its file unchecked, so a truncated file kills the process (SIGBUS), and so does
+ * a zeroed meta page (SIGSEGV).
+ *
+ * An intact file may end before the last page counted in its meta page, since LMDB does not write pages that a transaction took
+ * and returned. So a short file is walked in a child process. If that finds everything, the file is extended to its nominal size.
+ * @throws {Error} if the table is damaged; the message says how, and what to do
+ * @see LMDB, mdb.c, mdb_page_flush: P_LOOSE
+ */
+export async function checkTable(directory: string): Promise<void> {
+  const damage = tableDamage(directory)
+  if (damage !== undefined) throw new Error(damage)
+  const file = tableFile(directory)
+  const newest = file === undefined ? undefined : newestOf(file)
+  if (file === undefined || newest === undefined) return
+  const { path, size } = file
+  const needed = (newest.lastPage + 1) * newest.pageBytes
+  if (size >= needed) return
+  const broken = await walkTable(directory)
+  if (broken !== undefined) {
+    throw new Error(`${path} is truncated: it has ${size} bytes, its meta page counts ${needed}, and ${broken}; ${whatToDo}`)
+  }
+  // If a page of the free list is missing, its reader now gets an error instead of running past the end of the file.
+  truncateSync(path, needed)
+}
+
+/**
+ * Checks a table that may have been copied while it was written. A copy reads the meta pages first. Later transactions reuse the
+ * pages that those lead to, and each page names the transaction that wrote it. This reads the whole table once.
+ * @throws {Error} if the pages come from different times
+ */
+export async function checkCopiedTable(directory: string): Promise<void> {
+  const file = tableFile(directory)
+  const meta = file && newestOf(file)
+  if (file === undefined || meta === undefined) return
+  const bytes = Buffer.alloc(meta.pageBytes)
+  const page = new TablePage(bytes)
+  const unread = [meta.root, meta.freeRoot].filter(root => root !== noPage)
+  const fd = openSync(file.path, 'r')
+  try {
+    for (let read = 0; unread.length > 0; read++) {
+      const number = unread.pop()!
+      const isThere = Math.max(read, number) <= meta.lastPage && readSync(fd, bytes, 0, bytes.length, number * bytes.length) > 0
+      if (!isThere || page.number !== number || page.transaction > meta.transaction)
+        throw new Error(
+          `${file.path} changed while it was copied, so its pages come from different times (page ${number}): ${whatToDo}. See docs/recovery.md`
+        )
+      for (let index = page.nodes - 1; index >= 0; index--) {
+        const child = page.childOf(index)
+        if (child !== undefined) unread.push(child)
+      }
+      if (page.isBranch) await nextTurn()
+    }
+  } finally {
+    closeSync(fd)
+  }
+}
+
+/** @returns what is wrong with the table's meta pages; undefined if they are intact */
+export function tableDamage(directory: string): string | undefined {
+  const file = tableFile(directory)
+  if (file === undefined) return undefined
+  const { path, first, second } = file
+  if (first === undefined && second === undefined) return `${path} has no intact meta page: ${whatToDo}`
+  if (first === undefined || second === undefined) return `${path} has lost one of its two meta pages: ${whatToDo}`
+  return undefined
+}
+
+/** @returns undefined if there is no table, or nothing was ever stored in it */
+function tableFile(directory: string): TableFile | undefined {
+  const path = join(tableDirectory(directory), 'data.mdb')
+  if (!existsSync(path)) return undefined
+  const fd = openSync(path, 'r')
+  try {
+    const { size } = fstatSync(fd)
+    if (size === 0) return undefined
+    const first = metaAt(fd, 0)
+    return { path, size, first, second: metaAt(fd, first?.pageBytes ?? metaBytes) }
+  } finally {
+    closeSync(fd)
+  }
+}
+
+/** @throws {Error} if the file has no intact meta page */
+export async function newestMeta(file: FileHandle): Promise<Meta> {
+  const read = async (position: number) => metaIn((await file.read(Buffer.alloc(metaBytes), 0, metaBytes, position)).buffer)
+  const first = await read(0)
+  const newest = newestOf({ first, second: await read(first?.pageBytes ?? metaBytes) })
+  if (newest === undefined) throw new Error('the table has no intact meta page')
+  return newest
+}
+
+function newestOf({ first, second }: Pick<TableFile, 'first' | 'second'>): Meta | undefined {
+  return first === undefined || (second !== undefined && second.transaction > first.transaction) ? second : first
+}
+
+function metaAt(fd: number, position: number): Meta | undefined {
+  const page = Buffer.alloc(metaBytes)
+  return readSync(fd, page, 0, metaBytes, position) < 160 ? undefined : metaIn(page)
+}
+
+function metaIn(page: Buffer): Meta | undefined {
+  if (page.readUInt32LE(24) !== metaMagic || (page.readUInt32LE(28) & 0xffff) !== metaVersion) return undefined
+  return {
+    pageBytes: page.readUInt32LE(48),
+    lastPage: Number(page.readBigUInt64LE(144)),
+    transaction: Number(page.readBigUInt64LE(152)),
+    depth: page.readUInt16LE(102),
+    leaves: page.readUIntLE(112, 6),
+    overflowPages: page.readUIntLE(120, 6),
+    entries: page.readUIntLE(128, 6),
+    root: page.readUIntLE(136, 6),
+    freeRoot: page.readUIntLE(88, 6)
+  }
+}
+
+/**
+ * Reads all keys of the table in a child process, so that a crash caused by damage does not affect the host.
+ * @returns what is wrong; undefined if nothing is
+ */
+export function walkTable(directory: string): Promise<string | undefined> {
+  return new Promise(resolve => {
+    const program = fileURLToPath(
+      new URL(import.meta.url.endsWith('.ts') ? './table-walk.ts' : './table-walk.js', import.meta.url)
+    )
+    const { execArgv, env } = ownLaunch(process)
+    const child = spawn(process.execPath, [...execArgv, program, directory], { env, stdio: ['ignore', 'ignore', 'pipe'] })
+    const size = tableFile(directory)?.size ?? 0
+    const timer = setTimeout(() => child.kill('SIGKILL'), Math.max(walkMsMin, size / walkBytesPerMs))
+    let errorText = ''
+    child.stderr.on('data', (chunk: Buffer) => {
+      if (errorText.length < 2000) errorText += chunk.toString()
+    })
+    child.on('error', error => resolve(`the check of the table could not be started: ${error.message}`))
+    child.on('close', (code, signal) => {
+      clearTimeout(timer)
+      const why = [signal === null ? `status ${code}` : `signal ${signal}`, errorText.trim().slice(0, 500)]
+        .filter(Boolean)
+        .join(': ')
+      resolve(code === 0 ? undefined : `the check of the table in ${directory} ended with ${why}`)
+    })
+  })
+}

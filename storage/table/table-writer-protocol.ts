@@ -1,0 +1,110 @@
+import type { Fault } from '../../model/fault.ts'
+import type { Key } from '../../model/key.ts'
+import type { SealedSegment } from '../log/commit-log-owner.ts'
+import type { Recount } from '../record-store.ts'
+
+/** Requests to the table writer. The sender chooses the `id`, which is returned in each reply. */
+export type TableWriterRequest =
+  /** Moves a sealed segment to the table, then keeps its file as a spare or deletes it. */
+  | { readonly kind: 'seal'; readonly id: number; readonly path: string; readonly bytes: number; readonly recycle: boolean }
+  /** Moves the segments of a dead thread to the table, and deletes them. */
+  | { readonly kind: 'recover'; readonly id: number; readonly thread: number }
+  /** See `RecordStore.recount`. */
+  | { readonly kind: 'recount'; readonly id: number; readonly partition: number }
+
+export type TableWriterReply =
+  /** The segment is durably in the table. `spare`: the file that may be reused. */
+  | { readonly kind: 'applied'; readonly id: number; readonly spare: string | undefined }
+  /** The attempt failed. It is retried until it succeeds. */
+  | { readonly kind: 'stalled'; readonly id: number; readonly fault: Fault }
+  | { readonly kind: 'recovered'; readonly id: number; readonly report: RecoveryReport }
+  /** `after`: where the next step continues. */
+  | { readonly kind: 'recounted'; readonly id: number; readonly outcome: Recount; readonly after: Key | undefined }
+
+/**
+ * What a compaction asks of each data thread, which sends the same message back when it is done.
+ * - `empty-log`: move the writes so far to the table
+ * - `reopen`: the table's file was replaced; open the new one before any later reply is handled, and close the old one
+ */
+export type StoreOrder = 'empty-log' | 'reopen'
+
+/** What recovery found in the remaining segments. */
+export interface RecoveryReport {
+  readonly segments: number
+  readonly batches: number
+  readonly entries: number
+  /** Segments that end within a batch. That batch was never acknowledged. */
+  readonly tornTails: number
+  /** Other damage: the file, the position and how much was skipped. The intact batches around it were applied. */
+  readonly damage: readonly string[]
+}
+
+/** A data thread's connection to the table writer. */
+export interface TableWriterPort {
+  /** @param onResult called with a fault after each failed attempt, and without one once the segment is in the table */
+  seal(segment: SealedSegment, recycle: boolean, onResult: (fault: Fault | undefined, spare: string | undefined) => void): void
+  onOrder?(obey: (order: StoreOrder) => Promise<void>): void
+  recount(partition: number, done: (outcome: Recount, after: Key | undefined) => void): void
+}
+
+/** Connection to the table writer for the supervisor of the data threads. */
+export interface TableWriterClient extends TableWriterPort {
+  /**
+   * Moves the segments of a dead thread to the table. Call it after the thread's exit, and before its replacement opens its
+   * store.
+   * @param stalled called after each failed attempt; attempts continue until one succeeds
+   */
+  recover(thread: number, stalled?: (fault: Fault) => void): Promise<RecoveryReport>
+}
+
+/** The required methods of a MessagePort (of node:worker_threads). */
+export interface MessageTransport {
+  postMessage(message: unknown): void
+  on(event: 'message', listener: (message: any) => void): unknown
+}
+
+/** Connects through `port`, whose other end belongs to the table writer. */
+export function connectTableWriter(port: MessageTransport): TableWriterClient {
+  const waiting = new Map<number, (reply: TableWriterReply) => void>()
+  let ids = 0
+  let obey: (order: StoreOrder) => Promise<void> = () => Promise.resolve()
+  port.on('message', (reply: TableWriterReply | StoreOrder) => {
+    if (typeof reply === 'string') {
+      void obey(reply).then(() => port.postMessage(reply))
+      return
+    }
+    const onResult = waiting.get(reply.id)
+    if (reply.kind !== 'stalled') waiting.delete(reply.id)
+    onResult?.(reply)
+  })
+  return {
+    seal(segment, recycle, onResult) {
+      const id = ++ids
+      waiting.set(id, reply => {
+        if (reply.kind === 'stalled') onResult(reply.fault, undefined)
+        else if (reply.kind === 'applied') onResult(undefined, reply.spare)
+      })
+      const request: TableWriterRequest = { kind: 'seal', id, path: segment.path, bytes: segment.bytes, recycle }
+      port.postMessage(request)
+    },
+    onOrder(given) {
+      obey = given
+    },
+    recount(partition, done) {
+      const id = ++ids
+      waiting.set(id, reply => reply.kind === 'recounted' && done(reply.outcome, reply.after))
+      port.postMessage({ kind: 'recount', id, partition } satisfies TableWriterRequest)
+    },
+    recover(thread, stalled) {
+      const id = ++ids
+      return new Promise(resolve => {
+        waiting.set(id, reply => {
+          if (reply.kind === 'stalled') stalled?.(reply.fault)
+          else if (reply.kind === 'recovered') resolve(reply.report)
+        })
+        const request: TableWriterRequest = { kind: 'recover', id, thread }
+        port.postMessage(request)
+      })
+    }
+  }
+}

@@ -1,0 +1,481 @@
+import { existsSync, mkdirSync, readdirSync } from 'node:fs'
+import { open, rename, rm, statfs, unlink } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
+import type { Key } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import type { Compression } from '../../model/versions/value-coding.ts'
+import { clearCompaction, Compaction, type CompactionOptions } from './compaction.ts'
+import { flushFile, flushFolder } from '../directory/durable-file.ts'
+import { Spacers } from './spacers.ts'
+import { directFlag } from '../file-operations.ts'
+import { isMark, LogPosition, segmentsIn } from '../log/log-position.ts'
+import { logExtension, segmentFile, segmentNameOf, spareExtension } from '../log/log-segment.ts'
+import { plainFormat, type RecordFormat } from '../records/record.ts'
+import { placeLength, placeStart, readSegment, type SegmentContent } from '../log/segment-reader.ts'
+import { storageFault } from '../storage-fault.ts'
+import { checkTable } from './table-check.ts'
+import { TableCompression, type TableCompressionFigures } from './table-compression.ts'
+import { mapProblem, reusableBytes, type TableFigures } from './table-map.ts'
+import { ensureStamp, isStamp, SummaryWriter, type TableChange } from './table-summaries.ts'
+import type { RecoveryReport, TableWriterReply, TableWriterRequest } from './table-writer-protocol.ts'
+import { logDirectory, openTableForWriting, tableDirectory, tablePrefix, type Table, type TableSync } from './table.ts'
+import { Turn } from './turn.ts'
+
+export interface TableWriterOptions {
+  /** The host's data directory. */
+  readonly directory: string
+  /** The generation that all stores of this run have. The next start refuses segments of any other. */
+  readonly generation?: number
+  /** Delay before a failed attempt is retried. */
+  readonly retryMs?: number
+  /** Default 'commit'. The stores of the host must be opened with the same value. */
+  readonly sync?: TableSync
+  /** Bytes passed to LMDB before waiting for the commit. Bounds the memory of one transaction. Default 32 MB. */
+  readonly commitBytesMax?: number
+  /** `deflate`: compress records on the way to the table, within a time budget. Default 'none': store them unchanged. */
+  readonly compression?: Compression
+  /** How records are written; compressed ones are written again. Default: not encrypted. */
+  readonly format?: RecordFormat | undefined
+  /** Monotonic clock in ms, for the time budget of compression. */
+  readonly now?: () => number
+}
+
+export interface TableWriterFigures {
+  readonly segments: number
+  readonly pairs: number
+  readonly failures: number
+  /** Number of waiting requests. */
+  readonly queued: number
+}
+
+const uncompressed: TableCompressionFigures = Object.freeze({
+  smaller: 0,
+  left: 0,
+  skipped: 0,
+  plainBytes: 0,
+  storedBytes: 0,
+  spentMs: 0
+})
+
+const retryMsDefault = 1_000
+/** Records of one partition that are passed to LMDB in one turn. */
+const turnRecordsMax = 8_192
+const commitBytesMaxDefault = 32 * 1024 * 1024
+
+/**
+ * Under a light load, a segment is moved in small commits with pauses. In a large table each pair has a page of its own, and the
+ * logs' flushes would wait behind thousands of them.
+ */
+const spread = Object.freeze({ segmentBytesMax: 4 * 1024 * 1024, leavesMin: 2_048, commitsMax: 100, pairsMin: 16, pauseMs: 20 })
+
+/** If a write fails with less free space than this, the disk is considered full. */
+const fullBelowBytes = 8 * 1024 * 1024
+
+type Reply = (reply: TableWriterReply) => void
+
+/**
+ * The only writer of a host's table. It moves sealed log segments to LMDB one after another, each in key order. Its thread must
+ * never be terminated while it works, because LMDB would then stay locked for ever.
+ */
+export class TableWriter {
+  readonly #directory: string
+  readonly #retryMs: number
+  readonly #sync: TableSync
+  readonly #commitBytesMax: number
+  #table: Table
+  #spacers: Spacers
+  #compaction: Compaction | undefined
+  readonly #generation: number | undefined
+  readonly #isTableNew: boolean
+  readonly #position: LogPosition
+  readonly #summaries: SummaryWriter
+  readonly #compression: TableCompression | undefined
+  #tail: Promise<unknown> = Promise.resolve()
+  #closed = false
+  #wakeRetry: (() => void) | undefined
+  /** The last sealed segment that was moved to the table. If deleting its file failed, only the deletion is retried. */
+  #applied: string | undefined
+  #queued = 0
+  /** Of the queued requests, the segments that may be spread. */
+  #unhurried = 0
+  #segments = 0
+  #pairs = 0
+  #failures = 0
+
+  constructor(options: TableWriterOptions) {
+    this.#directory = options.directory
+    this.#retryMs = options.retryMs ?? retryMsDefault
+    this.#sync = options.sync ?? 'commit'
+    this.#commitBytesMax = options.commitBytesMax ?? commitBytesMaxDefault
+    mkdirSync(tableDirectory(options.directory), { recursive: true })
+    mkdirSync(logDirectory(options.directory), { recursive: true })
+    expectCommitFailures()
+    this.#generation = options.generation
+    this.#isTableNew = !existsSync(join(tableDirectory(options.directory), 'data.mdb'))
+    this.#table = openTableForWriting(options.directory, this.#sync)
+    this.#spacers = new Spacers(this.#table)
+    this.#position = new LogPosition(options.directory, this.#table, async change => {
+      await this.#commitAndWait([change])
+      await this.#awaitFlush()
+    })
+    this.#summaries = new SummaryWriter(ensureStamp(options.directory), options.format ?? plainFormat)
+    this.#compression = options.compression === 'deflate' ? new TableCompression(options.now, options.format) : undefined
+  }
+
+  /** Handles a request of a thread. `reply` may be called several times, in later turns. */
+  handle(request: TableWriterRequest, reply: Reply): void {
+    // A store that closes or has fallen behind does not ask for its file back.
+    const isUnhurried = request.kind === 'seal' && request.recycle && request.bytes <= spread.segmentBytesMax
+    if (isUnhurried) this.#unhurried++
+    void this.#inOrder(() =>
+      this.#retryUntilDone(request.id, reply, async () => {
+        if (request.kind === 'seal') reply({ kind: 'applied', id: request.id, spare: await this.#seal(request) })
+        else if (request.kind === 'recount') reply(await this.#recount(request.id, request.partition))
+        else reply({ kind: 'recovered', id: request.id, report: await this.#recover(request.thread) })
+      }).finally(() => {
+        if (isUnhurried) this.#unhurried--
+      })
+    )
+  }
+
+  /** Moves all segments of earlier runs to the table. Call it before the first store is opened. */
+  recover(): Promise<RecoveryReport> {
+    return this.#inOrder(async () => {
+      if (!this.#isTableNew) await this.#position.check()
+      return await this.#recover(undefined)
+    })
+  }
+
+  figures(): TableWriterFigures {
+    return { segments: this.#segments, pairs: this.#pairs, failures: this.#failures, queued: this.#queued }
+  }
+
+  /** Starts a compaction, unless one is running. @returns the one that runs */
+  compact(options: CompactionOptions): Compaction {
+    if (this.#compaction !== undefined) return this.#compaction
+    const compaction = new Compaction(
+      {
+        directory: this.#directory,
+        sync: this.#sync,
+        table: this.#table,
+        inOrder: work => this.#inOrder(work),
+        retry: (work, stalled) => this.#retryUntilDone(0, reply => reply.kind === 'stalled' && stalled(reply.fault), work),
+        track: (commit, commits) => this.#track(commit, commits),
+        awaitCommits: commits => this.#awaitCommits(commits),
+        replace: table => {
+          this.#table = table
+          this.#spacers = new Spacers(table)
+        }
+      },
+      options
+    )
+    const forget = (): undefined => (this.#compaction = undefined)
+    compaction.done.then(forget, forget)
+    return (this.#compaction = compaction)
+  }
+
+  /** See `reusableBytes`. */
+  get reusableBytes(): number {
+    return this.#closed ? 0 : reusableBytes(this.#table.getStats() as unknown as Parameters<typeof reusableBytes>[0])
+  }
+
+  compressionFigures(): TableCompressionFigures {
+    return this.#compression?.figures() ?? uncompressed
+  }
+
+  /** Finishes the current segment, leaves the others to the next start, and closes the table. */
+  async close(): Promise<void> {
+    this.#closed = true
+    this.#wakeRetry?.()
+    this.#compaction?.abandon('the host stops')
+    await this.#compaction?.done.catch(() => {})
+    await this.#tail
+    await this.#table.close()
+  }
+
+  #inOrder<T>(work: () => Promise<T>): Promise<T> {
+    this.#queued++
+    const done = this.#tail.then(work)
+    this.#tail = done.then(
+      () => this.#queued--,
+      () => this.#queued--
+    )
+    return done
+  }
+
+  /** Retries the work until it succeeds or the writer is closed, and reports each failure. */
+  async #retryUntilDone(id: number, reply: Reply, work: () => Promise<void>): Promise<void> {
+    while (!this.#closed) {
+      try {
+        return await work()
+      } catch (error) {
+        this.#failures++
+        this.#compaction?.abandon('a write to the table failed: see the log of the host')
+        this.#summaries.forget()
+        reply({
+          kind: 'stalled',
+          id,
+          fault: storageFault(await this.#explained(error), 'moving the commit log to the table', false)
+        })
+        await this.#pause()
+      }
+    }
+  }
+
+  /** LMDB reports a full disk as 'Input/output error', so the free space is checked. */
+  async #explained(error: unknown): Promise<unknown> {
+    // If this threw, the retries would end, and later segments would be applied before this one.
+    const freeBytes = await statfs(this.#directory).then(
+      ({ bavail, bsize }) => bavail * bsize,
+      () => Number.POSITIVE_INFINITY
+    )
+    if (freeBytes > fullBelowBytes) return error
+    const text = error instanceof Error ? error.message : String(error)
+    return Object.assign(new Error(`${freeBytes} bytes are free; ${text}`, { cause: error }), { code: 'ENOSPC' })
+  }
+
+  /** @returns the file that may be reused, if requested */
+  async #seal(request: TableWriterRequest & { readonly kind: 'seal' }): Promise<string | undefined> {
+    const name = segmentNameOf(basename(request.path))
+    if (name === undefined) throw new TypeError(`${request.path} is not the name of a log segment`)
+    if (this.#applied !== request.path) {
+      const content = await readSegment(request.path, name, request.bytes)
+      // The data thread still has these records in memory, and keeps them until it is told that they are in the table. So nothing
+      // is lost.
+      if (content.damage.length > 0) throw new Error(content.damage.join('; '))
+      await this.#position.advance(name, content.entries, () => this.#apply(content, this.#compression))
+      this.#applied = request.path
+    }
+    const spare = request.recycle ? request.path.slice(0, -logExtension.length) + spareExtension : undefined
+    await this.#remove(request.path, spare)
+    return spare
+  }
+
+  /** @param thread undefined: all threads */
+  async #recover(thread: number | undefined): Promise<RecoveryReport> {
+    // A thread that replaces another numbers its segments from 1 again, so the same path can hold other records.
+    this.#applied = undefined
+    const total = { segments: 0, batches: 0, entries: 0, tornTails: 0, damage: [] as string[] }
+    for (const file of readdirSync(logDirectory(this.#directory))) {
+      const name = segmentNameOf(file)
+      if (name === undefined || isStamp(file) || isMark(file) || (thread !== undefined && name.thread !== thread)) continue
+      if (file.endsWith(spareExtension)) await rm(join(logDirectory(this.#directory), file), { force: true })
+    }
+    const inOrder = segmentsIn(this.#directory).filter(name => thread === undefined || name.thread === thread)
+    for (const [at, name] of inOrder.entries()) {
+      const path = join(logDirectory(this.#directory), segmentFile(name))
+      // Its writer may have died before the flush. After a power loss, the table must not hold more of it than the file does.
+      await flushFile(path)
+      const content = await readSegment(path, name, undefined)
+      const next = inOrder[at + 1]
+      const isLast = next === undefined || next.generation !== name.generation || next.thread !== name.thread
+      const damage = [...content.damage]
+      if (!isLast && !content.complete) damage.push(`${path}: its end is missing, though segments follow it`)
+      // A thread waits for this before it can serve requests, so records are stored without compression.
+      await this.#position.advance(name, content.entries, () => this.#apply(content, undefined))
+      // Damaged files are kept for inspection.
+      await this.#remove(path, damage.length > 0 ? `${path}.damaged` : undefined)
+      total.segments++
+      total.batches += content.batches
+      total.entries += content.entries
+      if (content.tornTail) total.tornTails++
+      total.damage.push(...damage)
+    }
+    await this.#position.restart(this.#generation, thread)
+    return total
+  }
+
+  async #apply(content: SegmentContent, compression: TableCompression | undefined): Promise<void> {
+    const figures = this.#table.getStats() as unknown as TableFigures & { readonly treeLeafPageCount: number }
+    const total = pairsIn(content)
+    const problem = mapProblem(figures, total, content.bytes.length)
+    if (problem !== undefined) throw new Error(problem)
+    const turn = new Turn()
+    const commits = new Set<Promise<unknown>>()
+    let bytes = 0
+    let pausedAt = this.#pairs
+    for (const partition of [...content.partitions.keys()].sort((a, b) => a - b)) {
+      const pairs = content.partitions.get(partition)!
+      const recordOf = (key: Key): Buffer => {
+        const place = pairs.get(key)!
+        const packed = content.bytes.subarray(placeStart(place), placeStart(place) + placeLength(place))
+        bytes += packed.length
+        return compression?.toStore(packed, partition, key) ?? packed
+      }
+      for (const commit of this.#spacers.place(partition)) this.#track(commit, commits)
+      const keys = [...pairs.keys()].sort()
+      for (let from = 0; from < keys.length; from += turnRecordsMax) {
+        this.#commit(await this.#changesOf(partition, keys.slice(from, from + turnRecordsMax), recordOf, turn), commits)
+        // The rest of the partition builds on the summary of this part, so this part must not fail after it.
+        if (bytes <= this.#commitBytesMax && from + turnRecordsMax >= keys.length) continue
+        bytes = 0
+        await this.#awaitCommits(commits)
+      }
+      // The more segments wait, the fewer pauses each of them gets.
+      const isDue = this.#pairs - pausedAt >= Math.max(spread.pairsMin, (total * this.#queued) / spread.commitsMax)
+      if (!isDue || this.#unhurried < this.#queued || figures.treeLeafPageCount < spread.leavesMin || this.#closed) continue
+      pausedAt = this.#pairs
+      await this.#awaitCommits(commits)
+      await wait(spread.pauseMs)
+    }
+    await this.#awaitCommits(commits)
+    await this.#awaitFlush()
+    this.#segments++
+  }
+
+  /** The writes of some keys of a partition, and of its summary. @param recordOf returns no bytes for an erasure */
+  async #changesOf(partition: number, keys: readonly Key[], recordOf: (key: Key) => Buffer, turn: Turn): Promise<TableChange[]> {
+    const prefix = tablePrefix(partition)
+    const summary = this.#summaries.begin(this.#table, partition, keys)
+    const changes: TableChange[] = []
+    for (const key of keys) {
+      const record = recordOf(key)
+      summary.count(key, record)
+      changes.push([prefix + key, record.length === 0 ? undefined : record])
+      const isDue = (++this.#pairs & 0x3f) === 0 || record.length >= limits.deflatedBytesMin
+      if (isDue && turn.isOver) await turn.next()
+    }
+    return changes.concat(summary.changes())
+  }
+
+  /** LMDB gets the writes of one turn in one transaction, so these are committed together or not at all. */
+  #commit(changes: readonly TableChange[], commits: Set<Promise<unknown>>): void {
+    for (const [key, bytes] of changes)
+      this.#track(bytes === undefined ? this.#table.remove(key) : this.#table.put(key, bytes), commits)
+  }
+
+  async #commitAndWait(changes: readonly TableChange[]): Promise<void> {
+    const commits = new Set<Promise<unknown>>()
+    this.#commit(changes, commits)
+    await this.#awaitCommits(commits)
+  }
+
+  /** A failure is not retried here, because segments would wait behind it. */
+  async #recount(id: number, partition: number): Promise<TableWriterReply> {
+    try {
+      const [outcome, changes] = this.#summaries.recount(this.#table, partition)
+      await this.#commitAndWait(changes)
+      return { kind: 'recounted', id, outcome, after: this.#summaries.positionOf(partition) }
+    } catch {
+      this.#failures++
+      return { kind: 'recounted', id, outcome: 'failed', after: undefined }
+    }
+  }
+
+  #track(commit: Promise<unknown>, commits: Set<Promise<unknown>>): void {
+    if (commits.has(commit)) return
+    commits.add(commit)
+    commit.catch(markHandled)
+  }
+
+  /** Waits for all commits before reporting a failure. */
+  async #awaitCommits(commits: Set<Promise<unknown>>): Promise<void> {
+    const outcomes = await Promise.allSettled(commits)
+    commits.clear()
+    for (const outcome of outcomes) {
+      if (outcome.status === 'fulfilled') continue
+      // lmdb-js rejects the put without the reason, and also rejects a second promise that has no handler yet.
+      this.#spacers.forget()
+      const reason: unknown = outcome.reason
+      const cause = isCommitFailure(reason) ? await causeOf(reason.commitError) : reason
+      throw cause instanceof Error ? cause : new Error(String(cause))
+    }
+  }
+
+  /** Waits until everything committed is durable. */
+  async #awaitFlush(): Promise<void> {
+    if (this.#sync === 'overlapping') await this.#table.flushed
+    // In the other modes LMDB writes its meta page with O_DSYNC, which is not enough on every system.
+    if (this.#sync !== 'data' && directFlag !== 0) return
+    const file = await open(join(tableDirectory(this.#directory), 'data.mdb'), 'r+')
+    try {
+      await file.datasync()
+    } finally {
+      await file.close()
+    }
+  }
+
+  /** Makes the removal durable before the next segment starts, so that an older segment never outlives a newer one. */
+  async #remove(path: string, keptAs: string | undefined): Promise<void> {
+    await (keptAs === undefined ? unlink(path) : rename(path, keptAs)).catch((error: NodeJS.ErrnoException) => {
+      // An earlier attempt already removed the file, but did not flush the directory.
+      if (error.code !== 'ENOENT') throw error
+    })
+    await flushFolder(dirname(path))
+  }
+
+  #pause(): Promise<void> {
+    if (this.#closed) return Promise.resolve()
+    return new Promise(resolve => {
+      const timer = setTimeout(resolve, this.#retryMs)
+      this.#wakeRetry = () => {
+        clearTimeout(timer)
+        resolve()
+      }
+    })
+  }
+}
+
+function pairsIn({ partitions }: SegmentContent): number {
+  let pairs = 0
+  for (const { size } of partitions.values()) pairs += size
+  return pairs
+}
+
+/**
+ * Marks a rejection as handled, because commits are awaited later. The same applies to the second promise that lmdb-js rejects.
+ */
+function markHandled(error: unknown): void {
+  if (isCommitFailure(error)) Promise.resolve(error.commitError).catch(markHandled)
+}
+
+function isCommitFailure(error: unknown): error is Error & { readonly commitError: unknown } {
+  return error instanceof Error && 'commitError' in error
+}
+
+let expecting = false
+
+/**
+ * When a commit fails, lmdb-js also rejects an internal promise that no caller can handle. Without this, a full disk would end
+ * the process. All other unhandled rejections behave as before.
+ */
+function expectCommitFailures(): void {
+  if (expecting) return
+  expecting = true
+  const onUnhandled = (reason: unknown): void => {
+    if (isCommitFailure(reason)) return markHandled(reason)
+    if (process.listenerCount('unhandledRejection') === 1) throw reason
+  }
+  process.on('unhandledRejection', onUnhandled)
+}
+
+/** Waits for lmdb-js's second rejection, which contains the reason. Limited in time, since it may not come. */
+async function causeOf(commitError: unknown): Promise<unknown> {
+  const unknownCause = new Error('LMDB did not commit, and reported no reason')
+  return await Promise.race([
+    Promise.resolve(commitError).then(
+      () => unknownCause,
+      (error: unknown) => error
+    ),
+    new Promise(resolve => setTimeout(resolve, 1_000, unknownCause).unref())
+  ])
+}
+
+export interface StartedTableWriter {
+  readonly writer: TableWriter
+  readonly report: RecoveryReport
+}
+
+/** Opens the table and recovers remaining segments. Run it on the main thread before any data thread opens its store. */
+export async function startTableWriter(options: TableWriterOptions): Promise<StartedTableWriter> {
+  await clearCompaction(options.directory)
+  await checkTable(options.directory)
+  const writer = new TableWriter(options)
+  try {
+    return { writer, report: await writer.recover() }
+  } catch (error) {
+    await writer.close()
+    throw error
+  }
+}

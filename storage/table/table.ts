@@ -1,0 +1,125 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { type GetOptions, open, type RootDatabase } from 'lmdb'
+import type { Key } from '../../model/key.ts'
+import { addressSpaceLeft } from './address-space.ts'
+import { writeKey } from '../records/record.ts'
+import { bytesIn, tableMapFor, type TableMap } from './table-map.ts'
+
+/** Subfolders of the data directory for the LMDB environment and the log segments. */
+export function tableDirectory(directory: string): string {
+  return join(directory, 'table')
+}
+
+export function logDirectory(directory: string): string {
+  return join(directory, 'log')
+}
+
+/** LMDB's two files, and those of the copy that a compaction writes. */
+export function tableFiles(directory: string): Readonly<Record<'data' | 'lock' | 'copy' | 'copyLock', string>> {
+  const path = (name: string): string => join(tableDirectory(directory), name)
+  return { data: path('data.mdb'), lock: path('lock.mdb'), copy: path('copy.mdb'), copyLock: path('copy.mdb-lock') }
+}
+
+/** A key of the table: two characters of partition, big endian, then the key. So the table is sorted by partition, then key. */
+export type TableKey = string
+
+const prefixes: string[] = []
+
+/** @param partition 0 ≤ partition < 65,536 */
+export function tablePrefix(partition: number): TableKey {
+  return (prefixes[partition] ??= String.fromCharCode(partition >>> 8, partition & 0xff))
+}
+
+export const tablePrefixCharacters = 2
+
+export type Table = RootDatabase<Buffer, TableKey>
+
+/** Maximum number of read transactions, including those of external tools. */
+const readersMax = 1024
+
+/** Partition of the key being looked up, kept here to avoid concatenating prefix and key. -1: the key includes its prefix. */
+let lookedUp = -1
+
+const keyEncoder = {
+  writeKey(key: TableKey, target: Buffer, start: number): number {
+    if (lookedUp < 0) return writeKey(target, start, key)
+    target[start] = lookedUp >>> 8
+    target[start + 1] = lookedUp
+    return writeKey(target, start + tablePrefixCharacters, key)
+  },
+  readKey(target: Buffer, start: number, end: number): TableKey {
+    return target.latin1Slice(start, end)
+  }
+}
+
+/**
+ * When LMDB's pages become durable. In all modes, the table writer keeps a log segment until its content is durable in the table.
+ * Two of LMDB's modes are not offered: without sync, a power failure can make the table unreadable; with writemap, a full disk
+ * kills the process.
+ * - `commit`: a commit ends when its pages, and then the meta page, are durable
+ * - `overlapping`: the next commit may start while the last one is being flushed
+ * - `data`: a commit ends when its pages are durable; the meta page is flushed once, after the last commit of a segment
+ */
+export type TableSync = 'commit' | 'overlapping' | 'data'
+
+/** Opens the table for the only thread that writes. */
+export function openTableForWriting(directory: string, sync: TableSync = 'commit'): Table {
+  return openTable(directory, false, sync)
+}
+
+/** Creates the file that will replace the table. */
+export function openTableCopy(directory: string, sync: TableSync): Table {
+  return openTable(directory, false, sync, tableFiles(directory).copy)
+}
+
+/**
+ * Opens the table for threads that read. It uses no write transaction, so a thread that dies leaves no lock behind.
+ * @param readsAll for a process that walks the whole table, and so gains from the kernel's read-ahead
+ */
+export function openTableForReading(directory: string, sync: TableSync = 'commit', readsAll = false): Table {
+  if (!existsSync(join(tableDirectory(directory), 'data.mdb'))) {
+    throw new Error(`there is no table in ${directory}: the table writer must be started before the stores are opened`)
+  }
+  return openTable(directory, true, sync, undefined, readsAll)
+}
+
+/** The map that would be chosen now. */
+export function tableMapOf(directory: string): TableMap {
+  const left = addressSpaceLeft()
+  return tableMapFor(left, left === Number.POSITIVE_INFINITY ? 0 : bytesIn([tableDirectory(directory), logDirectory(directory)]))
+}
+
+function openTable(directory: string, readOnly: boolean, sync: TableSync, file?: string, readsAll = false): Table {
+  const map = tableMapOf(directory)
+  const options = {
+    path: file ?? tableDirectory(directory),
+    encoding: 'binary' as const,
+    keyEncoder,
+    readOnly,
+    noSubdir: file !== undefined,
+    overlappingSync: sync === 'overlapping',
+    ...(sync === 'data' ? { noMetaSync: true } : {}),
+    // Threads of one process share the map of the first one, whatever the others request.
+    mapSize: map.bytes,
+    remapChunks: map.inPieces,
+    // The kernel would read up to 512 KB around each missing page. Scans have a prefetch of their own, except in pieces.
+    noReadAhead: !map.inPieces && !readsAll,
+    maxReaders: readersMax
+  }
+  return open<Buffer, TableKey>(options)
+}
+
+/**
+ * The pair's packed record in LMDB's reused buffer, valid until the next call. The buffer may be larger than its `length` says.
+ */
+export function tableRecord(table: Table, partition: number, key: Key, view?: GetOptions): Buffer | undefined {
+  // The library's types leave out the second parameter.
+  const reader: { getBinaryFast(key: Key, view?: GetOptions): Buffer | undefined } = table
+  lookedUp = partition
+  try {
+    return reader.getBinaryFast(key, view)
+  } finally {
+    lookedUp = -1
+  }
+}
