@@ -30,6 +30,7 @@ import { bucketsWith } from '../vnode/scans/chosen-keys.ts'
 import type { ErasureList, ErasureListView } from '../vnode/shared/erasure-lists.ts'
 import type { ExpiriesLent } from '../vnode/deletes/expiry-protocol.ts'
 import { scanSlice } from '../vnode/scans/sliced-scan.ts'
+import { Expiries } from '../vnode/shared/expiries.ts'
 import type { EraserResources } from '../vnode/shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
@@ -44,7 +45,7 @@ type EraserContext = Context<EraserMessage, EraserResources>
 /** The work on one partition. */
 interface Pass {
   readonly partition: number
-  /** Borrowed from the partition's vnode until the pass ends. */
+  /** The keys that the partition's vnode has lent, and those that a scan adds. What is left at the end goes back to it. */
   readonly list: ErasureList
   readonly ring: RingNews
   /** Keys to check. Those that still expire afterwards are listed again. */
@@ -170,7 +171,7 @@ class Eraser {
     this.#timer = this.#asked.size > 0 ? context.after(askMs, { kind: 'step' }) : context.background('expiry', { kind: 'step' })
   }
 
-  /** Borrows a list, reads one page, erases one batch, or ends a pass. */
+  /** Borrows keys, reads one page, erases one batch, or ends a pass. */
   step(message: EraserMessage, context: EraserContext): void {
     this.#asked.clear()
     if (context.postpone('expiry', message)) return
@@ -182,23 +183,23 @@ class Eraser {
     if (outcome === 'waits') return
     this.#timer = undefined
     if (outcome === 'advanced') return this.#continue(context)
-    for (const key of pass.keys) relist(pass, key, context)
-    context.send(ownVnode(pass.partition, context), { kind: 'return-expiries', list: pass.list })
+    giveBack(pass, context)
     this.#pass = undefined
     this.#nextTurn(context)
   }
 
-  /** Asks the vnode of the next partition for its list. Its reply begins the pass. */
+  /** Asks the vnode of the next partition for the keys that are due. Its reply begins the pass. */
   #nextTurn(context: EraserContext): void {
     this.#timer = undefined
     const partition = this.#turns.shift()
     const ring = usableRing(context)
     if (partition === undefined || ring === undefined) return
     const keysMax = limits.expiriesHeld / this.#partitions!.length
+    const loan = { byMs: dueByMs(context), scans: needsScan(this.#lists.listOf(partition), context), keysMax }
     const onReply = (reply: Reply): void => {
-      if (reply.kind === 'expiries-lent') this.#pass = passOf(partition, reply.list, ring, context)
+      if (reply.kind === 'expiries-lent') this.#pass = passOf(partition, reply, keysMax, ring, context)
     }
-    this.#ask(ownVnode(partition, context), replyTo => ({ kind: 'lend-expiries', keysMax, replyTo }) as const, onReply, context)
+    this.#ask(ownVnode(partition, context), replyTo => ({ kind: 'lend-expiries', replyTo, ...loan }) as const, onReply, context)
     this.#continue(context)
   }
 
@@ -347,18 +348,28 @@ function ownVnode(partition: number, { thread }: EraserContext): Ref<VnodeMessag
 }
 
 function hasWork(list: ErasureListView | undefined, context: EraserContext): boolean {
-  return list === undefined || needsScan(list, context) || list.expiries.hasDue(dueByMs(context))
+  return needsScan(list, context) || list?.expiries.hasDue(dueByMs(context)) === true
 }
 
-function passOf(partition: number, list: ErasureList, ring: RingNews, context: EraserContext): Pass {
-  const buckets = needsScan(list, context) ? startOver(partition, list, context) : undefined
+function passOf(partition: number, lent: ExpiriesLent, keysMax: number, ring: RingNews, context: EraserContext): Pass {
+  const list = { expiries: new Expiries(keysMax), scannedMs: lent.scannedMs }
+  list.expiries.addAll(lent.keys)
+  const buckets = lent.scannedMs === undefined ? startOver(partition, list, context) : undefined
   const after = buckets && systemKeysEnd
   return { partition, list, ring, keys: [], batch: [], after, buckets: buckets ?? allBuckets, agreed: undefined, isAsked: false }
 }
 
+function giveBack(pass: Pass, context: EraserContext): void {
+  for (const key of pass.keys) relist(pass, key, context)
+  const { expiries, scannedMs } = pass.list
+  const keys = expiries.take(Number.POSITIVE_INFINITY)
+  context.send(ownVnode(pass.partition, context), { kind: 'return-expiries', keys, scannedMs, horizonMs: expiries.horizonMs })
+}
+
 /** Whether the partition may have expired values that its list lacks. */
-function needsScan({ expiries, scannedMs }: ErasureListView, context: EraserContext): boolean {
-  return scannedMs === undefined || (expiries.horizonMs <= dueByMs(context) && context.now() >= scannedMs + rescanMs)
+function needsScan(list: ErasureListView | undefined, context: EraserContext): boolean {
+  if (list?.scannedMs === undefined) return true
+  return list.expiries.horizonMs <= dueByMs(context) && context.now() >= list.scannedMs + rescanMs
 }
 
 /** Empties the list. It stays empty until a value is due, if the summary says when that is. @returns the buckets to scan now */

@@ -232,9 +232,9 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'owed-recount':
       return state.owed.receive(message, context)
     case 'lend-expiries':
-      return context.send(message.replyTo, { kind: 'expiries-lent', list: erasable.lend(state.partition, message.keysMax) })
+      return context.send(message.replyTo, { kind: 'expiries-lent', ...erasable.lend(state.partition, message) })
     case 'return-expiries':
-      return erasable.takeBack(state.partition, message.list)
+      return erasable.takeBack(state.partition, message)
     case 'drop-expiries':
       return erasable.drop(state.partition)
   }

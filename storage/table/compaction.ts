@@ -292,7 +292,10 @@ function watchWrites(table: Table, changed: (key: TableKey) => void): () => void
   const methods = ['put', 'remove'] as const
   for (const name of methods) {
     const write = table[name].bind(table) as (key: TableKey, ...rest: unknown[]) => unknown
-    Reflect.set(table, name, (key: TableKey, ...rest: unknown[]) => (changed(key), write(key, ...rest)))
+    Reflect.set(table, name, (key: TableKey, ...rest: unknown[]) => {
+      changed(key)
+      return write(key, ...rest)
+    })
   }
   return () => methods.forEach(name => Reflect.deleteProperty(table, name))
 }

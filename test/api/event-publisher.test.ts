@@ -1,4 +1,5 @@
 import t from 'tap'
+import { addressOf, type Message, refTo } from '../../bus/bus.ts'
 import { ownPorts } from '../bus/nats-fixture.ts'
 import { until } from '../runtime/until.ts'
 import { natsRig } from './nats-rig.ts'
@@ -90,3 +91,26 @@ t.test('event publisher: no subscriber for a subject → nothing is published th
   t.same(await counts(), { pens: 4 })
   t.same(published, ['carillon.event.pens.wanted'])
 })
+
+for (const actor of ['event-publisher', 'nats-door'])
+  t.test(`isolation: the ${actor} crashes during writes → it alone restarts, and a later write has one event`, async t => {
+    const { client, system, newClient } = await natsRig(t)
+    const keys: string[] = []
+    await client.subscribe('carillon.event.>', ({ payload }) => keys.push(JSON.parse(payload.toString()).key))
+    const busy = await newClient()
+    // Requests that are in flight at a door which crashes get no reply.
+    await Promise.any(Array.from({ length: 200 }, (_, at) => busy.request(`carillon.kv.put.b.k${at}`, { payload: 'x' })))
+    // This message lacks its members.
+    system.send(refTo<Message>(addressOf(system.thread, actor)), { kind: actor === 'nats-door' ? 'ring' : 'accepted' })
+    await until('it has crashed', () => system.crashes().length > 0)
+    const isStored = async (key: string) =>
+      (await client.request(`carillon.kv.put.b.${key}`, { payload: 'x' })).headers.has('carillon-context')
+    await until('a write succeeds', () => isStored('later'))
+    t.ok(await isStored('last'))
+    await until('its event has come', () => keys.includes('last'))
+    t.same(
+      keys.filter(key => key === 'later'),
+      ['later']
+    )
+    t.equal(system.crashes().length, 1)
+  })

@@ -179,7 +179,7 @@ t.test('structure: allowed code, and code that only looks like a violation → n
     'index.ts': "export { startHost } from './deploy/host.ts'\n",
     'runtime/index.ts': "export * from './actor.ts'\n",
     'runtime/actor.ts': "import type { Bus } from '../bus/bus.ts'\nexport const a = (bus: Bus) => bus\n",
-    'runtime/system-clock.ts': 'export const now = () => Date.now()\n',
+    'runtime/time/system-clock.ts': 'export const now = () => Date.now()\n',
     'bus/bus.ts': "import { k } from '../model/key.ts'\nexport interface Bus { k: typeof k }\n",
     'bus/codec.ts': 'export const c = 1\n',
     'runtime/thread-protocol.ts':

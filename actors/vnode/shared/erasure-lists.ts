@@ -1,5 +1,5 @@
 import type { Key } from '../../../model/key.ts'
-import { Expiries } from './expiries.ts'
+import { Expiries, type ExpiringKey } from './expiries.ts'
 
 /** The keys of one partition that expire next. */
 export interface ErasureList {
@@ -13,7 +13,26 @@ export interface ErasureListView {
   readonly scannedMs: number | undefined
 }
 
-/** A list for each partition in which this thread erases expired values. Its vnode keeps it, and lends it to the eraser. */
+export interface Loan {
+  /** Lends the keys that are due by this time, in milliseconds since 1970. */
+  readonly byMs: number
+  /** Whether the borrower will scan the partition. The list then starts over, with room for `keysMax` keys. */
+  readonly scans: boolean
+  readonly keysMax: number
+}
+
+export interface LentExpiries {
+  readonly keys: readonly ExpiringKey[]
+  /** As in `ErasureList`. */
+  readonly scannedMs: number | undefined
+}
+
+export interface ReturnedExpiries extends LentExpiries {
+  /** Keys that are due from this time on may be missing. */
+  readonly horizonMs: number
+}
+
+/** A list for each partition in which this thread erases expired values. Its vnode keeps it, and lends keys to the eraser. */
 export class ErasureLists {
   readonly #lists = new Map<number, ErasureList>()
 
@@ -32,18 +51,18 @@ export class ErasureLists {
     this.#lists.get(partition)?.expiries.add(partition, key, expiresMs)
   }
 
-  lend(partition: number, keysMax: number): ErasureList {
-    const empty = (): ErasureList => ({ expiries: new Expiries(keysMax), scannedMs: undefined })
-    const list = this.#lists.get(partition) ?? empty()
-    this.#lists.set(partition, empty())
-    return list
+  lend(partition: number, { byMs, scans, keysMax }: Loan): LentExpiries {
+    const list = scans ? undefined : this.#lists.get(partition)
+    const expiries = list?.scannedMs === undefined ? new Expiries(keysMax) : list.expiries
+    this.#lists.set(partition, { expiries, scannedMs: undefined })
+    return { keys: expiries.take(byMs), scannedMs: list?.scannedMs }
   }
 
-  takeBack(partition: number, list: ErasureList): void {
-    const meanwhile = this.#lists.get(partition)
-    if (meanwhile === undefined) return
-    list.expiries.addAll(meanwhile.expiries)
-    this.#lists.set(partition, list)
+  takeBack(partition: number, { keys, scannedMs, horizonMs }: ReturnedExpiries): void {
+    const list = this.#lists.get(partition)
+    if (list === undefined) return
+    list.expiries.addAll(keys, horizonMs)
+    list.scannedMs = scannedMs
   }
 
   drop(partition: number): void {

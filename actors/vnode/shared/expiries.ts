@@ -54,10 +54,10 @@ export class Expiries {
     if (this.#size > this.#keysMax) this.#shrink()
   }
 
-  /** Keys that the other list had no room for are missing here too, so its horizon applies if it is nearer. */
-  addAll(other: Expiries): void {
-    this.#horizon = Math.min(this.#horizon, other.#horizon)
-    for (const [due, keys] of other.#seconds) for (const [key, partition] of keys) this.add(partition, key, due * second)
+  /** @param horizonMs that of the list which the keys come from. Those that it had no room for are missing here too */
+  addAll(keys: readonly ExpiringKey[], horizonMs = Number.POSITIVE_INFINITY): void {
+    this.#horizon = Math.min(this.#horizon, Math.ceil(horizonMs / second))
+    for (const [key, partition, dueMs] of keys) this.add(partition, key, dueMs)
   }
 
   hasDue(nowMs: number): boolean {

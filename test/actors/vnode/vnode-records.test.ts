@@ -43,7 +43,7 @@ for (const [name, way] of Object.entries(ways)) {
     const { changes, erasable } = rig.shared
     const roots = (): unknown => ask(rig, replyTo => ({ kind: 'roots', classes, replyTo }))
     changes.ask(0)
-    erasable.lend(0, 10)
+    erasable.lend(0, { byMs: 0, scans: true, keysMax: 10 })
     t.match(roots(), { trees: [{ keys: 0 }] })
     const { from } = changes
     ask(rig, replyTo => way(recordOf(vnodeIdOf(9, 1), 1, { expiresMs: 4e12 }), replyTo))
