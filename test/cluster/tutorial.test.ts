@@ -1,0 +1,75 @@
+// test: seconds 420
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import t from 'tap'
+import { inheritedEnvironment } from '../../bench/targets/processes.ts'
+import { carillonPath, isRunning } from '../../deploy/host-process.ts'
+import { read, root } from '../project/checkout.ts'
+import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
+import { examplesOf } from './document-examples.ts'
+
+const stepMsMax = 120_000
+const page = read('docs/tutorial.md')
+
+t.test('the manual: a line names the packed file → it has the version of the package', async t => {
+  const { version } = JSON.parse(read('package.json')) as { version: string }
+  for (const name of ['README.md', 'docs/tutorial.md', 'docs/typescript.md']) t.match(read(name), `carillon-${version}.tgz`, name)
+})
+
+// test/project/package.test.ts installs the package. Here it is linked, and the ports are moved to free ones.
+t.test('docs/tutorial.md: its files and commands, in order → each succeeds, and prints what the page shows', async t => {
+  const cwd = temporaryDirectory(t)
+  mkdirSync(join(cwd, 'node_modules'))
+  symlinkSync(root, join(cwd, 'node_modules/carillon'))
+  const offset = (await freeBasePort()) - 7070
+  const steps = page
+    .replace(/\b7[0468][27]\d\b/g, port => String(Number(port) + offset))
+    .replaceAll('npx carillon', `"${process.execPath}" "${carillonPath}"`)
+    .split(/^## \d\. /m)
+    .slice(1)
+  const env = inheritedEnvironment()
+  const hosts = new Map<string, ChildProcess>()
+  t.teardown(() => Promise.all([...hosts.values()].map(interrupt)))
+
+  async function type(line: string): Promise<string> {
+    const [, name, value] = /^export (\w+)=(.*)/.exec(line) ?? []
+    const host = /^sh host\.sh (\d)/.exec(line)?.[1]
+    if (name !== undefined) env[name] = value
+    else if (host !== undefined) await openTerminal(host, line)
+    else return (await promisify(execFile)('sh', ['-c', `exec ${line}`], { cwd, env, timeout: stepMsMax })).stdout
+    return ''
+  }
+
+  async function openTerminal(host: string, line: string): Promise<void> {
+    // Over the channel, a host notices that this process has ended.
+    const child = spawn('sh', ['-c', `exec ${line}`], {
+      cwd,
+      env: inheritedEnvironment(),
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc']
+    })
+    hosts.set(host, child)
+    let log = ''
+    child.stderr!.setEncoding('utf8').on('data', (text: string) => void (log += text))
+    await until(`host ${host} runs`, () => log.includes('the host runs') || !isRunning(child), stepMsMax)
+    if (!isRunning(child)) throw new Error(`${line}: ${log}`)
+  }
+
+  t.equal(steps.length, 6)
+  for (const step of steps) {
+    for (const [, host] of step.matchAll(/Press Ctrl-C in the terminal of host (\d)/g)) await interrupt(hosts.get(host!)!)
+    for (const { code, printed } of examplesOf(step)) {
+      const file = /^(?:\/\/|#) (\S+)\n/.exec(code)?.[1]
+      let output = ''
+      if (file !== undefined) writeFileSync(join(cwd, file), code)
+      else for (const line of code.split('\n')) output += await type(line)
+      if (printed !== '') t.equal(output.trim(), printed)
+    }
+  }
+})
+
+async function interrupt(host: ChildProcess): Promise<void> {
+  if (isRunning(host) && host.kill('SIGINT')) await once(host, 'exit')
+}
