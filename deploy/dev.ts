@@ -346,7 +346,7 @@ function printWelcome(cluster: DevCluster, { say, data, token, linksPort = 0 }: 
   say(`Look: http://127.0.0.1:${first.httpPort}/console`)
   const credentials = token === '' ? '' : " -H 'Authorization: Bearer '$CARILLON_DEV_TOKEN"
   say(
-    `Try:  curl -X PUT localhost:${first.httpPort}/api/v1/store${credentials} -H 'Content-Type: application/json' -d '{"key":"hello","value":"world"}'`
+    `Try:  curl -X PUT 'localhost:${first.httpPort}/api/v1/store/hello?replace=true'${credentials} -H 'Content-Type: application/json' -d '{"value":"world"}'`
   )
   say('Ctrl-C stops everything; the data stays.')
 }

@@ -16,9 +16,11 @@ curl http://HOST:PORT/api/v1/explain/users/alice
   are optional, and unknown ones are refused.
 - **HTTP**: paths without a leading slash are below \`/api/v1/\`. A host describes the parameters, limits and replies of each route
   at \`/docs\` and in \`/openapi.json\`.
-- **Right**: the lowest [role](security.md). \`bucket\` needs a grant for keys of the bucket, \`range\` one for all keys listed,
-  \`clear\` one to write them, \`drop\` that and an operator, and \`data\` an operator with a grant for every bucket.
-  \`group\` needs an operator with a grant for the keys that the group follows.
+- **Right**: the lowest [role](security.md). Some requests need grants instead, or as well:
+  - \`bucket\` needs a grant for some keys of the bucket, and \`range\` one for all keys that are listed.
+  - \`clear\` needs a grant to write all keys that it deletes. \`drop\` needs an operator with such a grant.
+  - \`data\` needs an operator with a grant for every bucket.
+  - \`group\` needs an operator with a grant for the keys that the group follows.
 - **!** marks a change. After a timeout, check whether it was carried out before you repeat it. **=** marks a change that may be
   repeated. All changes but \`clear\` are audited.
 - \`host\` asks another host. A host with \`reached: false\`, or in \`silent\`, did not answer or runs an earlier release. A key that

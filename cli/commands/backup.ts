@@ -41,8 +41,8 @@ const megabyte = 1024 * 1024
 
 export const notes = {
   create: `
-If a partition could not be read, or the command was interrupted, there is no cut, and the exit status is 1. The hosts
-record the time of a cut for their metrics, unless it is partial, holds one bucket, or fails --verify.
+If a partition could not be read, or the command was interrupted, there is no backup, and the exit status is 1. The hosts
+record the time of a backup for their metrics, unless it is partial, holds one bucket, or fails --verify.
 
 --json prints {id, parent, cluster, cluster_id, bucket, began, ended, partitions, records, tombstones, bytes, proven_partitions,
 unread, is_partial, users, unchanged_partitions, records_read, bytes_read}.`,
@@ -50,15 +50,17 @@ unread, is_partial, users, unchanged_partitions, records_read, bytes_read}.`,
 --json prints {cuts, segments, records, bytes, unused_segments, damages: [{cut, partition, file, what}], interrupted}.`,
   list: '--json prints {cuts}, each as carillon backup create prints it, without the counts of what was read.',
   prune: `
-Each cluster and each --bucket has its own count. A cut that is partial or lacks a file does not count. While a backup is running,
+Each cluster and each --bucket has its own count. A backup that is partial or lacks a file does not count. While a backup is running,
 or if a manifest cannot be read, nothing is deleted and the exit status is 1. Files that no backup wrote always stay.
 
---json prints {dry_run, kept, deleted, files, bytes}; kept and deleted are the ids of cuts.`
+--json prints {dry_run, kept, deleted, files, bytes}; kept and deleted are the ids of backups.`
 }
 
 /** `backup DIR` means `backup create DIR`. The other subcommands need only the directory. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Back up the cluster to a directory, or verify, list or prune its cuts. The default subcommand is create.')
+  command.description(
+    'Back up the cluster to a directory, or verify, list or prune the backups there. Messages call each backup a cut. The default subcommand is create.'
+  )
   defineCreate(command, terminal)
   const verify = command
     .command('verify')
@@ -70,24 +72,24 @@ export function define(command: Command, terminal: Terminal): void {
   addReadOptions(verify).action((path: string, flags: ReadFlags) => verifyCuts(terminal, new BackupDirectory(path), flags))
   const list = command
     .command('list')
-    .summary('list the cuts of a backup')
-    .description('List the cuts of a backup, the oldest first.')
+    .summary('list the backups in a directory')
+    .description('List the backups in a directory, the oldest first.')
     .argument('DIR', 'directory of the backup')
     .option('--json', 'print JSON')
   list.action((path: string, flags: ReadFlags) => listCuts(terminal, new BackupDirectory(path), flags))
   command
     .command('prune')
-    .summary('delete old cuts of a backup')
-    .description('Delete all but the latest cuts, and the files that no remaining cut needs.')
+    .summary('delete old backups')
+    .description('Delete all but the latest backups, and the files that no remaining one needs.')
     .argument('DIR', 'directory of the backup')
-    .addOption(wholeOption('--keep <N>', 'good cuts to keep', 1, 100_000).makeOptionMandatory())
+    .addOption(wholeOption('--keep <N>', 'good backups to keep', 1, 100_000).makeOptionMandatory())
     .option('--dry-run', 'report what would be deleted, and delete nothing')
     .option('--json', 'print JSON')
     .action((path: string, flags: PruneFlags) => pruneCuts(terminal, new BackupDirectory(path), flags))
 }
 
 function addReadOptions(command: Command): Command {
-  return command.option('--cut <ID>', 'only this cut (default: all)').option('--json', 'print JSON')
+  return command.option('--cut <ID>', 'only this backup (default: all)').option('--json', 'print JSON')
 }
 
 /** `--in-flight` and `--rate`, shared by backup and restore. */
@@ -104,13 +106,13 @@ export function addPaceOptions(command: Command): Command {
 function defineCreate(command: Command, terminal: Terminal): void {
   const create = command
     .command('create', { isDefault: true })
-    .summary('make a cut of the cluster')
+    .summary('back up the cluster')
     .description(
-      'Write a cut of the cluster: every write acknowledged before it began, and possibly some later ones. The cut appears in the directory only when it is complete.'
+      'Write a backup of the cluster: every write acknowledged before it began, and possibly some later ones. It appears in the directory only when it is complete.'
     )
     .argument('DIR', 'directory of the backup, created if missing')
-    .option('-i, --incremental', 'add to the latest cut: read and write only what has changed')
-    .option('--verify', 'read the new cut back and check it, with the files that it shares with earlier cuts')
+    .option('-i, --incremental', 'add to the latest backup: read and write only what has changed')
+    .option('--verify', 'read the new backup again and check it, with the files that it shares with earlier ones')
     .option('--resume', 'continue an interrupted backup')
     .option('-b, --bucket <NAME>', 'only this bucket, and no users', bucketName)
     .option('--no-users', 'leave out the users, with their grants and the hashes of their tokens')

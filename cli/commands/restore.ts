@@ -50,20 +50,23 @@ new, buckets_set, buckets_kept, unreached, users: {restored, known, taken, unnee
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(
-      'Merge a cut into a cluster of any size. Newer writes in the cluster stay, siblings and contexts are preserved, and keys deleted since the backup stay deleted. With --mirror, the cluster ends equal to the cut instead. Run an interrupted restore again to continue it.'
+      'Merge a backup into a cluster of any size. Newer writes in the cluster stay, siblings and contexts are preserved, and keys deleted since the backup stay deleted. With --mirror, the cluster ends equal to the backup instead. Run an interrupted restore again to continue it.'
     )
     .argument('DIR', 'the backup')
     .option('--cut <ID>', 'cut to restore (default: the latest that holds all buckets, or the one named)')
     .option('--dry-run', 'report what would happen to each record, and write nothing')
     .option('--as-new', 'write keys that were deleted since the backup as new values, unless they have a value now')
     .option('--keep-deleted', 'leave out keys that may have been deleted or lost, instead of failing')
-    .option('--mirror', 'also undo later writes and properties, and delete keys that the cut lacks; shows these and asks first')
+    .option(
+      '--mirror',
+      'also undo later writes and properties, and delete keys that the backup lacks; shows these and asks first'
+    )
     .option('-y, --yes', 'do not ask before a mirror')
     .option('-b, --bucket <NAME>', 'only this bucket, and no users', bucketName)
     .option('--no-users', 'leave out the users, so that their tokens do not work in this cluster')
-    .option('--keep-open', 'keep tombstones, because another cut of the same cluster will be restored next')
+    .option('--keep-open', 'keep tombstones, because another backup of the same cluster will be restored next')
     .option('--close', 'end a restore that was interrupted or kept open, without restoring anything')
-    .option('--no-verify', 'do not check the whole cut before restoring it')
+    .option('--no-verify', 'do not check the whole backup before restoring it')
   addConnectionOptions(addPaceOptions(command)).action(async (path: string, flags: Flags) => {
     checkFlags(command, flags)
     const directory = new BackupDirectory(path)

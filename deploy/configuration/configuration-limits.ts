@@ -2,7 +2,7 @@ import { limits } from '../../model/limits.ts'
 import { Type } from './setting-types.ts'
 
 const client =
-  'a user, whatever it connects with; with the cluster’s token or without one, a connection to the NATS doors or an address at the HTTP door'
+  'a user, whatever it connects with; with the cluster’s token or without one, a connection to the NATS doors or an address at the HTTP interface'
 
 /** Per-host limits on clients, in the format of `configuration-schema.ts`. */
 export const clientLimits = {
@@ -41,6 +41,6 @@ export const clientLimits = {
     minimum: 16,
     maximum: limits.httpConnectionsMax,
     description:
-      'Open connections to the HTTP door, of all clients together. Each takes about 20 KB of memory. At the limit, a new connection takes the place of one that only waits.'
+      'Open connections to the HTTP interface, of all clients together. Each takes about 20 KB of memory. At the limit, a new connection takes the place of one that only waits.'
   })
 }

@@ -50,7 +50,7 @@ export const hostSettingsSchema = Type.Object(
       description:
         'Address given to other hosts and clients, for which this host’s certificate is issued. Empty: `bind`. Required if `bind` is 0.0.0.0 or ::.'
     }),
-    httpPort: Type.Integer({ key: 'http.port', default: 7070, ...port('HTTP door: API and metrics.') }),
+    httpPort: Type.Integer({ key: 'http.port', default: 7070, ...port('HTTP interface: API and metrics.') }),
     httpThreadsPort: Type.Integer({
       key: 'http.threadsPort',
       default: 0,
@@ -71,10 +71,10 @@ export const hostSettingsSchema = Type.Object(
         maxItems: 64,
         allowed: 'a list of at most 64 of https://HOST, in lower case and without a path, or *',
         description:
-          'Origins whose web pages may call the HTTP door (CORS). `*`: all origins; pages still have to send the token, if there is one. Empty: only the host’s own pages.'
+          'Origins whose web pages may call the HTTP interface (CORS). `*`: all origins; pages still have to send the token, if there is one. Empty: only the host’s own pages.'
       }
     ),
-    natsPort: Type.Integer({ key: 'nats.port', default: 7420, ...port('NATS door: clients in any language.') }),
+    natsPort: Type.Integer({ key: 'nats.port', default: 7420, ...port('NATS interface: clients in any language.') }),
     routePort: Type.Integer({
       key: 'route.port',
       default: 7620,

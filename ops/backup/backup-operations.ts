@@ -37,13 +37,13 @@ export const backupOperations = {
   }),
   'backup-end': operation({
     ...backup,
-    summary: 'Record the time of a good cut',
+    summary: 'Record the time of a good backup',
     effect: 'idempotent',
     handle: (admin, _, { body }) => admin.backup.end(body)
   }),
   'backup-receipt': operation({
     ...backup,
-    summary: 'Record that the cluster holds all records of a cut',
+    summary: 'Record that the cluster holds all records of a backup',
     effect: 'idempotent',
     handle: (admin, _, { body }) => admin.backup.leaveReceipt(body)
   }),
@@ -54,7 +54,7 @@ export const backupOperations = {
   }),
   'restore-history': operation({
     ...restore,
-    summary: 'Whether the cluster has held a cut, and which properties were removed',
+    summary: 'Whether the cluster has held a backup, and which properties were removed',
     effect: 'reads',
     handle: (admin, _, { body }) => admin.backup.history(body)
   }),

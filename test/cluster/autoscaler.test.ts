@@ -31,7 +31,7 @@ const quick = {
 }
 
 t.test(
-  'D5: 3 local hosts, load above the target → a fourth joins and takes its share; when the load ends it leaves, and nothing is lost',
+  '3 local hosts, load above the target → a fourth joins and takes its share; when the load ends it leaves, and nothing is lost',
   async t => {
     const cluster = await startCluster(t, {
       autoscale: { min: 3, max: 4 },
@@ -77,7 +77,7 @@ t.test(
 )
 
 t.test(
-  'D5: 3 hosts that only publish their plans, load above the target → an event asks for four hosts, and none is started',
+  '3 hosts that only publish their plans, load above the target → an event asks for four hosts, and none is started',
   async t => {
     const cluster = await startCluster(t, {
       settings: { ...quick, 'autoscale-requests': 2, autoscale: 'event', 'autoscale-hosts-min': 3, 'autoscale-hosts-max': 4 }

@@ -3,7 +3,7 @@ import t from 'tap'
 import { connect, startHost } from '../../index.ts'
 import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 
-t.test('R6: a host embedded in a program → it stores values, stops, and has them after a restart', async t => {
+t.test('a host embedded in a program → it stores values, stops, and has them after a restart', async t => {
   const base = await freeBasePort()
   const options = {
     name: 'embedded',

@@ -39,7 +39,7 @@ interface Source {
 }
 let backedUp: Source | undefined
 
-t.test('F6, B8: 3 hosts, a full backup, then an incremental one → it reads only changed records, and both verify', async t => {
+t.test('3 hosts, a full backup, then an incremental one → it reads only changed records, and both verify', async t => {
   const source = await startCluster(t, { hosts: 3 })
   const { servers } = source
   t.equal((await carillon(t, servers, 'bucket', 'set', 'pairs', 'n=2', 'resolver=siblings')).status, 0)
@@ -106,45 +106,42 @@ async function checkMirror(t: Test, servers: readonly string[], before: readonly
 }
 
 for (const hosts of [1, 4])
-  t.test(
-    `F6, B8: restored into ${hosts} hosts → the same export with all siblings, which an earlier context replaces`,
-    async t => {
-      if (backedUp === undefined) throw new Error('there is no backup: the previous test failed')
-      const { before, records, context } = backedUp
-      const target = await startCluster(t, { hosts })
-      const restored = await carillon(t, target.servers, 'restore', directory, '--json')
-      t.equal(restored.status, 0, restored.err)
-      t.match(JSON.parse(restored.out), { new: records, failed: 0, obsolete: 0, buckets_set: 1, unreached: [] })
-      t.same(await exported(t, target.servers, 'pairs'), before, `${hosts} hosts`)
-      t.match(JSON.parse((await carillon(t, target.servers, 'bucket', 'get', 'pairs', '--json')).out), { n: 2 })
-      const dryRun = await carillon(t, target.servers, 'restore', directory, '--dry-run')
-      t.match(
-        dryRun.out,
-        new RegExp(`0 would be brought back, 0 would be merged with existing versions, ${records} already present`)
+  t.test(`restored into ${hosts} hosts → the same export with all siblings, which an earlier context replaces`, async t => {
+    if (backedUp === undefined) throw new Error('there is no backup: the previous test failed')
+    const { before, records, context } = backedUp
+    const target = await startCluster(t, { hosts })
+    const restored = await carillon(t, target.servers, 'restore', directory, '--json')
+    t.equal(restored.status, 0, restored.err)
+    t.match(JSON.parse(restored.out), { new: records, failed: 0, obsolete: 0, buckets_set: 1, unreached: [] })
+    t.same(await exported(t, target.servers, 'pairs'), before, `${hosts} hosts`)
+    t.match(JSON.parse((await carillon(t, target.servers, 'bucket', 'get', 'pairs', '--json')).out), { n: 2 })
+    const dryRun = await carillon(t, target.servers, 'restore', directory, '--dry-run')
+    t.match(
+      dryRun.out,
+      new RegExp(`0 would be brought back, 0 would be merged with existing versions, ${records} already present`)
+    )
+    const client = await connect({ servers: target.servers[0]! })
+    const merged = client.bucket<unknown>('pairs')
+    await merged.put('k1', 'both', { context, timeoutMs: 20_000 })
+    const found = await merged.get('k1', { timeoutMs: 20_000 })
+    t.equal(found?.value, 'both')
+    t.equal(found?.siblings.length, 1, 'a context from before the backup replaces all siblings')
+    await client.close()
+    if (hosts > 1) {
+      const explained = await ask<{ preference: { found: boolean }[]; agree: boolean }>(
+        target.hosts[0]!.httpPort,
+        '/api/v1/explain/pairs/k7'
       )
-      const client = await connect({ servers: target.servers[0]! })
-      const merged = client.bucket<unknown>('pairs')
-      await merged.put('k1', 'both', { context, timeoutMs: 20_000 })
-      const found = await merged.get('k1', { timeoutMs: 20_000 })
-      t.equal(found?.value, 'both')
-      t.equal(found?.siblings.length, 1, 'a context from before the backup replaces all siblings')
-      await client.close()
-      if (hosts > 1) {
-        const explained = await ask<{ preference: { found: boolean }[]; agree: boolean }>(
-          target.hosts[0]!.httpPort,
-          '/api/v1/explain/pairs/k7'
-        )
-        t.same(
-          explained.preference.map(({ found: isFound }) => isFound),
-          [true, true]
-        )
-      }
-      if (hosts === 1) await checkMirror(t, target.servers, before)
-      await target.stop()
+      t.same(
+        explained.preference.map(({ found: isFound }) => isFound),
+        [true, true]
+      )
     }
-  )
+    if (hosts === 1) await checkMirror(t, target.servers, before)
+    await target.stop()
+  })
 
-t.test('B8: one bit of a backup is flipped → verify names the file, exit status 1', async t => {
+t.test('one bit of a backup is flipped → verify names the file, exit status 1', async t => {
   const segments = readdirSync(join(directory, 'segments'), { recursive: true, encoding: 'utf8' }).filter(name =>
     name.endsWith('.seg')
   )

@@ -35,7 +35,7 @@ const kinds: readonly Kind[] = [
 
 const bucket = 'kinds'
 
-/** S1: writes every kind of value through each door, and reads it through all of them at other hosts. */
+/** Writes every kind of value through each door, and reads it through all of them at other hosts. */
 export async function valueKinds(t: Test, { http, kv, stores }: DoorRig): Promise<void> {
   const asMembers = ({ type, bytes }: Kind): string =>
     type === 'application/json'
@@ -53,7 +53,7 @@ export async function valueKinds(t: Test, { http, kv, stores }: DoorRig): Promis
   }
 
   for (const [door, write] of Object.entries(writers)) {
-    await t.test(`S1: every kind of value, written through ${door} → the same bytes and type through every door`, async t => {
+    await t.test(`every kind of value, written through ${door} → the same bytes and type through every door`, async t => {
       for (const kind of kinds) {
         const key = `${door}-${kind.name}`
         t.ok(await write(key, kind), `${key} is stored`)

@@ -14,7 +14,7 @@ interface Ring {
   readonly owners: readonly (readonly string[])[]
 }
 
-t.test('S3: one host serves alone, four more join under load → nothing is lost, and each pair is on three hosts', async t => {
+t.test('one host serves alone, four more join under load → nothing is lost, and each pair is on three hosts', async t => {
   const directory = temporaryDirectory(t)
   const hosts: Host[] = []
   t.teardown(async () => {

@@ -8,7 +8,7 @@ const stores = 12
 const loops = 2
 const timeoutMs = 10_000
 
-t.test('D4: 4 hosts, clients connected to all of them, one host leaves and its process ends → no request fails', async t => {
+t.test('4 hosts, clients connected to all of them, one host leaves and its process ends → no request fails', async t => {
   const cluster = await startCluster(t, { hosts: 4 })
   const fourth = cluster.hosts[3]!
   const leaving = cluster.processOf(fourth.name)!

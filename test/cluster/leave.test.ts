@@ -15,11 +15,10 @@ const writers = 2
 
 t.test('five hosts', async t => {
   const cluster = await startCluster(t, { hosts: 5 })
-  await t.test(
-    'D4, I5: one leaves under load at a quorum → no request fails, each write is on three hosts, its process ends',
-    t => leaves(t, cluster)
+  await t.test('I5: one leaves under load at a quorum → no request fails, each write is on three hosts, its process ends', t =>
+    leaves(t, cluster)
   )
-  await t.test('D4: another one is down for good → it is removed, and each write is on the other three', t => removed(t, cluster))
+  await t.test('another one is down for good → it is removed, and each write is on the other three', t => removed(t, cluster))
   await t.test('two of the last three are gone → with a confirmation, the third serves all keys alone', t => shrunk(t, cluster))
 })
 

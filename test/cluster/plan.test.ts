@@ -24,7 +24,7 @@ interface Cluster {
 const pairs = 200
 
 t.test(
-  'D4, I5: 4 hosts, a plan replaces one and gives another more weight → both changes happen, and each write is on three hosts',
+  'I5: 4 hosts, a plan replaces one and gives another more weight → both changes happen, and each write is on three hosts',
   async t => {
     const basePort = await freeBasePort()
     const cluster = await startCluster(t, { hosts: 4, basePort })

@@ -14,7 +14,7 @@ const outside = Object.values(networkInterfaces())
   .find(each => each !== undefined && !each.internal && each.family === 'IPv4')?.address
 
 t.test(
-  'R8: a host on all addresses, one of them advertised → commands reach it there with credentials from files; no secret is shown',
+  'a host on all addresses, one of them advertised → commands reach it there with credentials from files; no secret is shown',
   async t => {
     const address = outside ?? '127.0.0.2'
     const secured = await securedFiles(t, [address])

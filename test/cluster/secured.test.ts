@@ -20,102 +20,99 @@ interface Cluster {
 /** Long enough for a busy machine. */
 const timeoutMs = 30_000
 
-t.test(
-  'R8: three hosts on separate addresses with TLS and credentials → one cluster, reachable over TLS at every host',
-  async t => {
-    const addresses = ['127.0.0.2', '127.0.0.3', '127.0.0.4']
-    const secured = await securedFiles(t, addresses)
-    const { ca, token } = secured
-    const data = temporaryDirectory(t)
-    // The benchmark learns it from the ring.
-    const httpPort = (await freeBasePort()) + 1
-    const httpThreadsPort = httpPort + 1
-    const hosts = await startHosts(
-      t,
-      addresses.map(bind => ({ bind, httpPort, httpThreadsPort, data: `${data}/${bind}`, ...secured.optionsOf(bind) }))
-    )
-    const viewOf = async (http: string): Promise<Cluster> =>
-      JSON.parse((await askTls(`${http}/api/v1/cluster`, { ca, token })).body) as Cluster
-    for (const host of hosts) {
-      await until(`${host.name} sees all hosts as up`, async () => hostsUpIn(await viewOf(host.http)) === 3, 60_000)
-      await until(
-        `${host.name} reports without credentials that it is ready`,
-        async () => (await askTls(`${host.http}/healthz?ready`, { ca })).status === 200,
-        60_000
-      )
-    }
-    const { hosts: seen } = await viewOf(hosts[0]!.http)
-    t.same(seen.map(each => each.nats).toSorted(), hosts.map(each => each.nats).toSorted())
-    t.ok(seen.every(({ http, nats }) => http.startsWith('https://127.0.0.') && nats.startsWith('tls://127.0.0.')))
-
-    const store = await connect({
-      servers: hosts.map(host => host.nats),
-      token,
-      tls: { ca },
-      timeoutMs,
-      connectTimeoutMs: timeoutMs
-    })
-    t.teardown(() => store.close())
-    const bucket = store.bucket<number>('secured')
-    for (let turn = 0; turn < 100; turn += 10)
-      await Promise.all(Array.from({ length: 10 }, (_, index) => bucket.put(`k${turn + index}`, turn + index, { w: 3 })))
-    t.equal((await bucket.get('k42', { r: 3 }))?.value, 42)
-    for (const host of hosts) {
-      const { status, body } = await askTls(`${host.http}/api/v1/store/k7?bucket=secured&r=3&timeout=${timeoutMs}`, { ca, token })
-      t.match([status, JSON.parse(body)], [200, { value: 7 }], host.name)
-    }
+t.test('three hosts on separate addresses with TLS and credentials → one cluster, reachable over TLS at every host', async t => {
+  const addresses = ['127.0.0.2', '127.0.0.3', '127.0.0.4']
+  const secured = await securedFiles(t, addresses)
+  const { ca, token } = secured
+  const data = temporaryDirectory(t)
+  // The benchmark learns it from the ring.
+  const httpPort = (await freeBasePort()) + 1
+  const httpThreadsPort = httpPort + 1
+  const hosts = await startHosts(
+    t,
+    addresses.map(bind => ({ bind, httpPort, httpThreadsPort, data: `${data}/${bind}`, ...secured.optionsOf(bind) }))
+  )
+  const viewOf = async (http: string): Promise<Cluster> =>
+    JSON.parse((await askTls(`${http}/api/v1/cluster`, { ca, token })).body) as Cluster
+  for (const host of hosts) {
+    await until(`${host.name} sees all hosts as up`, async () => hostsUpIn(await viewOf(host.http)) === 3, 60_000)
     await until(
-      'hosts have direct TLS links to each other’s threads',
-      async () => {
-        await Promise.all(Array.from({ length: 10 }, (_, index) => bucket.put(`near-${index}`, index, { w: 3 })))
-        const pages = await Promise.all(hosts.map(host => askTls(`${host.http}/metrics`, { ca, token })))
-        return pages.every(({ body }) => /^carillon_bus_direct_links\S* [1-9]/m.test(body))
-      },
+      `${host.name} reports without credentials that it is ready`,
+      async () => (await askTls(`${host.http}/healthz?ready`, { ca })).status === 200,
       60_000
     )
-
-    const open = async (url: string, pass: string) => {
-      const connection = await connectNats({ servers: url, user: 'app', pass, ...natsTls({ ca }, url), reconnect: false })
-      t.teardown(() => connection.close())
-      return connection
-    }
-    const atServer = await open(hosts[1]!.nats, token)
-    const { url } = (await atServer.request('carillon.c.h2.data-0-link.~', '', { timeout: timeoutMs })).json<{ url: string }>()
-    t.match(url, /^tls:\/\/127\.0\.0\.3:/)
-    await t.rejects(open(url, 'guess'), /Authorization Violation/)
-    const atThread = await open(url, token)
-    const found = await atThread.request('carillon.kv.get.secured.k42', '', { timeout: timeoutMs })
-    t.equal(found.string(), '42', 'any NATS client can use the port of a data thread, with TLS and the token')
-
-    await t.test('the HTTP port of a data thread → the same TLS, tokens and grants as the main one', async t => {
-      const url = (key: string) =>
-        `https://${addresses[0]}:${httpThreadsPort}/api/v1/buckets/secured/keys/${key}?timeout=${timeoutMs}`
-      const users = `${hosts[0]!.http}/api/v1/users`
-      const body = JSON.stringify({ user: 'thread', role: 'writer', grants: ['secured:k'] })
-      const user = { ca, token: JSON.parse((await askTls(users, { ca, token, method: 'POST', body })).body).token as string }
-      t.equal((await askTls(url('k42'), { ca })).status, 401)
-      t.match(await askTls(url('k42'), user), { status: 200, body: /^42$/ })
-      t.equal((await askTls(url('near-1'), user)).status, 403)
-      t.equal((await askTls(`${url('k-new')}&w=3`, { method: 'PUT', body: '5', ...user })).status, 201)
-      t.equal((await bucket.get('k-new'))?.value, 5)
-      await askTls(`${users}/thread`, { ca, token, method: 'DELETE' })
-      await until(
-        'the removed user is refused',
-        async () => (await askTls(url('k42'), user).catch(() => undefined))?.status === 401
-      )
-    })
-    await t.test('users with roles and grants, at every door', t => usersAtEveryDoor(t, { hosts, ca, token }))
-    await t.test('a backup by a user → a reader sees its time at every host', t => unattendedBackup(t, { hosts, ca, token }))
-    await t.test('the benchmark, as a user, at every door', t => benchAtEveryDoor(t, hosts[0]!, ca, token))
-    await t.test('admins that change themselves', t => adminsChangeThemselves(t, { hosts, ca, token }))
-    await t.test('a host cannot replace its files → it refuses a removed user at once, and saves that later', t =>
-      removalWithoutRoom(t, { hosts, ca, token }, `${data}/${addresses[1]}`)
-    )
   }
-)
+  const { hosts: seen } = await viewOf(hosts[0]!.http)
+  t.same(seen.map(each => each.nats).toSorted(), hosts.map(each => each.nats).toSorted())
+  t.ok(seen.every(({ http, nats }) => http.startsWith('https://127.0.0.') && nats.startsWith('tls://127.0.0.')))
+
+  const store = await connect({
+    servers: hosts.map(host => host.nats),
+    token,
+    tls: { ca },
+    timeoutMs,
+    connectTimeoutMs: timeoutMs
+  })
+  t.teardown(() => store.close())
+  const bucket = store.bucket<number>('secured')
+  for (let turn = 0; turn < 100; turn += 10)
+    await Promise.all(Array.from({ length: 10 }, (_, index) => bucket.put(`k${turn + index}`, turn + index, { w: 3 })))
+  t.equal((await bucket.get('k42', { r: 3 }))?.value, 42)
+  for (const host of hosts) {
+    const { status, body } = await askTls(`${host.http}/api/v1/store/k7?bucket=secured&r=3&timeout=${timeoutMs}`, { ca, token })
+    t.match([status, JSON.parse(body)], [200, { value: 7 }], host.name)
+  }
+  await until(
+    'hosts have direct TLS links to each other’s threads',
+    async () => {
+      await Promise.all(Array.from({ length: 10 }, (_, index) => bucket.put(`near-${index}`, index, { w: 3 })))
+      const pages = await Promise.all(hosts.map(host => askTls(`${host.http}/metrics`, { ca, token })))
+      return pages.every(({ body }) => /^carillon_bus_direct_links\S* [1-9]/m.test(body))
+    },
+    60_000
+  )
+
+  const open = async (url: string, pass: string) => {
+    const connection = await connectNats({ servers: url, user: 'app', pass, ...natsTls({ ca }, url), reconnect: false })
+    t.teardown(() => connection.close())
+    return connection
+  }
+  const atServer = await open(hosts[1]!.nats, token)
+  const { url } = (await atServer.request('carillon.c.h2.data-0-link.~', '', { timeout: timeoutMs })).json<{ url: string }>()
+  t.match(url, /^tls:\/\/127\.0\.0\.3:/)
+  await t.rejects(open(url, 'guess'), /Authorization Violation/)
+  const atThread = await open(url, token)
+  const found = await atThread.request('carillon.kv.get.secured.k42', '', { timeout: timeoutMs })
+  t.equal(found.string(), '42', 'any NATS client can use the port of a data thread, with TLS and the token')
+
+  await t.test('the HTTP port of a data thread → the same TLS, tokens and grants as the main one', async t => {
+    const url = (key: string) =>
+      `https://${addresses[0]}:${httpThreadsPort}/api/v1/buckets/secured/keys/${key}?timeout=${timeoutMs}`
+    const users = `${hosts[0]!.http}/api/v1/users`
+    const body = JSON.stringify({ user: 'thread', role: 'writer', grants: ['secured:k'] })
+    const user = { ca, token: JSON.parse((await askTls(users, { ca, token, method: 'POST', body })).body).token as string }
+    t.equal((await askTls(url('k42'), { ca })).status, 401)
+    t.match(await askTls(url('k42'), user), { status: 200, body: /^42$/ })
+    t.equal((await askTls(url('near-1'), user)).status, 403)
+    t.equal((await askTls(`${url('k-new')}&w=3`, { method: 'PUT', body: '5', ...user })).status, 201)
+    t.equal((await bucket.get('k-new'))?.value, 5)
+    await askTls(`${users}/thread`, { ca, token, method: 'DELETE' })
+    await until(
+      'the removed user is refused',
+      async () => (await askTls(url('k42'), user).catch(() => undefined))?.status === 401
+    )
+  })
+  await t.test('users with roles and grants, at every door', t => usersAtEveryDoor(t, { hosts, ca, token }))
+  await t.test('a backup by a user → a reader sees its time at every host', t => unattendedBackup(t, { hosts, ca, token }))
+  await t.test('the benchmark, as a user, at every door', t => benchAtEveryDoor(t, hosts[0]!, ca, token))
+  await t.test('admins that change themselves', t => adminsChangeThemselves(t, { hosts, ca, token }))
+  await t.test('a host cannot replace its files → it refuses a removed user at once, and saves that later', t =>
+    removalWithoutRoom(t, { hosts, ca, token }, `${data}/${addresses[1]}`)
+  )
+})
 
 t.test(
-  'R8: the founder restarts with seeds that include itself → the same cluster; without its data → it founds no second one',
+  'the founder restarts with seeds that include itself → the same cluster; without its data → it founds no second one',
   async t => {
     const addresses = ['127.0.0.2', '127.0.0.3']
     const secured = await securedFiles(t, addresses)
@@ -225,7 +222,7 @@ t.test('I25: a host with TLS and a token → its ports tell callers without cred
     )
 })
 
-t.test('R8: a host that requires client certificates → HTTP and NATS refuse clients without one', async t => {
+t.test('a host that requires client certificates → HTTP and NATS refuse clients without one', async t => {
   const secured = await securedFiles(t, ['127.0.0.2', 'client.example'])
   const { ca, token } = secured
   // Clients learn it from the ring.

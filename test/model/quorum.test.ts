@@ -172,7 +172,7 @@ t.test('resolveQuorum: not a whole number from 1 to n → bad_request with the p
   )
 })
 
-t.test('K2 strength: R+W>N → strong; the same with fallbacks → sloppy; otherwise weak', async t => {
+t.test('strength: R+W>N → strong; the same with fallbacks → sloppy; otherwise weak', async t => {
   t.equal(strength(2, 2, 3, false), 'strong')
   t.equal(strength(1, 3, 3, false), 'strong')
   t.equal(strength(2, 2, 3, true), 'sloppy')

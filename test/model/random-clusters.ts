@@ -6,7 +6,7 @@ import { type Ring, ringOf } from '../../model/ring/ring.ts'
 import { newHost } from './members.ts'
 
 export const replicas = 3
-/** D1 and D2 hold for clusters in which each host's fair share is at least this many replicas. */
+/** The bounds on balance and on moves hold for clusters in which each host's fair share is at least this many replicas. */
 const shareMin = 30
 
 export type Dice = (below: number) => number
@@ -45,7 +45,7 @@ export function sharesOf(hosts: readonly Member[], partitions: number): Readonly
   return new Map(fairShares(hosts, partitions, replicas).map((share, at) => [hosts[at]!.name, share]))
 }
 
-/** The lowest number of partitions with which D1 and D2 apply to all of these clusters; undefined if there is none. */
+/** The lowest number of partitions with which these bounds apply to all of these clusters; undefined if there is none. */
 export function partitionsFor(clusters: readonly (readonly Member[])[], partitionsMax = 8192): number | undefined {
   for (let partitions = 256; partitions <= partitionsMax; partitions *= 2)
     if (clusters.every(hosts => Math.min(...sharesOf(hosts, partitions).values()) >= shareMin)) return partitions
@@ -85,7 +85,7 @@ export function leastMoved(before: readonly Member[], after: readonly Member[], 
   return sum
 }
 
-/** Violations of D1 and I19, in words. */
+/** Violations of the balance and of I19, in words. */
 export function flawsOf(ring: Ring, hosts: readonly Member[]): string[] {
   const flaws: string[] = []
   const loads = loadsOf(ring)

@@ -22,7 +22,7 @@ const cases: readonly [ChangeKind, Omit<MoveTerms, 'clusters'>][] = [
 
 for (const [kind, terms] of cases) {
   const hosts = terms.isWeighted ? 'hosts, weights 1 to 8,' : 'equal hosts'
-  t.test(`D1, D2, I19: 100 clusters of 3 to 100 ${hosts} in three zones, ${outcomes[kind]}`, async t =>
+  t.test(`I19: 100 clusters of 3 to 100 ${hosts} in three zones, ${outcomes[kind]}`, async t =>
     checkMoves(t, kind, { clusters: 100, ...terms })
   )
 }

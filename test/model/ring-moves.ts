@@ -26,7 +26,7 @@ export interface MoveTerms {
 }
 
 /**
- * Makes one change in each of many random clusters. Both rings must meet D1 and I19. For D2, the number of replicas that move is
+ * Makes one change in each of many random clusters. Both rings must be balanced, and meet I19. The number of replicas that move is
  * compared with the least possible.
  */
 export function checkMoves(t: Test, kind: ChangeKind, terms: MoveTerms): void {

@@ -8,7 +8,7 @@ for (const [kind, seed] of [
   ['leave', 202]
 ] as const) {
   t.test(
-    `D1, D2, I19: 500 clusters of 3 to 100 hosts, weights 1 to 8, in three zones, one ${kind} → balanced, few partitions move`,
+    `I19: 500 clusters of 3 to 100 hosts, weights 1 to 8, in three zones, one ${kind} → balanced, few partitions move`,
     async t => checkMoves(t, kind, { clusters: 500, seed, isWeighted: true, medianMax: 1.1, mostMax: 1.25 })
   )
 }

@@ -74,7 +74,7 @@ for (const [weighted, zones, seed, clusters] of [
   [true, 3, 15, 40]
 ] as const) {
   t.test(
-    `D1, D2, D3: ${clusters} clusters of 5 to 101 hosts, ${weighted ? 'weights 1 to 8' : 'equal weights'}, ${zones} zone(s), seed ${seed} → balanced, few partitions move`,
+    `${clusters} clusters of 5 to 101 hosts, ${weighted ? 'weights 1 to 8' : 'equal weights'}, ${zones} zone(s), seed ${seed} → balanced, few partitions move`,
     async t => {
       const random = dice(seed)
       const all = Array.from({ length: clusters }, () => measured(t, clusterOf(random, weighted, zones), zones))
@@ -99,7 +99,7 @@ for (const [weighted, zones, seed, clusters] of [
 }
 
 t.test(
-  'D1, D2: 60 clusters of equal hosts, 20 joins and leaves in any order → still balanced, because free seats are reused',
+  '60 clusters of equal hosts, 20 joins and leaves in any order → still balanced, because free seats are reused',
   async t => {
     const random = dice(21)
     for (let round = 0; round < 60; round++) {
@@ -122,29 +122,26 @@ t.test(
   }
 )
 
-t.test(
-  'D1: 40 clusters of hosts without seats → as balanced, and the median change moves ≤ 1.10 × the least possible',
-  async t => {
-    const random = dice(31)
-    const all = Array.from({ length: 40 }, () => {
-      const { hosts, partitions } = clusterOf(random, false, 1)
-      return measured(t, { hosts: hosts.map(host => ({ ...host, seat: undefined })), partitions }, 1)
-    })
-    t.ok(all.every(({ load, first }) => load <= 1.1 + 1e-9 && first <= 1.15))
-    t.ok(
-      quantile(
-        all.map(({ added }) => added),
-        0.5
-      ) <= 1.1
-    )
-    t.ok(
-      quantile(
-        all.map(({ removed }) => removed),
-        0.5
-      ) <= 1.1
-    )
-  }
-)
+t.test('40 clusters of hosts without seats → as balanced, and the median change moves ≤ 1.10 × the least possible', async t => {
+  const random = dice(31)
+  const all = Array.from({ length: 40 }, () => {
+    const { hosts, partitions } = clusterOf(random, false, 1)
+    return measured(t, { hosts: hosts.map(host => ({ ...host, seat: undefined })), partitions }, 1)
+  })
+  t.ok(all.every(({ load, first }) => load <= 1.1 + 1e-9 && first <= 1.15))
+  t.ok(
+    quantile(
+      all.map(({ added }) => added),
+      0.5
+    ) <= 1.1
+  )
+  t.ok(
+    quantile(
+      all.map(({ removed }) => removed),
+      0.5
+    ) <= 1.1
+  )
+})
 
 t.test('ring: two hosts took the same seat at the same time → both still hold about their shares', async t => {
   const hosts = Array.from({ length: 10 }, (_, at) => member(`h${at}`, { uid: at, seat: at === 9 ? 4 : at }))

@@ -39,7 +39,7 @@ async function isSound(directory: BackupDirectory, cut: Manifest): Promise<boole
   return run.damages.length === 0
 }
 
-t.test('F6: backup of an idle cluster → every record as it is stored, and the roots on which the owners agree', async t => {
+t.test('backup of an idle cluster → every record as it is stored, and the roots on which the owners agree', async t => {
   const { cluster, client } = servingCluster({ seed: 301, hosts: 3, partitions, ...keepsTombstones })
   for (let index = 0; index < 60; index++) client.put('h1', keyAt(index), `v${index}`, undefined, { level: 'all' })
   client.put('h2', keyAt(3), 'other', undefined, { level: 'all' })
@@ -60,7 +60,7 @@ t.test('F6: backup of an idle cluster → every record as it is stored, and the 
   t.same(crashesOf(cluster), [])
 })
 
-t.test('F6: backup, and each owner has a write that the others lack → the cut contains all of them', async t => {
+t.test('backup, and each owner has a write that the others lack → the cut contains all of them', async t => {
   const { cluster, client } = servingCluster({ seed: 302, hosts: 3, partitions })
   for (let index = 0; index < 30; index++) client.put('h1', keyAt(index), `v${index}`, undefined, { level: 'all' })
   const [common] = [...(cluster.machine('h1').disk.pairs(partitionOf(positionOf(keyAt(0)), partitions)) ?? [])].map(
@@ -82,7 +82,7 @@ t.test('F6: backup, and each owner has a write that the others lack → the cut 
 })
 
 t.test(
-  'F6, I13: backup while two of three owners are down → the cut contains writes from hints, which are still delivered later',
+  'I13: backup while two of three owners are down → the cut contains writes from hints, which are still delivered later',
   async t => {
     const { cluster, client } = servingCluster({ seed: 303, hosts: 5, partitions, isRepairing: true })
     const key = keyAt(7)
@@ -118,23 +118,20 @@ t.test(
   }
 )
 
-t.test(
-  'B8: backup while one of three hosts is down → every write that a quorum acknowledged, and the name of the host',
-  async t => {
-    const { cluster, client } = servingCluster({ seed: 304, hosts: 3, partitions })
-    cluster.kill('h2', false)
-    const keys = Array.from({ length: 20 }, (_, index) => keyAt(index))
-    for (const key of keys) t.ok(cluster.simulation.runUntil(() => client.put('h1', key, 'x')?.kind === 'written', 30_000, 200))
-    const directory = backupDirectory(t)
-    const cut = await new BackupOperator(cluster).backUp(directory)
-    t.notOk(cut.isPartial)
-    t.ok(cut.parts.every(part => part.unread.join() === 'h2'))
-    const contents = await contentsOf(directory, cut)
-    t.ok(keys.every(key => contents.has(key)))
-  }
-)
+t.test('backup while one of three hosts is down → every write that a quorum acknowledged, and the name of the host', async t => {
+  const { cluster, client } = servingCluster({ seed: 304, hosts: 3, partitions })
+  cluster.kill('h2', false)
+  const keys = Array.from({ length: 20 }, (_, index) => keyAt(index))
+  for (const key of keys) t.ok(cluster.simulation.runUntil(() => client.put('h1', key, 'x')?.kind === 'written', 30_000, 200))
+  const directory = backupDirectory(t)
+  const cut = await new BackupOperator(cluster).backUp(directory)
+  t.notOk(cut.isPartial)
+  t.ok(cut.parts.every(part => part.unread.join() === 'h2'))
+  const contents = await contentsOf(directory, cut)
+  t.ok(keys.every(key => contents.has(key)))
+})
 
-t.test('B8: backup of a bucket with w=1 while a host is down → refused, because that host may have the only copy', async t => {
+t.test('backup of a bucket with w=1 while a host is down → refused, because that host may have the only copy', async t => {
   const { cluster, client } = servingCluster({ seed: 305, hosts: 3, partitions })
   setBucket(cluster, 'quick', { w: 1 })
   cluster.clock.advance(5_000)
@@ -146,7 +143,7 @@ t.test('B8: backup of a bucket with w=1 while a host is down → refused, becaus
   t.equal(operator.notes.filter(note => note.startsWith('waiting for up to 3 s: h3 cannot be read')).length, 1)
 })
 
-t.test('B8: incremental backups → read only what changed, and each cut equals a full one', async t => {
+t.test('incremental backups → read only what changed, and each cut equals a full one', async t => {
   const { cluster, client } = servingCluster({ seed: 306, hosts: 3, partitions, ...keepsTombstones })
   for (let index = 0; index < 400; index++) client.put('h1', keyAt(index), `v${index}`, undefined, { level: 'all' })
   const directory = backupDirectory(t)
@@ -183,7 +180,7 @@ t.test('B8: incremental backups → read only what changed, and each cut equals 
   t.ok(await isSound(directory, healed.cut))
 })
 
-t.test('B8: a backup is interrupted → no cut; resumed, it reads only the missing partitions', async t => {
+t.test('a backup is interrupted → no cut; resumed, it reads only the missing partitions', async t => {
   const { cluster, client } = servingCluster({ seed: 307, hosts: 3, partitions })
   for (let index = 0; index < 40; index++) client.put('h1', keyAt(index), 'x', undefined, { level: 'all' })
   const directory = backupDirectory(t)
@@ -202,7 +199,7 @@ t.test('B8: a backup is interrupted → no cut; resumed, it reads only the missi
   await t.rejects(operator.backUp(directory, { isResumed: true }), /contains no interrupted backup/)
 })
 
-t.test('F6: backup during writes → the cut contains every write that was acknowledged before it started', async t => {
+t.test('backup during writes → the cut contains every write that was acknowledged before it started', async t => {
   const { cluster, client } = servingCluster({ seed: 308, hosts: 3, partitions, weather: { delayMinMs: 0.1, delayMaxMs: 20 } })
   for (let index = 0; index < 40; index++) t.equal(client.put('h1', keyAt(index), `v${index}`)?.kind, 'written')
   const directory = backupDirectory(t)

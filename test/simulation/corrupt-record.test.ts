@@ -100,7 +100,7 @@ t.test('I4: a single host, a damaged record → counted as lost, and the key can
   t.same(cluster.crashes, [])
 })
 
-t.test('I4, S3: a single host has damaged records while two others join → they join, and no write is lost', async t => {
+t.test('I4: a single host has damaged records while two others join → they join, and no write is lost', async t => {
   const { cluster, client } = servingCluster({ seed: 6, hosts: 1, partitions })
   const keys = Array.from({ length: 10 }, (_, index) => keyOfText('b', `k${index}`))
   const known = (standing: string) =>

@@ -10,7 +10,7 @@ function lose(rig: DatacentersRig, dc: string): void {
 }
 
 for (const lost of ['dc1', 'dc2']) {
-  t.test(`D6: ${lost} loses all its disks → refilled from the other datacenter, whose clients see no errors`, async t => {
+  t.test(`${lost} loses all its disks → refilled from the other datacenter, whose clients see no errors`, async t => {
     const rig = datacenters({ seed: 21 })
     const keys = keysNamed(40)
     const [here, there] = lost === 'dc1' ? ['h4', 'h1'] : ['h1', 'h4']
@@ -47,7 +47,7 @@ for (const lost of ['dc1', 'dc2']) {
   })
 }
 
-t.test('D6: a datacenter is added to a cluster with data → its first host copies the data before it serves', async t => {
+t.test('a datacenter is added to a cluster with data → its first host copies the data before it serves', async t => {
   const rig = datacenters({ seed: 22, datacenters: 1 })
   const keys = keysNamed(30)
   for (const key of keys) rig.client.put('h1', key, key)

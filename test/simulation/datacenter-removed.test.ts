@@ -51,7 +51,7 @@ class RemovalRig {
 }
 
 t.test(
-  'D6, I12, I13: an unreachable datacenter is removed → nothing is owed to it, tombstones are purged, and its hosts are refused when they return',
+  'I12, I13: an unreachable datacenter is removed → nothing is owed to it, tombstones are purged, and its hosts are refused when they return',
   async t => {
     const removal = new RemovalRig(41)
     const { datacenters: rig } = removal
@@ -106,7 +106,7 @@ t.test(
   }
 )
 
-t.test('D6: a removed datacenter returns with empty disks → it joins as a new one and copies the data', async t => {
+t.test('a removed datacenter returns with empty disks → it joins as a new one and copies the data', async t => {
   const removal = new RemovalRig(42)
   const { datacenters: rig } = removal
   const keys = keysNamed(20)
@@ -126,7 +126,7 @@ t.test('D6: a removed datacenter returns with empty disks → it joins as a new 
 })
 
 t.test(
-  'D6: two datacenters remove each other while the link is cut → each continues alone, and they stop sending to each other',
+  'two datacenters remove each other while the link is cut → each continues alone, and they stop sending to each other',
   async t => {
     const removal = new RemovalRig(43)
     const { datacenters: rig } = removal

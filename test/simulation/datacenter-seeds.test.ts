@@ -3,7 +3,7 @@ import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
 
 for (const seed of [1, 2]) {
-  t.test(`D6: two datacenters under faults, seed ${seed} → no violations, and all replicas are equal in the end`, async t => {
+  t.test(`two datacenters under faults, seed ${seed} → no violations, and all replicas are equal in the end`, async t => {
     const scenario = drawScenario({
       seed,
       hosts: 3,

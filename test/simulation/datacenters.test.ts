@@ -5,7 +5,7 @@ import { ringOf } from '../../model/ring/ring.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { datacenters, keysNamed, partitions } from './datacenters-cluster.ts'
 
-t.test('D3, I16: two datacenters of three hosts → each has its own ring, and all hosts know both', async t => {
+t.test('I16: two datacenters of three hosts → each has its own ring, and all hosts know both', async t => {
   const rig = datacenters({ seed: 1 })
   for (const { name } of rig.cluster.machines) {
     const members = rig.cluster.machine(name).saved!.members
@@ -20,20 +20,17 @@ t.test('D3, I16: two datacenters of three hosts → each has its own ring, and a
   t.same(crashesOf(rig.cluster), [])
 })
 
-t.test(
-  "K1: two datacenters, a write at level all → acknowledged by exactly the three owners in the client's datacenter",
-  async t => {
-    const rig = datacenters({ seed: 2 })
-    const [key] = keysNamed(1)
-    const reply = rig.client.put('h5', key!, 'v', undefined, { level: 'all', receipt: true })
-    t.equal(reply?.kind, 'written')
-    if (reply?.kind !== 'written') return
-    t.same(new Set(reply.receipt?.acks.map(({ host }) => host)), new Set(['h4', 'h5', 'h6']))
-    t.same(new Set(reply.receipt?.acks.map(({ dc }) => dc)), new Set(['dc2']))
-  }
-)
+t.test("two datacenters, a write at level all → acknowledged by exactly the three owners in the client's datacenter", async t => {
+  const rig = datacenters({ seed: 2 })
+  const [key] = keysNamed(1)
+  const reply = rig.client.put('h5', key!, 'v', undefined, { level: 'all', receipt: true })
+  t.equal(reply?.kind, 'written')
+  if (reply?.kind !== 'written') return
+  t.same(new Set(reply.receipt?.acks.map(({ host }) => host)), new Set(['h4', 'h5', 'h6']))
+  t.same(new Set(reply.receipt?.acks.map(({ dc }) => dc)), new Set(['dc2']))
+})
 
-t.test('D6: the link between datacenters is cut → both serve local_quorum requests, and both rings stay the same', async t => {
+t.test('the link between datacenters is cut → both serve local_quorum requests, and both rings stay the same', async t => {
   const rig = datacenters({ seed: 3 })
   const [one, other] = keysNamed(2)
   const before = [rig.epochOf('dc1', 'h1'), rig.epochOf('dc2', 'h4')]
@@ -47,7 +44,7 @@ t.test('D6: the link between datacenters is cut → both serve local_quorum requ
   t.same(crashesOf(rig.cluster), [])
 })
 
-t.test('D3: a host joins one of two datacenters → the ring of the other does not change', async t => {
+t.test('a host joins one of two datacenters → the ring of the other does not change', async t => {
   const rig = datacenters({ seed: 4 })
   const keys = keysNamed(40)
   for (const key of keys) rig.client.put('h4', key, key, undefined, { level: 'all' })

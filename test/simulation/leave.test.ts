@@ -5,7 +5,7 @@ import { hintsOnDisk } from '../../simulation/hint-check.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { keys, partitions, PlansRig } from './plans-cluster.ts'
 
-t.test('D4, I5, I18: 5 hosts, one leaves → it exits, and the others have its data', async t => {
+t.test('I5, I18: 5 hosts, one leaves → it exits, and the others have its data', async t => {
   const rig = new PlansRig(1, 5)
   t.equal(rig.change('h2', { kind: 'leave' }), 'leaving')
   t.ok(rig.until(() => rig.cluster.machine('h2').hasLeft))

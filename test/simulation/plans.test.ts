@@ -2,7 +2,7 @@ import t from 'tap'
 import { crashesOf } from './exchange-cluster.ts'
 import { keys, PlansRig } from './plans-cluster.ts'
 
-t.test('D4, I18: a host is replaced → only its partitions move, and it exits', async t => {
+t.test('I18: a host is replaced → only its partitions move, and it exits', async t => {
   const rig = new PlansRig(1, 5)
   const before = rig.ring('h1')
   const name = rig.newcomer()
@@ -148,7 +148,7 @@ t.test(
   }
 )
 
-t.test('D4, I18: two weights change → the shares follow once all hosts have their new partitions', async t => {
+t.test('I18: two weights change → the shares follow once all hosts have their new partitions', async t => {
   const rig = new PlansRig(4, 5)
   const load = (host: string) => rig.ring('h1').owners.filter(own => own.includes(host)).length
   const before = load('h3')

@@ -2,7 +2,7 @@ import t from 'tap'
 import { crashesOf } from './exchange-cluster.ts'
 import { areAllEqual, datacenters, keysNamed, owedOnDisk } from './datacenters-cluster.ts'
 
-t.test('D6, I9: writes in two datacenters → all six replicas hold them, and nothing is owed', async t => {
+t.test('I9: writes in two datacenters → all six replicas hold them, and nothing is owed', async t => {
   const rig = datacenters({ seed: 11 })
   const keys = keysNamed(40)
   for (const [index, key] of keys.entries()) rig.client.put(index % 2 === 0 ? 'h1' : 'h5', key, key)
@@ -12,7 +12,7 @@ t.test('D6, I9: writes in two datacenters → all six replicas hold them, and no
 })
 
 t.test(
-  'D6, I5: two datacenters write the same keys while the link is cut → each reads its own values, then all have both as siblings',
+  'I5: two datacenters write the same keys while the link is cut → each reads its own values, then all have both as siblings',
   async t => {
     const rig = datacenters({ seed: 12 })
     const keys = keysNamed(60)
@@ -34,7 +34,7 @@ t.test(
 )
 
 t.test(
-  'D6: the host that owes writes dies while the link is cut → exchanges between the datacenters copy the missing records',
+  'the host that owes writes dies while the link is cut → exchanges between the datacenters copy the missing records',
   async t => {
     const rig = datacenters({ seed: 13 })
     const keys = keysNamed(30)
@@ -50,7 +50,7 @@ t.test(
   }
 )
 
-t.test('K1: each_quorum, all hosts up → a quorum in each datacenter acknowledges the write, and a get asks both', async t => {
+t.test('each_quorum, all hosts up → a quorum in each datacenter acknowledges the write, and a get asks both', async t => {
   const rig = datacenters({ seed: 14 })
   const [key] = keysNamed(1)
   const reply = rig.client.put('h1', key!, 'v', undefined, { level: 'each_quorum', receipt: true })
@@ -65,7 +65,7 @@ t.test('K1: each_quorum, all hosts up → a quorum in each datacenter acknowledg
   t.same(crashesOf(rig.cluster), [])
 })
 
-t.test('K1: each_quorum, the link is cut → refused, with the name of the missing datacenter', async t => {
+t.test('each_quorum, the link is cut → refused, with the name of the missing datacenter', async t => {
   const rig = datacenters({ seed: 15 })
   const [one, other] = keysNamed(2)
   rig.cut()

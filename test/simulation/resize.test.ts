@@ -30,7 +30,7 @@ t.test('resize course: the same seed → the same course; new hosts have faults,
 })
 
 t.test(
-  `D4, I5, I18: 3 hosts under load, all faults, ${seeds} seeds → each grows to 5 hosts and shrinks to 3, without violations`,
+  `I5, I18: 3 hosts under load, all faults, ${seeds} seeds → each grows to 5 hosts and shrinks to 3, without violations`,
   async t => {
     for (let seed = 1; seed <= seeds; seed++) {
       const { violations, course, acknowledged }: Outcome = runScenario(drawn(seed))

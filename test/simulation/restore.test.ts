@@ -49,7 +49,7 @@ class DotOracle {
 }
 
 t.test(
-  'B8: restore from 3 hosts to 3 or 1, with other partitions → the same records; old contexts work, and a second run changes nothing',
+  'restore from 3 hosts to 3 or 1, with other partitions → the same records; old contexts work, and a second run changes nothing',
   async t => {
     const source = servingCluster({ seed: 401, hosts: 3, partitions, ...keepsTombstones })
     for (let index = 0; index < 40; index++) source.client.put('h1', keyAt(index), `v${index}`, undefined, { level: 'all' })
@@ -188,7 +188,7 @@ t.test(
   }
 )
 
-t.test('B8: a standby cluster gets each incremental cut → it always equals the last one', async t => {
+t.test('a standby cluster gets each incremental cut → it always equals the last one', async t => {
   const source = servingCluster({ seed: 431, hosts: 3, partitions, ...keepsTombstones })
   const directory = backupDirectory(t)
   const from = new BackupOperator(source.cluster)
@@ -259,7 +259,7 @@ class TypedCluster {
   }
 }
 
-t.test('B8: values of every type, with a time to live → they come back as new, and in buckets with other properties', async t => {
+t.test('values of every type, with a time to live → they come back as new, and in buckets with other properties', async t => {
   const source = new TypedCluster(441)
   for (const [bucket, [properties, writes]] of Object.entries(typed)) {
     await source.setBucket(bucket, properties)
@@ -334,7 +334,7 @@ t.test('B8: values of every type, with a time to live → they come back as new,
   )
 })
 
-t.test('B8: a bucket had other properties before it became consistent → a restore sets only those that fit', async t => {
+t.test('a bucket had other properties before it became consistent → a restore sets only those that fit', async t => {
   const earlier = { n: 1, r: 1, resolver: 'last-write-wins', durability: 'committed' } as const
   const properties = { ...earlier, type: 'consistent', w: 3, ttl: 60, home: 'dc1' } as const
   t.same(settableProperties(properties, 3), { type: 'consistent', w: 3, ttl: 60 })
