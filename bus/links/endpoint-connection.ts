@@ -5,7 +5,7 @@ import { type ConnectedClient, connectedClient, inboxOf } from './connected-clie
 import type { EndpointAccount } from './endpoint-account.ts'
 import type { LinkWatch } from './link-watch.ts'
 import { type HeaderBlock, LinkOutput } from './link-output.ts'
-import { type LinkCommands, LinkParser, LinkProtocolError, readChunks } from './link-parser.ts'
+import { type LinkCommands, LinkParser, LinkProtocolError } from './link-parser.ts'
 import type { Subscription, SubscriptionTable } from './subscription-table.ts'
 
 export interface EndpointConnectionOptions {
@@ -83,7 +83,7 @@ export class EndpointConnection implements LinkCommands {
       this.#socket = secure(socket)
       this.#socket.on('error', error => this.#end(error))
     }
-    readChunks(this.#socket, chunk => this.#take(chunk))
+    this.#socket.on('data', (chunk: Buffer) => this.#take(chunk))
   }
 
   get client(): ConnectedClient {

@@ -1,4 +1,3 @@
-import type { Socket } from 'node:net'
 import { limits } from '../../model/limits.ts'
 import { Writer } from '../encoding/writer.ts'
 
@@ -58,21 +57,6 @@ interface Body {
   /** Headers, payload and the final CRLF. */
   readonly bytes: Buffer
   filled: number
-}
-
-/**
- * Passes each chunk of a socket to `take`, without the queue, event and tick that a stream adds to each.
- * @param socket nothing may wait in its queue
- */
-export function readChunks(socket: Socket, take: (chunk: Buffer) => void): void {
-  const push = socket.push.bind(socket)
-  // The listener starts the flow, without which the socket would neither read nor end.
-  socket.removeAllListeners('data').on('data', take)
-  socket.push = (chunk: Buffer | null): boolean => {
-    if (chunk === null) return push(null)
-    take(chunk)
-    return true
-  }
 }
 
 /** Parses one direction of a NATS connection, in chunks of any size. Limits are checked before anything is buffered. */

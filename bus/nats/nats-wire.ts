@@ -11,7 +11,7 @@ import {
   State
 } from 'nats'
 import { LinkOutput } from '../links/link-output.ts'
-import { readChunks, type ServerCommands, ServerParser } from '../links/link-parser.ts'
+import { type ServerCommands, ServerParser } from '../links/link-parser.ts'
 import { setImmediate } from '../real-time.ts'
 
 /*
@@ -186,7 +186,7 @@ class NatsWire implements ServerCommands {
         return
       }
       const parser = new ServerParser(this)
-      readChunks(socket, chunk => {
+      socket.removeAllListeners('data').on('data', (chunk: Buffer) => {
         try {
           parser.take(chunk)
         } catch (error) {
