@@ -52,7 +52,7 @@ export class Request extends Waiting {
   readonly promise: Promise<Answer>
   readonly resolve: Resolve
   readonly reject: Reject
-  /** CoordinatorHandle of the current attempt; undefined between attempts. */
+  /** Coordinator of the current attempt; undefined between attempts. */
   coordinator: CoordinatorHandle | undefined = undefined
   /** The owners' answers, while it is peeking. */
   directRead: DirectRead | undefined = undefined

@@ -51,7 +51,7 @@ export class TlsRenewal {
     const help = 'When the host’s certificate or a required authority expires'
     metrics.observe('certificate_expiration_timestamp_seconds', help, () => this.#used.expiresMs / 1_000)
     const before =
-      'Deprecated, gone with 0.3: carillon_certificate_expiration_timestamp_seconds takes its place. The same, in days from now'
+      'Deprecated: carillon_certificate_expiration_timestamp_seconds takes its place. The same, in days from now'
     metrics.observe('certificate_days_left', before, () => daysLeft(this.#used, clock.wallMs()))
     for (const outcome of ['taken', 'refused'] as const) this.#count(outcome, 0)
   }

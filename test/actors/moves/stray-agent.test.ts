@@ -28,7 +28,7 @@ class StrayRig extends WorkerRig {
     this.reply(this.take('h4', 'scan'), { kind: 'page', pairs, next })
   }
 
-  /** Answers that a partition holds a record, and gives the token for eviction it. */
+  /** Answers that a partition holds a record, and gives the token for evicting it. */
   begin(): void {
     this.page([key])
     this.reply(this.take('h4', 'begin-eviction'), { kind: 'eviction', partition: 3, token: 'T' })
