@@ -70,9 +70,8 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   probe.start()
   const clients = new LoadCounts(limits.clientsCountedMax)
   const operations = operationRoutes(admin, { feed, readiness })
-  const parts = { core, operations, gate, metrics, audit, clients, traces: traces.doors }
-  const log = logOf(seat.log, 'http')
-  const app = await buildHttp({ ...parts, log, settings: httpSettings(settings), version: settings.version })
+  const parts = { core, operations, gate, metrics, audit, clients, traces: traces.doors, log: logOf(seat.log, 'http') }
+  const app = await buildHttp({ ...parts, settings: httpSettings(settings), version: settings.version })
   await app.listen({ host: host.bind, port: settings.httpPort })
   const address = app.server.address()
   const port = typeof address === 'object' && address !== null ? address.port : settings.httpPort
