@@ -13,7 +13,7 @@ import { clocksOf, observeClock } from './gossip-clocks.ts'
 import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
 import { healingRound, observeHealing, takeDisk } from './gossip-healing.ts'
-import { takeLeave, takeRemove, takeRemoveDatacenter } from './gossip-orders.ts'
+import { refusesAsGone, takeLeave, takeRemove, takeRemoveDatacenter } from './gossip-orders.ts'
 import { takePlanOrder } from './gossip-plan-orders.ts'
 import {
   forgetProbes,
@@ -298,13 +298,13 @@ function handle(state: GossipState, message: GossipMessage, context: GossipConte
     case 'filled':
       return markFilled(state, message, context)
     case 'leave':
-      return takeLeave(state, message, context)
+      return refusesAsGone(state, message, context) ? undefined : takeLeave(state, message, context)
     case 'remove':
-      return takeRemove(state, message, context)
+      return refusesAsGone(state, message, context) ? undefined : takeRemove(state, message, context)
     case 'remove-datacenter':
-      return takeRemoveDatacenter(state, message, context)
+      return refusesAsGone(state, message, context) ? undefined : takeRemoveDatacenter(state, message, context)
     case 'plan':
-      return takePlanOrder(state, message, context)
+      return refusesAsGone(state, message, context) ? undefined : takePlanOrder(state, message, context)
     case 'describe-clocks':
       return context.send(message.replyTo, { kind: 'clocks', clocks: clocksOf(state, context) })
     case 'describe-reach':

@@ -32,6 +32,22 @@ import { removeRow, setSelf } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, refuse, ringRowsOf, selfOf } from './gossip-state.ts'
 import { publish } from './gossip-view.ts'
 
+/**
+ * A host that was taken out runs on for a moment, and its row keeps its last standing. It must not begin a change with that.
+ * @returns whether the order was refused
+ */
+export function refusesAsGone(
+  state: GossipState,
+  message: Gossip<'leave' | 'remove' | 'remove-datacenter' | 'plan'>,
+  context: GossipContext
+): boolean {
+  const self = selfOf(state, context)
+  const isQuestion = 'order' in message && (message.kind === 'plan' ? message.order.what : message.order) === 'tell'
+  if (isQuestion || !isGone(self.state) || self.standing === 'drained') return false
+  refuse(message.replyTo, fault('unavailable', `${self.name} is no longer a member of the cluster: ask another host`), context)
+  return true
+}
+
 /** Starts or cancels the departure of this host. */
 export function takeLeave(state: GossipState, { order, replyTo }: Gossip<'leave'>, context: GossipContext): void {
   const self = selfOf(state, context)

@@ -269,12 +269,25 @@ t.test('removal: the same newcomer is removed by an operator → it stays out, a
   rig.until(() => rig.has('h4'), 1)
   rig.lose('h4')
   machine.saved = undefined
+  // The simulator starts no host that was removed, so this one starts before that, out of reach.
+  rig.cutOff('h4')
+  rig.cluster.start('h4')
   rig.removeAsTold('h2', 'h4')
   rig.until(() => !rig.has('h4'))
   let refusal: unknown
   rig.cluster.simulation.watch(({ message }) => void (message.kind === 'gossip-unwelcome' && (refusal = message)))
-  rig.cluster.start('h4')
+  rig.cluster.network.heal()
   rig.run(5_000)
   t.match(refusal, { why: /removed.*empty directory/ })
   t.notOk(rig.has('h4'))
+})
+
+t.test('healing: a host is told to leave just after it has heard of its removal → it refuses, and joins again', async t => {
+  const rig = new Rig(22, 4, { healAfterMs: 3_000 })
+  rig.cutOff('h1')
+  rig.until(() => !rig.has('h1'))
+  rig.cluster.network.heal()
+  rig.until(() => !rig.has('h1', 'h1'), 1)
+  t.match(rig.leave('h1'), /no longer a member/)
+  rig.expectService(t, ['h1', 'h2', 'h3', 'h4'])
 })

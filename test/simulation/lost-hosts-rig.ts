@@ -91,6 +91,11 @@ export class LostHostsRig {
     return this.#operator.say(host, replyTo => ({ kind: 'remove-datacenter', dc, replyTo }))
   }
 
+  /** @returns '' if it has begun, otherwise why it was refused */
+  leave(host: string): string {
+    return this.#operator.say(host, replyTo => ({ kind: 'leave', order: 'begin', replyTo }))
+  }
+
   /** Removes a host, with a confirmation only if the refusal asks for it. */
   removeAsTold(host: string, name: string): string {
     const reply = this.remove(host, name)
