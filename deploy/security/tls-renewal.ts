@@ -50,8 +50,7 @@ export class TlsRenewal {
     const { clock, metrics } = options
     const help = 'When the host’s certificate or a required authority expires'
     metrics.observe('certificate_expiration_timestamp_seconds', help, () => this.#used.expiresMs / 1_000)
-    const before =
-      'Deprecated: carillon_certificate_expiration_timestamp_seconds takes its place. The same, in days from now'
+    const before = 'Deprecated: carillon_certificate_expiration_timestamp_seconds takes its place. The same, in days from now'
     metrics.observe('certificate_days_left', before, () => daysLeft(this.#used, clock.wallMs()))
     for (const outcome of ['taken', 'refused'] as const) this.#count(outcome, 0)
   }
