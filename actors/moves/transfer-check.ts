@@ -20,7 +20,7 @@ export interface CheckDue {
   readonly kind: 'check'
 }
 
-type ChecksContext = Pick<Context<CheckDue>, 'now' | 'after' | 'log' | 'incarnation' | 'startChild' | 'stopChild'>
+type ChecksContext = Pick<Context<CheckDue>, 'host' | 'now' | 'after' | 'log' | 'incarnation' | 'startChild' | 'stopChild'>
 
 interface SourceCheck {
   running: { readonly id: string; heardMs: number } | undefined
@@ -63,7 +63,9 @@ export class TransferChecks {
         context.log.warn({ source, arrival }, 'the check of a transfer has fallen silent: restarting it')
         stop(check, context)
       }
-      if (context.now() < check.dueMs) continue
+      // If either host has been taken out, the check stays open until a new plan drops it.
+      const areMembers = hostNamed(view, context.host) !== undefined && view.hosts.some(({ uid }) => uid === source)
+      if (!areMembers || context.now() < check.dueMs) continue
       const id = `${context.incarnation}-${this.#nextId++}`
       const args: TransferCheckArguments = { id, arrival, view, table, source }
       const behaviour = transferCheck as AnyBehaviour
