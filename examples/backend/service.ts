@@ -14,8 +14,12 @@ const namePattern = /^[\w-]{1,64}$/
 /** Creates the streams unless they exist. @returns the consumer of payments, which all instances share */
 export async function setUpStreams(streams: JetStreamClient): Promise<Consumer> {
   const admin = await streams.jetstreamManager()
-  await admin.streams.add({ name: 'PAYMENTS', subjects: ['payments'] })
-  await admin.streams.add({ name: 'TOTALS', subjects: ['totals.*'] })
+  // If another instance creates the stream at the same moment, the server may report an overlap. A second attempt finds it.
+  for (const stream of [
+    { name: 'PAYMENTS', subjects: ['payments'] },
+    { name: 'TOTALS', subjects: ['totals.*'] }
+  ])
+    await admin.streams.add(stream).catch(() => admin.streams.add(stream))
   await admin.consumers.add('PAYMENTS', { durable_name: 'ledger', ack_policy: AckPolicy.Explicit, ack_wait: nanos(ackWaitMs) })
   return streams.consumers.get('PAYMENTS', 'ledger')
 }
