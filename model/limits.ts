@@ -152,7 +152,7 @@ export const limits = Object.freeze({
   postponedPerActorMax: 512,
   /** Messages that one actor handles before the next actor gets its turn. */
   actorTurnMessagesMax: 64,
-  /** Length of a scheduler turn before it yields to the event loop, in milliseconds. */
+  /** Default length of a scheduler turn before it yields to the event loop, in milliseconds. */
   schedulerTurnMsMax: 5,
   actorsPerThreadMax: 200_000,
   timersPerActorMax: 65_536,

@@ -12,7 +12,7 @@ import { KindCounters, type KindFigures } from './metrics/kind-figures.ts'
 import { consoleLog, type Log } from './log.ts'
 import { type Counter, type Metrics, silentMetrics } from './metrics/metrics.ts'
 import { type Random, systemRandom } from './random.ts'
-import { RunQueue } from './scheduling/run-queue.ts'
+import { RunQueue, type TurnOptions } from './scheduling/run-queue.ts'
 import { undeliveredMessage, undeliveredReasonOf, undeliveredSignal, Unreachable } from './scheduling/signal.ts'
 import { actor, type ActorOptions, checkSpecification, supervisor } from './supervision/supervision.ts'
 import { emptyTree, Supervisor, type SupervisorHost } from './supervision/supervisor.ts'
@@ -28,7 +28,7 @@ export interface Gateway {
   flush(): void
 }
 
-export interface ActorSystemOptions<R> {
+export interface ActorSystemOptions<R> extends TurnOptions {
   /** Token of the host, the first part of all addresses here. */
   readonly host: string
   /** Token of the thread, the second part. */
@@ -44,10 +44,6 @@ export interface ActorSystemOptions<R> {
   readonly metrics: Metrics
   /** First incarnation number. Two lives of a thread must not share numbers. Default: 0 with a `clock`, else the time. */
   readonly incarnationBase?: number
-  /** After a turn of at least this many messages, output waits until new arrivals are handled. Default: never. */
-  readonly gatherFrom?: number
-  /** After several turns of fewer messages, the next one begins without waiting for further input. Default: never. */
-  readonly hurryBelow?: number
   /** Lets background work give way to requests that wait for the CPU or the disk. Default: only while the thread is busy. */
   readonly demand?: Demand
   /** The root supervisor gave up, and all actors have ended. The thread must be replaced. */
@@ -102,7 +98,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     this.#incarnation = options.incarnationBase ?? (options.clock === undefined ? this.clock.wallMs() * 1_000 : 0)
     this.#gateways = options.gateways ?? new Map()
     this.#bus = options.bus
-    this.#queue = new RunQueue(this.clock, () => this.#flush(), options.gatherFrom, options.hurryBelow)
+    this.#queue = new RunQueue(this.clock, () => this.#flush(), options)
     this.#budget = new Budget(this.clock, this.#queue, this.metrics, options.demand)
     this.timers = new Timers(
       this.clock,

@@ -21,9 +21,19 @@ type Output =
   /** That input has woken actors. They are sent after this one more turn, however long it is. */
   | 'gathered'
 
+/** How a thread trades delay for larger batches. */
+export interface TurnOptions {
+  /** After this many milliseconds, a turn ends although actors still have mail. Default: 5. */
+  readonly turnMsMax?: number
+  /** After a turn of at least this many messages, output waits until new arrivals are handled. Default: never. */
+  readonly gatherFrom?: number
+  /** After several turns of fewer messages, the next one begins without waiting for further input. Default: never. */
+  readonly hurryBelow?: number
+}
+
 /**
- * Schedules the actors of a thread. One turn of the thread runs each actor with mail, in order, for at most
- * `limits.schedulerTurnMsMax`. Then outgoing messages are flushed, and the event loop continues.
+ * Schedules the actors of a thread. One turn of the thread runs each actor with mail, in order, for at most `turnMsMax`.
+ * Then outgoing messages are flushed, and the event loop continues.
  *
  * A quiet thread *hurries*: its next turn begins as soon as the present input is handled, so a lone request waits for nothing. A
  * busy thread *defers* it until all connections have been read, so that its batches grow.
@@ -35,6 +45,7 @@ export class RunQueue {
   turnNow = 0
   readonly #clock: Clock
   readonly #turnEnded: () => void
+  readonly #turnMsMax: number
   readonly #gatherFrom: number
   readonly #hurryBelow: number
   /** How many more turns may begin at once. */
@@ -59,17 +70,15 @@ export class RunQueue {
   #scheduled = false
   #output: Output = 'sending'
 
-  /**
-   * @param turnEnded sends the queued messages
-   * @param gatherFrom after a turn of at least this many messages, new arrivals are handled before sending. A busy thread then
-   * sends fewer, larger batches. Default: never
-   * @param hurryBelow after several turns of fewer messages, the next begins without waiting for further input. Default: never
-   */
-  constructor(clock: Clock, turnEnded: () => void, gatherFrom: number = Number.POSITIVE_INFINITY, hurryBelow = 0) {
+  /** @param turnEnded sends the queued messages */
+  constructor(clock: Clock, turnEnded: () => void, options: TurnOptions = {}) {
     this.#clock = clock
     this.#turnEnded = turnEnded
-    this.#gatherFrom = gatherFrom
-    this.#hurryBelow = hurryBelow
+    this.#turnMsMax = options.turnMsMax ?? limits.schedulerTurnMsMax
+    if (!Number.isFinite(this.#turnMsMax) || this.#turnMsMax <= 0)
+      throw new RangeError(`turnMsMax is ${this.#turnMsMax}: use a finite number of milliseconds above 0`)
+    this.#gatherFrom = options.gatherFrom ?? Number.POSITIVE_INFINITY
+    this.#hurryBelow = options.hurryBelow ?? 0
   }
 
   /** The current time; within a turn, at most a few messages old. */
@@ -135,7 +144,7 @@ export class RunQueue {
   #run(feed?: () => boolean): void {
     this.#inTurn = true
     this.turnNow = this.#clock.now()
-    this.#turnEndsMs = this.turnNow + limits.schedulerTurnMsMax
+    this.#turnEndsMs = this.turnNow + this.#turnMsMax
     const handledBefore = this.#handled
     try {
       do {

@@ -3,7 +3,8 @@ import type { Message, Ref } from '../../bus/bus.ts'
 import type { Sighting } from '../../runtime/inspection/taps.ts'
 import { limits } from '../../model/limits.ts'
 import type { AnyBehaviour, Context } from '../../runtime/actor.ts'
-import { RunQueue } from '../../runtime/scheduling/run-queue.ts'
+import { ActorSystem } from '../../runtime/actor-system.ts'
+import { RunQueue, type TurnOptions } from '../../runtime/scheduling/run-queue.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { actor, type ProbeMessage, refOf, rig, root, tell } from './rig.ts'
 
@@ -166,7 +167,7 @@ t.test('scheduler: hurrying → turns begin at once after small ones, but not so
     due.push(run)
   }
   const clock = { ...systemClock, defer: schedule('deferred'), hurry: schedule('hurried') }
-  const queue = new RunQueue(clock, () => {}, undefined, 4)
+  const queue = new RunQueue(clock, () => {}, { hurryBelow: 4 })
   const turnOf = (messages: number): void => {
     queue.soon(() => {
       for (let left = messages; left > 0; left--) queue.tick()
@@ -177,5 +178,26 @@ t.test('scheduler: hurrying → turns begin at once after small ones, but not so
   t.same(begun.splice(0), ['deferred', 'hurried', 'hurried', ...Array<string>(8).fill('deferred'), 'hurried'])
   for (let turn = 0; turn < 20; turn++) turnOf(1)
   t.equal(begun.filter(how => how === 'deferred').length, 1)
+  t.end()
+})
+
+t.test('scheduler: 40 messages of 1 ms each → a turn ends at the first reading of the clock after turnMsMax', t => {
+  const turnsWith = (options: TurnOptions): number[] => {
+    let nowMs = 0
+    const due: (() => void)[] = []
+    const system = new ActorSystem({ ...options, clock: { ...systemClock, now: () => nowMs, defer: run => void due.push(run) } })
+    system.start(root([actor('a', { history: [] })]))
+    const a = system.lookup<ProbeMessage>('a')!
+    for (let sent = 0; sent < 40; sent++) system.send(a, { kind: 'do', work: () => void nowMs++ })
+    const ends: number[] = []
+    for (const turn of due) {
+      turn()
+      ends.push(nowMs)
+    }
+    return ends
+  }
+  t.same(turnsWith({}), [8, 16, 24, 32, 40])
+  t.same(turnsWith({ turnMsMax: 20 }), [24, 40])
+  for (const turnMsMax of [0, Number.NaN, Number.POSITIVE_INFINITY]) t.throws(() => turnsWith({ turnMsMax }), /turnMsMax is/)
   t.end()
 })
