@@ -19,8 +19,9 @@ export interface WireRange {
  * 12: hosts can be declared dead, a restore learns what was purged and can mirror, and buckets have eras.
  * 13: groups keep their positions, threads list ranges of keys, and clients choose an inbox prefix.
  * 14: hosts join together, and the cluster heals itself.
+ * 15: lists of changes are stored and move with their partitions, and groups lend keys to their consumers.
  */
-export const wireRange: WireRange = Object.freeze({ least: 1, most: 14 })
+export const wireRange: WireRange = Object.freeze({ least: 1, most: 15 })
 
 /** First version in which a cluster can plan changes and compare data that was taken over. */
 export const wireOfPlans = 2
@@ -75,6 +76,9 @@ export const wireOfGroupsAndRanges = 13
 
 /** First version in which several hosts join in one change of the ring, and the cluster heals itself. */
 export const wireOfJointJoinsAndHealing = 14
+
+/** First version in which lists of changes are stored, and groups lend keys. */
+export const wireOfStoredLists = 15
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })

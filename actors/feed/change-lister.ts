@@ -3,8 +3,7 @@ import { IdTable } from '../../runtime/id-table.ts'
 import type { ListerResources } from '../vnode/shared/store-resources.ts'
 import type { ListerNotice } from './change-lister-protocol.ts'
 import { ExpiryWatch } from './expiry-watch.ts'
-import type { ListChanges } from './feed-protocol.ts'
-import type { CountChanges } from './group-protocol.ts'
+import type { CountChanges, ListChanges } from './list-protocol.ts'
 import { type Asked, countedFor, listedFor } from './listed-changes.ts'
 
 export type ChangeListerMessage =

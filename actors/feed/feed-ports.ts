@@ -1,6 +1,6 @@
 import type { Address, Message } from '../../bus/bus.ts'
+import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { RingView } from '../ring/ring-view.ts'
-import type { Resolver } from '../vnode/vnode-protocol.ts'
 
 /** What a feed needs from its host. */
 export interface FeedPorts {
@@ -10,9 +10,7 @@ export interface FeedPorts {
   view(): RingView
   /** The cluster and bucket that positions belong to: see `encodePosition`. */
   placeOf(bucket: string): string
-  resolverOf(bucket: string): Resolver
-  /** Whether the owners of a key vote on its value, so that a single record does not determine it. */
-  isConsistent(bucket: string): boolean
+  propertiesOf(bucket: string): BucketProperties
   /** The values of n that the bucket uses, highest first: more than one while its n changes. */
   replicaCountsOf(bucket: string): readonly number[]
   /**

@@ -114,7 +114,7 @@ export class FeedReads {
 
   /** Merges the pages, up to the last key that all of them cover. */
   #merged({ partition }: SnapshotPlace, pages: readonly Page[]): SnapshotPage {
-    const resolver = this.#ports.resolverOf(bucketOf(this.#prefix))
+    const resolver = this.#ports.propertiesOf(bucketOf(this.#prefix)).resolver
     const records = new Map<Key, Uint8Array>()
     let to: Key | undefined
     for (const { next } of pages) if (next !== undefined && (to === undefined || next < to)) to = next

@@ -24,11 +24,12 @@ import type { StoreResources } from '../vnode/shared/store-resources.ts'
 import type { Page } from '../vnode/vnode-protocol.ts'
 import { memberMsMax } from './feed-group.ts'
 import type { FeedPorts } from './feed-ports.ts'
-import type { ChangesListed, ChangesPulled, FeedShare, PullChanges } from './feed-protocol.ts'
+import type { ChangesPulled, FeedShare, PullChanges } from './feed-protocol.ts'
 import { FeedSession, startOf } from './feed-session.ts'
 import { GroupFeed, type GroupPorts, noChanges } from './group-feed.ts'
 import { GroupOrderRun } from './group-orders.ts'
-import type { ChangesCounted, DescribeGroup, GroupDescribed, GroupOrder } from './group-protocol.ts'
+import type { ListerReply } from './list-protocol.ts'
+import type { DescribeGroup, GroupDescribed, GroupOrder } from './group-protocol.ts'
 import { groupIdOf, GroupRecords } from './group-records.ts'
 
 interface Request {
@@ -120,8 +121,7 @@ export type FeedServerMessage =
   | RingNews
   | RingKeeperReply
   /** Replies to the feeds' own requests. */
-  | ChangesListed
-  | ChangesCounted
+  | ListerReply
   | GroupDescribed
   | StoreReply
   | Page
@@ -263,8 +263,7 @@ function portsOf(state: () => State, context: ServerContext): FeedPorts {
     wallMs: () => context.wallMs(),
     view: () => state().view!,
     placeOf: bucket => `${state().cluster} ${bucket}`,
-    resolverOf: bucket => propertiesOf(state().buckets, bucket, resources.settings.defaults).resolver,
-    isConsistent: bucket => propertiesOf(state().buckets, bucket, resources.settings.defaults).type === 'consistent',
+    propertiesOf: bucket => propertiesOf(state().buckets, bucket, resources.settings.defaults),
     replicaCountsOf: bucket => replicaCountsOf(entryOf(state().buckets, bucket), state().view!.replicas),
     ask: (to, request, timeoutMs, answered) =>
       state().requests.ask(to, request, timeoutMs, answered as (reply: Message | undefined) => void),
@@ -420,7 +419,7 @@ function answer(state: State, feed: Feed, context: ServerContext): void {
   const { pull: asked } = feed
   if (asked === undefined) return
   feed.pull = undefined
-  const pulled = feed.session.take()
+  const pulled = feed.session.take('each')
   if (pulled === undefined) return refuse(asked.replyTo, notKnown, context)
   feed.position = pulled.position
   context.send<ChangesPulled>(asked.replyTo, pulled)

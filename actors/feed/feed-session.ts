@@ -6,16 +6,8 @@ import { bucketOf, type Key } from '../../model/key.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
 import { dataThreadOf, isReachable, ownersOf, type RingView } from '../ring/ring-view.ts'
 import { DeliveredChanges } from './delivered-changes.ts'
-import {
-  changeListerOf,
-  type Change,
-  type ChangesListed,
-  type ChangesPulled,
-  type ListChanges,
-  type PullChanges,
-  resumed,
-  sinceFirst
-} from './feed-protocol.ts'
+import { changeListerOf, type Change, type ChangesPulled, type PullChanges, sinceFirst } from './feed-protocol.ts'
+import { type ChangesListed, type ListChanges, resumed } from './list-protocol.ts'
 import type { FeedPorts } from './feed-ports.ts'
 import { FeedQueue, type Mark } from './feed-queue.ts'
 import { FeedReads } from './feed-reads.ts'
@@ -124,6 +116,20 @@ export class FeedSession {
     return this.#isReady
   }
 
+  /** Why the feed cannot go on. Once it is set, `await` calls back at once, and `take` returns nothing. */
+  readonly fault: Fault | undefined = undefined
+
+  /** Delivers the present state of each key once more, as a repeated change. Positions do not wait for these changes. */
+  again(keys: readonly Key[]): void {
+    const resolver = this.#ports.propertiesOf(bucketOf(this.#start.prefix)).resolver
+    this.#reads.read(keys, '', records =>
+      this.#add(
+        keys.map((key, at) => this.#delivered.inSnapshot(key, records[at]!, resolver)),
+        false
+      )
+    )
+  }
+
   end(): void {
     this.#hasEnded = true
     this.#reads.end()
@@ -141,7 +147,7 @@ export class FeedSession {
   }
 
   /** @returns undefined if the feed does not know its starting position yet */
-  take(): ChangesPulled | undefined {
+  take(_positions: 'each' | 'last' = 'last'): ChangesPulled | undefined {
     if (!this.#isReady) return undefined
     this.#hasPosition = true
     const pulled = this.#queue.take(vnode => this.#delivered.highest(vnode), this.#presentVnodes())
@@ -276,7 +282,7 @@ export class FeedSession {
   }
 
   #collectChange(key: Key, record: Uint8Array, ageMs: number, { wallMs, expiring }: ChangesListed, changes: Change[]): void {
-    const change = this.#delivered.next(key, record, ageMs, this.#ports.resolverOf(bucketOf(key)), wallMs)
+    const change = this.#delivered.next(key, record, ageMs, this.#ports.propertiesOf(bucketOf(key)).resolver, wallMs)
     if (change === undefined) return
     const op = record.length === 0 && expiring?.includes(key) === true ? 'expire' : change.op
     const mayPredate = ageMs > 0 && ageMs + graceMs >= this.#ports.now() - this.#startedMs
@@ -349,7 +355,7 @@ export class FeedSession {
     const scanMs = this.#ports.now()
     this.#reads.page(place, ({ records, next }) => {
       const keys = [...records.keys()]
-      if (!this.#ports.isConsistent(bucketOf(this.#start.prefix)))
+      if (this.#ports.propertiesOf(bucketOf(this.#start.prefix)).type !== 'consistent')
         return this.#onScanned(place, next, keys, [...records.values()], scanMs)
       const readMs = this.#ports.now()
       this.#reads.read(keys, '', read => this.#onScanned(place, next, keys, read, readMs))
@@ -367,7 +373,7 @@ export class FeedSession {
     this.#isScanning = false
     // During the read, a gap restarted the snapshot, or the feed forgot newer values that it had delivered.
     if (this.#snapshot !== place || this.#delivered.sinceMs > readMs) return this.#continueScan()
-    const resolver = this.#ports.resolverOf(bucketOf(this.#start.prefix))
+    const resolver = this.#ports.propertiesOf(bucketOf(this.#start.prefix)).resolver
     const all = keys.flatMap((key, at) =>
       records[at]!.length === 0 ? [] : [this.#delivered.inSnapshot(key, records[at]!, resolver)]
     )

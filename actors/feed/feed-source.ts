@@ -1,5 +1,5 @@
 import type { ThreadAddress } from '../../bus/bus.ts'
-import { type ChangesListed, resumed } from './feed-protocol.ts'
+import { type ChangesListed, resumed } from './list-protocol.ts'
 import type { Mark } from './feed-queue.ts'
 import { mergedHoldMs } from './listed-changes.ts'
 

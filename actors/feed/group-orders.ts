@@ -1,22 +1,14 @@
-import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
+import { type Message, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { dataThreadOf, type HostView, isReachable, ownersOf } from '../ring/ring-view.ts'
+import { dataThreadOf, type HostView, isReachable } from '../ring/ring-view.ts'
 import type { FeedPorts } from './feed-ports.ts'
 import { changeListerOf, feedServerOf } from './feed-protocol.ts'
 import { FeedSession, startOf } from './feed-session.ts'
-import type {
-  ChangesCounted,
-  GroupChanged,
-  GroupDescribed,
-  GroupName,
-  GroupOrder,
-  GroupsListed,
-  GroupStatus
-} from './group-protocol.ts'
+import type { GroupChanged, GroupDescribed, GroupName, GroupOrder, GroupsListed, GroupStatus } from './group-protocol.ts'
+import { type Lag, measureLag } from './group-lag.ts'
 import { groupIdOf, type GroupRecord, type GroupRecords, keepsGroups, sinceGap } from './group-records.ts'
 
-type Lag = Pick<GroupStatus, 'behind' | 'behindMs' | 'startsOver'>
 type Changed = (why: Fault | undefined) => void
 
 const timeoutMs = 1_000
@@ -93,11 +85,16 @@ export class GroupOrderRun {
         const record = records[at]
         if (record === undefined || namesOnly) return done({ kind: 'groups-listed', groups })
         this.#consumersOf(record, consumers =>
-          this.#lagOf(record, lag => {
-            if (this.#threads.size === 0) return done(fault('unavailable', 'no data thread answered in time: try again'))
-            groups[at] = { ...groups[at]!, ...consumers, ...lag }
-            measure(at + 1)
-          })
+          measureLag(
+            record,
+            this.#ports,
+            (request, done) => this.#askAll(changeListerOf, request, done),
+            lag => {
+              if (this.#threads.size === 0) return done(fault('unavailable', 'no data thread answered in time: try again'))
+              groups[at] = { ...groups[at]!, ...consumers, ...lag }
+              measure(at + 1)
+            }
+          )
         )
       }
       measure(0)
@@ -113,28 +110,7 @@ export class GroupOrderRun {
     })
   }
 
-  #lagOf(record: GroupRecord, done: (lag: Lag) => void): void {
-    const start = startOf(record, record.position, this.#ports)
-    const savedAgoMs = Math.max(1, Math.round(this.#ports.wallMs() - record.savedMs))
-    if (isFault(start) || start.from === undefined) return done({ behind: 0, behindMs: savedAgoMs, startsOver: true })
-    const { marks, snapshot } = start.from
-    const request = { kind: 'count-changes', prefix: start.prefix, marks }
-    this.#askAll<ChangesCounted>(changeListerOf, request, replies => {
-      const view = this.#ports.view()
-      const n = Math.min(...this.#ports.replicaCountsOf(record.bucket))
-      // Each owner lists a write, so the sum counts it once for each unbroken list of its partition.
-      const lists = view.owners.map(
-        (_, at) => ownersOf(view, at, n).filter(host => replies.get(threadAt(host, at))?.isBroken === false).length
-      )
-      const counted = [...replies.values()].filter(({ count }) => count > 0)
-      const behind = Math.ceil((sumOf(counted.map(({ count }) => count)) * lists.length) / Math.max(lists.length, sumOf(lists)))
-      const startsOver = snapshot !== undefined || lists.includes(0)
-      const behindMs = Math.max(startsOver ? savedAgoMs : 0, ...counted.map(({ oldestMs }) => oldestMs ?? savedAgoMs))
-      done({ behind, behindMs, startsOver })
-    })
-  }
-
-  #askAll<R extends GroupDescribed | ChangesCounted>(
+  #askAll<R extends Message>(
     actorOf: typeof feedServerOf,
     request: { readonly kind: string },
     done: (replies: ReadonlyMap<ThreadAddress, R>) => void
@@ -157,8 +133,4 @@ function statusOf({ bucket, prefix, group, position, savedMs }: GroupRecord): Gr
 
 function threadAt(host: HostView, partition: number): ThreadAddress {
   return threadAddressOf(host.name, dataThreadOf(host, partition))
-}
-
-function sumOf(numbers: readonly number[]): number {
-  return numbers.reduce((sum, each) => sum + each, 0)
 }

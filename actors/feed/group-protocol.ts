@@ -55,22 +55,3 @@ export interface GroupDescribed {
   readonly kind: 'group-described'
   readonly members: number
 }
-
-/** Handled by the change lister of a data thread: counts its changes after a position. */
-export interface CountChanges {
-  readonly kind: 'count-changes'
-  /** The bucket, NUL, and a key prefix. */
-  readonly prefix: string
-  /** See `FeedPosition`. */
-  readonly marks: readonly number[]
-  readonly replyTo: Ref<ChangesCounted>
-}
-
-export interface ChangesCounted {
-  readonly kind: 'changes-counted'
-  readonly count: number
-  /** Age of the oldest; undefined if there is none, or if it is from before a restart. */
-  readonly oldestMs: number | undefined
-  /** Whether the list does not reach back to the position. Nothing is counted then. */
-  readonly isBroken: boolean
-}

@@ -1,8 +1,7 @@
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { ChangeList, ListedChange } from '../vnode/shared/change-list.ts'
-import { type ChangesListed, type ListChanges, resumed } from './feed-protocol.ts'
-import type { ChangesCounted, CountChanges } from './group-protocol.ts'
+import { type ChangesCounted, type ChangesListed, type CountChanges, type ListChanges, resumed } from './list-protocol.ts'
 
 /** Delay before merged versions are listed. By then, the feed has most of them from the thread that minted them. */
 export const mergedHoldMs = 200

@@ -1,8 +1,9 @@
 import t from 'tap'
-import type { ChangesListed } from '../../../actors/feed/feed-protocol.ts'
+import type { ChangesListed } from '../../../actors/feed/list-protocol.ts'
 import type { FeedPorts } from '../../../actors/feed/feed-ports.ts'
 import { FeedSession } from '../../../actors/feed/feed-session.ts'
 import type { Message } from '../../../bus/bus.ts'
+import { bucketDefaults } from '../../../model/bucket-properties.ts'
 import { stampsId } from '../../../model/consistent/shown-value.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
@@ -40,8 +41,7 @@ t.test('feed: a snapshot waits 15 s for one key, another changes meanwhile → i
     wallMs: () => clock.wallMs(),
     view: () => view,
     placeOf: bucket => bucket,
-    resolverOf: () => 'last-write-wins',
-    isConsistent: () => true,
+    propertiesOf: () => ({ ...bucketDefaults, type: 'consistent' }),
     replicaCountsOf: () => [3],
     ask: (_, request, __, answered) => void clock.after(250, () => answered(answerTo(request) as never)),
     after: (delayMs, run) => void clock.after(delayMs, run),

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type ListChanges, resumed } from '../../../actors/feed/feed-protocol.ts'
+import { type ListChanges, resumed } from '../../../actors/feed/list-protocol.ts'
 import { listedFor, mergedHoldMs } from '../../../actors/feed/listed-changes.ts'
 import { ChangeList } from '../../../actors/vnode/shared/change-list.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
