@@ -215,6 +215,7 @@ export const feedServer: Behaviour<State, FeedServerMessage, undefined, StoreRes
       case 'reset-group':
       case 'remove-group':
       case 'restore-group':
+      case 'skip-group-key':
         return serve(state, message, context)
       case 'describe-group':
         return context.send(message.replyTo, {

@@ -43,6 +43,7 @@ export class GroupOrderRun {
           fault('not_found', `bucket ${order.bucket} has no group ${order.group} with this prefix: see carillon groups`)
         )
       if (order.kind === 'reset-group') this.#reset(record, order.to, seen, changed)
+      else if (order.kind === 'skip-group-key') done(fault('not_found', 'this key is not failing: see carillon groups'))
       else this.#remove(record, seen, changed)
     })
   }
@@ -128,7 +129,7 @@ export class GroupOrderRun {
 }
 
 function statusOf({ bucket, prefix, group, position, savedMs }: GroupRecord): GroupStatus {
-  return { bucket, prefix, group, position, savedMs, members: 0, host: '', ...noLag }
+  return { bucket, prefix, group, position, savedMs, members: 0, host: '', failing: [], failingCount: 0, ...noLag }
 }
 
 function threadAt(host: HostView, partition: number): ThreadAddress {

@@ -15,8 +15,10 @@ export type GroupOrder =
   | { readonly kind: 'list-groups'; readonly namesOnly?: boolean; readonly replyTo: Ref<GroupsListed | Refused> }
   /** Moves a group to `now`, `first` or a position. Refused with `not_found`, or `bad_request` for an invalid position. */
   | (GroupName & { readonly kind: 'reset-group'; readonly to: string; readonly replyTo: Ref<GroupChanged | Refused> })
-  /** Forgets a group. Refused with `not_found`, or `bad_request` while it has consumers. */
+  /** Forgets a group. Refused with `not_found`, or `bad_request` while it has consumers, or had one that failed a moment ago. */
   | (GroupName & { readonly kind: 'remove-group'; readonly replyTo: Ref<GroupChanged | Refused> })
+  /** Gives up on the failing change of a key, which is given as in `FailingKey`. Refused with `not_found` if there is none. */
+  | (GroupName & { readonly kind: 'skip-group-key'; readonly key: string; readonly replyTo: Ref<GroupChanged | Refused> })
   /** Adds a group of a backup, unless it exists. It begins with a gap. Refused with `overloaded` at the limit. */
   | (GroupName & { readonly kind: 'restore-group'; readonly replyTo: Ref<GroupChanged | Refused> })
 
@@ -39,6 +41,21 @@ export interface GroupStatus extends GroupName {
   readonly behindMs: number
   /** Whether the group is getting all existing keys, or will after a gap. `behind` does not count those. */
   readonly startsOver: boolean
+  /** The keys that have been failing for longest, at most `failingListedMax`, and the number of all. `behind` includes them. */
+  readonly failing: readonly FailingKey[]
+  readonly failingCount: number
+}
+
+export const failingListedMax = 10
+
+/** A key whose change a consumer began and did not confirm. */
+export interface FailingKey {
+  /** Without the bucket, one character per byte. */
+  readonly key: string
+  /** Attempts that have failed. */
+  readonly attempts: number
+  /** Time since the first of them failed. */
+  readonly ageMs: number
 }
 
 export interface GroupChanged {

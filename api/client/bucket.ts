@@ -360,7 +360,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
    * is missed; see docs/changes.md.
    */
   changes(options: ChangesOptions = {}): ChangeFeed<T, K> {
-    return new ChangeFeed(this.#ports.feeds, this.name, options, this.#codec, this.#ports.groupMembers)
+    return new ChangeFeed(this.#ports, this.name, options, this.#codec)
   }
 
   readonly #apply = (key: StoreKey, operation: ValueOperation, options: ApplyOptions | undefined): Promise<AppliedValue> =>

@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto'
 import { type Change, type ChangeKind, type ChangesPulled, sinceFirst, wholeReply } from '../../actors/feed/feed-protocol.ts'
 import { isToken } from '../../bus/bus.ts'
 import { encodeContext } from '../../model/causal-context.ts'
@@ -26,6 +25,10 @@ export interface ChangesOptions extends AbortOptions {
    * ask for 10 seconds.
    */
   readonly group?: string | undefined
+  /** Where a group begins if it is new: `now`, the default, or `first` for all existing keys. An existing group goes on. */
+  readonly start?: 'now' | 'first' | undefined
+  /** How long a consumer of a group may work on one change. After that the change counts as failed. Default: five minutes. */
+  readonly handlerTimeoutMs?: number | undefined
   /**
    * Called if changes cannot be replayed. All existing keys are then delivered as changes, and `onCurrent` is called. Any key
    * that was not delivered by then no longer exists.
@@ -52,6 +55,8 @@ export interface StoreChange<T, K extends StoreKey = StoreKey> {
   readonly context: string
   /** Whether this change may have been delivered before. */
   readonly repeated: boolean
+  /** How often the group has begun this change, from 1. Without a group it is always 1. */
+  readonly attempt: number
   /** Pass it as `since` to get everything after this change. */
   readonly position: string
 }
@@ -64,6 +69,13 @@ const initialFailuresMax = 4
 
 /** The members of groups that a store has started. They leave their groups when it closes. */
 export type GroupMembers = Set<{ return(): Promise<unknown> }>
+
+/** What a feed needs from its store. */
+export interface ChangeFeedPorts {
+  readonly feeds: FeedCore
+  readonly groupMembers: GroupMembers
+  random(): number
+}
 
 /** The changes of a bucket, for one loop. Created by `Bucket.changes`. */
 export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterableIterator<StoreChange<T, K>> {
@@ -87,8 +99,8 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
   #queueTail: Promise<unknown> = Promise.resolve()
 
   /** @internal */
-  constructor(core: FeedCore, bucket: string, options: ChangesOptions, codec: ValueCodec<T>, members?: GroupMembers) {
-    checkNames(options, ['since', 'prefix', 'group', 'onGap', 'onCurrent', 'signal'])
+  constructor(ports: ChangeFeedPorts, bucket: string, options: ChangesOptions, codec: ValueCodec<T>) {
+    checkNames(options, ['since', 'prefix', 'group', 'start', 'handlerTimeoutMs', 'onGap', 'onCurrent', 'signal'])
     signalOf(options)
     const { since = '', prefix = '', group, onGap, onCurrent } = options
     if (typeof since !== 'string') throw badRequest('since is not a string: pass the position of a change, or first')
@@ -98,13 +110,19 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
       if (callback !== undefined && typeof callback !== 'function') throw badRequest('onGap and onCurrent have to be functions')
     if (group !== undefined && (typeof group !== 'string' || !isToken(group)))
       throw badRequest('group has to be 1 to 64 of A-Z a-z 0-9 _ -')
-    const share = group === undefined ? undefined : { group, member: randomUUID() }
-    this.#reader = new FeedReader(core, { bucket, prefix: Buffer.from(prefix, 'utf8').latin1Slice(), since, share })
+    const random = (): number => ports.random()
+    const share = group === undefined ? undefined : { group, member: randomName(random) }
+    this.#reader = new FeedReader(ports.feeds, random, {
+      bucket,
+      prefix: Buffer.from(prefix, 'utf8').latin1Slice(),
+      since,
+      share
+    })
     this.#waitMs = group === undefined ? waitMs : waitMsOfMember
     this.#options = { ...options }
     this.#bucket = bucket
     this.#codec = codec
-    this.#members = group === undefined ? undefined : members
+    this.#members = group === undefined ? undefined : ports.groupMembers
     this.#position = since === sinceFirst ? '' : since
   }
 
@@ -245,7 +263,12 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
       siblings: shown,
       context,
       repeated: isRepeated,
+      attempt: 1,
       position: this.#position
     }
   }
+}
+
+function randomName(random: () => number): string {
+  return Array.from({ length: 3 }, () => Math.floor(random() * 2 ** 32).toString(36)).join('-')
 }

@@ -1,15 +1,13 @@
 import type { ChangesPulled, FeedShare, PullChanges } from '../../actors/feed/feed-protocol.ts'
 import { type HostView, isReachable } from '../../actors/ring/ring-view.ts'
-import { performance } from '../../bus/real-time.ts'
 import { fault } from '../../model/fault.ts'
 import { pause } from '../../runtime/time/clock.ts'
-import { systemClock } from '../../runtime/time/system-clock.ts'
 import { feedServerAt, knowsLeaving, meetingPlace } from '../feed-place.ts'
 import { errorOf, StoreError } from './errors.ts'
 import type { StoreCore } from './store-core.ts'
 
 /** The part of a client's cluster connection that a feed reader needs. */
-export type FeedCore = Pick<StoreCore, 'ask' | 'isClosed' | 'view'>
+export type FeedCore = Pick<StoreCore, 'ask' | 'clock' | 'isClosed' | 'view'>
 
 export interface FeedTerms {
   readonly bucket: string
@@ -37,6 +35,7 @@ const finalCodes: readonly string[] = ['bad_request', 'unauthorized', 'forbidden
 /** Follows the changes of a bucket. If a host does not answer, the reader continues from the same position on another host. */
 export class FeedReader {
   readonly #core: FeedCore
+  readonly #random: () => number
   readonly #options: FeedTerms
   #since: string
   #host: string | undefined
@@ -51,8 +50,9 @@ export class FeedReader {
   /** Hosts that did not answer, each with the time until which a group avoids it. */
   readonly #avoided = new Map<string, number>()
 
-  constructor(core: FeedCore, options: FeedTerms) {
+  constructor(core: FeedCore, random: () => number, options: FeedTerms) {
     this.#core = core
+    this.#random = random
     this.#options = options
     this.#since = options.since
     this.#host = options.preferredHost
@@ -91,8 +91,8 @@ export class FeedReader {
         if (!(error instanceof StoreError) || finalCodes.includes(error.code) || ++this.#failures >= failuresMax) throw error
         this.#host = undefined
         this.#isFollowing = false
-        if (host !== undefined) this.#avoided.set(host.name, performance.now() + avoidHostMs)
-        await pause(systemClock, Math.min(retryMsMax, retryMsMin * 2 ** this.#failures), signal)
+        if (host !== undefined) this.#avoided.set(host.name, this.#core.clock.now() + avoidHostMs)
+        await pause(this.#core.clock, Math.min(retryMsMax, retryMsMin * 2 ** this.#failures), signal)
       }
     }
     return undefined
@@ -112,14 +112,14 @@ export class FeedReader {
     const reachable = (this.#core.view?.hosts ?? []).filter(isReachable)
     if (this.#options.share !== undefined) return this.#meetingPlace(reachable, this.#options.share.group)
     const same = reachable.find(({ name }) => name === this.#host)
-    const host = same ?? reachable[Math.floor(Math.random() * reachable.length)]
+    const host = same ?? reachable[Math.floor(this.#random() * reachable.length)]
     this.#host = host?.name
     return host
   }
 
   /** All members of a group choose the same host, provided that they see the same hosts. */
   #meetingPlace(reachable: readonly HostView[], group: string): HostView | undefined {
-    const nowMs = performance.now()
+    const nowMs = this.#core.clock.now()
     const answering = reachable.filter(({ name }) => (this.#avoided.get(name) ?? 0) < nowMs)
     return meetingPlace(answering.length > 0 ? answering : reachable, group)
   }

@@ -74,7 +74,7 @@ export function changeRoutes(app: FastifyInstance, { core, settings, log }: KeyD
       streams.add(ended)
       reply.raw.once('close', () => ended.abort())
       try {
-        const reader = new FeedReader(core, { ...feedOptions, preferredHost: host() })
+        const reader = new FeedReader(core, Math.random, { ...feedOptions, preferredHost: host() })
         const first = await reader.next(0, initialFailuresMax, ended.signal)
         if (first === undefined) return reply.hijack()
         await send(openStream(reply), reader, first, ended)

@@ -18,7 +18,7 @@ const begun: ChangesPulled = {
 /** A feed whose host gives these replies, and then none. */
 function feedWith(...replies: (() => Promise<ChangesPulled>)[]): ChangeFeed<unknown> {
   const core = { view, isClosed: false, ask: () => replies.shift()?.() ?? new Promise(() => {}) }
-  return new ChangeFeed(core as unknown as FeedCore, 'b', {}, anyValue)
+  return new ChangeFeed({ feeds: core as unknown as FeedCore, groupMembers: new Set(), random: Math.random }, 'b', {}, anyValue)
 }
 
 t.test('ready(): a loop already waits, and no change comes → resolves once the feed has begun', async t => {

@@ -8,7 +8,7 @@ import { keyOfText, lockBucket } from '../../model/key.ts'
 import { Admin } from '../../ops/admin.ts'
 import { SmallStore } from './small-store.ts'
 
-const idle = { position: 'p', savedMs: 0, members: 0, host: '', startsOver: false }
+const idle = { position: 'p', savedMs: 0, members: 0, host: '', startsOver: false, failing: [], failingCount: 0 }
 const groups: readonly GroupStatus[] = [
   { ...idle, bucket: 'orders', group: 'billing', prefix: Buffer.from('ü-').toString('latin1'), behind: 1, behindMs: 7_000 },
   { ...idle, bucket: 'orders', group: 'billing', prefix: '', behind: 20, behindMs: 9_000 },

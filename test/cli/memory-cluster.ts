@@ -169,7 +169,7 @@ export class MemoryCluster implements Cluster {
         value: versions[0]?.value,
         context
       }
-      yield { ...change, op: versions.length === 0 ? 'delete' : 'put', repeated: false, position: String(position) }
+      yield { ...change, op: versions.length === 0 ? 'delete' : 'put', repeated: false, attempt: 1, position: String(position) }
     }
   }
 
