@@ -60,7 +60,7 @@ const publishersMax = 16_384
 const holesMax = 64
 
 /**
- * Tracks the events that one watch has received from each publisher, by their numbers. It detects duplicates and missing events.
+ * Tracks the events of one bucket that a client has received from each publisher, by their numbers. It detects duplicates and missing events.
  * Time is counted in ticks, so that a process that was suspended does not mistake that for the silence of others.
  */
 export class EventLedger {
@@ -109,7 +109,7 @@ export class EventLedger {
     const publisher = count === undefined ? this.#publishers.get(id) : this.#publisherOf(id, count)
     if (publisher === undefined) return
     if (count !== undefined) this.#expect(publisher, count)
-    // A publisher's first report may describe an interruption during which this watch already missed events.
+    // A publisher's first report may describe an interruption during which this client already missed events.
     const { interruptions: before } = publisher
     const isNew = before === undefined ? interruptedMs > this.#startMs : interruptions > before
     if (isNew) publisher.wasInterrupted ??= { fromMs: publisher.heardMs }

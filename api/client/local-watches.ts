@@ -1,5 +1,6 @@
 import type { Accepted } from '../../actors/coordinator/coordinator-protocol.ts'
 import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf, threadOf } from '../../bus/bus.ts'
+import { queueMicrotask } from '../../bus/real-time.ts'
 import { encodeContext } from '../../model/causal-context.ts'
 import { fault } from '../../model/fault.ts'
 import { bucketOf, keyBytesOf } from '../../model/key.ts'
@@ -24,12 +25,16 @@ interface RelayCount {
   readonly kind: 'relay-count'
   readonly id: number
   readonly count: number
+  /** Missing if the relay is of an earlier release, which would take an addition for the whole list. */
+  readonly takesAdditions?: boolean
 }
 
 /** From a store: the buckets whose events it wants from now on. */
 interface RelayEvents {
   readonly kind: 'relay-events'
   readonly buckets: readonly string[]
+  /** Whether it also wants the buckets that it named before. */
+  readonly isAddition: boolean
   readonly to: Ref<Relayed>
   readonly replyTo: Ref<RelayCount>
 }
@@ -42,7 +47,7 @@ interface EndRelay {
 
 interface Subscription {
   readonly id: number
-  readonly buckets: ReadonlySet<string>
+  readonly buckets: Set<string>
   readonly to: Ref<Relayed>
   count: number
 }
@@ -55,11 +60,13 @@ const eventRelay: Behaviour<Map<ThreadAddress, Subscription>, Accepted | RelayEv
     if (message.kind === 'end-relay') return void subscriptions.delete(message.store)
     if (message.kind === 'relay-events') {
       const store = threadOf(message.to.address)
-      const { id, count } = subscriptions.get(store) ?? { id: context.random(), count: 0 }
+      const { id, count, buckets } = subscriptions.get(store) ?? { id: context.random(), count: 0, buckets: new Set<string>() }
+      if (!message.isAddition) buckets.clear()
+      for (const bucket of message.buckets) buckets.add(bucket)
       subscriptions.delete(store)
       if (subscriptions.size >= limits.embeddedStoresMax) subscriptions.delete(subscriptions.keys().next().value!)
-      subscriptions.set(store, { id, count, buckets: new Set(message.buckets), to: message.to })
-      return context.send(message.replyTo, { kind: 'relay-count', id, count })
+      subscriptions.set(store, { id, count, buckets, to: message.to })
+      return context.send(message.replyTo, { kind: 'relay-count', id, count, takesAdditions: true })
     }
     if (subscriptions.size === 0) return
     for (const subscription of subscriptions.values()) {
@@ -100,6 +107,7 @@ interface Relay {
   readonly to: Ref<Relayed>
   id: number | undefined
   received: number
+  takesAdditions: boolean
 }
 
 /** The watches of a store whose only host is embedded. Like those over NATS, they report missed events. */
@@ -107,7 +115,10 @@ export class LocalWatches {
   readonly #core: StoreCore
   readonly #clock: Clock
   readonly #host: string
-  readonly #watches = new Set<Watch>()
+  /** The watches of each bucket that has any. */
+  readonly #watches = new Map<string, Set<Watch>>()
+  /** Watches that were added in this turn. They share one request to each relay. */
+  #added: Watch[] = []
   readonly #relays: Relay[] = []
   #timer: Cancellable | undefined = undefined
   #hasMissed = false
@@ -120,57 +131,91 @@ export class LocalWatches {
 
   /** Events of a bucket, until the queue ends. */
   add(bucket: string, eventsMax: number, options: WatchOptions): EventQueue<StoreEvent> {
-    const queue = new EventQueue<StoreEvent>(eventsMax, () => this.#watches.delete(watch))
+    const queue = new EventQueue<StoreEvent>(eventsMax, () => this.#remove(watch))
     const watch: Watch = { bucket, options, queue, completeMs: undefined }
-    this.#watches.add(watch)
+    this.#watches.set(bucket, (this.#watches.get(bucket) ?? new Set<Watch>()).add(watch))
     if (this.#core.isClosed) queue.end(errorOf(fault('unavailable', 'the client is closed')))
-    else void this.#subscribe()
+    else if (this.#added.push(watch) === 1) queueMicrotask(() => void this.#subscribeAdded())
     return queue
   }
 
   close(): void {
     this.#timer?.cancel()
-    for (const { queue } of [...this.#watches]) queue.end()
+    this.#added = []
+    for (const { queue } of this.#all()) queue.end()
     for (const { ref, to } of this.#relays.splice(0)) {
       const end: EndRelay = { kind: 'end-relay', store: threadOf(to.address) }
       this.#core.tell(ref, end)
     }
   }
 
+  #all(): Watch[] {
+    return [...this.#watches.values()].flatMap(watches => [...watches])
+  }
+
+  #remove(watch: Watch): void {
+    const watches = this.#watches.get(watch.bucket)!
+    watches.delete(watch)
+    if (watches.size === 0) this.#watches.delete(watch.bucket)
+  }
+
+  /** Names only the buckets of the new watches, so that a start costs the same however many watches there are. */
+  async #subscribeAdded(): Promise<void> {
+    const added = this.#added.splice(0)
+    if (added.length === 0) return
+    const canAdd = this.#relays.length > 0 && this.#relays.every(relay => relay.takesAdditions)
+    if (this.#timer === undefined || !canAdd) return this.#subscribeAll()
+    const buckets = [...new Set(added.map(({ bucket }) => bucket))]
+    const askedMs = this.#clock.wallMs()
+    const areComplete = this.#relays.map(async relay => isComplete(relay, await this.#ask(relay, buckets, true)))
+    // After a failure, the next tick subscribes them.
+    const answers = await Promise.all(areComplete).catch(() => undefined)
+    if (answers === undefined || this.#core.isClosed) return
+    if (answers.includes(false)) return this.#subscribeAll()
+    for (const watch of added) if (watch.completeMs === undefined) this.#confirm(watch, askedMs, false)
+  }
+
   /** Repeats while there are watches, since a relay that restarts forgets its subscription. */
-  async #subscribe(): Promise<void> {
-    const watches = [...this.#watches]
-    const buckets = [...new Set(watches.map(({ bucket }) => bucket))]
+  async #subscribeAll(): Promise<void> {
+    const watches = this.#all()
+    const buckets = [...this.#watches.keys()]
     const askedMs = this.#clock.wallMs()
     this.#timer?.cancel()
-    this.#timer = watches.length === 0 ? undefined : this.#clock.after(tickMs, () => void this.#subscribe())
+    this.#timer = watches.length === 0 ? undefined : this.#clock.after(tickMs, () => void this.#subscribeAll())
     const threads = this.#core.view?.hosts.find(({ name }) => name === this.#host)?.threads ?? 0
     while (this.#relays.length < threads) this.#relays.push(this.#relayOf(this.#relays.length))
-    const answers = await Promise.allSettled(this.#relays.map(relay => this.#ask(relay, buckets)))
+    const answers = await Promise.allSettled(
+      this.#relays.map(async relay => this.#counted(relay, await this.#ask(relay, buckets, false)))
+    )
     if (answers.some(({ status }) => status === 'rejected')) return
     const hasMissed = this.#hasMissed
     this.#hasMissed = false
-    for (const watch of [...this.#watches]) {
-      const { bucket, completeMs, options } = watch
-      if (!watches.includes(watch)) continue
-      watch.completeMs = askedMs
-      if (completeMs === undefined) callBack(() => options.onReady?.())
-      else if (hasMissed) {
-        const times = { from: new Date(completeMs), to: new Date(this.#clock.wallMs()) }
-        callBack(() => options.onGap?.({ bucket, why: 'events-lost', hosts: [this.#host], ...times }))
-      }
+    for (const watch of watches) this.#confirm(watch, askedMs, hasMissed)
+  }
+
+  /** The relays have confirmed that the watch gets all events since `askedMs`. */
+  #confirm(watch: Watch, askedMs: number, hasMissed: boolean): void {
+    const { bucket, completeMs, options } = watch
+    if (this.#watches.get(bucket)?.has(watch) !== true) return
+    watch.completeMs = askedMs
+    if (completeMs === undefined) callBack(() => options.onReady?.())
+    else if (hasMissed) {
+      const times = { from: new Date(completeMs), to: new Date(this.#clock.wallMs()) }
+      callBack(() => options.onGap?.({ bucket, why: 'events-lost', hosts: [this.#host], ...times }))
     }
   }
 
-  /** The reply follows the events that it counts. */
-  async #ask(relay: Relay, buckets: readonly string[]): Promise<void> {
-    const question = { kind: 'relay-events', buckets, to: relay.to }
-    const { id, count } = await this.#core.ask<RelayCount>(relay.ref, question, tickMs)
-    const isSame = id === relay.id
-    if (isSame && count <= relay.received) return
+  #ask({ ref, to }: Relay, buckets: readonly string[], isAddition: boolean): Promise<RelayCount> {
+    const question = { kind: 'relay-events', buckets, isAddition, to }
+    return this.#core.ask<RelayCount>(ref, question, tickMs)
+  }
+
+  #counted(relay: Relay, reply: RelayCount): void {
+    if (isComplete(relay, reply)) return
     if (relay.id !== undefined) this.#hasMissed = true
-    relay.id = id
-    relay.received = count
+    relay.id = reply.id
+    relay.received = reply.count
+    relay.takesAdditions = reply.takesAdditions === true
   }
 
   #relayOf(thread: number): Relay {
@@ -179,7 +224,7 @@ export class LocalWatches {
       // Replies are handled in a later microtask, so events are too: this keeps their order.
       void Promise.resolve().then(() => this.#take(relay, relayed))
     })
-    const relay: Relay = { ref, to, id: undefined, received: 0 }
+    const relay: Relay = { ref, to, id: undefined, received: 0, takesAdditions: false }
     return relay
   }
 
@@ -190,6 +235,11 @@ export class LocalWatches {
     const contentType = op === 'put' ? type : undefined
     const fields = op === 'put' ? { op, content_type: type, context } : { op, context }
     const event = { bucket, key: textOfKey(bytes) ?? Uint8Array.from(bytes), op, contentType, context, fields }
-    for (const watch of [...this.#watches]) if (watch.bucket === bucket) watch.queue.push(event)
+    for (const { queue } of this.#watches.get(bucket) ?? []) queue.push(event)
   }
+}
+
+/** Whether the relay has kept the subscription, and all its events have arrived. A reply follows the events that it counts. */
+function isComplete(relay: Relay, { id, count }: RelayCount): boolean {
+  return id === relay.id && count <= relay.received
 }
