@@ -32,3 +32,17 @@ export function keyBytesOf(text: string, encoding: KeyEncoding): Buffer | Fault 
 export function textOfKey(bytes: Buffer): string | undefined {
   return isUtf8(bytes) ? bytes.toString('utf8') : undefined
 }
+
+export const base64Mark = 'base64:'
+
+/**
+ * Prints a key on one line, in a form that commands accept as KEY: usually its text. The form is `base64:…` if the key is not
+ * text, contains control characters or line breaks, begins or ends with white space, or begins with `base64:`.
+ */
+export function keyLine(key: Uint8Array): string {
+  const bytes = Buffer.from(key.buffer, key.byteOffset, key.byteLength)
+  const text = textOfKey(bytes)
+  const isPlain =
+    text !== undefined && text.trim() === text && !text.startsWith(base64Mark) && !/[\p{Cc}\u2028\u2029]/u.test(text)
+  return isPlain ? text : base64Mark + bytes.toString('base64')
+}

@@ -164,9 +164,9 @@ const watch = grouped('Watch', [
   },
   {
     name: 'groups',
-    needs: { list: 'admin.groups', reset: 'admin.group-reset', remove: 'admin.group-remove' },
+    needs: { list: 'admin.groups', skip: 'admin.group-skip', reset: 'admin.group-reset', remove: 'admin.group-remove' },
     takesData: true,
-    summary: 'show how far consumer groups are behind; reset or remove one',
+    summary: 'show how far consumer groups are behind; skip a failing key, reset or remove',
     load: () => import('./commands/groups.ts')
   },
   {

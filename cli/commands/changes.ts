@@ -5,7 +5,8 @@ import { printable } from '../../api/wording.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, bucketOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
 import { painted, type Terminal } from '../terminal.ts'
-import { shownKey, bytesOfKey, keyLine } from '../text/pair-text.ts'
+import { keyLine } from '../../api/key-text.ts'
+import { shownKey, bytesOfKey } from '../text/pair-text.ts'
 
 interface Flags extends ConnectionFlags {
   readonly bucket: string

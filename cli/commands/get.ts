@@ -13,7 +13,8 @@ import {
 } from '../options.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 import { throwFailures } from '../text/key-replies.ts'
-import { shownKey, keyLine } from '../text/pair-text.ts'
+import { keyLine } from '../../api/key-text.ts'
+import { shownKey } from '../text/pair-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
 interface Flags extends DataFlags, KeyFlags {

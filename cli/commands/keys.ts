@@ -5,7 +5,8 @@ import { interruptible, until } from '../interruption.ts'
 import { bucketOption, keyOfArgument, wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { gapSentence, keyPages, pageTimeoutMsDefault } from '../pairs/key-pages.ts'
 import { painted, type Terminal } from '../terminal.ts'
-import { shownKey, keyLine } from '../text/pair-text.ts'
+import { keyLine } from '../../api/key-text.ts'
+import { shownKey } from '../text/pair-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
 interface Flags extends AdminFlags {

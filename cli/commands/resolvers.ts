@@ -6,7 +6,8 @@ import { mergeTimeoutMsDefault, mergeTimeoutMsMax } from '../../api/client/merge
 import type { MergeTrial } from '../../api/client/merge-trial.ts'
 import { addConnectionOptions, bucketOption, type ConnectionFlags, wholeOption, withCluster } from '../options.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
-import { shownKey, bytesOfKey, keyLine } from '../text/pair-text.ts'
+import { keyLine } from '../../api/key-text.ts'
+import { shownKey, bytesOfKey } from '../text/pair-text.ts'
 
 interface Flags extends ConnectionFlags {
   readonly bucket: string

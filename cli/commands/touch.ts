@@ -12,7 +12,8 @@ import {
   withCluster
 } from '../options.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
-import { keyLine, shownKey } from '../text/pair-text.ts'
+import { keyLine } from '../../api/key-text.ts'
+import { shownKey } from '../text/pair-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
 interface Flags extends DataFlags, KeyFlags {

@@ -4,7 +4,8 @@ import { textOfBytes } from '../../api/json-value.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, bucketOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
 import { painted, type Terminal } from '../terminal.ts'
-import { shownKey, keyLine } from '../text/pair-text.ts'
+import { keyLine } from '../../api/key-text.ts'
+import { shownKey } from '../text/pair-text.ts'
 
 interface Flags extends ConnectionFlags {
   readonly bucket: string

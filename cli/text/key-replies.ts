@@ -1,6 +1,6 @@
 import type { Cluster, Stored } from '../connection/cluster.ts'
 import { type Terminal, CommandFailure } from '../terminal.ts'
-import { keyLine } from './pair-text.ts'
+import { keyLine } from '../../api/key-text.ts'
 import { jsonLine } from './silent-host.ts'
 
 /** Reports a successful write: the whole reply with `--json`, otherwise only its receipt. */

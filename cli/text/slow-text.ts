@@ -2,7 +2,7 @@ import { printable } from '../../api/wording.ts'
 import type { SlowRequestShown, SlowShown, SpanShown } from '../../ops/slow/slow.ts'
 import { longestStep, noteOf, stepText } from '../../ops/slow/slow-words.ts'
 import { painted, type Terminal } from '../terminal.ts'
-import { keyLine } from './pair-text.ts'
+import { keyLine } from '../../api/key-text.ts'
 import { tableOf } from './table.ts'
 import { labelled } from './wrapping.ts'
 

@@ -1,7 +1,8 @@
 import { useState } from 'preact/hooks'
-import { effectOfRemoval, effectOfReset, groupText, stateOfGroup } from '../../ops/groups/group-words.ts'
-import type { GroupShown, GroupsShown } from '../../ops/groups/groups.ts'
+import { effectOfRemoval, effectOfReset, effectOfSkip, groupText, stateOfGroup } from '../../ops/groups/group-words.ts'
+import type { FailingKeyShown, GroupShown, GroupsShown } from '../../ops/groups/groups.ts'
 import type { LockShown, LocksShown } from '../../ops/locks/locks.ts'
+import { encodedKeyOf, shownKey } from '../model/key-name.ts'
 import { mayOperate, mayUse } from '../model/rights.ts'
 import { counted, durationText, oneLine } from '../model/text.ts'
 import { Card, Empty } from '../parts/card.tsx'
@@ -28,7 +29,7 @@ const groupColumns: readonly SortedColumn<GroupShown>[] = [
     )
   },
   { heading: 'Consumers', kind: 'wide number', by: ({ consumers }) => consumers, cell: ({ consumers }) => consumers },
-  { heading: 'Behind', kind: 'number', by: ({ behind }) => behind, cell: ({ behind }) => counted(behind, 'write') },
+  { heading: 'Behind', kind: 'number', by: ({ behind }) => behind, cell: ({ behind }) => counted(behind, 'key') },
   {
     heading: 'Oldest',
     kind: 'wide number',
@@ -38,6 +39,20 @@ const groupColumns: readonly SortedColumn<GroupShown>[] = [
   { heading: 'Host', kind: 'wide', by: ({ host }) => host ?? '', cell: ({ host }) => host }
 ]
 const actionColumn: SortedColumn<GroupShown> = { heading: 'Actions', cell: group => <Actions group={group} /> }
+
+interface FailingRow extends FailingKeyShown {
+  readonly group: GroupShown
+  /** The key in base64url. */
+  readonly encoded: string
+}
+
+const failingColumns: readonly SortedColumn<FailingRow>[] = [
+  { heading: 'Key', by: ({ encoded }) => shownKey(encoded), cell: ({ encoded }) => <code>{shownKey(encoded)}</code> },
+  { heading: 'Group', by: ({ group }) => groupText(group), cell: ({ group }) => oneLine(groupText(group)) },
+  { heading: 'Attempts', kind: 'wide number', by: ({ attempts }) => attempts, cell: ({ attempts }) => attempts },
+  { heading: 'Failing for', kind: 'wide number', by: row => row.age_ms, cell: row => durationText(row.age_ms) }
+]
+const skipColumn: SortedColumn<FailingRow> = { heading: 'Actions', cell: row => <Skip row={row} /> }
 
 const lockColumns: readonly SortedColumn<LockShown>[] = [
   { heading: 'Lock', by: ({ name }) => name, cell: ({ name }) => oneLine(name) },
@@ -64,19 +79,79 @@ function Groups() {
   const columns = mayOperate(useRights()) ? [...groupColumns, actionColumn] : groupColumns
   const groups = poll.value?.groups.toSorted((one, other) => Number(isLagging(other)) - Number(isLagging(one)))
   return (
-    <Card title="Consumer groups">
-      <PollNote poll={poll} what="the groups" />
-      {groups?.length === 0 ? (
-        <Empty title="There are no groups to show.">A group appears when its first consumer asks for changes.</Empty>
-      ) : (
-        groups && <SortedTable columns={columns} rows={groups} keyOf={groupText} noun="group" first={25} />
+    <>
+      <Card title="Consumer groups">
+        <PollNote poll={poll} what="the groups" />
+        {groups?.length === 0 ? (
+          <Empty title="There are no groups to show.">A group appears when its first consumer asks for changes.</Empty>
+        ) : (
+          groups && <SortedTable columns={columns} rows={groups} keyOf={groupText} noun="group" first={25} />
+        )}
+      </Card>
+      <FailingKeys groups={groups ?? []} />
+    </>
+  )
+}
+
+function isLagging(group: GroupShown): boolean {
+  const state = stateOfGroup(group)
+  return state === 'no consumers' ? group.behind > 0 : state !== 'keeps up'
+}
+
+function FailingKeys({ groups }: { readonly groups: readonly GroupShown[] }) {
+  const columns = mayOperate(useRights()) ? [...failingColumns, skipColumn] : failingColumns
+  const rows = groups.flatMap(group => (group.failing ?? []).map(each => ({ group, encoded: encodedKeyOf(each), ...each })))
+  const count = groups.reduce((sum, { failing_count: keys = 0 }) => sum + keys, 0)
+  if (count === 0) return null
+  return (
+    <Card title="Failing keys">
+      <p class="muted">A consumer began these changes and did not confirm them. They come again; other keys are not held back.</p>
+      {rows.length > 0 && (
+        <SortedTable
+          columns={columns}
+          rows={rows}
+          keyOf={row => `${row.encoded} ${groupText(row.group)}`}
+          noun="key"
+          first={25}
+        />
+      )}
+      {count > rows.length && (
+        <p class="muted">
+          Not shown: {counted(count - rows.length, 'key')}. The list has the oldest of each group that your grants cover.
+        </p>
       )}
     </Card>
   )
 }
 
-function isLagging(group: GroupShown): boolean {
-  return group.starts_over || (group.behind > 0 && stateOfGroup(group) !== 'keeps up')
+function Skip({ row: { group, encoded } }: { readonly row: FailingRow }) {
+  const { bucket, prefix } = group
+  if (!mayUse(useRights(), 'reads', bucket, prefix)) return <span class="muted">needs a grant</span>
+  return (
+    <div class="row-actions">
+      <ConfirmButton
+        isDanger
+        label="Skip"
+        title="Skip this change?"
+        act={() => change(group, 'POST', '/skip', { key_base64: encoded })}
+      >
+        <p>
+          The group {oneLine(groupText(group))} gives up on the failing change of <code>{shownKey(encoded)}</code>.
+        </p>
+        <p>{effectOfSkip}</p>
+      </ConfirmButton>
+    </div>
+  )
+}
+
+async function change(
+  { bucket, group, prefix }: GroupShown,
+  method: 'POST' | 'DELETE',
+  rest: string,
+  query: Readonly<Record<string, string>> = {}
+): Promise<void> {
+  await ask(`api/v1/buckets/${bucket}/groups/${group}${rest}?${new URLSearchParams({ prefix, ...query })}`, { method, timeoutMs })
+  refresh(groupsPath)
 }
 
 function State({ group }: { readonly group: GroupShown }) {
@@ -88,13 +163,9 @@ function Actions({ group }: { readonly group: GroupShown }) {
   const [to, setTo] = useState('first')
   if (!mayUse(useRights(), 'reads', bucket, prefix)) return <span class="muted">needs a grant</span>
   const name = oneLine(groupText(group))
-  const change = async (method: 'POST' | 'DELETE', rest: string, query: Readonly<Record<string, string>>): Promise<void> => {
-    await ask(`api/v1/buckets/${bucket}/groups/${group.group}${rest}?${new URLSearchParams(query)}`, { method, timeoutMs })
-    refresh(groupsPath)
-  }
   return (
     <div class="row-actions">
-      <ConfirmButton label="Reset" title={`Reset ${name}?`} act={() => change('POST', '/reset', { prefix, to })}>
+      <ConfirmButton label="Reset" title={`Reset ${name}?`} act={() => change(group, 'POST', '/reset', { to })}>
         <label>
           Continue from
           <select value={to} onChange={event => setTo(event.currentTarget.value)}>
@@ -104,8 +175,8 @@ function Actions({ group }: { readonly group: GroupShown }) {
         </label>
         <p class={to === 'now' ? 'failure' : ''}>{effectOfReset(to)}</p>
       </ConfirmButton>
-      {consumers === 0 && (
-        <ConfirmButton isDanger label="Remove" title={`Remove ${name}?`} act={() => change('DELETE', '', { prefix })}>
+      {consumers === 0 && stateOfGroup(group) !== 'failing' && (
+        <ConfirmButton isDanger label="Remove" title={`Remove ${name}?`} act={() => change(group, 'DELETE', '')}>
           <p>{effectOfRemoval}</p>
         </ConfirmButton>
       )}

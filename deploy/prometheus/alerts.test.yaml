@@ -223,4 +223,24 @@ tests:
           - exp_labels: { severity: warning, bucket: orders, group: billing }
             exp_annotations:
               summary: The group billing of orders is 12m 0s behind
-              do: Start or add consumers; `carillon groups` shows them. Remove the group if it is no longer used.
+              do: See in `carillon groups` whether a key fails. If none does, start or add consumers, or remove a group that is no longer used.
+
+  - name: a key that keeps failing, one whose name Prometheus may not read, and one that fails briefly
+    interval: 1m
+    input_series:
+      - { series: 'carillon_group_failing_seconds{instance="a",bucket="orders",group="mail",key="o-17"}', values: 0+60x6 stale }
+      - { series: 'carillon_group_failing_seconds{instance="a",bucket="_others",group="_others"}', values: 0+60x6 stale }
+      - { series: 'carillon_group_failing_seconds{instance="a",bucket="orders",group="index",key="o-3"}', values: _x3 0+60x2 stale }
+    alert_rule_test:
+      - alertname: CarillonGroupKeyFails
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, bucket: orders, group: mail, key: o-17 }
+            exp_annotations:
+              summary: The key o-17 has been failing in the group mail of orders for 5m 0s
+              do: Fix the consumer, or give up on the change with `carillon groups skip`. `carillon groups` names the failing keys.
+          - exp_labels: { severity: warning, bucket: _others, group: _others }
+            exp_annotations:
+              summary: A key has been failing in the group _others of _others for 5m 0s
+              do: Fix the consumer, or give up on the change with `carillon groups skip`. `carillon groups` names the failing keys.
+      - { alertname: CarillonGroupKeyFails, eval_time: 8m, exp_alerts: [] }

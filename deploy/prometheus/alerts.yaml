@@ -136,7 +136,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The group {{ $labels.group }} of {{ $labels.bucket }} is {{ $value | humanizeDuration }} behind
-          do: Start or add consumers; `carillon groups` shows them. Remove the group if it is no longer used.
+          do: See in `carillon groups` whether a key fails. If none does, start or add consumers, or remove a group that is no longer used.
+
+      # The label `key` is set only if the grants of Prometheus' user cover that key.
+      - alert: CarillonGroupKeyFails
+        expr: max by (job, bucket, group, key) (carillon_group_failing_seconds) > 120
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            {{ if $labels.key }}The key {{ $labels.key }}{{ else }}A key{{ end }} has been failing in the group
+            {{ $labels.group }} of {{ $labels.bucket }} for {{ $value | humanizeDuration }}
+          do: Fix the consumer, or give up on the change with `carillon groups skip`. `carillon groups` names the failing keys.
 
       - alert: CarillonGroupStartsOver
         expr: max by (job, bucket, group) (carillon_group_starts_over) == 1

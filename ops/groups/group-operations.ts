@@ -1,4 +1,6 @@
+import { failingListedMax } from '../../actors/feed/group-protocol.ts'
 import { bucketName } from '../buckets/bucket-operations.ts'
+import { keyOfMembers } from '../keys/key-operations.ts'
 import { operation } from '../operation.ts'
 import { parameter } from '../parameter.ts'
 import { json, schema } from '../schema.ts'
@@ -11,10 +13,11 @@ const naming = {
   prefix: parameter.text('The prefix that its consumers follow; default: none')
 }
 const named = { bucket: text(), group: text(), prefix: text() }
+const shownKey = { key: text(), key_base64: text('Instead of key, if it is not text') }
 
 export const groupOperations = {
   groups: operation({
-    summary: 'The consumer groups that the caller may see, and how far each is behind',
+    summary: 'The consumer groups that the caller may see, how far each is behind, and its failing keys',
     route: 'GET /api/v1/groups',
     tag: 'buckets',
     right: 'reader',
@@ -25,8 +28,13 @@ export const groupOperations = {
         ...named,
         consumers: whole(),
         host: orNull(text('The host that serves the consumers')),
-        behind: whole('About how many writes are not confirmed'),
-        behind_ms: whole('Age of the oldest of them'),
+        behind: whole('About how many changed keys are not confirmed'),
+        behind_ms: whole('Age of the oldest of these changes'),
+        failing_count: whole('Keys whose change a consumer began and did not confirm'),
+        failing: objects(
+          { ...shownKey, attempts: whole('Attempts that have failed'), age_ms: whole('Time since the first of them') },
+          `The ${failingListedMax} that have been failing for longest, if the caller may read them`
+        ),
         starts_over: flag('Whether the group gets all existing keys again'),
         position: text('All changes before it are confirmed')
       })
@@ -44,6 +52,18 @@ export const groupOperations = {
     reply: json('The group', named),
     errors: [400, 404, 503],
     handle: (admin, { bucket, group, prefix = '', to }) => admin.groups.reset({ bucket, group, prefix }, to)
+  }),
+  'group-skip': operation({
+    summary: 'Give up on the failing change of one key in a consumer group',
+    route: 'POST /api/v1/buckets/:bucket/groups/:group/skip',
+    tag: 'buckets',
+    right: 'group',
+    effect: 'changes',
+    parameters: { ...naming, key: parameter.text('The whole key'), key_base64: parameter.text('Instead of key: its bytes') },
+    reply: json('The group and the key', { ...named, ...shownKey }),
+    errors: [400, 404, 503],
+    handle: (admin, { bucket, group, prefix = '', key, key_base64: encoded }) =>
+      admin.groups.skip({ bucket, group, prefix }, keyOfMembers(key, encoded))
   }),
   'group-remove': operation({
     summary: 'Remove a consumer group that has no consumers',

@@ -4,8 +4,9 @@ import { isReachable } from '../../actors/ring/ring-view.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { isToken, refTo, threadAddressOf } from '../../bus/bus.ts'
-import { type Access, knowsKeys } from '../../model/access/access.ts'
-import { bucketFault } from '../../model/key.ts'
+import { type Access, knowsKeys, mayUse } from '../../model/access/access.ts'
+import { bucketFault, keyFault } from '../../model/key.ts'
+import { textOfKey } from '../../api/key-text.ts'
 import { keyPartOf } from '../../api/request-members.ts'
 import { groupMetrics } from './group-metrics.ts'
 
@@ -17,13 +18,29 @@ export interface NamedGroup {
   readonly prefix: string
 }
 
+/** A key as text, or as base64 if it is not UTF-8. */
+export interface KeyShown {
+  readonly key?: string
+  readonly key_base64?: string
+}
+
+export interface FailingKeyShown extends KeyShown {
+  /** Attempts that have failed, and the time since the first of them. */
+  readonly attempts: number
+  readonly age_ms: number
+}
+
 export interface GroupShown extends NamedGroup {
   readonly consumers: number
   /** The host that serves the consumers; null if there are none. */
   readonly host: string | null
-  /** About how many writes are not confirmed, and the age of the oldest. */
+  /** About how many changed keys are not confirmed, and the age of the oldest change. */
   readonly behind: number
   readonly behind_ms: number
+  /** Number of keys whose change fails. Hosts of earlier releases send neither this nor `failing`. */
+  readonly failing_count?: number
+  /** Those that have been failing for longest, if the caller may read them. */
+  readonly failing?: readonly FailingKeyShown[]
   /** Whether it gets all existing keys again, which `behind` does not count. */
   readonly starts_over: boolean
   readonly position: string
@@ -55,7 +72,8 @@ export class GroupAdmin {
   async list(access: Access, bucket: string | undefined): Promise<GroupsShown> {
     if (bucket !== undefined) checkBucket(bucket)
     const { groups } = await this.#measure()
-    return { groups: groups.filter(each => (bucket ?? each.bucket) === each.bucket && knowsGroup(access, each)).map(groupShown) }
+    const known = groups.filter(each => (bucket ?? each.bucket) === each.bucket && knowsGroup(access, each))
+    return { groups: known.map(each => groupShown(access, each)) }
   }
 
   /** @param to `now`, `first` or a position */
@@ -64,6 +82,13 @@ export class GroupAdmin {
     if (to === '') throw badRequest('"to" is empty: expected now, first or a position')
     await this.#change({ kind: 'reset-group', to, ...checkedName(named) })
     return named
+  }
+
+  async skip(named: NamedGroup, key: Buffer): Promise<NamedGroup & KeyShown> {
+    const wrong = keyFault(key.length)
+    if (wrong !== undefined) throw errorOf(wrong)
+    await this.#change({ kind: 'skip-group-key', key: key.toString('latin1'), ...checkedName(named) })
+    return { ...named, ...keyShown(key) }
   }
 
   async remove(named: NamedGroup): Promise<NamedGroup> {
@@ -82,7 +107,11 @@ export class GroupAdmin {
       () => (this.#measured = undefined)
     )
     await Promise.race([measured, this.#core.pause(metricsWaitMs)])
-    return groupMetrics(this.#measured, group => knowsGroup(access, group))
+    return groupMetrics(
+      this.#measured,
+      group => knowsGroup(access, group),
+      (group, { key }) => mayRead(access, group, key)
+    )
   }
 
   #measure(): Promise<GroupsListed> {
@@ -103,6 +132,16 @@ function knowsGroup(access: Access, { bucket, prefix }: GroupName): boolean {
   return knowsKeys(access, `${bucket}\0${prefix}`)
 }
 
+/** An operator sees every group, but only the keys that its grants cover. */
+function mayRead(access: Access, { bucket }: GroupName, key: string): boolean {
+  return mayUse(access, 'read', `${bucket}\0${key}`)
+}
+
+function keyShown(bytes: Buffer): KeyShown {
+  const key = textOfKey(bytes)
+  return key === undefined ? { key_base64: bytes.toString('base64') } : { key }
+}
+
 function checkBucket(bucket: string): void {
   const wrong = bucketFault(bucket)
   if (wrong !== undefined) throw errorOf(wrong)
@@ -114,7 +153,8 @@ function checkedName({ bucket, group, prefix }: NamedGroup): GroupName {
   return { bucket, group, prefix: keyPartOf({ prefix }, 'prefix')!.toString('latin1') }
 }
 
-function groupShown({ bucket, group, prefix, members, host, behind, behindMs, startsOver, position }: GroupStatus): GroupShown {
+function groupShown(access: Access, status: GroupStatus): GroupShown {
+  const { bucket, group, prefix, members, host, behind, behindMs, failing, failingCount, startsOver, position } = status
   return {
     bucket,
     group,
@@ -123,6 +163,14 @@ function groupShown({ bucket, group, prefix, members, host, behind, behindMs, st
     host: host === '' ? null : host,
     behind,
     behind_ms: Math.round(behindMs),
+    failing_count: failingCount,
+    failing: failing
+      .filter(({ key }) => mayRead(access, status, key))
+      .map(({ key, attempts, ageMs }) => ({
+        ...keyShown(Buffer.from(key, 'latin1')),
+        attempts,
+        age_ms: Math.round(ageMs)
+      })),
     starts_over: startsOver,
     position
   }

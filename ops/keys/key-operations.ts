@@ -12,7 +12,8 @@ import { json, schema } from '../schema.ts'
 const { text, whole, number, flag, choice, orNull } = schema
 const anyList = { type: 'array' }
 
-function keyOfMembers(key: string | undefined, encoded: string | undefined): Buffer {
+/** The key of a request, given as text or as bytes. @throws {BadRequest} */
+export function keyOfMembers(key: string | undefined, encoded: string | undefined): Buffer {
   if ((key === undefined) === (encoded === undefined))
     throw badRequest('the request needs either "key" or "key_base64": send one of them')
   return key === undefined ? base64BytesOf(encoded!, 'key_base64') : valid(keyBytesOf(key, 'utf8'))

@@ -49,6 +49,42 @@ t.test('groups: a user with a grant for a prefix → sees only its group, and th
     await t.rejects(admin.groups.remove({ ...named, ...wrong }), BadRequest)
 })
 
+t.test('groups: failing keys → named only under a grant, in the list and in one bounded label', async t => {
+  const store = new SmallStore(undefined, undefined, 30_000)
+  t.teardown(() => store.close())
+  const failing = (...keys: string[]) => ({
+    failing: keys.map((key, at) => ({ key, attempts: 3 - at, ageMs: 5_000 - at * 1_000 })),
+    failingCount: 12
+  })
+  const long = Buffer.from(`"${'ü'.repeat(200)}`).toString('latin1')
+  store.groups = [
+    { ...groups[1]!, ...failing('\xff\0', 'eu-1') },
+    { ...groups[2]!, ...failing(long) }
+  ]
+  const named = async (access: Access) => {
+    const [group] = (await store.admin.groups.list(access, 'orders')).groups
+    return [group?.failing_count, group?.failing]
+  }
+  const [bytes, text] = [
+    { key_base64: '/wA=', attempts: 3, age_ms: 5_000 },
+    { key: 'eu-1', attempts: 2, age_ms: 4_000 }
+  ]
+  t.strictSame(await named(readerOf('orders', '')), [12, [bytes, text]])
+  t.strictSame(await named(accessOf('o', 'operator', [{ bucket: 'orders', prefix: 'eu-' }])), [12, [text]])
+  t.strictSame(await named(operator), [12, []])
+
+  const series = async (access: Access) => (await store.admin.metrics(access)).match(/(?<=^carillon_group_failing_).*/gm)
+  t.same(await series(readerOf('orders', '')), [
+    'keys{bucket="orders",group="billing"} 12',
+    'keys{bucket="_others",group="_others"} 12',
+    'seconds{key="base64:/wA=",bucket="orders",group="billing"} 5',
+    'seconds{bucket="_others",group="_others"} 5'
+  ])
+  t.notMatch(String(await series(operator)), 'key=')
+  t.equal((await series(fullAccess))?.at(-1), `seconds{key="\\"${'ü'.repeat(98)}…",bucket="staff",group="payroll"} 5`)
+  await t.rejects(store.admin.groups.skip({ bucket: 'orders', group: 'billing', prefix: '' }, Buffer.alloc(0)), BadRequest)
+})
+
 t.test('locks: held, released and abandoned ones → only the held are listed and counted', async t => {
   const store = await testStore()
   t.teardown(() => store.close())

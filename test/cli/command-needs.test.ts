@@ -38,6 +38,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   audit: [],
   'groups list': [],
   'groups reset': ['g', '--to', 'now', '-y', '-p', 'eu-', ...inBucket],
+  'groups skip': ['g', 'eu-1', '-y', '-p', 'eu-', ...inBucket],
   'groups remove': ['g', '-y', '-p', 'eu-', ...inBucket],
   locks: [],
   hosts: [],

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { keyLine, keyOfLine } from '../../cli/text/pair-text.ts'
+import { keyLine } from '../../api/key-text.ts'
+import { keyOfLine } from '../../cli/text/pair-text.ts'
 import { limits } from '../../model/limits.ts'
 import fc from '../properties.ts'
 import { MemoryCluster, putBlind } from './memory-cluster.ts'

@@ -134,6 +134,8 @@ const replies: Readonly<Record<string, unknown>> = {
         consumers: 12,
         behind: 1_234_567,
         behind_ms: 1e8,
+        failing_count: 12,
+        failing: [{ key: 'eu-central-1/invoice-4711', attempts: 1_234, age_ms: 1e8 }],
         host: names[0]
       }
     ]
@@ -202,7 +204,7 @@ const cases: readonly (readonly [words: readonly string[], kept: readonly string
     ['billing-service-in-production-01', 'shop', 'carts:eu-central-1']
   ],
   [['plan'], allHosts],
-  [['groups'], ['billing-eu', '1234567', names[0]]],
+  [['groups'], ['billing-eu', '1234567', names[0], 'eu-central-1/invoice-4711']],
   [['locks'], ['nightly-report-of-the-shop', '1d4b4acf9bf1']],
   [
     ['explain', 'user:1'],
