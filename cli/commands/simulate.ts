@@ -37,6 +37,7 @@ interface Flags {
   readonly workload: readonly WorkloadChoice[]
   readonly acts?: readonly ActKind[]
   readonly course?: CourseName
+  readonly consumers?: boolean
   readonly threads: number
   readonly scenario?: string
   readonly shrink?: boolean
@@ -68,6 +69,8 @@ The exit status is 1 if an invariant was violated, or if a replay differs.
 [{invariant, at_ms, key, text}]}. undecided counts keys of consistent buckets whose histories allow too many orders to check; it
 should be 0. --course adds course: {grown_ms, shrunk_ms, under_load}. Many runs print {runs, events, operations, acknowledged,
 undecided, seconds, failures}, and with --course the count under_load.
+
+--consumers --json prints a line for each run: {seed, events, writes, calls, gaps, trace_hash, violations}.
 
 --replay --json prints {host, release, began, seconds, ended, steps, skipped, differences, crashes, violations,
 first_differences, first_violations, states}.`
@@ -113,6 +116,7 @@ export function define(command: Command, terminal: Terminal): void {
         'resize: two hosts join and two leave during the faults; one run in four has no faults'
       ).choices(courseNames)
     )
+    .option('--consumers', 'run consumers of feeds and groups instead; the seed draws the hosts, the load and the faults')
     .addOption(wholeOption('--threads <N>', 'runs in parallel', 1, 256).default(availableParallelism(), 'one per core'))
     .addOption(new Option('--scenario <FILE>', 'run a scenario that --shrink printed, instead of one drawn from a seed'))
     .addOption(new Option('--shrink', 'reduce a failing scenario to the smallest that still fails, and print it'))
@@ -122,12 +126,20 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(new Option('--actor <NAME>', 'with --replay: only this actor, with its whole state'))
     .option('--json', 'print JSON')
     .action((flags: Flags) => {
-      if (flags.replay !== undefined)
-        refuseUnused(command, [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink'], 'with --replay')
-      if (flags.scenario !== undefined) refuseUnused(command, drawingFlags, 'with --scenario')
-      if (flags.seeds !== undefined) refuseUnused(command, ['--seed', '--runs'], 'with --seeds')
+      refuseUnusedFlags(command, flags)
       return simulate(terminal, flags)
     })
+}
+
+function refuseUnusedFlags(command: Command, flags: Flags): void {
+  if (flags.replay !== undefined)
+    refuseUnused(command, [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink', '--consumers'], 'with --replay')
+  if (flags.consumers === true) {
+    const drawn = drawingFlags.filter(flag => flag !== '--seed')
+    refuseUnused(command, [...drawn, '--threads', '--scenario', '--shrink'], 'with --consumers')
+  }
+  if (flags.scenario !== undefined) refuseUnused(command, drawingFlags, 'with --scenario')
+  if (flags.seeds !== undefined) refuseUnused(command, ['--seed', '--runs'], 'with --seeds')
 }
 
 function actsOption(): Option {
@@ -150,6 +162,12 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
   if ((flags.acts ?? []).length > 0 && flags.datacenters > 1)
     throw new UsageError('--acts supports a single datacenter: remove --datacenters')
   const seed = flags.seed ?? systemRandom().below(seedDrawn)
+  if (flags.consumers === true) {
+    const [from, to] = flags.seeds ?? [seed, seed + (flags.runs ?? 1) - 1]
+    if (flags.trace !== undefined && to > from) throw new UsageError('--trace works with a single run: give only --seed')
+    const { simulateConsumers } = await import('../consumer-simulation.ts')
+    return simulateConsumers(terminal, [from, to], flags)
+  }
   if (flags.seeds !== undefined || flags.runs !== undefined) return simulateMany(terminal, flags, seed)
   const scenario = flags.scenario === undefined ? drawScenario(optionsOf(flags, seed)) : await scenarioOf(flags.scenario)
   const outcome = await runTraced(scenario, flags)

@@ -1,0 +1,109 @@
+import { type ConsumerWorld, promised } from './consumer-world.ts'
+import type { Call, Follower } from './follower.ts'
+import type { WriteLedger } from './write-ledger.ts'
+
+/** A host's time for a call begins a little before the handler does. */
+const transitMs = 100
+/** Times that a consumer may handle a value without any failure: the snapshot and the list can both have it. */
+const timesUsual = 2
+
+export function callText({ process, change, versions, begunMs }: Call): string {
+  return `${process.name} began ${change.op} ${change.key} [${versions.join()}] at ${(begunMs / 1000).toFixed(3)}`
+}
+
+/** Checks each call of a follower as it begins, against the earlier calls for its key. */
+export class CallCheck {
+  readonly #world: ConsumerWorld
+  readonly #ledger: WriteLedger
+  readonly #follower: Follower
+  /** Repeated calls for old keys that no write has changed. */
+  #oldRepeated = 0
+
+  constructor(world: ConsumerWorld, ledger: WriteLedger, follower: Follower) {
+    this.#world = world
+    this.#ledger = ledger
+    this.#follower = follower
+  }
+
+  begun(call: Call): void {
+    const earlier = this.#follower.calls.get(call.change.key)!.slice(0, -1)
+    const same = earlier.filter(({ change }) => change.op === 'put' && isSame(change, call.change))
+    this.#checkAlone(call, earlier)
+    this.#checkOrder(call, earlier)
+    this.#checkRepetition(call, same)
+    this.#checkOldKey(call, earlier)
+    this.#checkAttempt(call, earlier.at(-1))
+  }
+
+  #report(invariant: string, call: Call, text: string): void {
+    const { key } = call.change
+    this.#world.report(invariant, key, `${callText(call)}${text}; ${this.#ledger.textOf(key)}`)
+  }
+
+  #checkAlone(call: Call, earlier: readonly Call[]): void {
+    const { plan, disconnectedUntilMs } = this.#follower
+    const holder = earlier.find(
+      ({ end, begunMs }) =>
+        end === undefined && begunMs > disconnectedUntilMs && call.begunMs - begunMs < plan.handlerTimeoutMs - transitMs
+    )
+    if (holder !== undefined) this.#report(promised.order, call, `, while a call within its time runs: ${callText(holder)}`)
+  }
+
+  #checkOrder(call: Call, earlier: readonly Call[]): void {
+    const { key } = call.change
+    const ledger = this.#ledger
+    if (call.begunMs <= this.#follower.disconnectedUntilMs) return
+    const version = call.versions.at(-1)
+    if (version !== undefined && !ledger.isStrong(key, version)) return
+    const newer = earlier.findLast(({ versions }) => {
+      const before = versions.at(-1)
+      if (before === undefined || !ledger.isStrong(key, before)) return false
+      return version === undefined ? !ledger.mayHaveGone(key, before) : version < before
+    })
+    if (newer !== undefined) return this.#report(promised.order, call, `, which is older than what ${callText(newer)}`)
+    // A value that was seen, and then seen to go, must not come back. Deletes carry no version, so the value has to be the same.
+    const seenAt = earlier.findIndex(({ versions }) => version !== undefined && versions.at(-1) === version)
+    const gone = seenAt < 0 ? undefined : earlier.slice(seenAt).find(({ versions }) => versions.length === 0)
+    if (gone !== undefined && gone.begunMs > this.#follower.disconnectedUntilMs)
+      this.#report(promised.order, call, `, which had gone when ${callText(gone)}`)
+  }
+
+  #checkRepetition(call: Call, same: readonly Call[]): void {
+    const handled = same.filter(({ end }) => end?.how === 'handled')
+    const last = handled.at(-1)
+    if (last === undefined) return
+    if (!call.change.repeated) this.#report(promised.repetition, call, ` without the mark \`repeated\`, after ${callText(last)}`)
+    const { deaths, gaps, plan, calls } = this.#follower
+    const late = calls.get(call.change.key)!.filter(({ begunMs, end }) => (end?.atMs ?? 0) - begunMs > plan.handlerTimeoutMs)
+    // Each failure may repeat a change once, and a host both ends and returns.
+    const allowed = timesUsual + 2 * this.#world.hostEvents + deaths + gaps + 2 * late.length
+    if (handled.length === allowed) this.#report(promised.repetition, call, `, which was handled ${allowed} times before`)
+  }
+
+  /** Without a gap, a key that has not changed since the feed began is delivered only by `first`. */
+  #checkOldKey(call: Call, earlier: readonly Call[]): void {
+    const { key } = call.change
+    const { plan, gaps } = this.#follower
+    if (gaps > 0 || !key.startsWith('old') || this.#ledger.keys.get(key)!.length > 1) return
+    if (plan.start === 'now') return this.#report(promised.repetition, call, ', which has not changed since the feed began')
+    if (!earlier.some(({ end }) => end?.how === 'handled')) return
+    // A failure during the snapshot repeats a part of it. That adds up to less than the bucket for each failure.
+    const { hostEvents, scenario } = this.#world
+    const allowed = scenario.oldKeys * Math.min(2, 0.5 + hostEvents + this.#follower.deaths)
+    if (this.#oldRepeated++ === allowed)
+      this.#report(promised.repetition, call, `, after ${allowed} other unchanged keys came again`)
+  }
+
+  /** After a handler has thrown, the same change comes with a higher `attempt`, unless hosts have come or gone. */
+  #checkAttempt(call: Call, last: Call | undefined): void {
+    if (!this.#follower.plan.isGroup || last?.end?.how !== 'threw' || last.begunMs < this.#world.calmSinceMs) return
+    const [before, now] = [last.change.attempt, call.change.attempt]
+    if (last.gaps !== call.gaps || !isSame(last.change, call.change)) return
+    if (call.change.op === 'put' && now <= before)
+      this.#report(promised.repetition, call, ` as attempt ${now}, after attempt ${before} threw`)
+  }
+}
+
+function isSame(a: Call['change'], b: Call['change']): boolean {
+  return a.op === b.op && a.context === b.context && a.siblings.length === b.siblings.length
+}

@@ -1,0 +1,126 @@
+import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import type { RingView } from '../../actors/ring/ring-view.ts'
+import { clientDefaults } from '../../api/client/client-options.ts'
+import { errorOf } from '../../api/client/errors.ts'
+import { RingSource } from '../../api/client/ring-source.ts'
+import { Store } from '../../api/client/store.ts'
+import { StoreCore, type StoreCoreOptions } from '../../api/client/store-core.ts'
+import { type Envelope, type Message, type Ref, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
+import { fault } from '../../model/fault.ts'
+import { Admin } from '../../ops/admin.ts'
+import { adminAnswer } from '../../ops/admin-requests.ts'
+import type { Random } from '../../runtime/random.ts'
+import { type Clock, pause } from '../../runtime/time/clock.ts'
+import type { HostClock } from '../../runtime/time/virtual-clock.ts'
+import { pick } from '../operator/act.ts'
+import type { ConsumerWorld } from './consumer-world.ts'
+
+const ringTimeoutMs = 1_000
+
+/** The product's core. It tells the world when a message arrives, and notes the requests of feeds. */
+class WatchedCore extends StoreCore {
+  /** The host that got the last request of a feed. */
+  feedHost = ''
+  /** When the last request of a feed was sent that a host has answered. */
+  feedAnsweredMs = Number.NEGATIVE_INFINITY
+  readonly #reached: () => void
+
+  constructor(options: StoreCoreOptions, reached: () => void) {
+    super(options)
+    this.#reached = reached
+  }
+
+  override async ask<R extends Message>(to: Ref<never>, message: { readonly kind: string }, timeoutMs: number): Promise<R> {
+    if (message.kind !== 'pull-changes') return super.ask(to, message, timeoutMs)
+    const sentMs = this.now()
+    this.feedHost = to.address.slice(0, to.address.indexOf('.'))
+    const reply = await super.ask<R>(to, message, timeoutMs)
+    this.feedAnsweredMs = Math.max(this.feedAnsweredMs, sentMs)
+    return reply
+  }
+
+  override deliver(envelope: Envelope): void {
+    this.#reached()
+    super.deliver(envelope)
+  }
+
+  override unreachable(thread: ThreadAddress, flush?: number): void {
+    this.#reached()
+    super.unreachable(thread, flush)
+  }
+}
+
+/** A program with the product's client, on virtual time and the memory network. */
+export class ClientProcess {
+  readonly name: string
+  readonly store: Store
+  readonly core: WatchedCore
+  readonly clock: Clock
+  readonly dice: Random
+  readonly startedMs: number
+  isAlive = true
+  readonly #world: ConsumerWorld
+  readonly #ownClock: HostClock
+
+  /** @param name unique in the run */
+  constructor(world: ConsumerWorld, name: string) {
+    const { cluster } = world
+    this.name = name
+    this.#world = world
+    this.startedMs = world.nowMs
+    this.#ownClock = cluster.clock.host(name)
+    const clock = (this.clock = world.clockOf(this.#ownClock))
+    this.dice = cluster.random.fork(`program/${name}`)
+    const random = (): number => this.dice.next()
+    const ring = new RingSource(
+      clock,
+      async () => this.ringOf(this.#anyHost()),
+      view => this.core.setView(view)
+    )
+    const onStale = (): void => void ring.refresh().catch(() => {})
+    const bus = cluster.network.bus(threadAddressOf(name, 'api'))
+    const core = (this.core = new WatchedCore({ bus, clock, random, onStale }, world.reachedProgram))
+    const watch = (): never => {
+      throw new Error('simulated hosts publish no events')
+    }
+    const close = (): Promise<void> => {
+      ring.close()
+      return core.close()
+    }
+    const admin = (operation: string, request: unknown): Promise<unknown> => this.#answer(operation, request)
+    this.store = new Store({ core, clock, random, watch, admin, close }, clientDefaults)
+    onStale()
+  }
+
+  /** Never resolves if the process dies first. */
+  pause(ms: number): Promise<void> {
+    return pause(this.clock, ms)
+  }
+
+  /** Like SIGKILL: no timer fires and no message arrives, so none of its promises ever continues. */
+  kill(): void {
+    this.isAlive = false
+    this.#ownClock.end()
+    this.#world.cluster.network.detach(threadAddressOf(this.name, 'api'))
+  }
+
+  /** @throws {StoreError} */
+  async ringOf(host: string): Promise<RingView> {
+    const keeper = ringKeeperOf(threadAddressOf(host, 'system'))
+    return (await this.core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, ringTimeoutMs)).view
+  }
+
+  #anyHost(): string {
+    const { running, cluster } = this.#world
+    const members = running.filter(name => cluster.machine(name).saved !== undefined)
+    if (members.length === 0) throw errorOf(fault('unavailable', 'no host is running: try again in a moment'))
+    return pick(members, this.dice)
+  }
+
+  /** The process stands in for a host's door, which always knows the ring of its host. */
+  async #answer(operation: string, request: unknown): Promise<unknown> {
+    const host = this.#anyHost()
+    this.core.setView(await this.ringOf(host))
+    return JSON.parse(await adminAnswer(new Admin({ core: this.core, host }), operation, Buffer.from(JSON.stringify(request))))
+  }
+}

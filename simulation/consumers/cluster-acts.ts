@@ -1,0 +1,196 @@
+import { StoreError } from '../../api/client/errors.ts'
+import { answered } from '../../ops/host-questions.ts'
+import type { Random } from '../../runtime/random.ts'
+import { hintsOnDisk } from '../hint-check.ts'
+import { pick, shuffled } from '../operator/act.ts'
+import { DeadEnd } from '../operator/way-back.ts'
+import { resizingBuckets } from '../replica-check.ts'
+import { checkRings } from '../ring-check.ts'
+import type { RingViews } from '../ring-observer.ts'
+import type { ClientProcess } from './client-process.ts'
+import type { ConsumerWorld } from './consumer-world.ts'
+import type { Follower } from './follower.ts'
+import type { WriteLedger } from './write-ledger.ts'
+
+const patienceMs = 240_000
+/** Time after the cluster has settled until all consumers have found their host again. */
+const reconnectMs = 10_000
+
+/**
+ * What happens to the hosts. Consumers count as connected throughout, except after a crash of a host that one of their follower
+ * was asking, and after a split of the network. Orderly restarts, joins and leaves excuse nothing.
+ */
+export class ClusterActs {
+  readonly #world: ConsumerWorld
+  readonly #operator: ClientProcess
+  readonly #ledger: WriteLedger
+  readonly #followers: readonly Follower[]
+  readonly #dice: Random
+
+  constructor(world: ConsumerWorld, operator: ClientProcess, ledger: WriteLedger, followers: readonly Follower[]) {
+    this.#world = world
+    this.#operator = operator
+    this.#ledger = ledger
+    this.#followers = followers
+    this.#dice = world.cluster.random.fork('cluster-acts')
+  }
+
+  /** Stops one host in order, or all in turn. */
+  async restart(all: boolean): Promise<void> {
+    const { cluster } = this.#world
+    for (const host of this.#some(all)) {
+      this.#begin(`${host} stops`)
+      cluster.stop(host)
+      await this.#startLater([host])
+    }
+  }
+
+  async kill(all: boolean, losesPower: boolean): Promise<void> {
+    const hosts = this.#some(all)
+    this.#crash(hosts, losesPower)
+    await this.#startLater(hosts)
+  }
+
+  power(): Promise<void> {
+    return this.kill(this.#dice.next() < 0.4, true)
+  }
+
+  async join(): Promise<void> {
+    const { cluster } = this.#world
+    const { name } = cluster.add()
+    this.#begin(`${name} joins`)
+    cluster.start(name)
+    await this.settle()
+  }
+
+  async leave(host = pick(this.#world.hosts, this.#dice)): Promise<void> {
+    const world = this.#world
+    this.#begin(`${host} leaves`)
+    await this.insist(`leave ${host}`, async () => world.cluster.isGone(host) || this.#operator.store.admin('leave', { host }))
+    await this.settle(host)
+  }
+
+  /** A machine dies, and the cluster takes it out by itself. */
+  async heal(): Promise<void> {
+    const [host = ''] = this.#some(false)
+    this.#crash([host], true)
+    this.#world.lost.add(host)
+    this.#world.hasLostDisk = true
+    await this.settle(host)
+  }
+
+  /** A host returns with an empty disk. */
+  async wipe(): Promise<void> {
+    const world = this.#world
+    const [host = ''] = this.#some(false)
+    this.#crash([host], true)
+    world.say(`${host} loses its disk`)
+    world.cluster.wipe(host)
+    world.hasLostDisk = true
+    world.hasLostReplicas ||= world.scenario.n === 1
+    await this.#startLater([host])
+  }
+
+  /** Each host in turn leaves after a new one has joined. */
+  async replaceAll(): Promise<void> {
+    for (const host of this.#world.hosts) {
+      await this.join()
+      await this.leave(host)
+    }
+  }
+
+  /** One host is cut off from the others for a few seconds. Each consumer reaches both sides, or only one. */
+  async partition(): Promise<void> {
+    const world = this.#world
+    const [alone = '', ...others] = shuffled(world.hosts, this.#dice)
+    const sides = [[alone], others]
+    for (const follower of this.#followers) {
+      follower.disconnectedUntilMs = Number.POSITIVE_INFINITY
+      for (const { name } of follower.processes.keys()) sides[this.#dice.below(4)]?.push(name)
+    }
+    this.#begin(`the network splits: ${sides.map(side => side.join(' ')).join(' | ')}`)
+    world.cluster.network.partition(sides)
+    await world.pause(1_000 + this.#dice.next() * 11_000)
+    world.say('the network is whole')
+    world.cluster.network.heal()
+    await this.settle()
+  }
+
+  /** Waits until all hosts are up with the same ring, and no data moves. @param gone a host that has to be out @throws {DeadEnd} */
+  async settle(gone?: string): Promise<void> {
+    const world = this.#world
+    let obstacle: string | undefined
+    const isSettled = async (): Promise<boolean> => (obstacle = await this.#obstacle(gone)) === undefined
+    await world.pause(1_000)
+    if (!(await world.until(isSettled, patienceMs, 1_000)))
+      throw new DeadEnd(`the cluster has not settled after ${patienceMs / 1000} s: ${obstacle}`)
+    world.say('the cluster has settled')
+    world.calmSinceMs = world.nowMs
+    if (world.hasLostReplicas) this.#ledger.doubtAll()
+    for (const follower of this.#followers)
+      follower.disconnectedUntilMs = Math.min(follower.disconnectedUntilMs, world.nowMs + reconnectMs)
+  }
+
+  /** Repeats an idempotent call until it succeeds. @throws {DeadEnd} */
+  async insist<T>(what: string, call: () => Promise<T>): Promise<T> {
+    const world = this.#world
+    for (const endMs = world.nowMs + patienceMs; ; await world.pause(1_000)) {
+      try {
+        return await call()
+      } catch (error) {
+        if (!(error instanceof StoreError)) throw error
+        if (world.nowMs >= endMs) throw new DeadEnd(`${what} still fails after ${patienceMs / 1000} s: ${error.message}`)
+      }
+    }
+  }
+
+  #some(all: boolean): string[] {
+    return shuffled(this.#world.hosts, this.#dice).slice(0, all ? undefined : 1)
+  }
+
+  #begin(text: string): void {
+    this.#world.say(text)
+    this.#world.calmSinceMs = Number.POSITIVE_INFINITY
+    this.#world.hostEvents++
+  }
+
+  #crash(hosts: readonly string[], losesPower: boolean): void {
+    for (const follower of this.#followers)
+      if (follower.plan.isGroup && [...follower.processes.keys()].some(({ core }) => hosts.includes(core.feedHost)))
+        follower.disconnectedUntilMs = Number.POSITIVE_INFINITY
+    for (const host of hosts) {
+      this.#begin(`${host} ${losesPower ? 'loses power' : 'is killed'}`)
+      this.#world.cluster.kill(host, losesPower)
+    }
+  }
+
+  async #startLater(hosts: readonly string[]): Promise<void> {
+    const world = this.#world
+    await world.pause(pick([100, 2_000, 8_000], this.#dice))
+    for (const host of hosts) {
+      world.say(`${host} starts`)
+      world.cluster.start(host)
+      if (world.hasLostReplicas) this.#ledger.doubtAll()
+      await world.pause(this.#dice.next() * 1_000)
+    }
+    await this.settle()
+  }
+
+  async #obstacle(gone: string | undefined): Promise<string | undefined> {
+    const { cluster, hosts } = this.#world
+    const views: RingViews = new Map()
+    for (const host of hosts) {
+      const view = await answered(this.#operator.ringOf(host))
+      if (view !== undefined) views.set(host, view)
+    }
+    const [wrong] = checkRings(views, hosts)
+    if (wrong !== undefined) return wrong
+    const view = views.get(hosts[0]!)!
+    const unsettled = view.hosts.find(
+      ({ name, uid, state }) => state !== 'up' || name === gone || cluster.machine(name).uid !== uid
+    )
+    if (unsettled !== undefined) return `${unsettled.name} is still in the ring as ${unsettled.state}`
+    if (view.moving !== 0 || resizingBuckets(cluster).length > 0) return 'data is still moving'
+    return hosts.some(host => hintsOnDisk(cluster, host) > 0) ? 'hints are not delivered' : undefined
+  }
+}
