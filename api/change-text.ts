@@ -11,18 +11,19 @@ import { readingOf } from './reading.ts'
 
 /**
  * A change as JSON: `{"op","key","value","context"}`. `siblings` is added if there are concurrent values, `repeated` if the change
- * may have been delivered before, and `key_base64` replaces `key` if that is not UTF-8.
+ * may have been delivered before, `attempt` if it has one, and `key_base64` replaces `key` if that is not UTF-8.
  * @param charactersMax a longer value is left out, with the code `too_large`
  */
 export function changeText(change: Change, charactersMax = Number.POSITIVE_INFINITY): string {
-  const { key, op, siblings, isRepeated } = change
+  const { key, op, siblings, isRepeated, attempt } = change
   const bytes = keyBytesOf(key)
   const text = textOfKey(bytes)
   const shownKey = text === undefined ? `"key_base64":"${bytes.toString('base64')}"` : `"key":${JSON.stringify(text)}`
   const context = encodeContext(contextForClient(decodeSiblingsOrEmpty(siblings)))
   const value = valueOf(change)
   const shownValue = value.length > charactersMax ? '"value":null,"code":"too_large",' : value
-  return `{"op":"${op}",${shownKey},${shownValue}"context":"${context}"${isRepeated ? ',"repeated":true' : ''}}`
+  const repetition = `${isRepeated ? ',"repeated":true' : ''}${attempt === undefined ? '' : `,"attempt":${attempt}`}`
+  return `{"op":"${op}",${shownKey},${shownValue}"context":"${context}"${repetition}}`
 }
 
 function valueOf({ op, siblings }: Change): string {

@@ -1,8 +1,9 @@
 import { feedServerOf, type PullChanges } from '../actors/feed/feed-protocol.ts'
 import { dataThreadOf, type HostView } from '../actors/ring/ring-view.ts'
 import { type Ref, refTo, threadAddressOf } from '../bus/bus.ts'
+import { fault } from '../model/fault.ts'
 import { hash32 } from '../model/hash.ts'
-import { wireOfGroupsAndRanges, wireRangeOf } from '../model/wire-version.ts'
+import { wireOfGroupsAndRanges, wireOfStoredLists, wireRangeOf } from '../model/wire-version.ts'
 
 /** What a feed delivers. */
 export type FeedSubject = Pick<PullChanges, 'bucket' | 'prefix' | 'share'>
@@ -28,3 +29,13 @@ export function meetingPlace(hosts: readonly HostView[], group: string): HostVie
 export function knowsLeaving({ version }: HostView): boolean {
   return wireRangeOf(version).most >= wireOfGroupsAndRanges
 }
+
+/** Whether this host understands renewals, reports, a group's start and the end of a feed. */
+export function knowsLoans({ version }: HostView): boolean {
+  return wireRangeOf(version).most >= wireOfStoredLists
+}
+
+export const cannotStartFirst = fault(
+  'unavailable',
+  'the host of this group has an earlier release, in which a new group always begins now: complete the upgrade, or leave out start'
+)

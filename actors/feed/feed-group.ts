@@ -1,130 +1,129 @@
 import { assert } from '../../model/assertion.ts'
-import { hash32 } from '../../model/hash.ts'
 import type { Key } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
-import type { Change, ChangesPulled } from './feed-protocol.ts'
-import { HandledChanges } from './handled-changes.ts'
+import { type ChangesPulled, type FeedShare, leaseMs, lentChangesMax, type MemberReport, wholeReply } from './feed-protocol.ts'
+import { type BacklogPorts, type Delivery, GroupBacklog, lentByOtherHost } from './group-backlog.ts'
+import { GroupProgress, type Notices } from './group-progress.ts'
+import type { GroupPlace } from './group-records.ts'
 
-/** A member that has not pulled for this long is late. Its changes go to the other members, unless they are late, too. */
-export const memberMsMax = 10_000
-/** How long a late member may still confirm its changes. A group without members stays in memory for this long. */
+/** How long a member is remembered after its lease has ended. A group without members stays in memory for this long. */
 export const lateMsMax = 600_000
-/**
- * Keys are divided into this many slots. All changes of a slot go to one member at a time, so the changes to a key stay in order.
- */
-const slots = 256
-/** Number of changes in a member's first reply. Later ones grow by this factor at most, up to `replyChangesMax`. */
+const lateMembersMax = 1_024
+/** Number of changes in a member's first reply. Later ones grow by this factor at most, up to `lentChangesMax`. */
 const replyGrowth = 4
-const replyChangesMax = 100
-/** A reply has as many changes as its member handles in this time, judging by the previous reply. */
-const replyMs = memberMsMax / 4
-/** Maximum number of unconfirmed changes. At this limit, the group stops reading. */
-const unconfirmedMax = 10_000
+/** Unless a member asks for less, a reply has as many changes as it handles in this time, judging by its previous reply. */
+const workMsDefault = leaseMs / 4
 
-/** Changes that the feed handed to the group in one reply. */
-interface Part {
-  readonly position: string
-  /** Number of changes that no member has confirmed yet. */
-  left: number
-  /** The start and the end of a snapshot. */
-  readonly gap: Notice | undefined
-  readonly current: Notice | undefined
-}
-
-/** Every member gets a notice, and the group waits until one has confirmed it. */
-interface Notice {
-  readonly text: string
-  state: 'new' | 'announced' | 'confirmed'
-}
-
-type Notices = { -readonly [K in 'gap' | 'current']?: Notice | undefined }
-
-interface Assigned {
-  readonly change: Change
-  readonly slot: number
-  readonly part: Part
-  isRepeated: boolean
-  isConfirmed: boolean
+/** The changes of one reply. */
+interface Loan {
+  /**
+   * Only while it is `held` are its keys kept from other members. It is `lapsed` after the member's lease has ended, and `void` if
+   * the member's time has run out or this host has not lent it.
+   */
+  state: 'held' | 'lapsed' | 'void'
+  /** Number of changes that the member has reported as handled, and (`open`) the later ones that it has not given back. */
+  handled: number
+  open: Delivery[]
+  readonly size: number
+  readonly notices: Notices
+  /** When it began, and when `handled` last rose. */
+  readonly lentMs: number
+  progressMs: number
 }
 
 interface Member {
-  readonly name: string
   /** Time of its last request or reply. */
-  seenMs: number
+  heardMs: number
+  /** Whether it waits for its first reply. */
   isNew: boolean
   /** Most changes in its next reply. */
   size: number
-  /** Changes for the member's next reply, and (`given`) those in its last reply. */
-  waiting: Assigned[]
-  given: Assigned[]
-  /** Number of the last reply. */
-  number: number
-  /** Notices for the member's next reply, and (`told`) those in its last reply. */
+  /** Number of the reply that `loan` stands for, of the one that its last request confirmed, and of the last one from here. */
+  number: number | undefined
+  confirmed: number | undefined
+  lastNumber: number
+  loan: Loan
+  /** Notices for its next reply. */
   due: Notices
-  told: Notices
+}
+
+export interface FeedGroupPorts extends BacklogPorts {
+  now(): number
+  /** The number after which the replies to a new member are counted. */
+  firstNumber(): number
+}
+
+/** Where a group begins. */
+export interface GroupStart extends Pick<GroupPlace, 'handled' | 'pending'> {
+  readonly bucket: string
+  /** '' or `sinceFirst` if the group begins where its feed does. */
+  readonly since: string
 }
 
 /**
- * Consumers that share the changes of a bucket under one group name. A member confirms its changes with its next request. All
- * changes before the group's position are confirmed, so any host can resume the group there.
+ * Consumers that share the changes of a bucket under one group name. A member borrows keys with each reply, and holds them until
+ * it reports on them or its lease ends. All changes before the group's position are confirmed or pending.
  */
 export class FeedGroup {
+  readonly #ports: FeedGroupPorts
+  readonly #progress: GroupProgress
+  readonly #backlog: GroupBacklog
   readonly #members = new Map<string, Member>()
-  /** Members whose changes have gone to others, but that may still be working on them. */
+  /** Members whose lease has ended, but that may still be working. The oldest comes first. */
   readonly #late = new Map<string, Member>()
-  readonly #parts: Part[] = []
-  /**
-   * For each slot, the member that holds its changes, and how many. The slot can move to another member only when none are left.
-   */
-  readonly #holders: ({ readonly member: Member; count: number } | undefined)[] = Array.from({ length: slots })
-  /** Changes that wait for a member. Empty while there is one. */
-  readonly #unassigned: Assigned[] = []
+  /** Members that may hold keys which this host does not know, with the end of their leases. Nothing is lent meanwhile. */
+  readonly #awaited = new Map<string, number>()
   /** A gap waits until all before it is confirmed. Otherwise an earlier put could be taken for a key that still exists. */
   #afterGap: ChangesPulled | undefined = undefined
-  readonly #firstNumber: (seen: number) => number
-  readonly #handled: HandledChanges
-  #position: string
-  #unconfirmed = 0
 
-  /**
-   * @param position '' if the group begins where its feed does
-   * @param firstNumber gives the number after which the replies to a new member are counted
-   * @param handled what `handled` returned at that position
-   */
-  constructor(position: string, firstNumber = (seen: number) => seen, handled: readonly string[] = []) {
-    this.#handled = new HandledChanges(handled)
-    this.#position = position
-    this.#firstNumber = firstNumber
+  constructor({ bucket, since, handled = [], pending = [] }: GroupStart, ports: FeedGroupPorts) {
+    this.#ports = ports
+    this.#progress = new GroupProgress(since, handled)
+    this.#backlog = new GroupBacklog(this.#progress, ports)
+    this.#backlog.restore(bucket, pending)
   }
 
   get position(): string {
-    return this.#position
-  }
-
-  /** Fingerprints of the confirmed changes after the position; undefined if there are none, or while the group has members. */
-  handled(): readonly string[] | undefined {
-    if (this.#members.size > 0) return undefined
-    const fingerprints = this.#handled.fingerprints(new Set(this.#unassigned.map(({ change }) => change.key)))
-    return fingerprints.length === 0 ? undefined : fingerprints
-  }
-
-  /** Whether all that the group has taken is confirmed. */
-  get isConfirmed(): boolean {
-    return this.#parts.length === 0
-  }
-
-  /** Whether all members have left, and none has received anything after the position. */
-  get isSettled(): boolean {
-    return this.isConfirmed && this.#members.size === 0
+    return this.#progress.position
   }
 
   /** Whether the group has its starting position. */
   get hasBegun(): boolean {
-    return this.#position !== ''
+    return this.position !== ''
+  }
+
+  /** Whether the position has passed all that the group has taken. */
+  get isConfirmed(): boolean {
+    return this.#progress.isConfirmed
+  }
+
+  /** Whether all members have left, and none has received anything after the position. */
+  get isSettled(): boolean {
+    return this.isConfirmed && this.#members.size + this.#awaited.size === 0
   }
 
   get isFull(): boolean {
-    return this.#unconfirmed >= unconfirmedMax || this.#afterGap !== undefined
+    return this.#progress.isFull || this.#afterGap !== undefined
+  }
+
+  /** Number of members whose lease has not ended. */
+  get size(): number {
+    return this.#members.size
+  }
+
+  /** Members that may hold keys. */
+  holders(): string[] {
+    return [...new Set([...this.#awaited.keys(), ...this.#members.keys()])]
+  }
+
+  /** What the group's record needs besides the position. `handled` is set only while the group has no members. */
+  kept(): Pick<GroupPlace, 'handled' | 'pending' | 'failingCount'> {
+    const handled = this.#members.size > 0 ? [] : this.#progress.handled(this.#backlog)
+    const pending = this.#backlog.pending()
+    return {
+      handled: handled.length === 0 ? undefined : handled,
+      pending: pending.length === 0 ? undefined : pending,
+      failingCount: this.#backlog.failingCount || undefined
+    }
   }
 
   has(name: string): boolean {
@@ -135,242 +134,223 @@ export class FeedGroup {
     return this.#members.has(name)
   }
 
-  /** Number of members that are not late. */
-  activeMembers(nowMs: number): number {
-    return [...this.#members.values()].filter(member => !isLate(member, nowMs)).length
-  }
-
-  /** Whether all members are late. They may be gone, or busy with their changes. */
-  isPaused(nowMs: number): boolean {
-    return this.activeMembers(nowMs) === 0
+  /** Lends nothing until these members of another host have reported, or their leases have ended. */
+  await(names: readonly string[], untilMs: number): void {
+    for (const name of names) if (!this.#members.has(name)) this.#awaited.set(name, untilMs)
   }
 
   /**
-   * Handles a member's request for changes, which also confirms the changes in its last reply.
-   * @param seen number of the last reply that it received; 0 if there was none
+   * Handles a member's request for changes, which ends its loan.
+   * @returns whether the member has worked on keys that it did not hold. The record must be stored before it gets a reply.
    */
-  asks(name: string, seen: number, nowMs: number): void {
-    const member = this.#members.get(name) ?? this.#join(name, seen, nowMs)
-    const { given } = member
-    if (seen === member.number) {
-      this.#confirm(given, member.told)
-      for (const { slot } of given) this.#release(slot)
-      member.size = sizeAfter(member, nowMs)
-    } else {
-      // The last reply was lost, or the member has started over.
-      member.waiting = [...markRepeated(given), ...member.waiting]
-      if (member.due.gap === undefined) member.due = { gap: member.told.gap, current: member.due.current ?? member.told.current }
-    }
-    member.seenMs = nowMs
-    member.given = []
-    member.told = {}
+  asks(share: FeedShare): boolean {
+    const { report = { handled: wholeReply, hasFailed: false } } = share
+    return this.#endLoan(share, report, report.hasFailed ? report.handled : wholeReply)
   }
 
-  /** Removes a member, and passes its changes on. @param handled see `FeedShare.leavesAfter` */
-  leaves(name: string, seen: number, handled: number): void {
-    const last = this.#members.get(name) ?? this.#late.get(name)
-    if (last === undefined) return
-    const { given, told } = last
-    if (seen === last.number && handled > 0)
-      this.#confirm(given.slice(0, handled), handled > given.length ? told : { gap: told.gap })
-    this.#late.delete(name)
-    if (this.#members.delete(name)) this.#passOn(last)
-    else this.#dropConfirmed()
+  /** Removes a member. What it has not handled can go to the others at once. */
+  leaves(share: FeedShare, leavesAfter: number): void {
+    this.#endLoan(share, share.report ?? { handled: leavesAfter, hasFailed: leavesAfter === 0 }, leavesAfter)
+    this.#members.delete(share.member)
   }
 
-  /** Divides changes among the members. */
+  /** Extends a member's lease. @returns whether it still holds the changes that it keeps */
+  renews(share: FeedShare, report: MemberReport): boolean {
+    const { member: name, seen, handlerTimeoutMs = Number.POSITIVE_INFINITY } = share
+    const member = this.#hear(name)
+    if (member.number === undefined) this.#adopt(name, member, seen, report)
+    // A later request has overtaken this one.
+    if (seen !== member.number) return false
+    const { loan } = member
+    this.#takeHandled(loan, report.handled)
+    if (loan.handled > 0) confirmNotices({ gap: loan.notices.gap })
+    const isOverdue = member.heardMs - loan.progressMs >= handlerTimeoutMs
+    const hasFailed = report.hasFailed || isOverdue
+    if (loan.state === 'held' && hasFailed) this.#backlog.fail(loan.open, false)
+    const givenBack = loan.open.splice(report.hasFailed ? 1 : (report.keeps ?? 0))
+    if (hasFailed) loan.state = 'void'
+    if (loan.state === 'held') this.#backlog.giveBack(givenBack, false)
+    // If the member does not name its keys, all are kept from the others until it is done.
+    if (this.#awaited.has(name) && report.keys === undefined && !hasFailed) this.#awaited.set(name, member.heardMs + leaseMs)
+    else this.#awaited.delete(name)
+    this.#advance()
+    return loan.state === 'held'
+  }
+
+  /** Adds the changes of a reply of the feed. They belong to no member until one asks. */
   take(pulled: ChangesPulled): void {
-    const { gap, changes, isCurrent, position } = pulled
     assert(this.#afterGap === undefined, 'a group takes no changes while a gap waits')
-    if (gap !== undefined && !this.isConfirmed) {
+    if (pulled.gap !== undefined && !this.isConfirmed) {
       this.#afterGap = pulled
       return
     }
-    // Changes that come with the first position were written before the group began.
-    this.#position ||= position
-    const part: Part = {
-      position,
-      left: changes.length,
-      gap: gap === undefined ? undefined : { text: gap, state: 'announced' },
-      current: isCurrent ? { text: '', state: 'new' } : undefined
-    }
-    this.#parts.push(part)
-    this.#unconfirmed += changes.length
-    if (gap !== undefined) {
-      this.#handled.forgetStored()
+    const part = this.#progress.add(pulled)
+    if (part.gap !== undefined) this.#backlog.forgetClosed()
+    for (const change of pulled.changes) this.#backlog.add(change, part)
+    if (part.gap !== undefined) {
       for (const member of this.#members.values()) member.due = { gap: part.gap }
+      this.#backlog.readPending()
     }
-    const handled: Assigned[] = []
-    for (const change of changes) {
-      const assigned = { change, slot: slotOf(change.key), part, isRepeated: false, isConfirmed: false }
-      if (this.#handled.recognize(change)) handled.push(assigned)
-      else this.#assign(assigned)
-    }
-    this.#confirm(handled, {})
+    this.#advance()
   }
 
   /** Whether there is anything to send to the member. Its first reply is always sent, since it carries the position. */
   hasNews(name: string): boolean {
     const member = this.#members.get(name)
     if (member === undefined || !this.hasBegun) return false
-    return member.isNew || member.waiting.length > 0 || (member.due.gap ?? member.due.current) !== undefined
+    const hasNotice = (member.due.gap ?? member.due.current) !== undefined
+    return member.isNew || (this.#awaited.size === 0 && (this.#backlog.lendable > 0 || hasNotice))
   }
 
-  /** The next reply to a member. */
-  give(name: string, nowMs: number): ChangesPulled {
-    const member = this.#members.get(name)!
-    let bytes = 0
-    let count = 0
-    for (const { change } of member.waiting) {
-      bytes += change.key.length + change.siblings.length
-      if (count === member.size || (count > 0 && bytes > limits.feedPageBytes)) break
-      count++
-    }
-    member.given = member.waiting.splice(0, count)
-    member.number++
-    member.seenMs = nowMs
+  /** The next reply to a member that has asked. @param asking number of members that wait, which get equal shares */
+  give(name: string, asking: number): ChangesPulled {
+    const member = this.#members.get(name)
+    assert(member?.loan.open.length === 0, 'a member gets changes only after it has reported on the earlier ones')
+    const isLending = this.#awaited.size === 0
+    const lent = isLending ? this.#backlog.lend(member.size, Math.ceil(this.#backlog.lendable / asking)) : []
+    const notices = isLending ? member.due : {}
+    if (isLending) member.due = {}
+    member.heardMs = this.#ports.now()
+    member.loan = loanOf('held', lent, 0, member.heardMs, notices)
+    member.number = ++member.lastNumber
     member.isNew = false
-    const changes = member.given.map(({ change, isRepeated }) => (isRepeated ? { ...change, isRepeated } : change))
-    const { due, number } = member
-    member.told = due
-    member.due = {}
-    const isCurrent = due.current !== undefined
-    const position = this.#position
-    return { kind: 'changes-pulled', gap: due.gap?.text, changes, isCurrent, position, positionWithin: position, number }
+    const changes = lent.map(delivery => this.#backlog.changeOf(delivery))
+    const { position } = this
+    const { number } = member
+    const isCurrent = notices.current !== undefined
+    return { kind: 'changes-pulled', gap: notices.gap?.text, changes, isCurrent, position, positionWithin: position, number }
   }
 
-  /**
-   * Removes late members, and reassigns their changes.
-   * @returns whether any member is left that may come back
-   */
-  expire(nowMs: number): boolean {
-    const mayConfirm = ({ given, seenMs }: Member): boolean =>
-      nowMs - seenMs < lateMsMax && given.some(({ isConfirmed }) => !isConfirmed)
-    for (const [name, member] of this.#late) if (!mayConfirm(member)) this.#late.delete(name)
-    if (this.isPaused(nowMs)) return this.#late.size > 0 || [...this.#members.values()].some(mayConfirm)
-    const late = [...this.#members.values()].filter(member => isLate(member, nowMs))
-    for (const { name } of late) this.#members.delete(name)
-    for (const member of late) {
-      this.#passOn(member)
-      if (mayConfirm(member)) this.#late.set(member.name, member)
+  /** See `GroupBacklog.skip`. */
+  skip(key: Key): boolean {
+    const wasFailing = this.#backlog.skip(key)
+    this.#advance()
+    return wasFailing
+  }
+
+  /** Ends the leases and pauses that are over. */
+  tick(): void {
+    const nowMs = this.#ports.now()
+    for (const [name, untilMs] of this.#awaited) if (untilMs <= nowMs) this.#awaited.delete(name)
+    for (const [name, member] of this.#members) {
+      if (nowMs - member.heardMs < leaseMs) continue
+      this.#members.delete(name)
+      this.#late.set(name, member)
+      if (member.loan.state !== 'held') continue
+      member.loan.state = 'lapsed'
+      this.#backlog.fail(member.loan.open, true)
     }
-    return true
-  }
-
-  /** Reassigns the changes of a member that was removed. */
-  #passOn(member: Member): void {
-    const left = [...markRepeated(member.given), ...member.waiting.splice(0)]
-    for (const { slot } of left) this.#release(slot)
-    for (const assigned of left) if (!assigned.isConfirmed) this.#assign(assigned)
-  }
-
-  /** Adds a member. If it was late, it confirms its changes now, so that slow members do not pass them on for ever. */
-  #join(name: string, seen: number, nowMs: number): Member {
-    const late = this.#late.get(name)
-    this.#late.delete(name)
-    if (late?.number === seen) {
-      this.#confirm(late.given, late.told)
-      this.#dropConfirmed()
+    for (const [name, { heardMs }] of this.#late) {
+      if (nowMs - heardMs < lateMsMax && this.#late.size <= lateMembersMax) break
+      this.#late.delete(name)
     }
-    const size = late === undefined ? replyGrowth : sizeAfter(late, nowMs)
-    const member = {
-      name,
-      seenMs: nowMs,
-      isNew: true,
-      size,
-      waiting: [],
-      given: [],
-      number: this.#firstNumber(seen),
-      due: { gap: ifAnnounced(this.#parts[0]?.gap), current: ifAnnounced(this.#parts[0]?.current) },
-      told: {}
-    }
-    this.#members.set(name, member)
-    for (const assigned of this.#unassigned.splice(0)) if (!assigned.isConfirmed) this.#assign(assigned)
-    return member
-  }
-
-  /** Takes back from the other members what a late one has confirmed after all. */
-  #dropConfirmed(): void {
-    for (const member of this.#members.values()) {
-      for (const { slot, isConfirmed } of member.waiting) if (isConfirmed) this.#release(slot)
-      member.waiting = member.waiting.filter(({ isConfirmed }) => !isConfirmed)
-    }
-  }
-
-  #assign(assigned: Assigned): void {
-    if (this.#members.size === 0) return void this.#unassigned.push(assigned)
-    const { slot } = assigned
-    const holder = (this.#holders[slot] ??= { member: this.#memberOf(slot), count: 0 })
-    holder.count++
-    holder.member.waiting.push(assigned)
-  }
-
-  /** Rendezvous hashing: a new member takes a share of the slots, and nothing else changes. */
-  #memberOf(slot: number): Member {
-    let best: Member | undefined
-    let highest = -1
-    for (const member of this.#members.values()) {
-      const rank = hash32(Buffer.from(member.name, 'utf8'), slot)
-      if (rank > highest) [best, highest] = [member, rank]
-    }
-    return best!
-  }
-
-  #confirm(confirmed: readonly Assigned[], { gap, current }: Notices): void {
-    for (const notice of [gap, current]) if (notice !== undefined) notice.state = 'confirmed'
-    for (const assigned of confirmed) {
-      if (assigned.isConfirmed) continue
-      assigned.isConfirmed = true
-      assigned.part.left--
-      this.#unconfirmed--
-      this.#handled.add(assigned.change, assigned.part)
-    }
+    this.#backlog.tick()
     this.#advance()
   }
 
-  #release(slot: number): void {
-    const holder = this.#holders[slot]
-    if (holder !== undefined && --holder.count <= 0) this.#holders[slot] = undefined
+  /** The member of a request, which joins if it is new or late. */
+  #hear(name: string): Member {
+    const heardMs = this.#ports.now()
+    let member = this.#members.get(name)
+    if (member === undefined) {
+      member = this.#late.get(name) ?? newMember(this.#ports.firstNumber(), heardMs)
+      member.isNew = true
+      member.due = this.#progress.announced
+      this.#late.delete(name)
+      this.#members.set(name, member)
+    }
+    member.heardMs = heardMs
+    return member
+  }
+
+  /** @param reached how far the member got in the reply. Its gap comes before the changes, and the end of a snapshot after them */
+  #endLoan({ member: name, seen, workMs = workMsDefault }: FeedShare, report: MemberReport, reached: number): boolean {
+    const member = this.#hear(name)
+    if (seen !== member.number) {
+      this.#recall(member, report.keys === undefined)
+      if (seen !== member.confirmed) this.#adopt(name, member, seen, report)
+    }
+    this.#awaited.delete(name)
+    const { loan } = member
+    const wasLate = loan.state !== 'held' && loan.open.length > 0
+    this.#takeHandled(loan, report.handled)
+    if (reached > 0) confirmNotices(reached > loan.size ? loan.notices : { gap: loan.notices.gap })
+    member.due = stillDue(member)
+    const [failed] = report.hasFailed ? loan.open : []
+    if (loan.state === 'held' && failed !== undefined) this.#backlog.fail(loan.open, false)
+    else if (loan.state === 'held') this.#backlog.giveBack(loan.open, false)
+    else if (failed !== undefined) this.#backlog.repair(failed.key)
+    if (loan.size > 0) member.size = sizeAfter(member, workMs)
+    member.loan = loanOf('held', [], 0, member.heardMs)
+    member.number = member.confirmed = seen
+    this.#advance()
+    return wasLate
+  }
+
+  /** Takes back a reply that was lost. @param mayHaveFailed whether the member may instead have got it, and started over */
+  #recall(member: Member, mayHaveFailed: boolean): void {
+    const { state, open } = member.loan
+    if (state === 'held' && mayHaveFailed) this.#backlog.fail(open, true)
+    else if (state === 'held') this.#backlog.giveBack(open, false)
+    member.due = stillDue(member)
+    member.loan = loanOf('held', [], 0, member.heardMs)
+  }
+
+  /** Takes over a loan from another host. It still holds only if nothing was lent here while the member had it. */
+  #adopt(name: string, member: Member, seen: number, { handled, keys }: MemberReport): void {
+    const all = keys === undefined ? [] : [...keys.handled, ...keys.begun]
+    const isHeld = this.#awaited.has(name)
+    const open = all.map(key => (isHeld ? this.#backlog.hold(key) : lentByOtherHost(key)))
+    if (isHeld && keys?.isLate === true) for (const key of all) this.#backlog.repair(key)
+    member.loan = loanOf(isHeld ? 'held' : 'void', open, handled - (keys?.handled.length ?? 0), member.heardMs)
+    member.number = seen
+  }
+
+  #takeHandled(loan: Loan, handled: number): void {
+    const done = loan.open.splice(0, Math.max(0, handled - loan.handled))
+    if (done.length === 0) return
+    loan.handled += done.length
+    loan.progressMs = this.#ports.now()
+    if (loan.state === 'held') for (const delivery of done) this.#backlog.confirm(delivery)
+    else {
+      for (const last of new Map(done.map(delivery => [delivery.key, delivery])).values())
+        if (loan.state === 'lapsed') this.#backlog.confirmLate(last)
+        else this.#backlog.repair(last.key)
+    }
   }
 
   #advance(): void {
-    while (this.#parts[0]?.left === 0) {
-      const { gap, current } = this.#parts[0]
-      // A snapshot ends only when all its keys are handled, since those of one member may still go to another.
-      if (current?.state === 'new') {
-        current.state = 'announced'
-        for (const member of this.#members.values()) member.due.current = current
-      }
-      if ((ifAnnounced(gap) ?? ifAnnounced(current)) !== undefined) return
-      this.#handled.passed(this.#parts[0])
-      this.#position = this.#parts.shift()!.position
-    }
+    const current = this.#progress.advance()
+    if (current !== undefined) for (const member of this.#members.values()) member.due.current = current
     const pulled = this.#afterGap
+    if (pulled === undefined || !this.isConfirmed) return
     this.#afterGap = undefined
-    if (pulled !== undefined) this.take(pulled)
+    this.take(pulled)
   }
 }
 
-function ifAnnounced(notice: Notice | undefined): Notice | undefined {
-  return notice?.state === 'announced' ? notice : undefined
+function newMember(lastNumber: number, heardMs: number): Member {
+  const loan = loanOf('held', [], 0, heardMs)
+  return { heardMs, isNew: true, size: replyGrowth, number: undefined, confirmed: undefined, lastNumber, loan, due: {} }
 }
 
-function slotOf(key: Key): number {
-  return hash32(Buffer.from(key, 'latin1'), 1) % slots
+function loanOf(state: Loan['state'], open: Delivery[], handled: number, nowMs: number, notices: Notices = {}): Loan {
+  return { state, handled, open, size: open.length, notices, lentMs: nowMs, progressMs: nowMs }
 }
 
-function isLate({ seenMs }: Member, nowMs: number): boolean {
-  return nowMs - seenMs >= memberMsMax
+function confirmNotices({ gap, current }: Notices): void {
+  for (const notice of [gap, current]) if (notice !== undefined) notice.state = 'confirmed'
 }
 
-/** Size of the next reply to a member that has just handled its last one. */
-function sizeAfter({ size, given: { length }, seenMs }: Member, nowMs: number): number {
-  if (length === 0) return size
-  const handledInTime = Math.floor((length * replyMs) / Math.max(1, nowMs - seenMs))
-  return Math.max(1, Math.min(handledInTime, Math.max(size, length * replyGrowth), replyChangesMax))
+/** The notices for a member's next reply, with those of its last one that no member has confirmed. */
+function stillDue({ due, loan: { notices } }: Member): Notices {
+  const [gap, current] = [notices.gap, notices.current].map(notice => (notice?.state === 'announced' ? notice : undefined))
+  return due.gap === undefined ? { gap, current: due.current ?? current } : due
 }
 
-function markRepeated(given: readonly Assigned[]): readonly Assigned[] {
-  for (const assigned of given) assigned.isRepeated = true
-  return given
+/** Size of the next reply to a member that has just reported on its last one. */
+function sizeAfter({ size, loan, heardMs }: Member, workMs: number): number {
+  const handled = Math.max(1, Math.min(loan.handled, loan.size))
+  const handledInTime = Math.floor((handled * workMs) / Math.max(1, heardMs - loan.lentMs))
+  return Math.max(1, Math.min(handledInTime, Math.max(size, handled * replyGrowth), lentChangesMax))
 }

@@ -22,15 +22,15 @@ import { isOutdated, type RingNews } from '../ring/ring-news.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/shared/store-resources.ts'
 import type { Page } from '../vnode/vnode-protocol.ts'
-import { memberMsMax } from './feed-group.ts'
 import type { FeedPorts } from './feed-ports.ts'
-import type { ChangesPulled, FeedShare, PullChanges } from './feed-protocol.ts'
+import { type ChangesPulled, type FeedShare, leaseMs, lentChangesMax, noChanges, type PullChanges } from './feed-protocol.ts'
 import { FeedSession, startOf } from './feed-session.ts'
-import { GroupFeed, type GroupPorts, noChanges } from './group-feed.ts'
+import { GroupFeed, type GroupPorts } from './group-feed.ts'
 import { GroupOrderRun } from './group-orders.ts'
 import type { ListerReply } from './list-protocol.ts'
-import type { DescribeGroup, GroupDescribed, GroupOrder } from './group-protocol.ts'
+import type { DescribeGroup, FailingKeySkipped, GroupDescribed, GroupOrder, SkipFailingKey } from './group-protocol.ts'
 import { groupIdOf, GroupRecords } from './group-records.ts'
+import { GroupRelays, type MemberPull } from './group-relays.ts'
 
 interface Request {
   readonly id: number
@@ -118,11 +118,14 @@ export type FeedServerMessage =
   | PullChanges
   | GroupOrder
   | DescribeGroup
+  | SkipFailingKey
   | RingNews
   | RingKeeperReply
   /** Replies to the feeds' own requests. */
   | ListerReply
   | GroupDescribed
+  | FailingKeySkipped
+  | ChangesPulled
   | StoreReply
   | Page
   /** From itself: look for requests that have waited long enough, and for feeds without a consumer. */
@@ -133,6 +136,8 @@ export type FeedServerMessage =
 interface Feed {
   readonly session: FeedSession
   readonly client: string | undefined
+  /** The name under which its consumer may end it. */
+  reader: string | undefined
   readonly prefix: Key
   /** The consumer's position. A request with this position is matched to this feed. */
   position: string
@@ -147,6 +152,7 @@ interface State {
   readonly feeds: Set<Feed>
   /** Feeds that several consumers share, by bucket, prefix and name. */
   readonly groups: Map<string, GroupFeed>
+  readonly relays: GroupRelays
   readonly watchers: WatcherLimits
   readonly later: IdTable<() => void>
   laterCount: number
@@ -171,6 +177,10 @@ const tickMs = 100
 const goneMs = 5_000
 /** Minimum time that a new feed waits for the threads of the cluster, even if its consumer asks for a shorter wait. */
 const beginMsMin = 5_000
+/** Least time between two warnings about failing changes. */
+const warningMs = 60_000
+/** Most characters of the positions of single changes in one reply. Later changes have that of the last one that fits. */
+const positionsLengthMax = 256 * 1024
 const notKnown = fault('unavailable', 'this host does not know the cluster yet: try again in a moment')
 
 const malformed = fault(
@@ -178,6 +188,10 @@ const malformed = fault(
   'the request for changes is malformed: send a bucket, a prefix, a position and a time to wait'
 )
 const badGroupName = fault('bad_request', 'group and member names must have 1 to 64 characters from A-Z a-z 0-9 _ -')
+const badKeys = fault(
+  'bad_request',
+  `a member names at most ${lentChangesMax} keys, all with the group's prefix: send those of its last reply`
+)
 /** Matches a binary string, which has one character per byte. */
 const binary = /^[\0-\xff]*$/
 
@@ -190,9 +204,14 @@ export const feedServer: Behaviour<State, FeedServerMessage, undefined, StoreRes
     const state: State = {
       requests: new FeedRequests(context as unknown as Context),
       ports,
-      groupPorts: groupPortsOf(ports, context),
+      groupPorts: groupPortsOf(() => state, ports, context),
       feeds: new Set(),
       groups: new Map(),
+      relays: new GroupRelays({
+        feeds: ports,
+        reply: (to, reply) => respond(to, reply, context),
+        takeOver: (pull, silent) => pullShare(state, pull, context, silent)
+      }),
       watchers: new WatcherLimits(context),
       later: new IdTable(),
       laterCount: 0,
@@ -222,6 +241,8 @@ export const feedServer: Behaviour<State, FeedServerMessage, undefined, StoreRes
           kind: 'group-described',
           members: state.groups.get(groupIdOf(message))?.members ?? 0
         })
+      case 'skip-failing-key':
+        return skipKey(state, message, context)
       case 'cluster':
         state.cluster = message.cluster.id
         return applyRing(state, message, context)
@@ -282,13 +303,30 @@ function portsOf(state: () => State, context: ServerContext): FeedPorts {
   }
 }
 
-function groupPortsOf(feeds: FeedPorts, context: ServerContext): GroupPorts {
+function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerContext): GroupPorts {
   const failures = context.metrics.counter(
     'feed_group_failures_total',
     'Times that the position of a group could not be read or stored'
   )
+  const attempts = context.metrics.counter('feed_group_attempts_failed_total', 'Attempts of groups at a change that have failed')
+  let warnedMs = Number.NEGATIVE_INFINITY
   return {
     feeds,
+    startedMs: context.now(),
+    moved(name, to, pulls) {
+      state().relays.add(groupIdOf(name), to)
+      for (const pull of pulls) pullShare(state(), pull, context)
+    },
+    attemptFailed({ bucket, group }, failure, isStored) {
+      attempts.add()
+      // A single failure is often only a `break`.
+      if ((isStored && failure.attempts + failure.replaced !== 2) || context.now() - warnedMs < warningMs) return
+      warnedMs = context.now()
+      const what = isStored
+        ? 'a change keeps failing in a group'
+        : 'a group has so many failing keys that its position waits for them'
+      context.log.warn({ bucket, group }, `${what}: see carillon groups`)
+    },
     records: new GroupRecords(feeds, context.host, context.thread),
     random: () => context.random(),
     reply: (to, reply) => respond(to, reply, context),
@@ -312,37 +350,66 @@ function serve(state: State, message: PullChanges | GroupOrder, context: ServerC
     return new GroupOrderRun(state.ports, state.groupPorts.records).start(message, reply =>
       respond(message.replyTo, reply, context)
     )
-  if (message.share !== undefined) return pullShare(state, message, message.share, context)
+  const { share, waitMs } = message
+  if (share !== undefined) return pullShare(state, { ...message, share, waitMs: Math.min(waitMs, leaseMs / 2) }, context)
+  if (message.ends === true) return endFeed(state, message, context)
   const feed = feedOf(state, message, context)
   if (isFault(feed)) return refuse(message.replyTo, feed, context)
   feed.pull = { replyTo: message.replyTo, waitMs: Math.min(message.waitMs, limits.feedWaitMsMax) }
   feed.pulledMs = context.now()
+  feed.reader = message.reader
   feed.session.await(() => answer(state, feed, context))
 }
 
-function pullShare(state: State, message: PullChanges, share: FeedShare, context: ServerContext): void {
-  const { bucket, prefix, replyTo, since, waitMs } = message
+/** @param silent see `RelayPorts.takeOver` */
+function pullShare(state: State, pull: MemberPull, context: ServerContext, silent?: ThreadAddress): void {
+  const { bucket, prefix, replyTo, since, share } = pull
+  if (state.relays.pass(pull)) return
   const name = { bucket, prefix, group: share.group }
   const id = groupIdOf(name)
-  const pull = { since, replyTo, untilMs: context.now() + Math.min(waitMs, memberMsMax / 2), ...share }
   if (state.groups.get(id)?.hasEnded === true) state.groups.delete(id)
   let feed = state.groups.get(id)
-  if (share.leavesAfter !== undefined)
-    return feed === undefined ? respond(replyTo, noChanges(pull), context) : feed.leave(pull, share.leavesAfter)
-  if (feed === undefined || (feed.isPaused && share.seen === 0)) {
-    const start = watchersFault(state, message, context) ?? startOf(name, since, state.ports)
+  const isLeaving = share.leavesAfter !== undefined
+  if (!isLeaving && (feed === undefined || (feed.isPaused && share.seen === 0))) {
+    const start = watchersFault(state, pull, context) ?? startOf(name, since, state.ports)
     if (isFault(start)) return refuse(replyTo, start, context)
   }
   if (feed === undefined) {
-    const full = makeRoom(state, context.now())
-    if (full !== undefined) return refuse(replyTo, full, context)
-    state.groups.set(id, (feed = new GroupFeed(name, message.client, state.groupPorts)))
+    const now = makeRoom(state, context.now()) ?? startOf(name, '', state.ports)
+    if (isFault(now)) return refuse(replyTo, now, context)
+    state.groups.set(id, (feed = new GroupFeed(name, pull.client, now, state.groupPorts)))
   }
-  feed.pull(pull)
+  feed.pull(pull, silent)
+}
+
+function skipKey(state: State, message: SkipFailingKey, context: ServerContext): void {
+  const done = (outcome: FailingKeySkipped['outcome'] | Fault): void => {
+    const reply = isFault(outcome) ? outcome : { kind: 'failing-key-skipped', outcome }
+    respond(message.replyTo, reply, context)
+  }
+  const feed = state.groups.get(groupIdOf(message))
+  if (feed === undefined) done('not-served')
+  else feed.skip(message, done)
+}
+
+/** Frees the place of a feed whose consumer has ended it. */
+function endFeed(state: State, { bucket, prefix, since, client, reader, replyTo }: PullChanges, context: ServerContext): void {
+  const start = `${bucket}\0${prefix}`
+  const isNamed = (feed: Feed): boolean => reader !== undefined || (feed.client === client && feed.position === since)
+  const named = [...state.feeds].filter(feed => feed.prefix === start && feed.reader === reader && isNamed(feed))
+  // Several consumers without a name may be at one position. One that does not wait for changes is more likely the sender.
+  const ended =
+    reader !== undefined ? named : named.sort((a, b) => Number(a.pull !== undefined) - Number(b.pull !== undefined)).slice(0, 1)
+  for (const feed of ended) {
+    end(state, feed)
+    if (feed.pull !== undefined) respond(feed.pull.replyTo, noChanges(feed.position), context)
+  }
+  respond(replyTo, noChanges(since), context)
 }
 
 function orderFault(order: GroupOrder): Fault | undefined {
   if (order.kind === 'list-groups') return undefined
+  if (order.kind === 'skip-group-key' && typeof order.key !== 'string') return malformed
   return isToken(order.group) ? keysFault(order) : badGroupName
 }
 
@@ -350,7 +417,18 @@ function orderFault(order: GroupOrder): Fault | undefined {
 function requestFault({ bucket, prefix, since, waitMs, share }: PullChanges): Fault | undefined {
   if (share !== undefined && !(isToken(share.group) && isToken(share.member) && Number.isInteger(share.seen))) return badGroupName
   if (typeof since !== 'string' || !Number.isInteger(waitMs) || waitMs < 0) return malformed
-  return Number.isInteger(share?.leavesAfter ?? 0) ? keysFault({ bucket, prefix }) : malformed
+  if (!Number.isInteger(share?.leavesAfter ?? 0)) return malformed
+  return keysFault({ bucket, prefix }) ?? reportFault(`${bucket}\0${prefix}`, share)
+}
+
+/** A consumer has the right to read only the keys of its group. */
+function reportFault(start: string, share: FeedShare | undefined): Fault | undefined {
+  const keys = share?.report?.keys
+  if (keys === undefined) return undefined
+  const isOfGroup = (key: Key): boolean => key.startsWith(start) && key.length - start.indexOf('\0') - 1 <= limits.keyBytesMax
+  const isValid =
+    keys.handled.length + keys.begun.length <= lentChangesMax && keys.handled.every(isOfGroup) && keys.begun.every(isOfGroup)
+  return isValid ? undefined : badKeys
 }
 
 function keysFault({ bucket, prefix }: Pick<PullChanges, 'bucket' | 'prefix'>): Fault | undefined {
@@ -366,7 +444,8 @@ function feedOf(state: State, message: PullChanges, context: ServerContext): Fee
     if (feed.pull === undefined && feed.position === since && feed.prefix === start && since !== '') return feed
   const session = watchersFault(state, message, context) ?? sessionOf(state, message, context.now())
   if (isFault(session)) return session
-  const feed: Feed = { session, client: message.client, prefix: start, position: '', pull: undefined, pulledMs: context.now() }
+  const { client, reader } = message
+  const feed: Feed = { session, client, reader, prefix: start, position: since, pull: undefined, pulledMs: context.now() }
   state.feeds.add(feed)
   return feed
 }
@@ -421,9 +500,14 @@ function answer(state: State, feed: Feed, context: ServerContext): void {
   if (asked === undefined) return
   feed.pull = undefined
   const pulled = feed.session.take('each')
-  if (pulled === undefined) return refuse(asked.replyTo, notKnown, context)
+  if (pulled === undefined) {
+    end(state, feed)
+    return refuse(asked.replyTo, feed.session.fault ?? notKnown, context)
+  }
   feed.position = pulled.position
-  context.send<ChangesPulled>(asked.replyTo, pulled)
+  let length = 0
+  const unsent = pulled.positions?.findIndex(position => (length += position.length) > positionsLengthMax) ?? -1
+  context.send<ChangesPulled>(asked.replyTo, unsent < 0 ? pulled : { ...pulled, positions: pulled.positions!.slice(0, unsent) })
 }
 
 function respond(to: Ref<Refused>, reply: Message | Fault, context: ServerContext): void {
@@ -469,6 +553,7 @@ function tick(state: State, context: ServerContext): void {
   const nowMs = context.now()
   if (nowMs >= state.renewMs) renew(state, context)
   state.requests.expire()
+  state.relays.tick(nowMs)
   for (const feed of state.feeds) {
     if (feed.pull !== undefined) {
       const waitMs = feed.session.isReady ? feed.pull.waitMs : Math.max(feed.pull.waitMs, beginMsMin)

@@ -1,17 +1,29 @@
 import { type Message, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
+import type { Refused } from '../coordinator/coordinator-protocol.ts'
 import { dataThreadOf, type HostView, isReachable } from '../ring/ring-view.ts'
 import type { FeedPorts } from './feed-ports.ts'
-import { changeListerOf, feedServerOf } from './feed-protocol.ts'
+import { changeListerOf, feedServerOf, leaseMs } from './feed-protocol.ts'
 import { FeedSession, startOf } from './feed-session.ts'
-import type { GroupChanged, GroupDescribed, GroupName, GroupOrder, GroupsListed, GroupStatus } from './group-protocol.ts'
+import {
+  type FailingKeySkipped,
+  failingListedMax,
+  type GroupChanged,
+  type GroupDescribed,
+  type GroupName,
+  type GroupOrder,
+  type GroupsListed,
+  type GroupStatus
+} from './group-protocol.ts'
 import { type Lag, measureLag } from './group-lag.ts'
-import { groupIdOf, type GroupRecord, type GroupRecords, keepsGroups, sinceGap } from './group-records.ts'
+import { groupIdOf, type GroupRecord, type GroupRecords, keepsGroups, type PendingKey, sinceGap } from './group-records.ts'
 
 type Changed = (why: Fault | undefined) => void
 
 const timeoutMs = 1_000
+/** The serving host stores the record before it answers. */
+const skipTimeoutMs = 5_000
 const noLag: Lag = Object.freeze({ behind: 0, behindMs: 0, startsOver: false })
 const tooEarly = fault('unavailable', 'groups are stored only once all hosts support that: complete the upgrade first')
 
@@ -43,7 +55,7 @@ export class GroupOrderRun {
           fault('not_found', `bucket ${order.bucket} has no group ${order.group} with this prefix: see carillon groups`)
         )
       if (order.kind === 'reset-group') this.#reset(record, order.to, seen, changed)
-      else if (order.kind === 'skip-group-key') done(fault('not_found', 'this key is not failing: see carillon groups'))
+      else if (order.kind === 'skip-group-key') this.#skip(record, order.key, seen, changed)
       else this.#remove(record, seen, changed)
     })
   }
@@ -59,20 +71,59 @@ export class GroupOrderRun {
   #reset(record: GroupRecord, to: string, seen: CausalContext, done: Changed): void {
     const start = startOf(record, to === 'now' ? '' : to, this.#ports)
     if (isFault(start)) return done(start)
-    const generation = Math.max(record.generation + 1, Math.floor(this.#ports.wallMs()))
+    const { writer, members, localMembers } = record
+    // All existing keys do not include a delete that is failing.
+    const pending = start.isFirst ? { pending: record.pending, failingCount: failingOf(record).length } : {}
+    const kept = { generation: this.#nextGeneration(record), writer, members, localMembers, ...pending }
     if (start.isFirst || start.from !== undefined)
-      return this.#records.write(record, { position: to, mayRepeat: true, generation }, seen, done)
+      return this.#records.write(record, { position: to, mayRepeat: true, ...kept }, seen, done)
     const session = new FeedSession(start, this.#ports)
     session.await(() => {
       session.end()
-      this.#records.write(record, { position: session.take()!.position, mayRepeat: false, generation }, seen, done)
+      if (session.fault !== undefined) return done(session.fault)
+      this.#records.write(record, { position: session.take()!.position, mayRepeat: false, ...kept }, seen, done)
     })
   }
 
+  /** The host that has the group in memory knows best. Only if there is none is the record changed here. */
+  #skip(record: GroupRecord, key: string, seen: CausalContext, done: Changed): void {
+    const { bucket, prefix, group, generation, writer } = record
+    const notFailing = fault('not_found', `this key is not failing in the group ${group}: see carillon groups`)
+    const inRecord = (): void => {
+      const skipped = failingOf(record).find(each => each.key === key)
+      if (skipped === undefined) return done(notFailing)
+      const { position, mayRepeat, members, localMembers, handled } = record
+      const pending = record.pending!.filter(each => each !== skipped)
+      const { fingerprint } = skipped.failure!
+      // The key is read once more, since a newer change may have replaced the one that is skipped.
+      if (fingerprint !== '') pending.push({ key, isPassed: false, skipped: fingerprint })
+      const place = { position, mayRepeat, writer, members, localMembers, pending, handled }
+      const failingCount = (record.failingCount ?? 1) - 1
+      this.#records.write(record, { generation: this.#nextGeneration(record), failingCount, ...place }, seen, done)
+    }
+    if ((record.members ?? record.pending) === undefined || !this.#threads.has(writer)) return inRecord()
+    const request = { kind: 'skip-failing-key', bucket, prefix, group, key, generation }
+    this.#ports.ask<FailingKeySkipped | Refused>(feedServerOf(writer), request, skipTimeoutMs, reply => {
+      if (reply?.kind === 'refused') done(reply.fault)
+      else if (reply === undefined || reply.outcome === 'not-served') inRecord()
+      else done(reply.outcome === 'skipped' ? undefined : notFailing)
+    })
+  }
+
+  #nextGeneration({ generation }: GroupRecord): number {
+    return Math.max(generation + 1, Math.floor(this.#ports.wallMs()))
+  }
+
   #remove(record: GroupRecord, seen: CausalContext, done: Changed): void {
+    const { group } = record
+    // A consumer that fails again and again is away between its attempts. A single failure is often only a `break`.
+    const hasJustFailed = ({ failure }: PendingKey): boolean =>
+      failure!.attempts + failure!.replaced > 1 && Math.abs(this.#ports.wallMs() - failure!.lastMs) < leaseMs
     this.#consumersOf(record, ({ members }) => {
-      if (members === 0) return this.#records.remove(record, seen, done)
-      done(fault('bad_request', `the group ${record.group} still has consumers (${members}): stop them first`))
+      if (members > 0) return done(fault('bad_request', `the group ${group} still has consumers (${members}): stop them first`))
+      if (!failingOf(record).some(hasJustFailed)) return this.#records.remove(record, seen, done)
+      const detail = `the group ${group} has a consumer that failed at a change in the last ${leaseMs / 1_000} s: stop it first`
+      done(fault('bad_request', detail))
     })
   }
 
@@ -81,7 +132,7 @@ export class GroupOrderRun {
     this.#records.list(all => {
       if (isFault(all)) return done(all)
       const records = all.filter(({ dc }) => dc === this.#records.dc).sort((a, b) => (groupIdOf(a) < groupIdOf(b) ? -1 : 1))
-      const groups = records.map(statusOf)
+      const groups = records.map(record => statusOf(record, this.#ports.wallMs()))
       const measure = (at: number): void => {
         const record = records[at]
         if (record === undefined || namesOnly) return done({ kind: 'groups-listed', groups })
@@ -92,7 +143,7 @@ export class GroupOrderRun {
             (request, done) => this.#askAll(changeListerOf, request, done),
             lag => {
               if (this.#threads.size === 0) return done(fault('unavailable', 'no data thread answered in time: try again'))
-              groups[at] = { ...groups[at]!, ...consumers, ...lag }
+              groups[at] = { ...groups[at]!, ...consumers, ...withPending(lag, record, groups[at]!) }
               measure(at + 1)
             }
           )
@@ -128,8 +179,27 @@ export class GroupOrderRun {
   }
 }
 
-function statusOf({ bucket, prefix, group, position, savedMs }: GroupRecord): GroupStatus {
-  return { bucket, prefix, group, position, savedMs, members: 0, host: '', failing: [], failingCount: 0, ...noLag }
+function statusOf(record: GroupRecord, wallMs: number): GroupStatus {
+  const { bucket, prefix, group, position, savedMs, failingCount = 0 } = record
+  const failing = failingOf(record)
+    .map(({ key, failure }) => ({
+      key,
+      attempts: failure!.attempts + failure!.replaced,
+      ageMs: Math.max(0, Math.round(wallMs - failure!.firstMs))
+    }))
+    .sort((one, other) => other.ageMs - one.ageMs)
+    .slice(0, failingListedMax)
+  return { bucket, prefix, group, position, savedMs, members: 0, host: '', failing, failingCount, ...noLag }
+}
+
+function failingOf({ pending = [] }: GroupRecord): PendingKey[] {
+  return pending.filter(({ failure }) => failure !== undefined)
+}
+
+/** Adds the keys that the position has passed although they are not confirmed. */
+function withPending(lag: Lag, { pending = [] }: GroupRecord, { failing, failingCount }: GroupStatus): Lag {
+  const behind = Math.max(lag.behind + pending.filter(({ isPassed }) => isPassed).length, failingCount)
+  return { ...lag, behind, behindMs: Math.max(lag.behindMs, failing[0]?.ageMs ?? 0) }
 }
 
 function threadAt(host: HostView, partition: number): ThreadAddress {

@@ -72,3 +72,18 @@ export interface GroupDescribed {
   readonly kind: 'group-described'
   readonly members: number
 }
+
+/** Handled by the feed server that has last stored the group's record: see `skip-group-key`. */
+export interface SkipFailingKey extends GroupName {
+  readonly kind: 'skip-failing-key'
+  readonly key: string
+  /** That of the record. */
+  readonly generation: number
+  readonly replyTo: Ref<FailingKeySkipped | Refused>
+}
+
+export interface FailingKeySkipped {
+  readonly kind: 'failing-key-skipped'
+  /** After `not-served`, the caller changes the record itself. */
+  readonly outcome: 'skipped' | 'not-failing' | 'not-served'
+}

@@ -7,7 +7,7 @@ import { contextForClient } from '../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
 import { digestOfText } from '../../model/text-digest.ts'
 import { plainVersions } from '../../model/versions/value-coding.ts'
-import { wireOfAll, wireOfGroupsAndRanges } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfGroupsAndRanges, wireOfStoredLists } from '../../model/wire-version.ts'
 import type { Got, Refused, Written } from '../coordinator/coordinator-protocol.ts'
 import { coordinatorAddressOf, hostNamed, hostsOfAll, type RingView } from '../ring/ring-view.ts'
 import type { FeedPorts } from './feed-ports.ts'
@@ -24,6 +24,38 @@ export interface GroupPlace {
   readonly mayRepeat: boolean
   /** Rises with each reset. Among concurrent records the highest counts, so no host can undo a reset. */
   readonly generation: number
+  /** Members that may hold changes of the writer. Missing if there are none, or if an earlier release wrote the record. */
+  readonly members?: readonly string[] | undefined
+  /** Those of the members that run in the writer's process, and so end with it. */
+  readonly localMembers?: readonly string[] | undefined
+  /** Keys whose latest change has to be delivered, wherever the position is. */
+  readonly pending?: readonly PendingKey[] | undefined
+  /** The number of failing keys, including those for which `pending` had no room. */
+  readonly failingCount?: number | undefined
+  /** The thread that serves the members. Default: the one that writes. */
+  readonly writer?: ThreadAddress
+}
+
+/** A key that is failing, or that a member has handled too late. This is a stored format. */
+export interface PendingKey {
+  /** Without the bucket, one character per byte. */
+  readonly key: string
+  readonly failure?: Failure | undefined
+  /** Fingerprint of a change of the key that an operator has skipped. */
+  readonly skipped?: string | undefined
+  /** Whether the position does not wait for the key. */
+  readonly isPassed: boolean
+}
+
+/** The failed attempts at a key since a change of it was last confirmed. Times count from 1970. This is a stored format. */
+export interface Failure {
+  /** That of the change that failed last, and the attempts at it. It is '' if the host did not know the change. */
+  readonly fingerprint: string
+  readonly attempts: number
+  /** Earlier changes of the key that had failed, and were replaced by a newer one. */
+  readonly replaced: number
+  readonly firstMs: number
+  readonly lastMs: number
 }
 
 /** What the store keeps of a group, as JSON. This is a stored format. */
@@ -35,6 +67,8 @@ export interface GroupRecord extends GroupName, GroupPlace {
 
 export interface FoundGroup {
   readonly record: GroupRecord | undefined
+  /** Records that other hosts have written at the same time. */
+  readonly rivals: readonly GroupRecord[]
   readonly seen: CausalContext
 }
 
@@ -56,6 +90,11 @@ export function groupIdOf({ bucket, prefix, group }: GroupName): string {
 /** Earlier hosts would refuse the records, or put them into backups. */
 export function keepsGroups(view: RingView): boolean {
   return wireOfAll(hostsOfAll(view)) >= wireOfGroupsAndRanges
+}
+
+/** Earlier hosts would drop the pending keys of a record, so a position must not pass those keys until then. */
+export function keepsPendingKeys(view: RingView): boolean {
+  return wireOfAll(hostsOfAll(view)) >= wireOfStoredLists
 }
 
 /** Reads and writes the records of groups. Each call ends in time, with its result or a fault. */
@@ -137,11 +176,11 @@ export class GroupRecords {
 /** Concurrent positions of one generation are all safe, since each host stores only what its own consumers confirmed. */
 function foundIn(bytes: Uint8Array): FoundGroup {
   const siblings = decodeSiblingsOrEmpty(bytes)
-  const [record] = plainVersions(siblings.versions)
+  const [record, ...rivals] = plainVersions(siblings.versions)
     .filter(({ tombstone }) => !tombstone)
     .map(({ value }) => JSON.parse(Buffer.from(value).toString()) as GroupRecord)
     .sort((one, other) => other.generation - one.generation || other.savedMs - one.savedMs)
-  return { record, seen: contextForClient(siblings) }
+  return { record, rivals, seen: contextForClient(siblings) }
 }
 
 function unavailable(why: string): Fault {

@@ -1,5 +1,7 @@
 import type { Key } from '../../model/key.ts'
 import { digestOfText } from '../../model/text-digest.ts'
+import { decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
+import { plainLength } from '../../model/versions/value-coding.ts'
 import type { Change } from './feed-protocol.ts'
 
 /** More than one reply of a feed holds, so a group always gets past the first. Further changes are delivered again. */
@@ -13,7 +15,7 @@ const changeDigits = 16
  * a few changes each time it runs would get the same ones for ever.
  */
 export class HandledChanges {
-  readonly #latest = new Map<Key, { readonly change: Change; readonly part: object }>()
+  readonly #latest = new Map<Key, { readonly change: Change; readonly part: number }>()
   /** Fingerprints from the group's record whose keys have not come again yet, by the digest of the key. */
   readonly #stored: Map<string, string>
 
@@ -26,7 +28,7 @@ export class HandledChanges {
     if (this.#stored.size === 0) return false
     const key = digestOfKey(change.key)
     const stored = this.#stored.get(key)
-    return this.#stored.delete(key) && stored === fingerprintOf(change)
+    return this.#stored.delete(key) && (stored === fingerprintOf(change) || stored === fingerprintOfBytes(change))
   }
 
   /** After a gap, consumers need every key. */
@@ -34,18 +36,18 @@ export class HandledChanges {
     this.#stored.clear()
   }
 
-  /** @param part the reply of the feed that had the change */
-  add(change: Change, part: object): void {
+  /** @param part number of the feed's reply that had the change */
+  add(change: Change, part: number): void {
     if (this.#latest.size < handledMax || this.#latest.has(change.key)) this.#latest.set(change.key, { change, part })
   }
 
-  /** Forgets the changes of a reply that the position has passed. */
-  passed(part: object): void {
-    for (const [key, latest] of this.#latest) if (latest.part === part) this.#latest.delete(key)
+  /** Forgets the changes of the replies up to this one, which the position has passed. */
+  passed(part: number): void {
+    for (const [key, latest] of this.#latest) if (latest.part <= part) this.#latest.delete(key)
   }
 
   /** @param unconfirmed keys with a later change, which a consumer may have begun to handle */
-  fingerprints(unconfirmed: ReadonlySet<Key>): string[] {
+  fingerprints(unconfirmed: { has(key: Key): boolean }): string[] {
     const latest = [...this.#latest].flatMap(([key, { change }]) => (unconfirmed.has(key) ? [] : fingerprintOf(change)))
     return [...latest, ...this.#stored.values()].slice(0, handledMax)
   }
@@ -55,6 +57,15 @@ function digestOfKey(key: Key): string {
   return digestOfText(key).slice(0, keyDigits)
 }
 
-function fingerprintOf({ key, op, siblings }: Change): string {
+/** Equal for the same change, whichever replica it came from: their contexts and their compression may differ. */
+export function fingerprintOf({ key, op, siblings }: Change): string {
+  const versions = decodeSiblingsOrEmpty(siblings).versions.map(
+    version => `${version.vnode} ${version.counter} ${version.modifiedMs} ${version.expiresMs} ${plainLength(version)}`
+  )
+  return digestOfKey(key) + digestOfText(`${op} ${versions.join()} ${key}`).slice(0, changeDigits)
+}
+
+/** The fingerprint that releases before `wireOfStoredLists` have stored. */
+function fingerprintOfBytes({ key, op, siblings }: Change): string {
   return digestOfKey(key) + digestOfText(`${op} ${Buffer.from(siblings).toString('base64')} ${key}`).slice(0, changeDigits)
 }

@@ -1,4 +1,12 @@
-import { type Change, type ChangeKind, type ChangesPulled, sinceFirst, wholeReply } from '../../actors/feed/feed-protocol.ts'
+import {
+  type Change,
+  type ChangeKind,
+  type ChangesPulled,
+  handlerTimeoutMsDefault,
+  handlerTimeoutMsMax,
+  positionsOf,
+  sinceFirst
+} from '../../actors/feed/feed-protocol.ts'
 import { isToken } from '../../bus/bus.ts'
 import { encodeContext } from '../../model/causal-context.ts'
 import { keyBytesOf } from '../../model/key.ts'
@@ -10,7 +18,8 @@ import { abortable, type AbortOptions, checkAbort, onAbort, signalOf } from './a
 import { badRequest } from './errors.ts'
 import { type FeedCore, FeedReader } from './feed-reader.ts'
 import { readingOf, type Version, versionOf } from './found.ts'
-import { checkNames } from './operation-options.ts'
+import { type LoanPorts, MemberLoan, noProgress } from './member-loan.ts'
+import { bad, checkNames, wholeNumber } from './operation-options.ts'
 import type { StoreKey } from './store-key.ts'
 import type { ValueCodec } from './value-codec.ts'
 
@@ -21,8 +30,8 @@ export interface ChangesOptions extends AbortOptions {
   readonly prefix?: string | undefined
   /**
    * Name of a group of consumers that share the changes: each change goes to one member. The store keeps the group's position.
-   * A change is confirmed when the loop asks for the next one, or by `confirm`. The others take over when a loop ends, or does not
-   * ask for 10 seconds.
+   * A change is confirmed when the loop asks for the next one, or by `confirm`. One that is not confirmed comes again, and holds
+   * back only its key.
    */
   readonly group?: string | undefined
   /** Where a group begins if it is new: `now`, the default, or `first` for all existing keys. An existing group goes on. */
@@ -67,13 +76,14 @@ const waitMsOfMember = 3_000
 /** The first request fails once this many hosts have failed. Later requests are retried until the caller exits the loop. */
 const initialFailuresMax = 4
 
-/** The members of groups that a store has started. They leave their groups when it closes. */
+/** The feeds that a store ends when it closes: members of groups, and other feeds while they wait for changes. */
 export type GroupMembers = Set<{ return(): Promise<unknown> }>
 
 /** What a feed needs from its store. */
 export interface ChangeFeedPorts {
   readonly feeds: FeedCore
   readonly groupMembers: GroupMembers
+  nowMs(): number
   random(): number
 }
 
@@ -86,11 +96,14 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
   readonly #waitMs: number
   readonly #ended = new AbortController()
   #pulled: ChangesPulled | undefined = undefined
+  #positions: readonly string[] = []
   #index = 0
-  /** Number of the last reply, and how much of it the loop has handled: see `FeedShare`. */
-  #seen = 0
-  #handled = 0
-  readonly #members: GroupMembers | undefined
+  /** Whether the loop has gone past the last reply, and its notices were handled. */
+  #isAtEnd = false
+  /** In a group: what the loop has done with the last reply. */
+  #loan: MemberLoan | undefined = undefined
+  readonly #loanPorts: LoanPorts
+  readonly #members: GroupMembers
   #leaving: Promise<void> | undefined = undefined
   #position: string
   #hasStarted = false
@@ -100,29 +113,22 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
 
   /** @internal */
   constructor(ports: ChangeFeedPorts, bucket: string, options: ChangesOptions, codec: ValueCodec<T>) {
-    checkNames(options, ['since', 'prefix', 'group', 'start', 'handlerTimeoutMs', 'onGap', 'onCurrent', 'signal'])
-    signalOf(options)
-    const { since = '', prefix = '', group, onGap, onCurrent } = options
-    if (typeof since !== 'string') throw badRequest('since is not a string: pass the position of a change, or first')
-    if (typeof prefix !== 'string' || Buffer.byteLength(prefix) > limits.keyBytesMax)
-      throw badRequest(`prefix has to be a text of at most ${limits.keyBytesMax} bytes`)
-    for (const callback of [onGap, onCurrent])
-      if (callback !== undefined && typeof callback !== 'function') throw badRequest('onGap and onCurrent have to be functions')
-    if (group !== undefined && (typeof group !== 'string' || !isToken(group)))
-      throw badRequest('group has to be 1 to 64 of A-Z a-z 0-9 _ -')
-    const random = (): number => ports.random()
-    const share = group === undefined ? undefined : { group, member: randomName(random) }
-    this.#reader = new FeedReader(ports.feeds, random, {
-      bucket,
-      prefix: Buffer.from(prefix, 'utf8').latin1Slice(),
-      since,
-      share
-    })
+    checkOptions(options)
+    const { since = '', prefix = '', group, start, handlerTimeoutMs = handlerTimeoutMsDefault } = options
+    const terms = { bucket, prefix: Buffer.from(prefix, 'utf8').latin1Slice(), since, group, startsFirst: start === sinceFirst }
+    const reader = new FeedReader(ports.feeds, () => ports.random(), terms)
+    this.#reader = reader
+    this.#loanPorts = {
+      clock: ports.feeds.clock,
+      nowMs: () => ports.nowMs(),
+      handlerTimeoutMs,
+      renew: progress => reader.renew(progress)
+    }
     this.#waitMs = group === undefined ? waitMs : waitMsOfMember
     this.#options = { ...options }
     this.#bucket = bucket
     this.#codec = codec
-    this.#members = group === undefined ? undefined : ports.groupMembers
+    this.#members = ports.groupMembers
     this.#position = since === sinceFirst ? '' : since
   }
 
@@ -144,6 +150,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
 
   next(): Promise<IteratorResult<StoreChange<T, K>, undefined>> {
     return this.#enqueue(async () => {
+      if (this.#leaving !== undefined && this.#loan?.isBusy === true) await this.#reportLate(this.#loan)
       this.confirm()
       while (!this.#ended.signal.aborted && this.#options.signal?.aborted !== true) {
         const change = this.#take()
@@ -158,10 +165,10 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
 
   /** In a group: marks the change in hand as handled. Call it before a `break`, which a feed cannot tell from an exception. */
   confirm(): void {
-    this.#handled = Math.max(this.#handled, this.#index)
+    if (this.#leaving === undefined) this.#loan?.confirm()
   }
 
-  /** Ends the feed. In a group, all changes that are not confirmed go to the other consumers at once. */
+  /** Ends the feed. In a group, a change in hand counts as failed, and the other consumers take over at once. */
   async return(): Promise<IteratorResult<StoreChange<T, K>, undefined>> {
     await this.#end()
     return { value: undefined, done: true }
@@ -177,9 +184,20 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
 
   #end(): Promise<void> {
     this.#ended.abort()
-    return (this.#leaving ??= this.#reader
-      .leave({ seen: this.#seen, leavesAfter: this.#handled })
-      .then(() => void this.#members?.delete(this)))
+    return (this.#leaving ??= this.#leave().then(() => void this.#members.delete(this)))
+  }
+
+  async #leave(): Promise<void> {
+    // Later requests reach the host after this one, so there is no need to wait for a host that may be silent.
+    if (this.#options.group === undefined) return void this.#reader.end()
+    await this.#reader.end(this.#loan?.leave(this.#isAtEnd) ?? { leavesAfter: 0, ...noProgress })
+  }
+
+  /** The feed was ended while the loop worked on a change, so another consumer may have handled a newer one first. */
+  async #reportLate(loan: MemberLoan): Promise<void> {
+    const progress = loan.finishLate()
+    await this.#leaving
+    if (this.#reader.lease.isRenewable) await this.#reader.end(progress)
   }
 
   /** Runs a callback of the program. If it throws, a member leaves, since its next request would confirm the notice. */
@@ -202,15 +220,14 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     const pulled = this.#pulled
     if (pulled === undefined) return undefined
     const change = pulled.changes[this.#index]
-    if (change === undefined) {
+    if (change === undefined || this.#loan?.begin() === false) {
       this.#pulled = undefined
       this.#position = pulled.position
       if (pulled.isCurrent) this.#notify(() => this.#options.onCurrent?.())
-      this.#handled = wholeReply
+      this.#isAtEnd = true
       return undefined
     }
-    this.#index++
-    this.#position = this.#index === pulled.changes.length ? pulled.position : pulled.positionWithin
+    this.#position = this.#positions[this.#index++]!
     return this.#toStoreChange(change)
   }
 
@@ -232,25 +249,30 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
 
   async #pull(): Promise<void> {
     if (this.#pulled !== undefined || this.#ended.signal.aborted) return
-    this.#members?.add(this)
+    const isMember = this.#options.group !== undefined
+    this.#members.add(this)
     const pulled = await this.#reader
-      .next(this.#waitMs, this.#hasStarted ? Infinity : initialFailuresMax, this.#ended.signal)
+      .next(this.#waitMs, this.#hasStarted ? Infinity : initialFailuresMax, this.#ended.signal, this.#loan?.end())
       .catch((error: unknown) => {
-        this.#members?.delete(this)
+        this.#members.delete(this)
         throw error
       })
+    if (!isMember) this.#members.delete(this)
     // The caller exited the loop, or the store was closed.
     if (pulled === undefined || this.#ended.signal.aborted) return this.#ended.abort()
     this.#hasStarted = true
     this.#pulled = pulled
-    this.#index = this.#handled = 0
-    this.#seen = pulled.number ?? 0
+    this.#positions = positionsOf(pulled)
+    this.#index = 0
+    this.#isAtEnd = false
+    const { asked, isRenewable } = this.#reader.lease
+    if (isMember) this.#loan = new MemberLoan(pulled, asked, isRenewable ? this.#loanPorts : undefined)
     if (pulled.changes.length === 0) this.#position = pulled.position
     const { gap } = pulled
     if (gap !== undefined) this.#notify(() => this.#options.onGap?.({ bucket: this.#bucket, why: gap }))
   }
 
-  #toStoreChange({ key, op, siblings, isRepeated }: Change): StoreChange<T, K> {
+  #toStoreChange({ key, op, siblings, isRepeated, attempt = 1 }: Change): StoreChange<T, K> {
     const bytes = keyBytesOf(key)
     const got = { siblings, kind: 'got', strength: 'weak', answered: 0, epoch: '', receipt: undefined } as const
     const { versions } = op === 'put' ? readingOf(got, 0) : { versions: [] }
@@ -263,12 +285,27 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
       siblings: shown,
       context,
       repeated: isRepeated,
-      attempt: 1,
+      attempt,
       position: this.#position
     }
   }
 }
 
-function randomName(random: () => number): string {
-  return Array.from({ length: 3 }, () => Math.floor(random() * 2 ** 32).toString(36)).join('-')
+/** @throws {BadRequest} */
+function checkOptions(options: ChangesOptions): void {
+  checkNames(options, ['since', 'prefix', 'group', 'start', 'handlerTimeoutMs', 'onGap', 'onCurrent', 'signal'])
+  signalOf(options)
+  const { since = '', prefix = '', group, start, handlerTimeoutMs, onGap, onCurrent } = options
+  if (typeof since !== 'string') throw badRequest('since is not a string: pass the position of a change, or first')
+  if (typeof prefix !== 'string' || Buffer.byteLength(prefix) > limits.keyBytesMax)
+    throw badRequest(`prefix has to be a text of at most ${limits.keyBytesMax} bytes`)
+  for (const callback of [onGap, onCurrent])
+    if (callback !== undefined && typeof callback !== 'function') throw badRequest('onGap and onCurrent have to be functions')
+  if (group !== undefined && (typeof group !== 'string' || !isToken(group)))
+    throw badRequest('group has to be 1 to 64 of A-Z a-z 0-9 _ -')
+  if (start !== undefined && start !== 'now' && start !== sinceFirst) throw bad('start', start, 'now or first')
+  if (handlerTimeoutMs !== undefined) wholeNumber('handlerTimeoutMs', handlerTimeoutMs, 1, handlerTimeoutMsMax)
+  if (group === undefined && start !== undefined) throw badRequest('start says where a new group begins: add group, or use since')
+  if (group === undefined && handlerTimeoutMs !== undefined)
+    throw badRequest('handlerTimeoutMs applies only to a group: add group, or leave it out')
 }

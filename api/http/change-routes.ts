@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import type { ChangesPulled } from '../../actors/feed/feed-protocol.ts'
+import { type ChangesPulled, positionsOf } from '../../actors/feed/feed-protocol.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -73,8 +73,10 @@ export function changeRoutes(app: FastifyInstance, { core, settings, log }: KeyD
       const ended = new AbortController()
       streams.add(ended)
       reply.raw.once('close', () => ended.abort())
+      const reader = new FeedReader(core, Math.random, { ...feedOptions, preferredHost: host() })
+      // This also ends the request that waits for changes.
+      ended.signal.addEventListener('abort', () => void reader.end())
       try {
-        const reader = new FeedReader(core, Math.random, { ...feedOptions, preferredHost: host() })
         const first = await reader.next(0, initialFailuresMax, ended.signal)
         if (first === undefined) return reply.hijack()
         await send(openStream(reply), reader, first, ended)
@@ -110,13 +112,15 @@ async function send(stream: ServerResponse, reader: FeedReader, first: ChangesPu
   }
 }
 
-function framesOf({ gap, changes, isCurrent, position, positionWithin }: ChangesPulled): string {
+function framesOf(pulled: ChangesPulled): string {
+  const { gap, changes, isCurrent, position } = pulled
+  const ids = positionsOf(pulled)
   const frames: string[] = []
   // The gap event has no id, so a reader that reconnects before the next change receives it again.
   if (gap !== undefined) frames.push(`event: gap\ndata: ${JSON.stringify({ why: gap })}\n\n`)
   for (const [at, change] of changes.entries()) {
     const isLast = at === changes.length - 1
-    const id = isLast ? position : positionWithin
+    const id = ids[at]!
     frames.push(`${isLast || id.length <= idCharactersMax ? `id: ${id}\n` : ''}data: ${changeText(change)}\n\n`)
   }
   if (isCurrent) frames.push(`event: current\nid: ${position}\ndata: {}\n\n`)

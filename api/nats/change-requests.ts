@@ -1,15 +1,14 @@
 import type { Refused } from '../../actors/coordinator/coordinator-protocol.ts'
-import { type ChangesPulled, type PullChanges, wholeReply } from '../../actors/feed/feed-protocol.ts'
+import { type ChangesPulled, positionsOf, type PullChanges, wholeReply } from '../../actors/feed/feed-protocol.ts'
 import { isReachable } from '../../actors/ring/ring-view.ts'
 import { parseChangesSubject, processInbox } from '../../bus/subjects/subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { isWholeNumber } from '../../model/value-checks.ts'
 import { changeText } from '../change-text.ts'
 import { clientNameOf } from '../client-limits.ts'
-import { feedServerAt, knowsLeaving, meetingPlace } from '../feed-place.ts'
-import { textOfBytes } from '../json-value.ts'
+import { cannotStartFirst, feedServerAt, knowsLeaving, knowsLoans, meetingPlace } from '../feed-place.ts'
+import { termsOf } from './change-terms.ts'
 import type { Incoming } from './connection.ts'
 import { nextCorrelation, publish, userBehind, userRefusal } from './door-requests.ts'
 import { faultReply, textReply } from './kv-reply.ts'
@@ -21,8 +20,6 @@ import type { DoorContext, State } from './nats-door-state.ts'
  * reply is `{"changes":[…],"position":"…"}`.
  */
 
-/** Well below the default timeout of a request in nats.js, which is one second. */
-const waitMsDefault = 400
 /** How long a request is kept after its wait time has passed, in case its feed server has crashed. */
 const graceMs = 10_000
 const valueCharactersMax = limits.busMessageBytesMax - 64 * 1024
@@ -32,7 +29,7 @@ export function takePull(state: State, { subject, headers, data, reply }: Incomi
   const about = parseChangesSubject(state.args.cluster, subject)
   if (about === undefined) return false
   const { bucket, user } = about
-  const terms = bucketFault(bucket) ?? unusedHeaderFault(headers) ?? termsOf(data)
+  const terms = bucketFault(bucket) ?? unusedHeaderFault(headers) ?? termsOf(bucket, data)
   const asked =
     isFault(terms) || user === undefined
       ? terms
@@ -51,10 +48,13 @@ export function takePull(state: State, { subject, headers, data, reply }: Incomi
   const host = share === undefined ? hosts.find(({ name }) => name === context.host) : meetingPlace(hosts, share.group)
   const replyTo = context.replyRef<ChangesPulled | Refused>(state.correlation)
   const client = clientNameOf(user ?? userBehind(state, subject, reply), processInbox(reply))
-  const message: PullChanges = { kind: 'pull-changes', bucket, ...asked, client, replyTo }
+  const whole: PullChanges = { kind: 'pull-changes', bucket, ...asked, client, replyTo }
+  const message = host === undefined || share === undefined || knowsLoans(host) ? whole : forEarlierHost(whole)
+  const refuse = (why: Fault): boolean =>
+    pullReplied(state, state.correlation, { kind: 'refused', fault: why, epoch: '' }, context)
   if (host === undefined) pullMissed(state, state.correlation, context)
-  else if (share?.leavesAfter !== undefined && !knowsLeaving(host))
-    pullReplied(state, state.correlation, { kind: 'refused', fault: cannotLeave, epoch: '' }, context)
+  else if (isFault(message)) refuse(message)
+  else if (share?.leavesAfter !== undefined && !knowsLeaving(host)) refuse(cannotLeave)
   else context.send(feedServerAt(host, message), message, asked.waitMs + graceMs)
   return true
 }
@@ -75,47 +75,38 @@ export function pullMissed(state: State, id: number, context: DoorContext): bool
   return pullReplied(state, id, { kind: 'refused', fault: why, epoch: '' }, context)
 }
 
-function pageText({ gap, changes, isCurrent, position, number }: ChangesPulled): string {
-  const texts = changes.map(change => changeText(change, valueCharactersMax))
+function pageText(pulled: ChangesPulled): string {
+  const { gap, isCurrent, position, number, isHeld } = pulled
   const shownGap = gap === undefined ? '' : `"gap":${JSON.stringify(gap)},`
-  return `{${shownGap}"changes":[${texts.join(',')}],${isCurrent ? '"current":true,' : ''}${number === undefined ? '' : `"number":${number},`}"position":"${position}"}`
+  const shownNumber = `${number === undefined ? '' : `"number":${number},`}${isHeld === undefined ? '' : `"held":${isHeld},`}`
+  return `{${shownGap}"changes":[${changeTexts(pulled).join(',')}],${isCurrent ? '"current":true,' : ''}${shownNumber}"position":"${position}"}`
 }
 
-function termsOf(data: Uint8Array): Pick<PullChanges, 'since' | 'prefix' | 'waitMs' | 'share'> | Fault {
-  if (data.length === 0) return { since: '', prefix: '', waitMs: waitMsDefault }
-  let given: unknown
-  try {
-    given = JSON.parse(textOfBytes(data))
-  } catch {
-    given = undefined
-  }
-  if (typeof given !== 'object' || given === null || Array.isArray(given)) return malformed
-  const { since = '', prefix = '', wait_ms: waitMs = waitMsDefault, ...more } = given as Readonly<Record<string, unknown>>
-  const { group, member, seen = 0, leave = false, handled, ...others } = more
-  const isValidWait = isWholeNumber(waitMs, 0, limits.feedWaitMsMax)
-  if (typeof since !== 'string' || typeof prefix !== 'string' || !isValidWait || Object.keys(others).length > 0) return malformed
-  const terms = { since, prefix: Buffer.from(prefix, 'utf8').latin1Slice(), waitMs }
-  if (typeof leave !== 'boolean' || (handled !== undefined && !(leave && isWholeNumber(handled, 0, wholeReply))))
-    return malformedLeave
-  if (group === undefined && member === undefined && seen === 0 && !leave) return terms
-  if (typeof group !== 'string' || typeof member !== 'string' || !Number.isSafeInteger(seen) || (seen as number) < 0)
-    return malformedShare
-  return { ...terms, share: { group, member, seen: seen as number, ...(leave && { leavesAfter: handled ?? wholeReply }) } }
+/** In a group each change has its attempt. Otherwise it has its position, as long as the message has room for that. */
+function changeTexts(pulled: ChangesPulled): string[] {
+  if (pulled.number !== undefined) return pulled.changes.map(change => changeText({ attempt: 1, ...change }, valueCharactersMax))
+  const texts = pulled.changes.map(change => changeText(change, valueCharactersMax))
+  let room = texts.reduce((left, text) => left - Buffer.byteLength(text) - 1, valueCharactersMax - pulled.position.length)
+  return positionsOf(pulled).map((position, at) => {
+    const added = `,"position":"${position}"}`
+    room -= added.length
+    return room < 0 ? texts[at]! : texts[at]!.slice(0, -1) + added
+  })
+}
+
+/** The request as a host of an earlier release can read it. It would take a renewal or a failure for a confirmation. */
+function forEarlierHost(message: PullChanges): PullChanges | Fault {
+  const { group, member, seen, leavesAfter, startsFirst, report } = message.share!
+  if (startsFirst === true && seen === 0 && leavesAfter === undefined) return cannotStartFirst
+  const isWhole = report === undefined || (report.handled === wholeReply && report.keeps === undefined)
+  return isWhole || leavesAfter !== undefined ? { ...message, share: { group, member, seen, leavesAfter } } : cannotReport
 }
 
 const cannotLeave = fault(
   'unavailable',
   'the host of this group has an earlier release: stop asking, and others take over in 10 s'
 )
-const malformedLeave = fault(
-  'bad_request',
-  'a member leaves with "leave":true: add "handled":N if it handled only the first N changes of the last reply'
-)
-const malformedShare = fault(
-  'bad_request',
-  'a member of a group sends {"group":"…","member":"…","seen":N}: its own name, and the number of the last reply'
-)
-const malformed = fault(
-  'bad_request',
-  `the payload is not {"since":"POSITION","prefix":"…","wait_ms":N} with N up to ${limits.feedWaitMsMax}: leave out what you do not need`
+const cannotReport = fault(
+  'unavailable',
+  'the host of this group has an earlier release, which knows no renewal or failure: handle the whole reply, or leave'
 )

@@ -143,8 +143,9 @@ class TestCore extends StoreCore {
 
   override ask<R extends Message = Message>(to: Ref<never>, message: { readonly kind: string }, timeoutMs: number): Promise<R> {
     const asked = super.ask<R>(to, message, timeoutMs)
-    const { since, share } = message as Partial<PullChanges>
-    if (message.kind !== 'pull-changes' || share?.leavesAfter !== undefined) return asked
+    const { since, share, ends } = message as Partial<PullChanges>
+    const isAnsweredAtOnce = ends === true || (share?.leavesAfter ?? share?.report?.keeps) !== undefined
+    if (message.kind !== 'pull-changes' || isAnsweredAtOnce) return asked
     this.#pulls++
     return asked
       .then(reply => {

@@ -4,6 +4,7 @@ import { ChangeFeed } from '../../api/client/change-feed.ts'
 import { badRequest } from '../../api/client/errors.ts'
 import type { FeedCore } from '../../api/client/feed-reader.ts'
 import { anyValue } from '../../api/client/value-codec.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import { view } from './client-store-rig.ts'
 
 const begun: ChangesPulled = {
@@ -17,8 +18,13 @@ const begun: ChangesPulled = {
 
 /** A feed whose host gives these replies, and then none. */
 function feedWith(...replies: (() => Promise<ChangesPulled>)[]): ChangeFeed<unknown> {
-  const core = { view, isClosed: false, ask: () => replies.shift()?.() ?? new Promise(() => {}) }
-  return new ChangeFeed({ feeds: core as unknown as FeedCore, groupMembers: new Set(), random: Math.random }, 'b', {}, anyValue)
+  const core = { view, clock: systemClock, isClosed: false, ask: () => replies.shift()?.() ?? new Promise(() => {}) }
+  return new ChangeFeed(
+    { feeds: core as unknown as FeedCore, groupMembers: new Set(), nowMs: systemClock.now, random: Math.random },
+    'b',
+    {},
+    anyValue
+  )
 }
 
 t.test('ready(): a loop already waits, and no change comes → resolves once the feed has begun', async t => {

@@ -80,7 +80,7 @@ export async function changes(t: Test, { cluster, http, kv, stores }: DoorRig): 
     const { position } = await ask(0, { prefix: 'n' })
     await http(1, 'PUT', '/api/v1/store/n1?bucket=fed', { value: 'x' })
     const next = await ask(0, { prefix: 'n', since: position, wait_ms: 5_000 })
-    t.match(next, { changes: [{ op: 'put', key: 'n1', value: 'x' }], position: /./ })
+    t.match(next, { changes: [{ op: 'put', key: 'n1', value: 'x', position: next.position }], position: /./ })
     t.match(await ask(0, { prefix: 'n', since: next.position, wait_ms: 0 }), { changes: [] })
     t.match(await ask(0, { since: 'nothing' }), { status: 400 })
     t.match(await ask(0, { sinse: position }), { status: 400 })
@@ -92,6 +92,57 @@ export async function changes(t: Test, { cluster, http, kv, stores }: DoorRig): 
     t.match(await ask(0, { ...one, seen, handled: 0 }), { status: 400 })
     t.same((await ask(0, { ...one, seen, leave: true, handled: 0 })).changes, [])
     t.match(await ask(1, { ...one, member: 'other' }), { changes: [{ key: changes[0].key, repeated: true }] }, 'handed over')
+  })
+
+  await t.test('a group over NATS: start, renewal, failure and a handler that runs out of time → attempts count', async t => {
+    const ask = async (request: object) => {
+      const payload = JSON.stringify({ prefix: 'j', group: 'jobs', member: 'one', start: 'first', ...request })
+      return JSON.parse((await kv(0, 'changes.fed', { payload })).payload.toString())
+    }
+    let last = { number: 0, changes: [] as { key: string; attempt: number }[] }
+    const next = async (report = {}): Promise<string[]> => {
+      last = await ask({ seen: last.number, ...report })
+      await until('a change', async () => last.changes.length > 0 || (last = await ask({ seen: last.number })).changes.length > 0)
+      return last.changes.map(({ key, attempt }) => `${key} ${attempt}`)
+    }
+    await http(1, 'PUT', '/api/v1/store/j1?bucket=fed', { value: 'x' })
+    t.same(await next(), ['j1 1'])
+    const renewal = { seen: last.number, renew: true, keys: ['j1'] }
+    t.match(await ask(renewal), { changes: [], number: last.number, held: true })
+    const wrong = [
+      { start: 'last' },
+      { keep: -1 },
+      { failed: true },
+      { keys: 'j1' },
+      { keys: ['other'] },
+      { handler_timeout_ms: 0 }
+    ]
+    for (const more of wrong) t.match(await ask({ ...renewal, ...more }), { status: 400 }, JSON.stringify(more))
+    t.same(await next({ failed: true }), ['j1 2'])
+    await until('the time is over', async () => !(await ask({ seen: last.number, renew: true, handler_timeout_ms: 1 })).held)
+    t.same(await next(), ['j1 3'])
+    await ask({ seen: last.number, leave: true })
+  })
+
+  await t.test('a bucket may have one feed, and each is ended → the next one is admitted, at every door', async t => {
+    const bucket = stores[0]!.bucket('single')
+    await bucket.configure({ watchers: 1 })
+    const ask = async (request: object) =>
+      JSON.parse((await kv(0, 'changes.single', { payload: JSON.stringify(request) })).payload.toString())
+    for (let round = 0; round < 3; round++) {
+      const { position } = await ask({ wait_ms: 0 })
+      t.same(await ask({ since: position, leave: true }), { changes: [], position })
+    }
+    t.match(await ask({ leave: true }), { status: 400 })
+    for (let round = 0; round < 4; round++) {
+      const feed = bucket.changes()
+      await feed.ready()
+      await feed.return()
+    }
+    const stream = await fetch(`http://127.0.0.1:${cluster.hosts[0]!.httpPort}/api/v1/buckets/single/changes`)
+    t.equal(stream.status, 200)
+    await stream.body!.cancel()
+    await until('the place of the stream is free', async () => (await ask({ wait_ms: 0 })).status === undefined, 4_000)
   })
 }
 

@@ -59,3 +59,41 @@ t.test('group: the store is opened again → it continues; restored into a new s
   t.match([await nextKey(restored, () => gaps++), gaps], [/handled|later/, 1])
   await restored.close()
 })
+
+t.test('group: the time of a test store advances during a call → the change is kept up to handlerTimeoutMs', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const bucket = store.bucket('b')
+  await bucket.set('x', 1)
+  const [slow, other] = [bucket.changes({ group, start: 'first' }), bucket.changes({ group })]
+  t.match(await slow.next(), { value: { key: 'x', attempt: 1 } })
+  let isPassedOn = false
+  const passedOn = other.next().finally(() => (isPassedOn = true))
+  await store.advance(4 * 60_000)
+  t.equal(isPassedOn, false)
+  await store.advance(60_000)
+  t.match(await passedOn, { value: { key: 'x', attempt: 2, repeated: true } })
+})
+
+t.test('group: a feed is ended during a call, which finishes after a newer value → that value comes again', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const bucket = store.bucket('b')
+  const [ended, other] = [bucket.changes({ group }), bucket.changes({ group })]
+  await ended.ready()
+  await bucket.set('x', 1)
+  await ended.next()
+  await bucket.set('x', 2)
+  await store.advance(2_000)
+  await ended.return()
+  t.match(await other.next(), { value: { value: 2 } })
+  t.match(await ended.next(), { done: true })
+  t.match(await other.next(), { value: { value: 2, repeated: true } })
+})
+
+t.test('group: options that are not valid, or need a group → bad_request', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const wrong = [{ group, start: 'last' }, { group, handlerTimeoutMs: 0 }, { start: 'first' }, { handlerTimeoutMs: 1_000 }]
+  for (const options of wrong) t.throws(() => store.bucket('b').changes(options as never), { code: 'bad_request' })
+})

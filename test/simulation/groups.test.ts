@@ -75,18 +75,18 @@ t.test('groups: the consumers are away, and the host dies → the next one gets 
   t.same(consumer('h2').drain(), ['a', 'b'])
 })
 
-t.test('groups: all hosts restart → no gap after an orderly stop; after a crash, a gap until it is confirmed', async t => {
-  const { cluster, consumer, put, restartAll, list } = clusterWithGroup(2, 1)
+t.test('groups: all hosts restart → no gap; a group of a backup gets one until it is confirmed', async t => {
+  const { ask, cluster, consumer, put, restartAll, list } = clusterWithGroup(2, 1)
   put('a')
   restartAll(host => cluster.stop(host))
   t.same(consumer('h1').drain(), ['a'])
-  restartAll(host => cluster.kill(host, false))
-  t.match(list(), [{ startsOver: true }])
-  const failing = consumer('h1')
+  ask('h1', { kind: 'restore-group', ...name, group: 'restored' })
+  t.match(list(), [{ startsOver: false }, { startsOver: true }])
+  const failing = consumer('h1', 'restored')
   t.ok(failing.pull().includes('(gap)') || failing.pull().includes('(gap)'))
   failing.leave(0)
   restartAll(host => cluster.stop(host))
-  t.same(consumer('h1').drain(), ['(current)', '(gap)', 'a', 'old'])
+  t.same(consumer('h1', 'restored').drain(), ['(current)', '(gap)', 'a', 'old'])
 })
 
 t.test('groups: a consumer leaves partway through a reply → another gets the rest at once', async t => {
@@ -128,14 +128,13 @@ t.test('groups: a part of a backlog is confirmed → it comes again only if it h
   }
 })
 
-t.test('groups: a reply is lost, and its consumer comes back from another host → that confirms nothing', async t => {
+t.test('groups: a reply is lost, and its consumer asks another host → that confirms nothing', async t => {
   const { consumer, put } = clusterWithGroup(4)
   const moving = consumer('h1')
   moving.pull()
   put('a')
   t.equal(moving.send('h1').changes.length, 1)
-  moving.pull('h2')
-  t.same(moving.pull(), ['a'])
+  t.same([moving.pull('h2'), moving.pull()], [['a'], []])
 })
 
 t.test('groups: another host has served the group meanwhile → the first one continues from the stored position', async t => {

@@ -1,140 +1,295 @@
 import t from 'tap'
-import { FeedGroup, lateMsMax, memberMsMax } from '../../../actors/feed/feed-group.ts'
-import type { Change, ChangesPulled } from '../../../actors/feed/feed-protocol.ts'
-import { keyOfText } from '../../../model/key.ts'
+import { FeedGroup, type GroupStart } from '../../../actors/feed/feed-group.ts'
+import { type Change, type ChangesPulled, type FeedShare, leaseMs, noChanges } from '../../../actors/feed/feed-protocol.ts'
+import { type Key, keyOfText } from '../../../model/key.ts'
+import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 
-const change = (name: string): Change => ({
-  key: keyOfText('b', name),
-  op: 'put',
-  siblings: new Uint8Array(1),
-  isRepeated: false
-})
-const names = Array.from({ length: 4 }, (_, index) => `k${index}`)
-const manyNames = Array.from({ length: 300 }, (_, index) => `k${index}`)
-const page = (position: string, changes: readonly Change[]): ChangesPulled => ({
-  kind: 'changes-pulled',
-  gap: undefined,
-  isCurrent: false,
-  changes,
-  position,
-  positionWithin: position
-})
-const keysOf = ({ changes }: ChangesPulled) => changes.map(({ key }) => key)
+/** `a2` is the second value of the key `a`. */
+const keyOf = (text: string): Key => keyOfText('b', text.slice(0, -1))
+function changeOf(text: string): Change {
+  const counter = Number(text.at(-1))
+  const version = { vnode: 5, counter, value: Buffer.from(text), contentType: '', modifiedMs: 1, expiresMs: 0, tombstone: false }
+  const siblings = encodeSiblings({ context: { vector: [5, counter], cloud: [] }, versions: [version] })
+  return { key: keyOf(text), op: 'put', siblings, isRepeated: false }
+}
+const valueOf = ({ siblings }: Change): string => Buffer.from(decodeSiblings(siblings).versions[0]!.value).toString()
+const manyChanges = (count: number): string[] => Array.from({ length: count }, (_, at) => `k${at}-1`)
 
-t.test(
-  'feed group: two members → each change goes to one of them, and the position moves on once both have confirmed',
-  async t => {
-    const group = new FeedGroup('p0')
-    for (const member of ['a', 'b']) group.asks(member, 0, 0)
-    group.take(page('p1', names.map(change)))
-    const [a, b] = [group.give('a', 0), group.give('b', 0)]
-    t.ok(a.changes.length > 0 && b.changes.length > 0)
-    t.same([...keysOf(a), ...keysOf(b)].sort(), names.map(name => keyOfText('b', name)).sort())
-    group.asks('a', 1, 1)
-    t.equal(group.give('a', 0).position, 'p0', 'b may still fail')
-    group.asks('b', 1, 2)
-    t.equal(group.give('b', 0).position, 'p1')
-  }
-)
-
-t.test('feed group: a member ends → the other one gets its changes, marked', async t => {
-  const group = new FeedGroup('p0')
-  for (const member of ['a', 'b']) group.asks(member, 0, 0)
-  group.take(page('p1', names.map(change)))
-  const [a, b] = [group.give('a', 0), group.give('b', 0)]
-  for (const nowMs of [1, memberMsMax - 1]) group.asks('a', 1, nowMs)
-  t.notOk(group.hasNews('a'))
-  t.ok(group.expire(memberMsMax))
-  const more = group.give('a', memberMsMax)
-  t.same(keysOf(more).sort(), keysOf(b).sort())
-  t.ok(more.changes.every(({ isRepeated }) => isRepeated))
-  group.asks('a', 2, memberMsMax)
-  t.equal(group.give('a', 0).position, 'p1')
-  t.ok(a.changes.length > 0)
-  t.notOk(group.expire(3 * memberMsMax), 'nobody is left')
-})
-
-t.test(
-  'feed group: a member joins while another has changes of a key → later ones follow there, until it has confirmed',
-  async t => {
-    const group = new FeedGroup('p0')
-    group.asks('a', 0, 0)
-    group.take(page('p1', names.map(change)))
-    group.give('a', 0)
-    for (const member of ['b', 'c', 'd']) group.asks(member, 0, 0)
-    group.take(page('p2', names.map(change)))
-    for (const member of ['b', 'c', 'd']) t.same(group.give(member, 0).changes, [])
-    group.asks('a', 1, 1)
-    t.equal(group.give('a', 0).changes.length, names.length)
-    group.asks('a', 2, 2)
-    group.take(page('p3', manyNames.map(change)))
-    const given = ['a', 'b', 'c', 'd'].map(member => group.give(member, 0).changes.length)
-    t.ok(
-      given.every(count => count > 0),
-      given.join()
-    )
-  }
-)
-
-t.test('feed group: a reply is lost → the member gets its changes again, first and marked', async t => {
-  const group = new FeedGroup('p0')
-  group.asks('a', 0, 0)
-  group.take(page('p1', [change('x')]))
-  t.equal(group.give('a', 0).number, 1)
-  group.take(page('p2', [change('y')]))
-  group.asks('a', 0, 1)
-  const again = group.give('a', 0)
-  t.same(
-    again.changes.map(({ key, isRepeated }) => [key.slice(2), isRepeated]),
-    [
-      ['x', true],
-      ['y', false]
-    ]
-  )
-  t.equal(again.position, 'p0')
-})
-
-/**
- * Runs consumers that each need a time for each change, on a clock with steps of 50 ms.
- * @returns the keys that they handled, once the group has confirmed all
- */
-function consume(changesMs: readonly ((handled: number) => number)[], keys: readonly string[]): readonly string[] {
-  const group = new FeedGroup('p0')
-  const consumers = changesMs.map((changeMs, index) => ({ name: `m${index}`, changeMs, seen: 0, busyUntilMs: 0 }))
-  for (const { name } of consumers) group.asks(name, 0, 0)
-  group.take(page('p1', keys.map(change)))
-  const handled: string[] = []
-  for (let nowMs = 0; nowMs < 3_600_000 && group.expire(nowMs); nowMs += 50) {
-    for (const consumer of consumers.filter(({ busyUntilMs }) => busyUntilMs <= nowMs)) {
-      group.asks(consumer.name, consumer.seen, nowMs)
-      const pulled = group.give(consumer.name, nowMs)
-      if (pulled.position === 'p1') return handled
-      consumer.seen = pulled.number!
-      consumer.busyUntilMs = nowMs
-      for (const { key } of pulled.changes) consumer.busyUntilMs += consumer.changeMs(handled.push(key.slice(2)))
-    }
-  }
-  throw new Error(`the group has not confirmed its changes after ${handled.length} were handled`)
+/** A change as its value, with its attempt if that is not the first. */
+function shown({ gap, changes, isCurrent }: ChangesPulled): string[] {
+  const texts = changes.map(change => `${valueOf(change)}${change.attempt === undefined ? '' : `#${change.attempt}`}`)
+  return [...(gap === undefined ? [] : ['(gap)']), ...texts, ...(isCurrent ? ['(current)'] : [])]
 }
 
-t.test('feed group: consumers that need 400 ms for each of 300 changes → each change is handled once', async t => {
-  for (const changesMs of [[() => 400], [() => 400, () => 400], [() => 400, () => 0]])
-    t.same(consume(changesMs, manyNames).toSorted(), manyNames.toSorted())
+/** A group on a clock that the test moves, whose feed has the positions p0, p1 and so on. */
+function rig(start: Partial<GroupStart> = {}, keepsPending = true) {
+  let nowMs = 0
+  let parts = 0
+  let firstNumber = 0
+  const reads: Key[] = []
+  const group = new FeedGroup(
+    { bucket: 'b', since: 'p0', ...start },
+    {
+      now: () => nowMs,
+      wallMs: () => nowMs,
+      firstNumber: () => (firstNumber += 1_000_000),
+      again: keys => reads.push(...keys),
+      keepsPending: () => keepsPending,
+      failed() {}
+    }
+  )
+  const feed = (texts: readonly string[], more: Partial<ChangesPulled> = {}): void =>
+    group.take({ ...noChanges(`p${++parts}`), changes: texts.map(changeOf), ...more })
+  const pass = (ms: number): void => {
+    nowMs += ms
+    group.tick()
+  }
+  const member = (name: string, seen = 0) => {
+    const share = (more: Partial<FeedShare> = {}): FeedShare => ({ group: 'g', member: name, seen, ...more })
+    const ask = (more?: Partial<FeedShare>): string[] => {
+      group.asks(share(more))
+      const pulled = group.give(name, 1)
+      seen = pulled.number!
+      return shown(pulled)
+    }
+    return {
+      ask,
+      share,
+      fail: (handled = 0) => ask({ report: { handled, hasFailed: true } }),
+      renew: (handled: number, keeps: number, more: Partial<FeedShare> = {}) =>
+        group.renews(share(more), { handled, keeps, hasFailed: false, ...more.report })
+    }
+  }
+  const pending = (): string[] => (group.kept().pending ?? []).map(({ key }) => key)
+  return { group, feed, pass, member, pending, takeReads: () => reads.splice(0).map(key => key.slice(2)) }
+}
+
+const keysReport = (handled: string[], begun: string[], isLate = false) => ({
+  handled: handled.length,
+  hasFailed: false,
+  keys: { handled: handled.map(keyOf), begun: begun.map(keyOf), isLate }
 })
 
-t.test('feed group: the only consumer slows down in a large reply → it keeps its changes', async t => {
-  t.same(consume([handled => (handled < 100 ? 0 : 2_000)], manyNames), manyNames)
+t.test('feed group: a member joins during a backlog → it gets what is not lent, and the position waits for both', async t => {
+  const { group, feed, member } = rig()
+  const [one, other] = [member('one'), member('other')]
+  one.ask()
+  feed(['a1', 'b1', 'c1', 'd1', 'e1', 'f1'])
+  t.same(
+    [one.ask(), other.ask()],
+    [
+      ['a1', 'b1', 'c1', 'd1'],
+      ['e1', 'f1']
+    ]
+  )
+  t.same([other.ask(), group.position, one.ask(), group.position], [[], 'p0', [], 'p1'])
 })
 
-t.test('feed group: each change takes longer than a member may be silent → all are confirmed in the end', async t => {
-  const keys = manyNames.slice(0, 20)
-  t.same(new Set(consume([() => 1.5 * memberMsMax, () => 1.7 * memberMsMax], keys)).size, keys.length)
+t.test('feed group: a key is lent → its later changes wait, and then go to whichever member asks', async t => {
+  const { feed, member } = rig()
+  const [one, other] = [member('one'), member('other')]
+  feed(['a1'])
+  one.ask()
+  feed(['a2', 'b1', 'a3'])
+  t.same([other.ask(), other.ask()], [['b1'], []])
+  one.renew(1, 0)
+  t.same(other.ask(), ['a2', 'a3'])
 })
 
-t.test('feed group: the only member never confirms its changes → the group is paused, and ends later', async t => {
-  const group = new FeedGroup('p0')
-  group.asks('a', 0, 0)
-  group.take(page('p1', names.map(change)))
-  group.give('a', 0)
-  t.same([group.isPaused(memberMsMax), group.expire(lateMsMax - 1), group.expire(lateMsMax)], [true, true, false])
+t.test('feed group: a member renews → it keeps its change past a lease, and the rest goes to others at once', async t => {
+  const { group, feed, member, pass } = rig()
+  const [one, other] = [member('one'), member('other')]
+  feed(['a1', 'b1', 'c1'])
+  one.ask()
+  t.same([one.renew(1, 1), other.ask()], [true, ['c1']])
+  for (let count = 0; count < 10; count++) {
+    pass(leaseMs - 1)
+    t.same([one.renew(1, 1), other.ask()], [true, []])
+  }
+  t.same([one.ask(), group.position], [[], 'p1'])
+})
+
+t.test('feed group: a handler exceeds its time, and finishes after a newer value → that value is delivered again', async t => {
+  const { group, feed, member, pass, pending, takeReads } = rig()
+  const [slow, other] = [member('slow'), member('other')]
+  feed(['a1'])
+  slow.ask()
+  pass(5_000)
+  t.equal(slow.renew(0, 1, { handlerTimeoutMs: 5_000 }), false)
+  feed(['a2'])
+  t.same([other.ask(), other.ask(), group.position], [['a2'], [], 'p2'])
+  t.same([slow.ask(), takeReads(), pending()], [[], ['a'], ['a']])
+  feed(['a2'])
+  t.same([other.ask(), other.ask(), pending()], [['a2'], [], []])
+})
+
+t.test('feed group: a late member finishes while another holds the key → the repetition waits for that one', async t => {
+  const { feed, member, pass, takeReads } = rig()
+  const [slow, other] = [member('slow'), member('other')]
+  feed(['a1'])
+  slow.ask()
+  pass(leaseMs)
+  feed(['a2'])
+  t.same([other.ask(), slow.ask(), takeReads()], [['a2'], [], ['a']])
+  feed(['a2'])
+  t.same([slow.ask(), other.ask()], [[], ['a2']])
+})
+
+t.test(
+  'feed group: members that cannot renew need longer than a lease for each change → all are confirmed in the end',
+  async t => {
+    for (const changesMs of [[15_000], [15_000, 17_000], [400, 400], [400, 0]]) {
+      const { group, feed, member, pass, takeReads } = rig()
+      const workers = changesMs.map((changeMs, at) => ({ changeMs, busyUntilMs: 0, ...member(`m${at}`) }))
+      const handled: string[] = []
+      feed(manyChanges(20))
+      for (let nowMs = 0; nowMs < 3_600_000 && !(group.isConfirmed && group.kept().pending === undefined); nowMs += 100) {
+        for (const worker of workers.filter(({ busyUntilMs }) => busyUntilMs <= nowMs)) {
+          const given = worker.ask()
+          handled.push(...given.map(text => text.split('#')[0]!))
+          worker.busyUntilMs = nowMs + given.length * worker.changeMs
+        }
+        for (const key of takeReads()) feed([`${key}1`])
+        pass(100)
+      }
+      t.same([group.isConfirmed, group.kept().pending, new Set(handled).size], [true, undefined, 20])
+      if (changesMs[0]! < leaseMs) t.equal(handled.length, 20)
+    }
+  }
+)
+
+t.test(
+  'feed group: a change keeps failing → pauses grow, other keys and the position go on, a new value is tried at once',
+  async t => {
+    const { group, feed, member, pass, pending } = rig()
+    const one = member('one')
+    feed(['a1', 'b1'])
+    one.ask()
+    t.same([one.fail(), one.fail(), one.ask()], [['a1#2', 'b1'], ['b1'], []])
+    t.same([group.position, pending()], ['p1', ['a']])
+    for (const [at, pauseMs] of [1_000, 2_000, 4_000].entries()) {
+      pass(pauseMs - 1)
+      t.same(one.ask(), [])
+      pass(1)
+      t.same([one.ask(), one.fail()], [[`a1#${at + 3}`], []])
+    }
+    feed(['a2'])
+    t.same([one.ask(), one.ask(), pending(), group.kept().failingCount], [['a2'], [], [], undefined])
+  }
+)
+
+t.test('feed group: a failing key is stored → the next host reads it, and goes on counting', async t => {
+  const before = rig()
+  const one = before.member('one')
+  before.feed(['a1'])
+  t.same([one.ask(), one.fail(), one.fail()], [['a1'], ['a1#2'], []])
+  const { feed, member, pass, takeReads } = rig(JSON.parse(JSON.stringify(before.group.kept())))
+  t.same(takeReads(), ['a'])
+  feed(['a1'])
+  pass(1_000)
+  t.same(member('next').ask(), ['a1#3'])
+})
+
+t.test('feed group: a host of an earlier release, or no room in the record → the position waits for a failing key', async t => {
+  for (const count of [1, 1_000]) {
+    const { group, feed, member, pending } = rig({}, count > 1)
+    const one = member('one')
+    feed(manyChanges(count))
+    for (let given = one.ask(); given.length > 0; ) given = one.fail()
+    feed(['z1'])
+    t.same([one.ask(), one.ask(), group.position, group.kept().failingCount], [['z1'], [], 'p0', count])
+    t.equal(pending().length < count, count > 1)
+  }
+})
+
+t.test('feed group: a member dies with several changes → they come one by one, and only the first counts an attempt', async t => {
+  const { feed, member, pass } = rig()
+  feed(['a1', 'b1', 'c1'])
+  member('dead').ask()
+  pass(leaseMs)
+  const next = member('next')
+  t.same([next.ask(), next.ask(), next.ask()], [['a1#2'], ['b1'], ['c1']])
+})
+
+t.test('feed group: a reply is lost → its changes come again first, without an attempt', async t => {
+  const { group, feed, member } = rig()
+  const one = member('one')
+  const report = keysReport([], [])
+  one.ask()
+  feed(['a1'])
+  group.asks(one.share({ report }))
+  group.give('one', 1)
+  feed(['b1'])
+  t.same([one.ask({ report }), group.position], [['a1', 'b1'], 'p0'])
+})
+
+t.test('feed group: a key is skipped → only its failing change is dropped, even if the feed repeats it', async t => {
+  const { group, feed, member, pass, pending } = rig()
+  const one = member('one')
+  feed(['a1', 'b1'])
+  t.same([one.ask(), one.fail(1), one.fail()], [['a1', 'b1'], ['b1#2'], []])
+  t.same([group.skip(keyOf('a1')), group.skip(keyOf('b1')), pending()], [false, true, []])
+  feed(['b1'])
+  pass(5_000)
+  t.same([one.ask(), group.position], [[], 'p2'])
+  feed(['b2'])
+  t.same(one.ask(), ['b2'])
+})
+
+t.test('feed group: a key fails during a gap and a snapshot → both notices come, and the key is read again', async t => {
+  const { feed, member, takeReads } = rig()
+  const one = member('one')
+  feed(['a1'])
+  one.ask()
+  feed(['b1'], { gap: 'why', isCurrent: true })
+  t.same([one.fail(), one.fail(), takeReads()], [['a1#2'], ['(gap)', 'b1'], ['a']])
+  t.same(
+    [one.fail(), one.fail()],
+    [
+      ['(gap)', 'b1#2'],
+      ['(gap)', '(current)']
+    ]
+  )
+})
+
+t.test('feed group: members of another host are awaited → nothing is lent until each has reported or lapsed', async t => {
+  const { group, feed, member, pass, takeReads } = rig()
+  const [busy, idle] = [member('busy', 7), member('idle', 8)]
+  group.await(['busy', 'idle', 'dead'], leaseMs)
+  feed(['a2', 'b1'])
+  t.same(idle.ask({ report: keysReport(['b1'], []) }), [])
+  pass(leaseMs - 1)
+  t.same([busy.renew(0, 1, { report: keysReport([], ['a1']) }), idle.ask()], [true, []])
+  pass(1)
+  t.same([idle.ask(), idle.ask(), busy.ask({ report: keysReport(['a1'], []) }), takeReads()], [['b1'], [], ['a2'], []])
+})
+
+t.test('feed group: an awaited member renews without its keys → all keys wait for it', async t => {
+  const { group, feed, member, pass } = rig()
+  const [busy, idle] = [member('busy', 7), member('idle')]
+  group.await(['busy'], leaseMs)
+  feed(['a2'])
+  for (let count = 0; count < 3; count++) {
+    pass(leaseMs - 1)
+    t.same([busy.renew(0, 1), idle.ask()], [true, []])
+  }
+  t.same(busy.ask(), ['a2'])
+})
+
+t.test('feed group: a member reports keys that no host has kept for it → they are read again', async t => {
+  const { member, takeReads } = rig()
+  const late = member('late', 7)
+  t.equal(late.renew(0, 1, { report: keysReport([], ['a1']) }), false)
+  t.same([takeReads(), late.ask({ report: keysReport(['a1'], []) }), takeReads()], [[], [], ['a']])
+})
+
+t.test('feed group: a handler hangs on a key with many writes → the group goes on reading, and keeps the newest', async t => {
+  const { group, feed, member } = rig()
+  const [hanging, other] = [member('hanging'), member('other')]
+  feed(['a1'])
+  hanging.ask()
+  for (let count = 0; count < 20_000; count++) feed(['a2'])
+  feed(['a3', 'b1'])
+  t.same([group.isFull, other.ask(), other.ask(), group.position], [false, ['b1'], [], 'p0'])
+  t.same([hanging.fail(), hanging.ask(), group.position], [['a3'], [], 'p20002'])
 })

@@ -1,0 +1,110 @@
+import {
+  type FeedShare,
+  handlerTimeoutMsDefault,
+  handlerTimeoutMsMax,
+  lentChangesMax,
+  type MemberReport,
+  type PullChanges,
+  sinceFirst,
+  wholeReply
+} from '../../actors/feed/feed-protocol.ts'
+import { type Fault, fault, isFault } from '../../model/fault.ts'
+import type { Key } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { isWholeNumber } from '../../model/value-checks.ts'
+import { textOfBytes } from '../json-value.ts'
+
+export type ChangeTerms = Pick<PullChanges, 'since' | 'prefix' | 'waitMs' | 'share' | 'ends'>
+type Given = Readonly<Record<string, unknown>>
+
+/** Well below the default timeout of a request in nats.js, which is one second. */
+const waitMsDefault = 400
+const feedNames: readonly string[] = ['since', 'prefix', 'wait_ms', 'leave', 'seen']
+const groupNames: readonly string[] = [
+  'group',
+  'member',
+  'start',
+  'handler_timeout_ms',
+  'handled',
+  'failed',
+  'renew',
+  'keep',
+  'keys'
+]
+
+/** Reads the payload of `<cluster>.kv.changes.<bucket>`, which docs/changes.md describes. */
+export function termsOf(bucket: string, data: Uint8Array): ChangeTerms | Fault {
+  if (data.length === 0) return { since: '', prefix: '', waitMs: waitMsDefault }
+  let given: unknown
+  try {
+    given = JSON.parse(textOfBytes(data))
+  } catch {
+    given = undefined
+  }
+  if (typeof given !== 'object' || given === null || Array.isArray(given)) return malformed
+  const names = Object.keys(given)
+  const { since = '', prefix = '', wait_ms: waitMs = waitMsDefault, seen = 0, leave = false } = given as Given
+  if (typeof since !== 'string' || typeof prefix !== 'string' || !isWholeNumber(waitMs, 0, limits.feedWaitMsMax)) return malformed
+  if (!names.every(name => feedNames.includes(name) || groupNames.includes(name))) return malformed
+  if (typeof leave !== 'boolean') return badRequest('"leave" is not true or false: send "leave":true to end the feed')
+  const terms = { since, prefix: binaryOf(prefix), waitMs }
+  if (seen !== 0 || names.some(name => groupNames.includes(name))) {
+    const share = shareOf(bucket, given as Given, leave)
+    return isFault(share) ? share : { share, ...terms }
+  }
+  if (!leave) return terms
+  return since === '' ? badRequest('"leave" ends the feed at a position: add the last one as "since"') : { ends: true, ...terms }
+}
+
+function shareOf(bucket: string, given: Given, leaves: boolean): FeedShare | Fault {
+  const { group, member, seen = 0, start = 'now', handler_timeout_ms: handlerTimeoutMs = handlerTimeoutMsDefault } = given
+  if (typeof group !== 'string' || typeof member !== 'string' || !isWholeNumber(seen, 0, Number.MAX_SAFE_INTEGER))
+    return malformedShare
+  if (start !== 'now' && start !== sinceFirst) return badRequest('"start" says where a new group begins: send "now" or "first"')
+  if (!isWholeNumber(handlerTimeoutMs, 1, handlerTimeoutMsMax))
+    return badRequest(`"handler_timeout_ms" is not a whole number from 1 to ${handlerTimeoutMsMax}: correct it, or leave it out`)
+  const report = reportOf(bucket, given, leaves)
+  if (isFault(report)) return report
+  if (report.keeps !== undefined && seen === 0) return badRequest('"renew" applies to a reply: add its number as "seen"')
+  const leavesAfter = leaves ? report.handled : undefined
+  return { group, member, seen, leavesAfter, startsFirst: start === sinceFirst, report, handlerTimeoutMs }
+}
+
+function reportOf(bucket: string, given: Given, leaves: boolean): MemberReport | Fault {
+  const { renew = false, keep, keys } = given
+  // A member that leaves without any progress, and does not say why, counts as failed.
+  const { failed = leaves && given['handled'] === 0 } = given
+  if (typeof renew !== 'boolean' || typeof failed !== 'boolean')
+    return badRequest('"renew" and "failed" have to be true or false')
+  if (renew && (leaves || failed)) return badRequest('"renew" excludes "leave" and "failed": send only one')
+  const { handled = renew || failed ? 0 : wholeReply } = given
+  if (!isWholeNumber(handled, 0, wholeReply) || (given['handled'] !== undefined && !leaves && !renew && !failed))
+    return malformedHandled
+  if (keep !== undefined && !(renew && isWholeNumber(keep, 0, wholeReply)))
+    return badRequest('"keep" is the number of unhandled changes that a renewal keeps: send it with "renew":true')
+  const keeps = renew ? ((keep as number | undefined) ?? wholeReply) : undefined
+  if (keys === undefined) return { handled, hasFailed: failed, keeps }
+  if (!Array.isArray(keys) || keys.length > lentChangesMax || !keys.every(key => typeof key === 'string' && key !== ''))
+    return badRequest(`"keys" is not a list of up to ${lentChangesMax} keys: send those of the last reply, in its order`)
+  const all = keys.map(key => `${bucket}\0${binaryOf(key)}` as Key)
+  const begun = all.slice(handled, handled + (keeps ?? Number(failed)))
+  return { handled, hasFailed: failed, keeps, keys: { handled: all.slice(0, handled), begun, isLate: false } }
+}
+
+function binaryOf(text: string): string {
+  return Buffer.from(text, 'utf8').latin1Slice()
+}
+
+function badRequest(detail: string): Fault {
+  return fault('bad_request', detail)
+}
+
+const malformedHandled = badRequest(
+  '"handled":N says that a member has handled only the first N changes of the last reply: send it with "leave", "renew" or "failed"'
+)
+const malformedShare = badRequest(
+  'a member of a group sends {"group":"…","member":"…","seen":N}: its own name, and the number of the last reply'
+)
+const malformed = badRequest(
+  `the payload is not {"since":"POSITION","prefix":"…","wait_ms":N} with N up to ${limits.feedWaitMsMax}: leave out what you do not need`
+)
