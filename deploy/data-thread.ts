@@ -31,7 +31,7 @@ import { diskOperations } from '../storage/file-operations.ts'
 import { LmdbStore } from '../storage/lmdb-store.ts'
 import { connectTableWriter } from '../storage/table/table-writer-protocol.ts'
 import { FlushWatch, timedFlushes } from '../storage/log/timed-flushes.ts'
-import { restoreChanges, saveChanges } from './disk/changes-file.ts'
+import { takeSavedChanges } from './disk/changes-file.ts'
 import { ThreadEncryption } from './disk/thread-encryption.ts'
 import { GuestDoor, type GuestDoorParts } from './embedded/guest-door.ts'
 import { ThreadOperations } from './inspection/thread-operations.ts'
@@ -110,8 +110,8 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const faultyBus = settings.takesFaults ? new FaultyBus(bus) : undefined
   const doors = isEmbedded ? undefined : await openDoors(settings, seat, { endpoint, users, metrics, traces: traces.doors })
   const { door, clients } = doors ?? {}
-  const resources = storeResources(store, dots, settings.store, traces.spans)
-  restoreChanges(settings, resources.shared.changes, seat.log)
+  const keeping = { partition: index, era: settings.listEra, saved: takeSavedChanges(settings, seat.log) }
+  const resources = storeResources(store, dots, settings.store, keeping, traces.spans)
   const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
   const system = new ActorSystem<ThreadResources>({
     bus: http?.bus ?? faultyBus ?? bus,
@@ -164,7 +164,6 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   async function closeInOrder(): Promise<void> {
     await drained()
     await store.close()
-    saveChanges(settings, resources.shared.changes, seat.log)
     await Promise.all([doors?.close(), guests?.close()])
     await bus.close()
     await Promise.all([endpoint?.close(), traces.close()])

@@ -428,6 +428,7 @@ export class HostThreads {
       index,
       generation: this.#identity.generation,
       isContinued: this.#identity.isContinued,
+      listEra: this.#identity.listEra,
       epoch: this.#identity.takeEpoch(index),
       storage: channel.port1,
       epochs: epochs.port1,

@@ -22,7 +22,7 @@ import { type HostLogger, logInto } from './configuration/host-logger.ts'
 import { logToErrors } from './configuration/log-output.ts'
 import { claimForProgram, departureOf, peersOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
 import { dataFailure } from './disk/data-room.ts'
-import { checkRoom, type Spelling } from './disk/host-room.ts'
+import { checkRoom, dataThreadsOf, type Spelling } from './disk/host-room.ts'
 import { setAsideIfHealed } from './disk/set-aside.ts'
 import { saveSettings } from './embedded/last-settings.ts'
 import { HostStartError, isPlain, startErrorOf, under } from './host-start-error.ts'
@@ -146,6 +146,7 @@ async function run(
         randomUint32: () => randomInt(2 ** 32),
         wallMs: () => systemClock.wallMs(),
         origin,
+        threads: dataThreadsOf(settings),
         peers: peersOf(settings.data, exchange !== undefined),
         // A vnode that has lost its records must not continue its old epoch.
         storeIsEmpty: !existsSync(table)

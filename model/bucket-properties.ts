@@ -101,6 +101,20 @@ export const bucketSchema = {
     about: 'Limit on concurrent requests'
   },
   watchers: { ...limit('open change feeds', limits.watchersMax), isOptional: true, about: 'Limit on change feeds' },
+  retention: {
+    type: { kind: 'whole', max: 2 ** 31, unit: 'seconds' },
+    default: 86_400,
+    isOptional: true,
+    about: 'How long a consumer of changes may be away or behind without a gap',
+    more: 'The names of deleted keys stay that long in a followed bucket: see [changes](changes.md#how-long-a-consumer-may-be-away).'
+  },
+  backlog: {
+    type: { kind: 'whole', max: 2 ** 40, unit: 'bytes for each host' },
+    default: 256 * 1024 * 1024,
+    isOptional: true,
+    about: 'Limit on the list of changes that is kept for consumers',
+    more: 'A changed key takes about 60 bytes and its name. A consumer that is further behind gets a gap.'
+  },
   compression: {
     type: oneOf('none', 'deflate'),
     default: 'none',

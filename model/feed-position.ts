@@ -1,22 +1,28 @@
 import { type Cursor, MalformedBytes, readVarint, varintLength, writeVarint } from './versions/dot-codec.ts'
 import { type Fault, fault } from './fault.ts'
 import { hash32 } from './hash.ts'
-import type { Key } from './key.ts'
+import { type Key, positionOf } from './key.ts'
 import { limits } from './limits.ts'
 
-/**
- * A consumer's position in the changes of a bucket. Each data thread numbers the changes that it stores with the counter of its
- * vnode id, so one number for each thread is enough.
- */
+/** A consumer's position in the changes of a bucket. Each data thread has a list of them, so one mark for each is enough. */
 export interface FeedPosition {
-  /**
-   * Flat list `[vnode, from, to, …]`, sorted by vnode. For each vnode id, the consumer has all of that thread's changes up to
-   * `from`, and may have those up to `to`.
-   */
+  /** Flat list of marks, sorted by id. */
   readonly marks: readonly number[]
   /** Set during a fresh start: where the snapshot continues. */
   readonly snapshot: SnapshotPlace | undefined
+  /**
+   * Fingerprints of the last changes, at most one for each key. The other owners note a change a moment later, and it need not
+   * come again for that. Hosts before `wireOfStoredLists` cannot read a position that has them.
+   */
+  readonly recent?: readonly number[] | undefined
 }
+
+/**
+ * With the id of a list: the consumer has all changes of the list's partitions up to `from`, and continues after `to`. The two
+ * differ if the list lacks changes. With a vnode id: the consumer may have its versions up to the counter `to`. Earlier releases
+ * number a list with the counter of its thread, so their marks have both meanings.
+ */
+export type Mark = readonly [id: number, from: number, to: number]
 
 export interface SnapshotPlace {
   readonly partition: number
@@ -24,7 +30,11 @@ export interface SnapshotPlace {
   readonly after: Key | undefined
 }
 
-const formatVersion = 1
+/** Version 2 has `recent`. */
+const formatVersionMax = 2
+const recentMax = 8
+/** A fingerprint has 16 bits of its key, and this many values of its state. */
+const stateValues = 2 ** 36
 const placeBytes = 4
 const checksumBytes = 4
 const checksumSeed = 0x0fee_d001
@@ -33,23 +43,25 @@ const charactersMax = 64 * 1024
 const pattern = /^[A-Za-z0-9_-]+$/
 
 /**
- * An opaque token for consumers: base64url of version, hash of the place, marks, snapshot, XXH32.
+ * An opaque token for consumers: base64url of version, hash of the place, marks, fingerprints, snapshot, XXH32.
  * @param place the cluster and bucket that the position belongs to
  */
-export function encodePosition({ marks, snapshot }: FeedPosition, place: string): string {
+export function encodePosition({ marks, snapshot, recent }: FeedPosition, place: string): string {
   const key = Buffer.from(snapshot?.after ?? '', 'latin1')
   let length = 1 + placeBytes + varintLength(marks.length / 3) + 1 + checksumBytes
   for (let at = 0; at < marks.length; at += 3)
     length += varintLength(marks[at]!) + varintLength(marks[at + 1]!) + varintLength(marks[at + 2]! - marks[at + 1]!)
   if (snapshot !== undefined) length += varintLength(snapshot.partition) + key.length
+  if (recent !== undefined) length += recent.reduce((sum, each) => sum + varintLength(each), varintLength(recent.length))
   const bytes = Buffer.allocUnsafe(length)
-  bytes[0] = formatVersion
+  bytes[0] = recent === undefined ? 1 : 2
   let at = writeVarint(bytes, bytes.writeUInt32LE(hashOf(place), 1), marks.length / 3)
   for (let mark = 0; mark < marks.length; mark += 3) {
     at = writeVarint(bytes, at, marks[mark]!)
     at = writeVarint(bytes, at, marks[mark + 1]!)
     at = writeVarint(bytes, at, marks[mark + 2]! - marks[mark + 1]!)
   }
+  if (recent !== undefined) for (const each of [recent.length, ...recent]) at = writeVarint(bytes, at, each)
   bytes[at++] = snapshot === undefined ? 0 : 1
   if (snapshot !== undefined) {
     at = writeVarint(bytes, at, snapshot.partition)
@@ -66,7 +78,8 @@ export function decodePosition(token: string, place: string): FeedPosition | Fau
   const end = bytes.length - checksumBytes
   if (end < 2 + placeBytes || bytes.toString('base64url') !== token) return refused('is truncated')
   if (hash32(bytes.subarray(0, end), checksumSeed) !== bytes.readUInt32LE(end)) return refused('is truncated or was altered')
-  if (bytes[0] !== formatVersion) return refused(`has version ${bytes[0]}, but this host supports version ${formatVersion}`)
+  if (bytes[0] === 0 || bytes[0]! > formatVersionMax)
+    return refused(`has version ${bytes[0]}, but this host supports versions up to ${formatVersionMax}`)
   if (bytes.readUInt32LE(1) !== hashOf(place)) return refused('belongs to another bucket or cluster')
   try {
     return read({ bytes: bytes.subarray(0, end), at: 1 + placeBytes })
@@ -84,13 +97,47 @@ function read(cursor: Cursor): FeedPosition {
   for (let mark = 0; mark < count; mark++) {
     const vnode = readVarint(cursor)
     const from = readVarint(cursor)
-    marks.push(vnode, from, from + readVarint(cursor))
+    const to = from + readVarint(cursor)
+    if (!Number.isSafeInteger(to)) throw new MalformedBytes('a mark is out of range', cursor.at)
+    marks.push(vnode, from, to)
   }
-  if (bytes[cursor.at++] !== 1) return { marks, snapshot: undefined }
+  const rest = bytes[0] === 1 ? { marks } : { marks, recent: readRecent(cursor) }
+  if (bytes[cursor.at++] !== 1) return { snapshot: undefined, ...rest }
   const partition = readVarint(cursor)
   if (partition >= limits.partitionsMax) throw new MalformedBytes('a partition is out of range', cursor.at)
   const after = Buffer.from(bytes.subarray(cursor.at)).toString('latin1')
-  return { marks, snapshot: { partition, after: after === '' ? undefined : (after as Key) } }
+  return { snapshot: { partition, after: after === '' ? undefined : (after as Key) }, ...rest }
+}
+
+function readRecent(cursor: Cursor): number[] {
+  const count = readVarint(cursor)
+  if (count > recentMax) throw new MalformedBytes('there are too many fingerprints', cursor.at)
+  return Array.from({ length: count }, () => readVarint(cursor))
+}
+
+export function marksByList(marks: readonly number[]): Map<number, Mark> {
+  const byList = new Map<number, Mark>()
+  for (let at = 0; at < marks.length; at += 3) byList.set(marks[at]!, [marks[at]!, marks[at + 1]!, marks[at + 2]!])
+  return byList
+}
+
+/** @param state a digest of what the key holds */
+export function fingerprintOf(key: Key, state: number): number {
+  return (positionOf(key) & 0xffff) * stateValues + (state % stateValues)
+}
+
+/** `recent` after one more change. */
+export function withFingerprint(recent: readonly number[], fingerprint: number): readonly number[] {
+  return [...withoutKeyOf(recent, fingerprint).slice(1 - recentMax), fingerprint]
+}
+
+export function withoutKey(recent: readonly number[], key: Key): readonly number[] {
+  return withoutKeyOf(recent, fingerprintOf(key, 0))
+}
+
+function withoutKeyOf(recent: readonly number[], fingerprint: number): readonly number[] {
+  const key = Math.floor(fingerprint / stateValues)
+  return recent.filter(each => Math.floor(each / stateValues) !== key)
 }
 
 function hashOf(place: string): number {

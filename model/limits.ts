@@ -122,11 +122,12 @@ export const limits = Object.freeze({
   /** How long the event of an accepted write waits to be batched with others, and how many events may wait. */
   eventWaitMs: 5,
   eventsWaitingMax: 256,
-  /** Recent changes that one data thread lists for change feeds, about 150 bytes each, and bytes of new records among them. */
-  changesListed: 131_072,
+  /** Followed buckets of one data thread. A further one takes the place of the one that has been idle for longest. */
+  listsMax: 4_096,
+  /** Bytes of the latest changes and their records that one data thread keeps in memory for change feeds. */
   changeRecordsBytesMax: 8 * 1024 * 1024,
-  /** How long a thread lists changes after a feed last asked for them, in milliseconds. */
-  changesKeptMs: 86_400_000,
+  /** Notes that are added to a list between two writes of its head. */
+  notesUnsavedMax: 16_384,
   /** Keys that one data thread lists as the next to expire: once to erase them, and once more while it has feeds. */
   expiriesHeld: 65_536,
   /** Deleted keys that one data thread lists. A partition that exceeds its share is scanned for its tombstones instead. */
@@ -141,8 +142,8 @@ export const limits = Object.freeze({
   /** Bytes and changes in one message of a feed. A larger record is sent alone. */
   feedPageBytes: 128 * 1024,
   feedChangesMax: 1_000,
-  /** Records that a feed reads at once for one data thread. */
-  feedReadsMax: 256,
+  /** Records that a feed reads at once. */
+  feedReadsMax: 512,
   /** How long a feed waits for its consumer to come back, and the longest time that a request for changes may wait. */
   feedIdleMsMax: 30_000,
   feedWaitMsMax: 30_000,

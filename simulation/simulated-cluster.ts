@@ -4,7 +4,6 @@ import type { ScaleSettings } from '../actors/moves/autoscaler-protocol.ts'
 import type { WorkBehaviours } from '../actors/repair/work-keeper.ts'
 import type { FloorSettings, RunPort, SystemResources } from '../actors/ring/system-resources.ts'
 import { dataTree, systemTree, workBehaviours } from '../actors/tree.ts'
-import type { SavedChanges } from '../actors/vnode/shared/change-list.ts'
 import { type ThreadResources, storeResources, type HostRoom } from '../actors/vnode/shared/store-resources.ts'
 import { wireCodecs } from '../actors/wire.ts'
 import { codecRegistry } from '../bus/codec.ts'
@@ -88,8 +87,6 @@ export interface Machine {
   identity: IdentityFile | undefined
   runs: RunHistory
   witnessed: readonly HostRun[]
-  /** The lists of changes that its last run saved, by thread. */
-  changes: Map<number, SavedChanges>
   /** Number of epochs that its threads have taken. */
   epochs: number
   isRunning: boolean
@@ -119,7 +116,6 @@ export interface MachineSnapshot {
   readonly identity: IdentityFile | undefined
   readonly runs: RunHistory
   readonly witnessed: readonly HostRun[]
-  readonly changes: ReadonlyMap<number, SavedChanges>
 }
 
 /** The process of a running host. */
@@ -196,7 +192,6 @@ export class SimulatedCluster {
       identity: undefined,
       runs: [],
       witnessed: [],
-      changes: new Map(),
       epochs: 0,
       isRunning: false,
       hasLeft: false,
@@ -250,8 +245,6 @@ export class SimulatedCluster {
     for (const [thread, { resources, dots }] of process.threads) {
       if (dots.last === undefined || resources.store.figures().memoryTablePairs > 0) continue
       lasts.set(thread, dots.last)
-      const saved = resources.shared.changes.save(this.clock.now(), this.host(name).wallMs)
-      if (saved !== undefined) machine.changes.set(thread, saved)
     }
     machine.disk.flush()
     this.kill(name, false)
@@ -304,8 +297,8 @@ export class SimulatedCluster {
   }
 
   backUp(name: string): MachineSnapshot {
-    const { disk, saved, uid, identity, runs, witnessed, changes } = this.machine(name)
-    return { disk: disk.snapshot(), saved, uid, identity, runs, witnessed, changes: new Map(changes) }
+    const { disk, saved, uid, identity, runs, witnessed } = this.machine(name)
+    return { disk: disk.snapshot(), saved, uid, identity, runs, witnessed }
   }
 
   /** Puts the whole disk back, with the host's identity. The host must not be running, and is not told. */
@@ -314,7 +307,7 @@ export class SimulatedCluster {
     if (machine.isRunning) throw new Error(`${name} runs: kill it before its disk is restored`)
     machine.disk.restore(snapshot.disk)
     const { saved, uid, identity, runs, witnessed } = snapshot
-    Object.assign(machine, { saved, uid, identity, runs, witnessed, changes: new Map(snapshot.changes) })
+    Object.assign(machine, { saved, uid, identity, runs, witnessed })
     this.#outdated.add(machine)
   }
 
@@ -333,7 +326,6 @@ export class SimulatedCluster {
     machine.identity = undefined
     machine.runs = []
     machine.witnessed = []
-    machine.changes.clear()
     this.#takeUid(machine)
   }
 
@@ -443,10 +435,8 @@ export class SimulatedCluster {
         return identity.takeEpoch(thread)
       }
       const dots = dotClockOf(take, store, clock)
-      const resources = storeResources(store, dots, memorySettings(this.#defaults(), this.pairBytesMax, false))
-      const saved = machine.changes.get(thread)
-      machine.changes.delete(thread)
-      if (saved !== undefined) resources.shared.changes.restore(saved, clock.now())
+      const settings = memorySettings(this.#defaults(), this.pairBytesMax, false)
+      const resources = storeResources(store, dots, settings, { partition: thread, era: identity.listEra })
       threads.set(thread, { resources, dots })
       return { ...resources, shared: { ...resources.shared, room: machine.room } }
     }

@@ -4,7 +4,6 @@ import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { type Counter, durationBounds, type Metrics } from '../../runtime/metrics/metrics.ts'
-import { changeListerOn } from '../feed/change-lister-protocol.ts'
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import type { WorkMessage } from '../repair/work-protocol.ts'
@@ -260,7 +259,8 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   served.epoch = view.epoch
   served.voting = votingOf(view)
   served.hasAllData = self !== undefined && hasAllData(view, self)
-  context.signal(changeListerOn(context.thread), { kind: 'ring-served' })
+  // All members have confirmed that this host's directory is not an old copy.
+  if (view.isUnconfirmed !== true) context.resources.dots.resume()
   if (before?.partitions !== view.partitions) startVnodes(state, view, context)
   const resizes = resizesOf(state.buckets)
   if (before?.epoch !== view.epoch || served.resizes !== resizes) state.settling = state.nextOperation

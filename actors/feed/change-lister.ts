@@ -1,137 +1,211 @@
-import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
-import { IdTable } from '../../runtime/id-table.ts'
+import { type Mark, marksByList } from '../../model/feed-position.ts'
+import { bucketOf } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import type { Behaviour, TimerId } from '../../runtime/actor.ts'
+import type { ChangeList } from '../vnode/changes/change-list.ts'
+import { placeIn } from '../vnode/changes/list-head.ts'
 import type { ListerResources } from '../vnode/shared/store-resources.ts'
-import type { ListerNotice } from './change-lister-protocol.ts'
+import { ChangeCounts } from './change-counts.ts'
+import { earlierReplyOf, marksIn } from './earlier-lists.ts'
 import { ExpiryWatch } from './expiry-watch.ts'
-import type { CountChanges, ListChanges } from './list-protocol.ts'
-import { type Asked, countedFor, listedFor } from './listed-changes.ts'
+import { lend, ListAdoption } from './list-adoption.ts'
+import type { AdoptLists, ChangeSettled, CountChanges, LendReply, LendRequest, ListChanges, ListNotes } from './list-protocol.ts'
+import { ListUpkeep } from './list-upkeep.ts'
+import { encodeNotes, type ListedPage, pageFor, type Wanted } from './listed-changes.ts'
+import { type ListerContext, type ListerStep, type Progress, waitsForNotes } from './lister-context.ts'
 
 export type ChangeListerMessage =
+  | ListNotes
   | ListChanges
   | CountChanges
-  | ListerNotice
-  /** From itself: changes have been collected for long enough. */
-  | { readonly kind: 'gathered' }
-  /** From itself: a request has waited long enough. */
-  | { readonly kind: 'due'; readonly id: number }
-  /** From itself: look for values that have expired. */
-  | { readonly kind: 'expiries' }
+  | AdoptLists
+  | LendRequest
+  | LendReply
+  | ChangeSettled
+  | ListerStep
 
-interface WaitingRequest extends Asked {
-  readonly id: number
-  readonly timer: TimerId
+interface Asked extends Wanted {
+  readonly request: ListNotes | ListChanges
+  readonly bucket: string
+  readonly marks: Map<number, Mark>
+  /** Whether the feed begins now. It gets no notes, and waits until it is stored that the bucket is followed. */
+  readonly isNew: boolean
 }
 
 interface State {
-  readonly waiting: IdTable<WaitingRequest>
+  /** Requests that wait for changes, and their ids by bucket. */
+  readonly waiting: Map<number, { readonly asked: Asked; readonly timer: TimerId }>
+  readonly waitingIn: Map<string, Set<number>>
   requests: number
-  /** Whether a `gathered` is to come. */
-  isGathering: boolean
+  /** When waiting requests were last looked at; Infinity while a `gathered` is to come. */
+  wokenMs: number
+  /** The kinds of the periodic steps that are to come. They pause while no bucket is followed. */
+  readonly periodic: Set<'expiries' | 'upkeep'>
   readonly expiries: ExpiryWatch
-  isWatching: boolean
+  readonly upkeep: ListUpkeep
+  readonly counts: ChangeCounts
+  adoption: ListAdoption | undefined
 }
 
-type ListerContext = Context<ChangeListerMessage, ListerResources>
-
-/** How long to collect changes before replying, since a message costs more than a change. */
-const gatherMs = 5
+/** A change is reported at once, unless another was within this time. A message costs more than a change. */
+const gatherMs = 4
 /** Maximum number of waiting requests. Further requests are answered at once. */
 const waitingMax = 4_096
 const waitMsMax = 30_000
-/** How long a restarted thread waits for the other hosts to confirm its directory, before it reports its list as broken. */
-const confirmMsMax = 2_000
-/** How often to look for values that have expired. */
-const expiriesMs = 500
+/** How long a new feed waits for the disk. If the list is lost after all, the feed notices that. */
+const saveMsMax = 800
+/** How often to look for values that have expired, and for lists that need upkeep. */
+const periodMs = 500
 
-/** Reports the changes on its data thread to the feed servers of all hosts. */
+/** Keeps the lists of changes of its data thread, and reads them for the feed servers of all hosts. */
 export const changeLister: Behaviour<State, ChangeListerMessage, undefined, ListerResources> = {
   kind: 'change-lister',
 
   start(_, context) {
     const { changes } = context.resources.shared
-    context.metrics.observe('changes_listed', 'Recent changes that are kept for change feeds', () => changes.length)
-    confirmList(context)
-    const isWatching = changes.isOpen
-    if (isWatching) context.after(0, { kind: 'expiries' })
-    return { waiting: new IdTable(), requests: 0, isGathering: false, expiries: new ExpiryWatch(), isWatching }
+    const { metrics } = context
+    changes.open(context)
+    metrics.observe('change_lists', 'Lists of changes: one for each followed bucket and data thread', () => changes.size)
+    metrics.observe('change_list_bytes', 'Bytes of the lists of changes', () => changes.bytes)
+    const state: State = {
+      waiting: new Map(),
+      waitingIn: new Map(),
+      requests: 0,
+      wokenMs: Number.NEGATIVE_INFINITY,
+      periodic: new Set(),
+      expiries: new ExpiryWatch(),
+      upkeep: new ListUpkeep(metrics),
+      counts: new ChangeCounts(),
+      adoption: undefined
+    }
+    startPeriodic(state, context)
+    return state
   },
 
   receive(state, message, context) {
-    const { changes } = context.resources.shared
     switch (message.kind) {
+      case 'list-notes':
       case 'list-changes':
         return handleRequest(state, message, context)
-      case 'count-changes':
-        return context.send(message.replyTo, countedFor(message, changes, context.now()))
-      case 'ring-served':
-        return confirmList(context)
-      case 'ask-expiries-listed':
-        if (!changes.lacksExpiries) context.signal(message.replyTo, { kind: 'expiries-listed' })
-        return
       case 'change-settled':
         return gather(state, context)
       case 'gathered':
-        state.isGathering = false
-        changes.markRead()
-        for (const waiting of state.waiting.values()) answer(state, waiting, false, context)
-        return
-      case 'due': {
-        const waiting = state.waiting.get(message.id)
-        if (waiting !== undefined) answer(state, waiting, true, context)
-        return
-      }
+        return wake(state, context)
+      case 'due':
+        return answerWaiting(state, message.id, true, context)
+      case 'count-changes':
+        return state.counts.begin(message, context)
+      case 'count':
+        return state.counts.step(message, context)
       case 'expiries':
-        return watchExpiries(state, message, context)
+        return repeat(state, message.kind, state.expiries.step(message, context), context)
+      case 'upkeep':
+        // This finds a change whose vnode crashed before it could send `change-settled`.
+        gather(state, context)
+        return repeat(state, message.kind, state.upkeep.step(message, context), context)
+      case 'name-lists':
+      case 'lend-notes':
+        return lend(message, context)
+      case 'adopt-lists':
+        if (state.adoption?.continues(message) !== true) state.adoption = new ListAdoption(message, context)
+        return state.adoption.remind(message, context)
+      case 'adopt':
+      case 'lists-named':
+      case 'notes-lent':
+        state.adoption?.receive(message, context)
+        return startPeriodic(state, context)
     }
   },
 
   summary: state => ({ waiting: state.waiting.size })
 }
 
-/** Once the other hosts have confirmed this host's directory, positions from before its restart are valid again. */
-function confirmList(context: ListerContext): void {
-  const { changes, ring } = context.resources.shared
-  if (ring.news !== undefined && ring.news.view.isUnconfirmed !== true) changes.confirm(context.now())
-}
-
-function handleRequest(state: State, request: ListChanges, context: ListerContext): void {
-  const { changes, ring } = context.resources.shared
-  const atMs = context.now()
-  changes.ask(atMs)
-  if (!state.isWatching) watchExpiries(state, { kind: 'expiries' }, context)
-  // The feed asks again. An answer now would report a break that the confirmation will soon rule out.
-  const isEarly = ring.epoch === '' || atMs - changes.carriedMs < confirmMsMax
-  if (request.vnode !== 0 && changes.carriedTo > 0 && !changes.isConfirmed && isEarly) return
-  const waitMs = Math.min(request.waitMs, waitMsMax)
-  const listed = listedFor({ request, atMs }, changes, atMs, waitMs === 0 || state.waiting.size >= waitingMax)
-  if (listed !== undefined) return context.send(request.replyTo, { ...listed, wallMs: context.wallMs() })
-  // Other requests that wait may not have seen all that this one has.
-  if (state.waiting.size === 0) changes.markRead()
+function handleRequest(state: State, request: ListNotes | ListChanges, context: ListerContext): void {
+  const { prefix, rememberedMs } = request
+  const bucket = bucketOf(prefix)
+  const list = context.resources.shared.changes.follow(bucket, 0, context)
+  startPeriodic(state, context)
+  const given = request.kind === 'list-changes' ? marksIn(request) : request.marks && marksByList(request.marks)
+  const marks = given ?? marksByList([list.id, list.end, list.end])
+  const { after } = placeIn(list.head, marks, list.end)
+  if (waitsForNotes(list, after, limits.feedChangesMax, request, context)) return
+  const asked = { request, bucket, prefix, marks, isNew: given === undefined, recordsAfterMs: context.now() - rememberedMs }
+  const waitMs = asked.isNew ? saveMsMax : Math.min(request.waitMs, waitMsMax)
+  if (answer(asked, list, waitMs === 0 || state.waiting.size >= waitingMax, context)) return
   const id = ++state.requests
-  state.waiting.set(id, { request, atMs, id, timer: context.after(waitMs, { kind: 'due', id }) })
+  state.waiting.set(id, { asked, timer: context.after(waitMs, { kind: 'due', id }) })
+  state.waitingIn.set(bucket, (state.waitingIn.get(bucket) ?? new Set<number>()).add(id))
 }
 
-function watchExpiries(state: State, step: { readonly kind: 'expiries' }, context: ListerContext): void {
-  state.isWatching = context.resources.shared.changes.isOpen
-  if (!state.isWatching) return
-  const progress = state.expiries.step(step, context)
-  // Besides expiries, this finds a change whose vnode crashed before it could send `change-settled`.
-  gather(state, context)
-  if (progress === 'more') context.background('expiry', { kind: 'expiries' })
-  else if (progress === 'done') context.after(expiriesMs, { kind: 'expiries' })
+/** @returns false if there is nothing to report yet */
+function answer(asked: Asked, list: ChangeList, isDue: boolean, context: ListerContext): boolean {
+  const { request, marks, isNew } = asked
+  if (isNew && list.isSaving && !isDue) return false
+  const page = isNew ? firstPageOf(list, marks) : pageFor(asked, list, context)
+  const { notes, from, to, lack, isMore } = page
+  const isAsExpected = marks.get(list.id)?.[2] === from
+  if (!isNew && !isDue && notes.length === 0 && !isMore && isAsExpected) {
+    // Notes of other prefixes are not looked at again.
+    if (lack === undefined) marks.set(list.id, [list.id, to, to])
+    return false
+  }
+  const wallMs = context.wallMs()
+  const minter = context.resources.shared.changes.minter()
+  if (request.kind === 'list-changes') context.send(request.replyTo, earlierReplyOf(request, page, list, wallMs))
+  else
+    context.send(request.replyTo, {
+      kind: 'notes-listed',
+      list: list.id,
+      to,
+      lack,
+      isMore,
+      frame: encodeNotes(notes),
+      minter,
+      wallMs
+    })
+  return true
 }
 
-function answer(state: State, waiting: WaitingRequest, isDue: boolean, context: ListerContext): void {
-  const { changes } = context.resources.shared
-  const listed = listedFor(waiting, changes, context.now(), isDue)
-  if (listed === undefined) return
-  state.waiting.delete(waiting.id)
+function firstPageOf({ id, end }: ChangeList, marks: ReadonlyMap<number, Mark>): ListedPage {
+  const at = marks.get(id)?.[2] ?? end
+  return { notes: [], from: at, to: at, lack: undefined, isMore: false }
+}
+
+function answerWaiting(state: State, id: number, isDue: boolean, context: ListerContext): void {
+  const waiting = state.waiting.get(id)
+  if (waiting === undefined) return
+  const { bucket } = waiting.asked
+  if (!answer(waiting.asked, context.resources.shared.changes.follow(bucket, 0, context), isDue, context)) return
   if (!isDue) context.cancel(waiting.timer)
-  context.send(waiting.request.replyTo, { ...listed, wallMs: context.wallMs() })
+  state.waiting.delete(id)
+  const ids = state.waitingIn.get(bucket)!
+  if (ids.delete(id) && ids.size === 0) state.waitingIn.delete(bucket)
 }
 
 function gather(state: State, context: ListerContext): void {
-  if (state.isGathering || state.waiting.size === 0 || !context.resources.shared.changes.hasUnread) return
-  state.isGathering = true
-  context.after(gatherMs, { kind: 'gathered' })
+  if (state.wokenMs === Number.POSITIVE_INFINITY || !context.resources.shared.changes.hasUnread) return
+  const delayMs = state.wokenMs + gatherMs - context.now()
+  if (delayMs <= 0) return wake(state, context)
+  state.wokenMs = Number.POSITIVE_INFINITY
+  context.after(delayMs, { kind: 'gathered' })
+}
+
+/** Only feeds of the buckets that have changed cost anything. */
+function wake(state: State, context: ListerContext): void {
+  state.wokenMs = context.now()
+  for (const bucket of context.resources.shared.changes.takeUnread())
+    for (const id of state.waitingIn.get(bucket) ?? []) answerWaiting(state, id, false, context)
+}
+
+function startPeriodic(state: State, context: ListerContext): void {
+  if (state.periodic.size === 2 || !context.resources.shared.changes.isInUse) return
+  for (const kind of ['expiries', 'upkeep'] as const) if (!state.periodic.has(kind)) context.after(0, { kind })
+  state.periodic.add('expiries').add('upkeep')
+}
+
+function repeat(state: State, kind: 'expiries' | 'upkeep', progress: Progress, context: ListerContext): void {
+  if (progress === 'waits') return
+  if (progress === 'more') context.background(kind === 'expiries' ? 'expiry' : 'changes', { kind })
+  else if (context.resources.shared.changes.isInUse) context.after(periodMs, { kind })
+  else state.periodic.delete(kind)
 }

@@ -1,60 +1,92 @@
-import { emptyContext } from '../../model/causal-context.ts'
+import { type CausalContext, covers, descends } from '../../model/causal-context.ts'
+import { stampsId } from '../../model/consistent/shown-value.ts'
 import { isErased, lastExpiryOf, withoutVersions } from '../../model/deletes/erasure.ts'
+import { type FeedPosition, fingerprintOf, marksByList, withoutKey } from '../../model/feed-position.ts'
 import type { Key } from '../../model/key.ts'
 import { expiredVersions, hasValue } from '../../model/mergeable/folded.ts'
-import type { Siblings } from '../../model/versions/siblings.ts'
-import { decodeSiblings, encodeSiblings, haveEqualHeaders } from '../../model/versions/siblings-codec.ts'
-import { mergedBytes } from '../vnode/writes/merged-bytes.ts'
-import type { Resolver } from '../vnode/vnode-protocol.ts'
-import type { Change } from './feed-protocol.ts'
+import { emptySiblings, type Siblings } from '../../model/versions/siblings.ts'
+import { decodeSiblings, digestOf, encodeSiblings } from '../../model/versions/siblings-codec.ts'
+import { type Noted, stateOf } from '../vnode/changes/change-note.ts'
+import type { ChangeKind } from './feed-protocol.ts'
 
-/** Minimum time for which changes are remembered, unless there are too many. */
-const halfMs = 5_000
-/** Memory that an entry uses in addition to its key and record. */
-const overheadBytes = 200
+/** A record as a consumer gets it: without the values that have expired, unless all have. */
+export interface Shown {
+  readonly op: ChangeKind
+  readonly record: Uint8Array
+  readonly siblings: Siblings
+  /** See `stateOf`. */
+  readonly state: number
+  /** When a value expired, if that is the latest that happened to the key; otherwise 0. */
+  readonly expiredMs: number
+}
 
-/** The last change that the consumer received for a key. */
-type Delivered = Pick<Change, 'siblings' | 'op'>
+/** What is remembered of the last change that the consumer received for a key. */
+interface Delivered {
+  readonly op: ChangeKind
+  readonly state: number
+  readonly seen: CausalContext
+  readonly values: number
+  /** The value of `count` after it was delivered. */
+  readonly number: number
+}
 
 interface Half {
   readonly changes: Map<Key, Delivered>
   readonly sinceMs: number
+  /** The values of `count` and of `#highest` when the half began. */
+  readonly from: number
+  readonly highest: ReadonlyMap<number, Raised>
 }
 
+interface Raised {
+  readonly counter: number
+  readonly atMs: number
+}
+
+/** How a record relates to what the consumer has. `unknown`: nothing is remembered of the key. */
+export type Relation = 'unknown' | 'newer' | 'same' | 'older' | 'concurrent'
+
+export interface DeliveryTerms {
+  now(): number
+  wallMs(): number
+  /** Bytes that the memory may use. */
+  bytesMax(): number
+  /** Whether a thread that the feed follows has minted this dot in its present run. */
+  isPresent(vnode: number, counter: number): boolean
+  /** Whether a vnode id belongs to another datacenter, whose threads the feed does not follow. */
+  isForeign(vnode: number): boolean
+}
+
+/** Minimum time for which changes are remembered, unless there are too many. */
+const halfMs = 300_000
+/** Memory that an entry uses in addition to its key and the dots of its context. */
+const overheadBytes = 200
+
 /**
- * Decides what the consumer of a feed receives for a key, and remembers each delivery for a few seconds. That keeps the changes
- * to a key in order, whichever replica reports them. It also prevents a second delivery when another replica reports the same
- * change.
+ * What the consumer of a feed has received lately. Every owner notes a change, and this is why it is delivered only once, and
+ * never after a newer one. What is forgotten may come again, but nothing is missed because of it.
  */
 export class DeliveredChanges {
-  readonly #clock: { now(): number; wallMs(): number }
+  readonly #terms: DeliveryTerms
   readonly #startedMs: number
+  /** The marks of the position at which the feed resumed; undefined if it is new. */
+  readonly #marks: ReturnType<typeof marksByList> | undefined
+  /** See `FeedPosition.recent`: those of that position whose keys have not been delivered since. */
+  #recent: readonly number[]
   #newer: Half
   #older: Half
   #bytes = 0
-  /** By vnode id: the counter up to which all versions were delivered, and (`#highest`) the highest counter delivered. */
-  readonly #delivered = new Map<number, number>()
-  readonly #highest = new Map<number, { readonly counter: number; readonly atMs: number }>()
-  /** Vnode ids that threads have used since this feed began. */
-  readonly #present = new Set<number>()
-  readonly #isForeign: (vnode: number) => boolean
+  /** By vnode id: the highest counter that was delivered or replaced. */
+  readonly #highest = new Map<number, Raised>()
+  /** Counts the deliveries. */
+  count = 0
 
-  /**
-   * @param marks the marks of the position at which the feed begins
-   * @param isForeign whether a vnode id belongs to another datacenter, whose threads the feed does not follow
-   */
-  constructor(
-    startedMs: number,
-    marks: readonly number[],
-    clock: { now(): number; wallMs(): number },
-    isForeign: (vnode: number) => boolean
-  ) {
-    this.#isForeign = isForeign
-    this.#clock = clock
-    this.#startedMs = startedMs
-    this.#newer = { changes: new Map(), sinceMs: startedMs }
-    this.#older = this.#newer
-    for (let at = 0; at < marks.length; at += 3) this.#delivered.set(marks[at]!, marks[at + 2]!)
+  constructor(from: FeedPosition | undefined, terms: DeliveryTerms) {
+    this.#terms = terms
+    this.#startedMs = terms.now()
+    this.#marks = from && marksByList(from.marks)
+    this.#recent = from?.recent ?? []
+    this.#older = this.#newer = this.#newHalf()
   }
 
   /** Everything that was delivered after this time is remembered. */
@@ -62,127 +94,121 @@ export class DeliveredChanges {
     return this.#older.sinceMs
   }
 
-  /** Records that the versions minted by this vnode id have been delivered up to `counter`. */
-  listed(vnode: number, counter: number): void {
-    this.#present.add(vnode)
-    this.#delivered.set(vnode, Math.max(counter, this.#delivered.get(vnode) ?? 0))
+  /** Vnode ids with at least one version that was delivered or replaced, each with its highest counter and when that last rose. */
+  get highest(): ReadonlyMap<number, Raised> {
+    return this.#highest
   }
 
-  /** Vnode ids with at least one version that was delivered or replaced, from any source. */
-  get vnodes(): Iterable<number> {
-    return this.#highest.keys()
+  /** Whether a change that was delivered after `count` had this value may be forgotten. */
+  hasForgottenSince(count: number): boolean {
+    return this.#older.from > count
   }
 
-  /** The highest counter of this vnode id that was delivered or replaced, from any source; 0 if there is none. */
-  highest(vnode: number): number {
-    return this.#highest.get(vnode)?.counter ?? 0
+  /** Whether a change of the key was delivered after `count` had this value, and is remembered. */
+  hasChangedSince(key: Key, count: number): boolean {
+    return (this.#last(key)?.number ?? 0) > count
   }
 
-  /** When `highest` last rose for this vnode id. */
-  raisedMs(vnode: number): number {
-    return this.#highest.get(vnode)?.atMs ?? Number.NEGATIVE_INFINITY
+  /** Whether the consumer has the change that a note is about, or a later one. */
+  has({ key, state, vnode, counter }: Noted): boolean {
+    const last = this.#last(key)
+    if (last === undefined) return state !== 0 && this.#recent.length > 0 && this.#recent.includes(fingerprintOf(key, state))
+    return (state !== 0 && state === last.state) || (vnode !== 0 && covers(last.seen, vnode, counter))
   }
 
-  /**
-   * @param record a replica's record of the key; empty if it has none, because the key was deleted long ago
-   * @param ageMs how long ago the record changed; 0 if that was within the time that this feed remembers
-   * @param wallMs the clock of the thread that reported the change, by which that thread considers values expired
-   * @returns undefined if the consumer already has the change
-   */
-  next(key: Key, record: Uint8Array, ageMs: number, resolver: Resolver, wallMs: number): Change | undefined {
-    const last = this.#newer.changes.get(key) ?? this.#older.changes.get(key)
-    if (last !== undefined && record.length === 0) return undefined
-    const { siblings, versions, op, isExpiry } = shownAt(
-      mergedWith(last, record, resolver),
-      Math.max(wallMs, this.#clock.wallMs())
-    )
+  /** An empty record is `concurrent` with any value: its tombstone was purged, or it has not reached these replicas. */
+  relationOf(key: Key, shown: Shown): Relation {
+    const last = this.#last(key)
+    if (last === undefined) return 'unknown'
+    if (shown.record.length === 0) return last.op === 'put' ? 'concurrent' : 'same'
+    const { context, versions } = shown.siblings
     // The erasure of an expired value is no further change.
-    if (op === last?.op && (siblings === last.siblings || (op === 'expire' && versions?.versions.every(isErased) === true)))
-      return undefined
-    const isRepeated = ageMs > 0 && this.#mayBeRepeated(versions, isExpiry, ageMs, last !== undefined)
-    this.#remember(key, { siblings, op }, versions)
-    return { key, op, siblings, isRepeated }
+    if (last.op === 'expire' && versions.every(isErased)) return 'same'
+    if (!descends(context, last.seen)) return descends(last.seen, context) ? 'older' : 'concurrent'
+    // Values only vanish while the context stays, whatever the clocks say.
+    return !descends(last.seen, context) || valuesIn(shown) < last.values ? 'newer' : 'same'
   }
 
-  /**
-   * The change for a key in a snapshot. A value is always delivered. A delete is neither delivered nor remembered: if the
-   * consumer has received a value since the snapshot began, the delete follows as a regular change.
-   */
-  inSnapshot(key: Key, record: Uint8Array, resolver: Resolver): Change {
-    const last = this.#newer.changes.get(key) ?? this.#older.changes.get(key)
-    const { siblings, versions, op } = shownAt(mergedWith(last, record, resolver), this.#clock.wallMs())
-    if (op === 'put') this.#remember(key, { siblings, op }, versions)
-    return { key, op, siblings, isRepeated: true }
+  /** Whether the consumer may have had this state of the key before. @param changedMs when the key changed, as far as is known */
+  mayRepeat(key: Key, shown: Shown, changedMs: number): boolean {
+    const last = this.#last(key)
+    if (last !== undefined && this.relationOf(key, shown) === 'newer') return false
+    if (last === undefined && this.#marks === undefined && this.#older.from === 0) return false
+    if (shown.record.length === 0) return true
+    if (shown.expiredMs !== 0) return shown.expiredMs <= this.#terms.wallMs() - (this.#terms.now() - this.sinceMs)
+    const highest = last === undefined ? this.#older.highest : this.#highest
+    return shown.siblings.versions.every(
+      ({ vnode, counter }) => counter <= (highest.get(vnode)?.counter ?? 0) || this.#mayPrecede(vnode, counter, changedMs)
+    )
   }
 
-  /**
-   * Forgets the older half once the newer half is old enough or full.
-   * @param bytesMax limit for both halves together
-   * @returns whether the older half was forgotten
-   */
-  age(bytesMax: number): boolean {
-    const nowMs = this.#clock.now()
-    if (nowMs - this.#newer.sinceMs < halfMs && this.#bytes < bytesMax / 2) return false
-    this.#older = this.#newer
-    this.#newer = { changes: new Map(), sinceMs: nowMs }
-    this.#bytes = 0
-    return true
-  }
-
-  #remember(key: Key, delivered: Delivered, siblings: Siblings | undefined): void {
+  remember(key: Key, shown: Shown): void {
+    const { context: seen } = shown.siblings
+    const nowMs = this.#terms.now()
+    if (nowMs - this.#newer.sinceMs >= halfMs || this.#bytes >= this.#terms.bytesMax() / 2) this.#age()
     // What the value replaced counts as delivered, too: another replica may still have it.
-    const { vector, cloud } = siblings?.context ?? emptyContext
-    for (const seen of [vector, cloud])
-      for (let at = 0; at < seen.length; at += 2)
-        if (seen[at + 1]! > this.highest(seen[at]!))
-          this.#highest.set(seen[at]!, { counter: seen[at + 1]!, atMs: this.#clock.now() })
+    for (const dots of [seen.vector, seen.cloud])
+      for (let at = 0; at < dots.length; at += 2)
+        if (dots[at + 1]! > (this.#highest.get(dots[at]!)?.counter ?? 0))
+          this.#highest.set(dots[at]!, { counter: dots[at + 1]!, atMs: nowMs })
+    if (this.#recent.length > 0) this.#recent = withoutKey(this.#recent, key)
     const { changes } = this.#newer
-    const before = changes.get(key)
-    this.#bytes += delivered.siblings.length - (before === undefined ? -key.length - overheadBytes : before.siblings.length)
-    changes.set(key, delivered)
+    if (!changes.has(key)) this.#bytes += overheadBytes + key.length + 8 * (seen.vector.length + seen.cloud.length)
+    changes.set(key, { op: shown.op, state: shown.state, seen, values: valuesIn(shown), number: ++this.count })
   }
 
-  #mayBeRepeated(siblings: Siblings | undefined, isExpiry: boolean, ageMs: number, isRemembered: boolean): boolean {
-    const nowMs = this.#clock.now()
-    const hasForgotten = this.sinceMs > this.#startedMs && ageMs > nowMs - this.sinceMs
-    if (hasForgotten || siblings === undefined) return true
-    const predatesFeed = ageMs >= nowMs - this.#startedMs
-    if (isExpiry) return predatesFeed
-    return siblings.versions.every(({ vnode, counter }) => {
-      const delivered = this.#delivered.get(vnode)
-      // The version may have come from another replica, so long ago that the feed has forgotten it.
-      if (!isRemembered && counter <= this.highest(vnode)) return true
-      // An earlier incarnation of a thread may have sent the version before this feed began.
-      return (
-        (delivered !== undefined && counter <= delivered) ||
-        (!this.#present.has(vnode) && (predatesFeed || !this.#isForeign(vnode)))
-      )
-    })
+  /** After a gap, the consumer needs every key. */
+  forgetAll(): void {
+    this.#recent = []
+    this.#age()
+    this.#older = this.#newer
+  }
+
+  #last(key: Key): Delivered | undefined {
+    return this.#newer.changes.get(key) ?? this.#older.changes.get(key)
+  }
+
+  #age(): void {
+    this.#older = this.#newer
+    this.#newer = this.#newHalf()
+    this.#bytes = 0
+  }
+
+  #newHalf(): Half {
+    return { changes: new Map(), sinceMs: this.#terms.now(), from: this.count, highest: new Map(this.#highest) }
+  }
+
+  /** Whether a version may have been delivered before the feed resumed. A position has marks only for ids that still mint. */
+  #mayPrecede(vnode: number, counter: number, changedMs: number): boolean {
+    if (this.#marks === undefined) return false
+    const mark = this.#marks.get(vnode)
+    if (mark !== undefined) return counter <= mark[2]
+    if (vnode === stampsId || this.#terms.isForeign(vnode)) return changedMs <= this.#startedMs
+    return !this.#terms.isPresent(vnode, counter)
   }
 }
 
-/** A record as a consumer gets it: without the values that have expired, unless all have. */
-function shownAt(
-  record: Uint8Array,
-  nowMs: number
-): Delivered & { readonly versions: Siblings | undefined; readonly isExpiry: boolean } {
-  if (record.length === 0) return { siblings: record, versions: undefined, op: 'delete', isExpiry: false }
+/**
+ * @param record empty if the key has none, because it was deleted long ago
+ * @param expires whether the last value of such a key had a time to live
+ */
+export function shownAt(record: Uint8Array, nowMs: number, expires = false): Shown {
+  if (record.length === 0) return { op: expires ? 'expire' : 'delete', record, siblings: emptySiblings, state: 0, expiredMs: 0 }
   const all = decodeSiblings(record)
   if (!hasValue(all, nowMs)) {
     const isExpiry = all.versions.some(version => !version.tombstone) || all.versions.every(isErased)
-    return { siblings: record, versions: all, op: isExpiry ? 'expire' : 'delete', isExpiry }
+    const expiredMs = isExpiry ? lastExpiryOf(all, Number.POSITIVE_INFINITY) : 0
+    return { op: isExpiry ? 'expire' : 'delete', record, siblings: all, state: stateOf(digestOf(record), isExpiry), expiredMs }
   }
   const expired = expiredVersions(all, nowMs)
-  if (expired.length === 0) return { siblings: record, versions: all, op: 'put', isExpiry: false }
-  const versions = withoutVersions(all, expired)
-  const expiredMs = lastExpiryOf(all, nowMs)
-  const isExpiry = all.versions.every(({ modifiedMs }) => modifiedMs < expiredMs)
-  return { siblings: encodeSiblings(versions), versions, op: 'put', isExpiry }
+  if (expired.length === 0) return { op: 'put', record, siblings: all, state: digestOf(record), expiredMs: 0 }
+  const siblings = withoutVersions(all, expired)
+  const rest = encodeSiblings(siblings)
+  const lastMs = lastExpiryOf(all, nowMs)
+  const expiredMs = all.versions.every(({ modifiedMs }) => modifiedMs < lastMs) ? lastMs : 0
+  return { op: 'put', record: rest, siblings, state: digestOf(rest), expiredMs }
 }
 
-/** @returns the merged record; the very bytes that were last delivered if the record adds nothing */
-function mergedWith(last: Delivered | undefined, record: Uint8Array, resolver: Resolver): Uint8Array {
-  if (last === undefined || last.siblings.length === 0) return record
-  const merged = mergedBytes(last.siblings, record, resolver)
-  return haveEqualHeaders(last.siblings, merged) ? last.siblings : merged
+function valuesIn({ op, siblings }: Shown): number {
+  return op === 'put' ? siblings.versions.length : 0
 }

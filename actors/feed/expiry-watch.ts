@@ -1,19 +1,13 @@
 import { lastExpiryOf, nextExpiryOf } from '../../model/deletes/erasure.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import type { Context } from '../../runtime/actor.ts'
-import { readIfSound, type StorePage } from '../../storage/record-store.ts'
+import { type Completion, readIfSound, type StorePage } from '../../storage/record-store.ts'
 import type { BucketChoice } from '../ring/key-classes.ts'
+import { notedOfExpiry } from '../vnode/changes/change-note.ts'
 import { bucketsWith } from '../vnode/scans/chosen-keys.ts'
+import { scanSlice } from '../vnode/scans/sliced-scan.ts'
 import { wholeSecond } from '../vnode/shared/expiries.ts'
-import { type ScanContext, scanSlice } from '../vnode/scans/sliced-scan.ts'
-import type { ListerResources } from '../vnode/shared/store-resources.ts'
-
-type Step = { readonly kind: 'expiries' }
-type WatchContext = ScanContext<Step> & Pick<Context<Step, ListerResources>, 'resources' | 'now' | 'wallMs'>
-/** If a step `waits` for the disk or the budget, its message comes again. */
-type Progress = 'done' | 'more' | 'waits'
+import type { ListerContext, ListerStep, Progress } from './lister-context.ts'
 
 /** Maximum number of records that one step reads. */
 const scannedMax = 200
@@ -22,78 +16,96 @@ const aheadMs = 60_000
 const noPage: StorePage = { pairs: [], corrupt: [], next: undefined }
 
 /**
- * Lists the expiry of a value as a change. No write announces an expiry, so the thread's buckets that have expiring values
- * are scanned once. New values are added as they are written.
+ * Notes the expiry of a value as a change. No write announces an expiry, so the followed buckets that have expiring values are
+ * scanned once. New values are added as they are written. Each list stores how far this has got, and a value that is erased
+ * before that gets a note like any write.
  */
 export class ExpiryWatch {
   /** Partitions that the scan still has to read, and its place in the first of them. */
   #partitions: number[] = []
   #place: { readonly after: Key; readonly buckets: BucketChoice } | undefined = undefined
   #scans = -1
-  /** Values that expired up to this time were listed before the scan began. */
-  #sinceMs = 0
-  /** Keys that have come due since the scan began, up to `limits.expiriesHeld`. The scan need not list them again. */
-  readonly #due = new Set<Key>()
+  /** Buckets with notes of expiries that their lists' `expiredToMs` does not cover yet. */
+  readonly #noted = new Set<string>()
 
-  /** Lists what has expired, and continues the scan. */
-  step(message: Step, context: WatchContext): Progress {
-    const { changes, partitions } = context.resources.shared
-    if (!changes.isOpen) return 'done'
+  /** Notes what has expired, and continues the scan. */
+  step(message: ListerStep, context: ListerContext): Progress {
+    const { changes, partitions, ring } = context.resources.shared
+    const { expiries } = changes
     const nowMs = context.wallMs()
-    const heldToMs = (): number => Math.min(wholeSecond(nowMs), changes.expiries.horizonMs - 1_000)
-    for (const [key, partition, dueMs] of changes.expiries.take(nowMs, scannedMax)) {
-      if (this.#partitions.length > 0 && this.#due.size < limits.expiriesHeld) this.#due.add(key)
-      this.#checkKey(key, partition, dueMs, context)
+    for (const [key, partition, dueMs] of expiries.take(nowMs, scannedMax)) {
+      const record = readIfSound(context.resources.store, partition, key)
+      // A later write may have replaced the value that was to expire in this second.
+      if (record !== undefined) this.#check(partition, key, record, dueMs, dueMs - 1_000, context)
     }
-    if (changes.expiries.hasDue(nowMs)) return 'more'
+    if (expiries.hasDue(nowMs)) return 'more'
     // The vnodes have not started yet.
-    if (partitions.size === 0) return 'done'
-    if (this.#scans !== changes.scansWanted || (this.#partitions.length === 0 && changes.expiries.horizonMs < nowMs + aheadMs)) {
+    if (partitions.size === 0 || ring.news === undefined) return 'done'
+    if (this.#scans !== changes.scansWanted || (this.#partitions.length === 0 && expiries.horizonMs < nowMs + aheadMs)) {
+      if (this.#scans === changes.scansWanted) this.#advance(nowMs, context)
       this.#scans = changes.scansWanted
-      this.#sinceMs = Math.min(heldToMs(), changes.lacksExpiries ? changes.expiredToMs : nowMs)
-      changes.expiries.clear()
+      expiries.clear()
       this.#partitions = [...partitions]
       this.#place = undefined
-      this.#due.clear()
     }
     const progress = this.#scan(nowMs, message, context)
-    changes.expiredToMs = progress === 'done' ? heldToMs() : this.#sinceMs
-    if (progress !== 'done') return progress
-    changes.lacksExpiries = false
-    this.#due.clear()
-    return 'done'
+    if (progress === 'done') this.#advance(nowMs, context)
+    return progress
   }
 
-  /** @param dueMs end of the second in which a value was to expire. A later write may have replaced that value */
-  #checkKey(key: Key, partition: number, dueMs: number, context: WatchContext): void {
-    const { store, shared } = context.resources
-    const record = readIfSound(store, partition, key)
-    if (record === undefined) return
+  /** All that has expired is noted, as far as the keys are tracked. */
+  #advance(nowMs: number, context: ListerContext): void {
+    const { changes } = context.resources.shared
+    const toMs = Math.min(wholeSecond(nowMs), changes.expiries.horizonMs - 1_000)
+    for (const bucket of changes.buckets()) {
+      const list = changes.held(bucket)!
+      const hasClockGoneBack = nowMs < list.expiredToMs
+      if (hasClockGoneBack || (toMs > list.expiredToMs && this.#noted.delete(bucket))) list.markDirty()
+      if (hasClockGoneBack || toMs > list.expiredToMs) list.expiredToMs = toMs
+    }
+  }
+
+  /** Notes a value that has expired after `sinceMs`, and up to `byMs`. @param sinceMs default: as far as the list has got */
+  #check(
+    partition: number,
+    key: Key,
+    record: Uint8Array,
+    byMs: number,
+    sinceMs: number | undefined,
+    context: ListerContext
+  ): void {
+    const { changes } = context.resources.shared
     const siblings = decodeSiblings(record)
-    if (lastExpiryOf(siblings, dueMs) > dueMs - 1_000) shared.changes.expired(key, context.now())
-    shared.changes.expiries.add(partition, key, nextExpiryOf(siblings, dueMs))
+    const list = siblings.versions.some(({ expiresMs }) => expiresMs !== 0) ? changes.listOfKey(key, context) : undefined
+    if (list === undefined) return
+    changes.expiries.add(partition, key, nextExpiryOf(siblings, byMs))
+    const expiredMs = lastExpiryOf(siblings, byMs)
+    if (expiredMs <= (sinceMs ?? list.expiredToMs)) return
+    const retry: Completion = { settled: why => void (why === undefined || changes.rescanExpiries(list, expiredMs - 1)) }
+    list.note(notedOfExpiry(key, record), undefined, 'flushed', retry, context)
+    this.#noted.add(list.bucket)
   }
 
-  #scan(nowMs: number, message: Step, context: WatchContext): Progress {
-    const { resources } = context
+  #scan(nowMs: number, message: ListerStep, context: ListerContext): Progress {
     const [partition] = this.#partitions
     if (partition === undefined) return 'done'
-    const buckets = this.#place?.buckets ?? bucketsWith('expiring', resources.store.summary(partition))
+    const buckets = this.#place?.buckets ?? followedIn(partition, context)
     const after = this.#place?.after ?? systemKeysEnd
     const page =
       buckets === undefined ? noPage : scanSlice({ partition, after, pairsMax: scannedMax, buckets }, 'expiry', message, context)
     if (page === undefined) return 'waits'
     const { pairs, next } = page
-    // A consumer may have read a value as expired before the restart, so these changes count as old.
-    const atMs = context.now() - (resources.shared.changes.lacksExpiries ? limits.changesKeptMs : 0)
-    for (const { key, record } of pairs) {
-      const siblings = decodeSiblings(record)
-      if (siblings.versions.every(({ expiresMs }) => expiresMs === 0)) continue
-      if (lastExpiryOf(siblings, nowMs) > this.#sinceMs && !this.#due.has(key)) resources.shared.changes.expired(key, atMs)
-      resources.shared.changes.expiries.add(partition, key, nextExpiryOf(siblings, nowMs))
-    }
+    for (const { key, record } of pairs) this.#check(partition, key, record, nowMs, undefined, context)
     this.#place = next === undefined || buckets === undefined ? undefined : { after: next, buckets }
     if (next === undefined) this.#partitions.shift()
     return this.#partitions.length > 0 ? 'more' : 'done'
   }
+}
+
+/** The followed buckets that may have expiring values in a partition; undefined if there are none. */
+function followedIn(partition: number, { resources: { store, shared } }: ListerContext): BucketChoice | undefined {
+  const expiring = bucketsWith('expiring', store.summary(partition))
+  if (expiring?.isListed !== true) return expiring
+  const names = expiring.names.filter(bucket => shared.changes.isFollowed(bucket))
+  return names.length === 0 ? undefined : { names, isListed: true }
 }

@@ -1,144 +1,173 @@
-import { encodePosition, type FeedPosition, type SnapshotPlace } from '../../model/feed-position.ts'
+import {
+  encodePosition,
+  type FeedPosition,
+  fingerprintOf,
+  type Mark,
+  marksByList,
+  type SnapshotPlace,
+  withFingerprint
+} from '../../model/feed-position.ts'
+import { mix32 } from '../../model/hash.ts'
 import { limits } from '../../model/limits.ts'
-import { uidOf } from '../../model/versions/version-vector.ts'
 import type { Change, ChangesPulled } from './feed-protocol.ts'
 
-/** The consumer's position in one thread's changes: see `FeedPosition.marks`. */
-export type Mark = readonly [vnode: number, from: number, to: number]
+/** A change or the end of a snapshot, and how the position moves once the consumer has it. */
+interface Step {
+  readonly change: Change | undefined
+  /** See `stateOf`. */
+  readonly state: number
+  /** Only the last mark of a list counts. */
+  marks: Mark[] | undefined
+  snapshot: SnapshotPlace | undefined
+  /** Set if the marks of all other ids are no longer needed. */
+  retained: ReadonlySet<number> | undefined
+}
 
-/** Changes that are delivered together, and the consumer's position after them. */
-export interface Batch {
-  readonly changes: readonly Change[]
-  /** Why the feed starts over with these changes; undefined if it does not. */
-  readonly gap: string | undefined
-  /** Whether a snapshot ends with these changes. */
-  readonly isCurrent: boolean
-  readonly marks: readonly Mark[]
-  readonly snapshot: SnapshotPlace | undefined
+/** What a position says besides its marks. */
+export interface PositionTerms {
+  /** Whether each change needs a position. */
+  readonly isForEach: boolean
+  /** Whether all hosts can read `FeedPosition.recent`. */
+  readonly hasRecent: boolean
+  /** The highest delivered counter of a vnode id; 0 if there is none. */
+  readonly highest: (vnode: number) => number
+  /** Vnode ids that need a mark for that counter. */
+  readonly minters: readonly number[]
 }
 
 const changeOverheadBytes = 64
+/** Most characters of the positions in one reply. If they are long, only some changes get one. */
+const positionCharactersMax = 96 * 1024
 /**
- * Distinguishes a position within a reply from the one at its end. Their marks may be equal, and the host would then mistake a
- * consumer that has only some of the changes for one that has all. No thread has this vnode id.
+ * The mark with this id has a hash of the changes so far. Marks alone may be equal before and after a change, and a host would
+ * then mistake a consumer that lacks it for one that has it. No list has this id.
  */
-const withinMark: Mark = [0, 0, 1]
+const hashId = 0
 
 /** Changes that are waiting for their consumer. The feed stops reading while the queue is full. */
 export class FeedQueue {
   readonly #place: string
-  #batches: Batch[] = []
+  readonly #steps: Step[] = []
   #bytes = 0
+  /** Why the feed starts over; undefined once the consumer was told. */
+  #gap: string | undefined
   /** The consumer's position after the last reply. */
-  readonly #marks = new Map<number, Mark>()
+  readonly #marks: Map<number, Mark>
   #snapshot: SnapshotPlace | undefined
+  #recent: readonly number[]
+  #hash: number
 
   /** @param place the cluster and bucket that positions belong to: see `encodePosition` */
-  constructor(place: string, { marks, snapshot }: FeedPosition) {
+  constructor(place: string, { marks, snapshot, recent = [] }: FeedPosition, gap?: string) {
     this.#place = place
+    this.#gap = gap
     this.#snapshot = snapshot
-    for (let at = 0; at < marks.length; at += 3)
-      if (marks[at] !== withinMark[0]) this.#marks.set(marks[at]!, [marks[at]!, marks[at + 1]!, marks[at + 2]!])
+    this.#recent = recent
+    this.#marks = marksByList(marks)
+    this.#hash = (this.#marks.get(hashId)?.[2] ?? 0) >>> 0
+    this.#marks.delete(hashId)
   }
 
   get isEmpty(): boolean {
-    return this.#batches.length === 0
+    return this.#steps.length === 0 && this.#gap === undefined
   }
 
   get isFull(): boolean {
     return this.#bytes >= limits.feedWaitingBytes
   }
 
-  /** Splits the batch if it is too large for one message. Its marks count once the last part is delivered. */
-  add(batch: Batch): void {
-    const { changes, isCurrent, marks, snapshot } = batch
-    let { gap } = batch
-    if (changes.length === 0 && gap === undefined && !isCurrent) return this.#advanceMarks(marks)
-    let from = 0
-    let bytes = 0
-    for (const [at, change] of changes.entries()) {
-      const size = sizeOf(change)
-      if (bytes > 0 && bytes + size > limits.feedPageBytes) {
-        const before = gap === undefined ? (this.#batches.at(-1)?.snapshot ?? this.#snapshot) : snapshot
-        this.#push({ changes: changes.slice(from, at), gap, isCurrent: false, marks: [], snapshot: before })
-        gap = undefined
-        from = at
-        bytes = 0
-      }
-      bytes += size
-    }
-    this.#push({ changes: from === 0 ? changes : changes.slice(from), gap, isCurrent, marks, snapshot })
+  add(change: Change, state: number): void {
+    this.#steps.push({ change, state, marks: undefined, snapshot: this.#lastSnapshot, retained: undefined })
+    this.#bytes += sizeOf(change)
   }
 
-  /** Gives the consumer's own place new numbers. Nothing of that thread may be waiting. */
-  move(vnode: number, mark: Mark): void {
-    this.#marks.delete(vnode)
-    this.#marks.set(mark[0], mark)
+  /** Moves the position after the changes that were added so far. */
+  mark(mark: Mark): void {
+    const last = this.#steps.at(-1)
+    if (last === undefined) return void this.#marks.set(mark[0], mark)
+    const at = (last.marks ??= []).findIndex(([list]) => list === mark[0])
+    last.marks[at < 0 ? last.marks.length : at] = mark
   }
 
-  /** Forgets the marks of vnode ids that the host with this uid no longer uses. */
-  retain(uid: number, vnodes: ReadonlySet<number>): void {
-    for (const vnode of this.#marks.keys()) if (uidOf(vnode) === uid && !vnodes.has(vnode)) this.#marks.delete(vnode)
+  /** As `mark`: forgets the marks of all other ids. */
+  retain(ids: ReadonlySet<number>): void {
+    const last = this.#steps.at(-1)
+    if (last === undefined) this.#retain(ids)
+    else last.retained = new Set([...ids, ...(last.marks ?? []).map(([list]) => list)])
   }
 
-  /**
-   * The next changes for the consumer. A gap comes first in a reply, and the end of a snapshot last.
-   * @param highest returns the highest delivered counter of a vnode id; that version may have come from another replica
-   * @param delivered vnode ids with delivered versions. Some have no mark yet, because their versions came from other replicas
-   */
-  take(highest: (vnode: number) => number, delivered: readonly number[] = []): ChangesPulled {
+  /** As `mark`, for the place in the snapshot. @param place undefined: it is complete */
+  scanned(place: SnapshotPlace | undefined): void {
+    const last = this.#steps.at(-1)
+    if (place === undefined)
+      this.#steps.push({ change: undefined, state: 0, marks: undefined, snapshot: place, retained: undefined })
+    else if (last === undefined) this.#snapshot = place
+    else last.snapshot = place
+  }
+
+  /** The next changes for the consumer. A gap comes first in a reply, and the end of a snapshot last. */
+  take(terms: PositionTerms): ChangesPulled {
+    const steps = this.#takeSteps()
     const changes: Change[] = []
-    const before = new Map(this.#marks)
-    const snapshotBefore = this.#snapshot
-    let gap: string | undefined
-    let isCurrent = false
-    let bytes = 0
-    while (!isCurrent) {
-      const [batch] = this.#batches
-      if (batch === undefined || (bytes > 0 && (batch.gap !== undefined || bytes + bytesOf(batch) > limits.feedPageBytes))) break
-      this.#batches.shift()
-      const size = bytesOf(batch)
-      this.#bytes -= size
-      bytes += size
-      gap ??= batch.gap
-      for (const change of batch.changes) changes.push(change)
-      for (const mark of batch.marks) this.#marks.set(mark[0], mark)
-      this.#snapshot = batch.snapshot
-      ;({ isCurrent } = batch)
+    const positions: string[] = []
+    let [positionWithin, stride] = ['', 1]
+    for (const step of steps) {
+      this.#apply(step)
+      if (step.change === undefined) continue
+      const at = changes.push(step.change) - 1
+      if (!terms.isForEach || steps.length === 1) continue
+      positions.push(at % stride === 0 ? this.#position(terms) : '')
+      if (at > 0) continue
+      positionWithin = positions[0]!
+      stride = Math.ceil((steps.length * positionWithin.length) / positionCharactersMax)
     }
-    const unmarked = delivered.filter(vnode => !this.#marks.has(vnode)).map((vnode): Mark => [vnode, 0, 0])
+    const gap = this.#gap
+    this.#gap = undefined
+    const position = this.#position(terms)
+    const isCurrent = steps.length > changes.length
+    if (positions.length === 0) return { kind: 'changes-pulled', gap, changes, isCurrent, position, positionWithin: position }
+    if (!isCurrent) positions[positions.length - 1] = position
+    return { kind: 'changes-pulled', gap, changes, isCurrent, position, positionWithin, positions }
+  }
+
+  get #lastSnapshot(): SnapshotPlace | undefined {
+    return this.#steps.length === 0 ? this.#snapshot : this.#steps.at(-1)!.snapshot
+  }
+
+  #takeSteps(): Step[] {
+    let [count, bytes] = [0, 0]
+    for (const { change } of this.#steps) {
+      if (change !== undefined && bytes > 0 && bytes + sizeOf(change) > limits.feedPageBytes) break
+      count++
+      if (change === undefined) break
+      bytes += sizeOf(change)
+    }
+    this.#bytes -= bytes
+    return this.#steps.splice(0, count)
+  }
+
+  #apply({ change, state, marks, snapshot, retained }: Step): void {
+    if (retained !== undefined) this.#retain(retained)
+    for (const mark of marks ?? []) this.#marks.set(mark[0], mark)
+    this.#snapshot = snapshot
+    if (change === undefined) return
+    const fingerprint = fingerprintOf(change.key, state)
+    this.#recent = withFingerprint(this.#recent, fingerprint)
+    this.#hash = mix32(this.#hash, mix32(fingerprint >>> 0, Math.floor(fingerprint / 2 ** 32)))
+  }
+
+  #retain(ids: ReadonlySet<number>): void {
+    for (const id of this.#marks.keys()) if (!ids.has(id)) this.#marks.delete(id)
+  }
+
+  #position({ highest, minters, hasRecent }: PositionTerms): string {
+    const unmarked = minters.filter(vnode => !this.#marks.has(vnode)).map((vnode): Mark => [vnode, 0, 0])
     const marks = [...this.#marks.values(), ...unmarked]
-      .map(([vnode, from, to]): Mark => [vnode, from, Math.max(to, highest(vnode))])
       .sort(([a], [b]) => a - b)
-    const position = encodePosition({ marks: marks.flat(), snapshot: this.#snapshot }, this.#place)
-    if (changes.length < 2) return { kind: 'changes-pulled', gap, changes, isCurrent, position, positionWithin: position }
-    // A consumer that has only some of the changes gets all of them again, marked as repeated.
-    const marksWithin = [withinMark, ...marks].flatMap(([vnode, from, to]) => {
-      const old = before.get(vnode)
-      return [vnode, Math.min(old?.[1] ?? 0, from), to]
-    })
-    const snapshot = gap === undefined ? snapshotBefore : { partition: 0, after: undefined }
-    const positionWithin = encodePosition({ marks: marksWithin, snapshot }, this.#place)
-    return { kind: 'changes-pulled', gap, changes, isCurrent, position, positionWithin }
+      .flatMap(([id, from, to]) => [id, from, Math.max(to, highest(id))])
+    const recent = hasRecent ? this.#recent : undefined
+    return encodePosition({ marks: [hashId, 0, this.#hash, ...marks], snapshot: this.#snapshot, recent }, this.#place)
   }
-
-  /** Advances the marks when the feed has read further without finding a change. */
-  #advanceMarks(marks: readonly Mark[]): void {
-    const last = this.#batches.at(-1)
-    if (last === undefined) for (const mark of marks) this.#marks.set(mark[0], mark)
-    else this.#batches[this.#batches.length - 1] = { ...last, marks: [...last.marks, ...marks] }
-  }
-
-  #push(batch: Batch): void {
-    this.#batches.push(batch)
-    this.#bytes += bytesOf(batch)
-  }
-}
-
-function bytesOf({ changes }: Batch): number {
-  let bytes = changeOverheadBytes
-  for (const change of changes) bytes += sizeOf(change)
-  return bytes
 }
 
 function sizeOf({ key, siblings }: Change): number {

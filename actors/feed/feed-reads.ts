@@ -1,3 +1,4 @@
+import type { Fault } from '../../model/fault.ts'
 import type { SnapshotPlace } from '../../model/feed-position.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { GetReply, GetRequest } from '../coordinator/coordinator-protocol.ts'
@@ -10,8 +11,11 @@ import type { FeedPorts } from './feed-ports.ts'
 const readTimeoutMs = 1_000
 const retryMs = 100
 const retryMsMax = 1_000
-/** After this many attempts, a single replica is enough: the others are assumed to be unreachable. */
+/** After this many attempts, every other one asks only the replica that reported the change: the others may be unreachable. */
 const quorumAttempts = 3
+/** A fallback knows only the latest writes, so its answer would look like a delete. */
+const ownersQuorum: GetRequest['options'] = Object.freeze({ level: 'quorum', sloppy: false })
+const oneReplica: GetRequest['options'] = Object.freeze({ replicas: 1, sloppy: false })
 const scanTimeoutMs = 2_000
 const scanRetryMs = 500
 const pairsMax = 500
@@ -20,6 +24,18 @@ const pairsMax = 500
 export interface SnapshotPage {
   readonly records: ReadonlyMap<Key, Uint8Array>
   readonly next: SnapshotPlace | undefined
+}
+
+export interface KeyRead {
+  /** Empty if the key has none. */
+  readonly record: Uint8Array
+  /** Whether a single replica has answered. */
+  readonly isWeak: boolean
+}
+
+/** The pause after an attempt to read a key. */
+export function retryMsAfter(attempt: number): number {
+  return Math.min(retryMsMax, retryMs * attempt)
 }
 
 /** Reads the records that a feed needs: single keys, and the pages of a snapshot. */
@@ -39,44 +55,28 @@ export class FeedReads {
   }
 
   /**
-   * Uses a coordinator on the host that reported the change, so that the read includes that host's replica.
-   * @param done receives the records in the order of the keys; a record is empty if its key has none
+   * Makes one attempt to read a key. The first uses a coordinator on the host that reported the change, so that the read includes
+   * that host's replica.
+   * @param done gets undefined if the attempt has failed, and a fault if every further one would
    */
-  read(keys: readonly Key[], host: string, done: (records: readonly Uint8Array[]) => void): void {
-    const records: Uint8Array[] = []
-    let left = keys.length
-    if (left === 0) return done(records)
-    this.#ports.figures.read.add(left)
-    for (const [at, key] of keys.entries()) {
-      this.#readOne(key, host, 1, record => {
-        records[at] = record
-        if (--left === 0) done(records)
-      })
-    }
-  }
-
-  #readOne(key: Key, host: string, attempt: number, done: (record: Uint8Array) => void): void {
-    const to = this.#coordinatorOf(key, host, attempt)
-    const options: GetRequest['options'] = attempt > quorumAttempts ? { replicas: 1 } : { level: 'quorum' }
-    const retry = (): void => {
-      if (this.#hasEnded) return
-      this.#ports.after(Math.min(retryMsMax, retryMs * attempt), () => {
-        if (!this.#hasEnded) this.#readOne(key, host, attempt + 1, done)
-      })
-    }
-    if (to === undefined) return retry()
-    const request = { kind: 'get', key, options, hops: 0, timeoutMs: readTimeoutMs } as const
+  key(key: Key, host: string, attempt: number, done: (read: KeyRead | Fault | undefined) => void): void {
+    if (this.#hasEnded) return
+    const named = this.#ports.view().hosts.find(each => each.name === host && isReachable(each))
+    const isVoted = this.#ports.propertiesOf(bucketOf(key)).type === 'consistent'
+    const isWeak = named !== undefined && !isVoted && attempt > quorumAttempts && attempt % 2 === 0
+    const to = (attempt === 1 || isWeak ? named : undefined) ?? this.#ownerOf(key, attempt)
+    if (to === undefined) return this.#ports.after(0, () => void (this.#hasEnded || done(undefined)))
+    this.#ports.figures.read.add()
+    const request = { kind: 'get', key, options: isWeak ? oneReplica : ownersQuorum, hops: 0, timeoutMs: readTimeoutMs } as const
     this.#ports.ask<GetReply>(coordinatorAddressOf(to, this.#partitionOf(key)), request, readTimeoutMs, reply => {
       if (this.#hasEnded) return
-      if (reply?.kind === 'got') done(reply.siblings)
-      else retry()
+      if (reply?.kind === 'got') done({ record: reply.siblings, isWeak })
+      else done(reply?.fault.code === 'bad_request' ? reply.fault : undefined)
     })
   }
 
-  #coordinatorOf(key: Key, preferred: string, attempt: number): HostView | undefined {
+  #ownerOf(key: Key, attempt: number): HostView | undefined {
     const { hosts, owners } = this.#ports.view()
-    const named = hosts.find(({ name }) => name === preferred)
-    if (attempt === 1 && named !== undefined && isReachable(named)) return named
     const reachable = (owners[this.#partitionOf(key)] ?? []).map(index => hosts[index]!).filter(isReachable)
     return reachable[attempt % Math.max(1, reachable.length)]
   }

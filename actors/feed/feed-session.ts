@@ -1,17 +1,21 @@
 import { threadAddressOf } from '../../bus/bus.ts'
-import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { decodePosition, type FeedPosition, type SnapshotPlace } from '../../model/feed-position.ts'
 import { stampsId } from '../../model/consistent/shown-value.ts'
+import { type Fault, fault, isFault } from '../../model/fault.ts'
+import { decodePosition, type FeedPosition, type Mark, marksByList, type SnapshotPlace } from '../../model/feed-position.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
-import { dataThreadOf, isReachable, ownersOf, type RingView } from '../ring/ring-view.ts'
-import { DeliveredChanges } from './delivered-changes.ts'
-import { changeListerOf, type Change, type ChangesPulled, type PullChanges, sinceFirst } from './feed-protocol.ts'
-import { type ChangesListed, type ListChanges, resumed } from './list-protocol.ts'
+import { wireOfAll, wireOfStoredLists } from '../../model/wire-version.ts'
+import { dataThreadOf, isReachable, type RingView } from '../ring/ring-view.ts'
+import { ChangedKeys, type KeySink } from './changed-keys.ts'
+import { DeliveredChanges, type Shown } from './delivered-changes.ts'
+import { judgeHoles } from './feed-holes.ts'
 import type { FeedPorts } from './feed-ports.ts'
-import { FeedQueue, type Mark } from './feed-queue.ts'
+import { changeListerOf, type ChangesPulled, type PullChanges, sinceFirst } from './feed-protocol.ts'
+import { FeedQueue } from './feed-queue.ts'
 import { FeedReads } from './feed-reads.ts'
-import { areAllBroken, FeedSource, isCovered } from './feed-source.ts'
+import { FeedSnapshot, type SnapshotSink } from './feed-snapshot.ts'
+import { type Asking, FeedSource, type OpenNote } from './feed-source.ts'
+import type { ListerReply } from './list-protocol.ts'
 
 export interface FeedStart {
   /** Selects the keys that start with this: the bucket, then a key prefix. */
@@ -44,37 +48,48 @@ export function startOf(
   return { prefix: `${bucket}\0${prefix}` as Key, place, from, isFirst: since === sinceFirst }
 }
 
+/** The feed since it began, or since its last gap. */
+interface Run {
+  readonly sources: Map<string, FeedSource>
+  /** The consumer's marks after all changes in the queue. */
+  readonly marks: Map<number, Mark>
+  readonly queue: FeedQueue
+  readonly reads: FeedReads
+  readonly keys: ChangedKeys
+  readonly snapshot: FeedSnapshot
+  /** Whether it begins at the end of each list. */
+  readonly beginsNow: boolean
+  /** Set once every thread has been asked. Nothing is delivered before. */
+  isReady: boolean
+  /** When the ring or a list last changed, if marks may have become needless by that. */
+  changedMs: number | undefined
+}
+
 /** How long a thread waits before it answers that nothing has changed. With many threads, each is asked less often. */
-const listMsMin = 250
-const listMsPerThread = 10
+const listMsMin = 1_000
+const listMsPerThread = 20
 const graceMs = 1_000
 /** Pause before a thread that did not answer is asked again. */
-const retryMs = 500
-/** How long a resumed feed waits for a thread that could spare it a gap. The threads of a host start and stop at different times. */
-const patienceMs = 3_000
-
+const retryMs = 250
+const firstPlace: SnapshotPlace = Object.freeze({ partition: 0, after: undefined })
 const gapText = 'the changes since that position are not known any more'
 
 /**
- * One consumer's feed. It follows the change lists of all data threads. Each new version comes from the thread that minted it,
- * and the other replicas report what the feed is missing. So the delivery of a write that a quorum acknowledged never depends on
- * a single host.
+ * One consumer's feed. It reads the lists of all data threads, oldest note first. Every owner notes a change, so the delivery of a
+ * write that a quorum acknowledged never depends on a single host.
  * @see docs/decisions/0032-change-feeds.md
  */
 export class FeedSession {
+  /** Why the feed cannot go on. Once it is set, `await` calls back at once, and `take` returns nothing. */
+  fault: Fault | undefined = undefined
   readonly #ports: FeedPorts
   readonly #start: FeedStart
+  readonly #bucket: string
   readonly #startedMs: number
-  readonly #queue: FeedQueue
-  readonly #reads: FeedReads
   readonly #delivered: DeliveredChanges
-  readonly #sources = new Map<string, FeedSource>()
-  #snapshot: SnapshotPlace | undefined
-  #isScanning = false
-  #isReady = false
+  #run: Run
   /** Whether the consumer has its first position. */
   #hasPosition: boolean
-  #gap: string | undefined = undefined
   #hasEnded = false
   /** Called once, as soon as there are changes. */
   #onNews: (() => void) | undefined = undefined
@@ -82,306 +97,268 @@ export class FeedSession {
   constructor(start: FeedStart, ports: FeedPorts) {
     this.#start = start
     this.#ports = ports
+    this.#bucket = bucketOf(start.prefix)
     this.#startedMs = ports.now()
     this.#hasPosition = start.from !== undefined
-    this.#snapshot = start.isFirst ? { partition: 0, after: undefined } : start.from?.snapshot
-    this.#queue = new FeedQueue(start.place, start.from ?? { marks: [], snapshot: this.#snapshot })
-    this.#reads = new FeedReads(start.prefix, ports)
-    this.#delivered = new DeliveredChanges(this.#startedMs, start.from?.marks ?? [], ports, vnode => this.#isForeign(vnode))
+    this.#delivered = new DeliveredChanges(start.from, {
+      now: () => ports.now(),
+      wallMs: () => ports.wallMs(),
+      bytesMax: () => ports.memoryBytes(),
+      isPresent: (vnode, counter) => this.#sources.some(({ minter }) => minter[0] === vnode && counter > minter[1]),
+      isForeign: vnode => ports.view().others?.some(({ hosts }) => hosts.some(({ uid }) => uid === uidOf(vnode))) === true
+    })
+    this.#run = this.#runFrom(start.from, start.isFirst ? firstPlace : undefined)
     this.follow(ports.view())
-  }
-
-  /** @param view newest view of the ring */
-  follow(view: RingView): void {
-    const present = new Set<string>()
-    const added: FeedSource[] = []
-    const isResumed = this.#start.from !== undefined && !this.#isReady
-    for (const host of view.hosts) {
-      for (let index = 0; index < host.threads; index++) {
-        const thread = threadAddressOf(host.name, dataThreadOf(host, index))
-        present.add(thread)
-        if (this.#sources.get(thread)?.uid === host.uid) continue
-        const source = new FeedSource(thread, host.name, host.uid, isResumed, this.#ports.now())
-        this.#sources.set(thread, source)
-        added.push(source)
-      }
-    }
-    for (const thread of this.#sources.keys()) if (!present.has(thread)) this.#sources.delete(thread)
-    for (const source of added) this.#ask(source)
-    this.#checkReady()
   }
 
   /** Whether the feed knows its starting position. */
   get isReady(): boolean {
-    return this.#isReady
+    return this.#run.isReady
   }
 
-  /** Why the feed cannot go on. Once it is set, `await` calls back at once, and `take` returns nothing. */
-  readonly fault: Fault | undefined = undefined
+  /** @param view newest view of the ring */
+  follow(view: RingView): void {
+    const { home, type } = this.#ports.propertiesOf(this.#bucket)
+    if (type === 'consistent' && home !== undefined && home !== view.hosts[0]?.dc)
+      return this.#fail(decidedIn(this.#bucket, home))
+    const run = this.#run
+    const present = new Set<string>()
+    for (const host of view.hosts) {
+      for (let index = 0; index < host.threads; index++) {
+        const thread = threadAddressOf(host.name, dataThreadOf(host, index))
+        present.add(thread)
+        const source = run.sources.get(thread)
+        if (source?.host.uid !== host.uid) run.sources.set(thread, new FeedSource(thread, host, this.#ports.now()))
+        else source.host = host
+      }
+    }
+    for (const thread of run.sources.keys()) if (!present.has(thread)) run.sources.delete(thread)
+    run.changedMs = this.#ports.now()
+    this.#proceed()
+  }
 
   /** Delivers the present state of each key once more, as a repeated change. Positions do not wait for these changes. */
   again(keys: readonly Key[]): void {
-    const resolver = this.#ports.propertiesOf(bucketOf(this.#start.prefix)).resolver
-    this.#reads.read(keys, '', records =>
-      this.#add(
-        keys.map((key, at) => this.#delivered.inSnapshot(key, records[at]!, resolver)),
-        false
-      )
-    )
+    if (!this.#hasEnded) for (const key of keys) this.#run.keys.again(key)
   }
 
   end(): void {
     this.#hasEnded = true
-    this.#reads.end()
     this.#onNews = undefined
+    endRun(this.#run)
   }
 
   /** Calls `ready` as soon as `take` has something to return, which may be at once. A new feed returns its first position. */
   await(ready: () => void): void {
     this.#onNews = ready
-    if (this.#hasNews) this.#wake()
+    this.#wake()
   }
 
-  get #hasNews(): boolean {
-    return this.#isReady && !(this.#queue.isEmpty && this.#hasPosition)
-  }
-
-  /** @returns undefined if the feed does not know its starting position yet */
-  take(_positions: 'each' | 'last' = 'last'): ChangesPulled | undefined {
-    if (!this.#isReady) return undefined
+  /**
+   * @param positions `each` if every change needs a position
+   * @returns undefined if the feed does not know its starting position yet
+   */
+  take(positions: 'each' | 'last' = 'last'): ChangesPulled | undefined {
+    if (!this.isReady || this.fault !== undefined) return undefined
     this.#hasPosition = true
-    const pulled = this.#queue.take(vnode => this.#delivered.highest(vnode), this.#presentVnodes())
+    const { highest } = this.#delivered
+    const pulled = this.#run.queue.take({
+      isForEach: positions === 'each',
+      hasRecent: wireOfAll(this.#ports.view().hosts) >= wireOfStoredLists,
+      highest: vnode => highest.get(vnode)?.counter ?? 0,
+      minters: this.#minters()
+    })
     this.#ports.figures.delivered.add(pulled.changes.length)
-    for (const source of this.#sources.values()) this.#ask(source)
-    this.#continueScan()
+    this.#work()
     return pulled
+  }
+
+  get #sources(): FeedSource[] {
+    return [...this.#run.sources.values()]
+  }
+
+  /** @param from undefined: the end of each list */
+  #runFrom(from: FeedPosition | undefined, place: SnapshotPlace | undefined, gap?: string): Run {
+    const position = from ?? { marks: [], snapshot: place }
+    const queue = new FeedQueue(this.#start.place, position, gap)
+    const reads = new FeedReads(this.#start.prefix, this.#ports)
+    const sink: KeySink & SnapshotSink = {
+      deliver: (key, shown, isRepeated, changedMs) => this.#deliver(key, shown, isRepeated, changedMs),
+      done: note => this.#onDone(note),
+      scanned: next => queue.scanned(next),
+      proceed: () => this.#proceed(),
+      fail: why => this.#fail(why)
+    }
+    const keys = new ChangedKeys(this.#ports, reads, this.#delivered, sink)
+    const snapshot = new FeedSnapshot(
+      { bucket: this.#bucket, place: position.snapshot },
+      this.#ports,
+      reads,
+      this.#delivered,
+      sink
+    )
+    const parts = { sources: new Map<string, FeedSource>(), marks: marksByList(position.marks), queue, reads, keys, snapshot }
+    return { beginsNow: from === undefined, isReady: false, changedMs: undefined, ...parts }
+  }
+
+  /** Takes every step that is possible, and tells the consumer. */
+  #proceed(): void {
+    const run = this.#run
+    if (this.#hasEnded) return
+    run.isReady ||= run.sources.size > 0 && this.#sources.every(({ isTried }) => isTried)
+    if (run.isReady && this.#hasGap()) return this.#startOver()
+    this.#work()
+    this.#wake()
+  }
+
+  #work(): void {
+    const { isReady, queue, keys, snapshot, sources } = this.#run
+    if (this.#hasEnded) return
+    while (isReady && !queue.isFull && !keys.isFull) {
+      const note = oldestOf(sources.values())
+      if (note === undefined) break
+      note.source.begin()
+      keys.add(note)
+    }
+    if (isReady && !queue.isFull) snapshot.continue()
+    for (const source of sources.values()) this.#ask(source)
+  }
+
+  #wake(): void {
+    const ready = this.#onNews
+    const { isReady, queue } = this.#run
+    if (ready === undefined || (this.fault === undefined && (!isReady || (queue.isEmpty && this.#hasPosition)))) return
+    this.#onNews = undefined
+    ready()
+  }
+
+  #fail(why: Fault): void {
+    this.fault ??= why
+    this.#hasEnded = true
+    endRun(this.#run)
+    this.#wake()
+  }
+
+  #ask(source: FeedSource): void {
+    const run = this.#run
+    if (source.isBusy || !source.hasRoom) return
+    source.isBusy = true
+    const nowMs = this.#ports.now()
+    const waitMs = source.isAtEnd && source.silentMs === undefined ? Math.max(listMsMin, run.sources.size * listMsPerThread) : 0
+    const marks = run.beginsNow && !run.isReady ? undefined : run.marks
+    const asking: Asking = { prefix: this.#start.prefix, marks, nowMs, sinceMs: this.#delivered.sinceMs, waitMs }
+    const answered = (reply: ListerReply | undefined): void => {
+      if (this.#hasEnded || this.#run.sources.get(source.thread) !== source) return
+      source.isTried = true
+      if (reply?.kind === 'notes-listed' || reply?.kind === 'changes-listed') {
+        const { list } = source
+        source.isBusy = false
+        source.listed(reply, asking, this.#ports.now())
+        if (source.list !== list) run.changedMs = this.#ports.now()
+        this.#mark(source.advance())
+        this.#dropMarks()
+      } else this.#askLater(source)
+      this.#proceed()
+    }
+    if (!isReachable(source.host)) this.#ports.after(0, () => answered(undefined))
+    else this.#ports.ask<ListerReply>(changeListerOf(source.thread), source.request(asking), waitMs + graceMs, answered)
+  }
+
+  #askLater(source: FeedSource): void {
+    source.silentMs ??= this.#ports.now()
+    this.#ports.after(retryMs, () => {
+      source.isBusy = false
+      this.#proceed()
+    })
+  }
+
+  #deliver(key: Key, shown: Shown, isRepeated: boolean, changedMs: number | undefined): void {
+    const mayPredate = this.#start.mayRepeat === true && changedMs !== undefined && changedMs <= this.#startedMs + graceMs
+    this.#delivered.remember(key, shown)
+    this.#run.queue.add({ key, op: shown.op, siblings: shown.record, isRepeated: isRepeated || mayPredate }, shown.state)
+  }
+
+  #onDone(note: OpenNote): void {
+    note.isDone = true
+    this.#mark(note.source.advance())
+  }
+
+  #mark(mark: Mark | undefined): void {
+    if (mark === undefined) return
+    this.#run.marks.set(mark[0], mark)
+    this.#run.queue.mark(mark)
+  }
+
+  /** Also closes the holes that the other owners have filled. */
+  #hasGap(): boolean {
+    const { sources } = this.#run
+    if (this.#sources.every(({ hole }) => hole === undefined)) return false
+    const n = Math.min(...this.#ports.replicaCountsOf(this.#bucket))
+    const { isGap, filled } = judgeHoles(sources, this.#ports.view(), n, this.#ports.now())
+    for (const source of filled) this.#mark(source.filled())
+    return isGap
+  }
+
+  /** Begins again at the end of each list, with a snapshot. It replaces the changes that were waiting. */
+  #startOver(): void {
+    this.#ports.figures.gaps.add()
+    endRun(this.#run)
+    this.#delivered.forgetAll()
+    this.#run = this.#runFrom(undefined, firstPlace, gapText)
+    this.follow(this.#ports.view())
+  }
+
+  /** Notes that have moved name their former lists. So those marks stay until all lists were read to their end. */
+  #dropMarks(): void {
+    const run = this.#run
+    const { changedMs } = run
+    if (changedMs === undefined || this.#ports.view().moving !== 0) return
+    if (this.#sources.some(({ hole, clearedMs }) => hole !== undefined || clearedMs <= changedMs)) return
+    const ids = new Set([stampsId, ...this.#sources.flatMap(({ list, minter }) => [list, minter[0]])])
+    for (const id of run.marks.keys()) if (!ids.has(id)) run.marks.delete(id)
+    run.queue.retain(ids)
+    run.changedMs = undefined
   }
 
   /**
    * Vnode ids with delivered versions, except ids that only earlier incarnations of threads used. An id that no thread has named
    * may belong to a thread's next incarnation, until all threads of its host have been asked after its last version.
    */
-  #presentVnodes(): readonly number[] {
+  #minters(): readonly number[] {
     const askedMs = new Map<number, number>()
-    for (const { uid, answers, lastAskedMs } of this.#sources.values())
-      askedMs.set(uid, Math.min(answers ? lastAskedMs : -Infinity, askedMs.get(uid) ?? Infinity))
-    const named = new Set([...this.#sources.values()].map(({ vnode }) => vnode))
-    const mayBeNext = (vnode: number): boolean => this.#delivered.raisedMs(vnode) >= (askedMs.get(uidOf(vnode)) ?? Infinity)
-    return [...this.#delivered.vnodes].filter(vnode => named.has(vnode) || mayBeNext(vnode))
-  }
-
-  #wake(): void {
-    const ready = this.#onNews
-    this.#onNews = undefined
-    ready?.()
-  }
-
-  #ask(source: FeedSource): void {
-    if (source.isBusy || this.#hasEnded || this.#queue.isFull || this.#sources.get(source.thread) !== source) return
-    const view = this.#ports.view()
-    if (!isReachable(view.hosts.find(({ name }) => name === source.host) ?? { state: 'down' })) return this.#onNoAnswer(source)
-    source.isBusy = true
-    const askedMs = this.#ports.now()
-    source.isMerging = this.#isCaughtUp()
-    const waitMs = source.isKnown && source.isAtEnd ? Math.max(listMsMin, this.#sources.size * listMsPerThread) : 0
-    const request: Omit<ListChanges, 'replyTo'> = {
-      kind: 'list-changes',
-      prefix: this.#start.prefix,
-      vnode: source.vnode,
-      minted: source.minted,
-      merged: source.merged,
-      isMerging: source.isMerging,
-      known: source.isKnown ? this.#known() : (this.#start.from?.marks ?? []),
-      begunMs: askedMs - this.#startedMs,
-      rememberedMs: askedMs - this.#delivered.sinceMs,
-      waitMs,
-      followsMoves: true
+    const named = new Set([stampsId])
+    for (const { host, silentMs, lastAskedMs, minter } of this.#run.sources.values()) {
+      askedMs.set(host.uid, Math.min(silentMs === undefined ? lastAskedMs : -Infinity, askedMs.get(host.uid) ?? Infinity))
+      named.add(minter[0])
     }
-    this.#ports.ask<ChangesListed>(changeListerOf(source.thread), request, waitMs + graceMs, listed => {
-      source.isBusy = false
-      if (this.#hasEnded || this.#sources.get(source.thread) !== source) return
-      if (listed?.kind !== 'changes-listed') return this.#onNoAnswer(source)
-      this.#onListed(source, listed, askedMs)
-    })
-  }
-
-  /** Whether all versions have arrived from the threads that minted them, ignoring threads that do not answer. */
-  #isCaughtUp(): boolean {
-    for (const { isAtEnd, answers } of this.#sources.values()) if (answers && !isAtEnd) return false
-    return this.#isReady
-  }
-
-  #known(): readonly number[] {
-    return [...this.#sources.values()].flatMap(source => source.known())
-  }
-
-  #onNoAnswer(source: FeedSource): void {
-    source.answers = false
-    source.isTried = true
-    source.isBusy = true
-    this.#checkReady()
-    this.#ports.after(retryMs, () => {
-      source.isBusy = false
-      this.#ask(source)
-    })
-  }
-
-  #onListed(source: FeedSource, listed: ChangesListed, askedMs: number): void {
-    source.isBusy = true
-    const { others, agesMs, keys, records, oldestMs } = listed
-    const readMs = this.#ports.now()
-    this.#reads.read(others, source.host, read => {
-      const { sinceMs } = this.#delivered
-      // During the read, the feed has forgotten too much to know whether it has delivered something newer.
-      if (sinceMs > readMs || (keys.length > 0 && sinceMs > askedMs - oldestMs)) {
-        const all = { others: [...others, ...keys], agesMs: [...agesMs, ...keys.map(() => oldestMs)], keys: [], records: [] }
-        return this.#onListed(source, { ...listed, ...all }, askedMs)
-      }
-      const changes: Change[] = []
-      for (const [at, key] of others.entries()) this.#collectChange(key, read[at]!, agesMs[at]!, listed, changes)
-      for (const [at, key] of keys.entries()) this.#collectChange(key, records[at]!, 0, listed, changes)
-      this.#commit(source, listed, askedMs, changes)
-    })
-  }
-
-  #commit(source: FeedSource, listed: ChangesListed, askedMs: number, changes: readonly Change[]): void {
-    const nowMs = this.#ports.now()
-    const { vnode } = source
-    const isLate = source.vnode === 0 && this.#isReady
-    const isBroken = source.listed(listed, askedMs, nowMs)
-    if (isLate && !isBroken) source.hole = { fromMs: source.begunMs, toMs: nowMs }
-    source.answers = true
-    source.isTried = true
-    source.isBusy = false
-    this.#delivered.listed(listed.vnode, listed.minted)
-    if (vnode === resumed && listed.movedFrom !== undefined) this.#queue.move(listed.movedFrom, source.mark(true))
-    if (vnode !== listed.vnode) this.#dropMarks(source.uid)
-    if (isBroken || isLate) this.#checkGaps()
-    this.#add(changes, false, [source.mark(this.#isFilled(source))])
-    if (this.#delivered.age(this.#ports.memoryBytes())) for (const each of this.#sources.values()) each.aged()
-    this.#checkReady()
-    this.#ask(source)
-  }
-
-  #isForeign(vnode: number): boolean {
-    // Values of consistent buckets have no thread of their own, so no position records which of them the consumer has.
-    if (vnode === stampsId) return false
-    const uid = uidOf(vnode)
-    return this.#ports.view().others?.some(({ hosts }) => hosts.some(host => host.uid === uid)) === true
-  }
-
-  /** Drops the marks of earlier incarnations of a host's threads, once all of its threads have answered. */
-  #dropMarks(uid: number): void {
-    const vnodes = new Set<number>()
-    for (const source of this.#sources.values()) {
-      if (source.uid !== uid) continue
-      if (!source.isKnown) return
-      vnodes.add(source.vnode)
-    }
-    this.#queue.retain(uid, vnodes)
-  }
-
-  #collectChange(key: Key, record: Uint8Array, ageMs: number, { wallMs, expiring }: ChangesListed, changes: Change[]): void {
-    const change = this.#delivered.next(key, record, ageMs, this.#ports.propertiesOf(bucketOf(key)).resolver, wallMs)
-    if (change === undefined) return
-    const op = record.length === 0 && expiring?.includes(key) === true ? 'expire' : change.op
-    const mayPredate = ageMs > 0 && ageMs + graceMs >= this.#ports.now() - this.#startedMs
-    changes.push({ ...change, op, isRepeated: change.isRepeated || (mayPredate && this.#start.mayRepeat === true) })
-  }
-
-  #add(changes: readonly Change[], isCurrent: boolean, marks: readonly Mark[] = []): void {
-    this.#queue.add({ changes, gap: this.#gap, isCurrent, marks, snapshot: this.#snapshot })
-    this.#gap = undefined
-    if (this.#hasNews) this.#wake()
-  }
-
-  /**
-   * The feed begins once every thread has been asked. Only then does it know which threads have all changes since the position.
-   */
-  #checkReady(): void {
-    if (this.#isReady) return
-    for (const { isTried } of this.#sources.values()) if (!isTried) return
-    if (this.#sources.size === 0) return
-    const mayAnswer = this.#ports.now() - this.#startedMs < patienceMs && [...this.#sources.values()].some(each => !each.answers)
-    if (this.#start.from !== undefined && mayAnswer && this.#hasGap()) return
-    this.#isReady = true
-    if (this.#start.from !== undefined) this.#checkGaps()
-    if (this.#hasNews) this.#wake()
-    this.#continueScan()
-  }
-
-  /** Starts over with a snapshot if changes of a partition may have been missed at all of its owners. */
-  #checkGaps(): void {
-    if (!this.#isReady || !this.#hasGap()) return
-    this.#ports.figures.gaps.add()
-    this.#gap = gapText
-    for (const source of this.#sources.values()) source.healed(this.#ports.now())
-    this.#snapshot = { partition: 0, after: undefined }
-    this.#add([], false)
-    this.#continueScan()
-  }
-
-  #hasGap(): boolean {
-    return this.#ownersByPartition().some(sources => sources.length > 0 && areAllBroken(sources))
-  }
-
-  /** The threads that get every write of the bucket, by partition. */
-  #ownersByPartition(): FeedSource[][] {
-    const view = this.#ports.view()
-    const n = Math.min(...this.#ports.replicaCountsOf(bucketOf(this.#start.prefix)))
-    return view.owners.map((_, partition) =>
-      ownersOf(view, partition, n).flatMap(
-        host => this.#sources.get(threadAddressOf(host.name, dataThreadOf(host, partition))) ?? []
-      )
+    return [...this.#delivered.highest].flatMap(([vnode, { atMs }]) =>
+      named.has(vnode) || atMs >= (askedMs.get(uidOf(vnode)) ?? Infinity) ? vnode : []
     )
   }
+}
 
-  /** Whether the changes that a thread could not list have been reported by the other owners of its partitions. */
-  #isFilled(source: FeedSource): boolean {
-    const { hole } = source
-    if (hole === undefined || hole === source.filled) return true
-    const isFilled = this.#ownersByPartition().every(owners => {
-      const others = owners.filter(each => each !== source)
-      return others.length === owners.length || isCovered(hole, others)
-    })
-    if (isFilled) source.filled = hole
-    return isFilled
+/**
+ * The note to work on next. The owners' notes of one change are then close together, and the feed still remembers the first when
+ * the others come. So it waits for a list that has more to send.
+ */
+function oldestOf(sources: Iterable<FeedSource>): OpenNote | undefined {
+  let oldest: OpenNote | undefined
+  for (const source of sources) {
+    const { next } = source
+    if (next === undefined && !source.isAtEnd && source.silentMs === undefined && source.hasRoom) return undefined
+    if (next !== undefined && (oldest === undefined || next.changedMs < oldest.changedMs)) oldest = next
   }
+  return oldest
+}
 
-  #continueScan(): void {
-    const place = this.#snapshot
-    if (place === undefined || this.#isScanning || this.#hasEnded || !this.#isReady || this.#queue.isFull) return
-    this.#isScanning = true
-    const scanMs = this.#ports.now()
-    this.#reads.page(place, ({ records, next }) => {
-      const keys = [...records.keys()]
-      if (this.#ports.propertiesOf(bucketOf(this.#start.prefix)).type !== 'consistent')
-        return this.#onScanned(place, next, keys, [...records.values()], scanMs)
-      const readMs = this.#ports.now()
-      this.#reads.read(keys, '', read => this.#onScanned(place, next, keys, read, readMs))
-    })
-  }
+function endRun({ reads, keys }: Run): void {
+  reads.end()
+  keys.end()
+}
 
-  /** @param readMs when the first of the records was requested */
-  #onScanned(
-    place: SnapshotPlace,
-    next: SnapshotPlace | undefined,
-    keys: readonly Key[],
-    records: readonly Uint8Array[],
-    readMs: number
-  ): void {
-    this.#isScanning = false
-    // During the read, a gap restarted the snapshot, or the feed forgot newer values that it had delivered.
-    if (this.#snapshot !== place || this.#delivered.sinceMs > readMs) return this.#continueScan()
-    const resolver = this.#ports.propertiesOf(bucketOf(this.#start.prefix)).resolver
-    const all = keys.flatMap((key, at) =>
-      records[at]!.length === 0 ? [] : [this.#delivered.inSnapshot(key, records[at]!, resolver)]
-    )
-    this.#snapshot = next
-    this.#add(
-      all.filter(({ op }) => op === 'put'),
-      next === undefined
-    )
-    this.#continueScan()
-  }
+function decidedIn(bucket: string, home: string): Fault {
+  return fault(
+    'bad_request',
+    `the bucket ${bucket} is consistent, and decided by the hosts of datacenter ${home}: follow it there`
+  )
 }

@@ -1,129 +1,192 @@
 import type { ThreadAddress } from '../../bus/bus.ts'
-import { type ChangesListed, resumed } from './list-protocol.ts'
-import type { Mark } from './feed-queue.ts'
-import { mergedHoldMs } from './listed-changes.ts'
+import type { Mark } from '../../model/feed-position.ts'
+import { bucketOf, type Key } from '../../model/key.ts'
+import { wireOfStoredLists, wireRangeOf } from '../../model/wire-version.ts'
+import type { HostView } from '../ring/ring-view.ts'
+import type { Noted } from '../vnode/changes/change-note.ts'
+import type { Lack } from '../vnode/changes/list-head.ts'
+import { notesIn } from './earlier-lists.ts'
+import { type ChangesListed, type ListChanges, type ListNotes, type NotesListed, resumed } from './list-protocol.ts'
+import { decodeNotes } from './listed-changes.ts'
 
-/** A period in which the changes of a thread are unknown, on the feed's clock. */
-export interface Hole {
-  readonly fromMs: number
-  readonly toMs: number
+/** A note that a feed has received. It is done once the consumer's queue has its change, or a later one of its key. */
+export interface OpenNote {
+  readonly source: FeedSource
+  readonly list: number
+  /** 0 if the list gives no number for each note. */
+  readonly number: number
+  readonly noted: Noted
+  /** When the record changed, on the feed's clock. Only the order of deliveries rests on it. */
+  readonly changedMs: number
+  /** The minted record, and a time on the feed's clock before which it was certainly not minted. */
+  record: Uint8Array | undefined
+  readonly mintedAfterMs: number
+  /** The source's wall clock when it sent the note. */
+  readonly wallMs: number
+  isDone: boolean
 }
+
+/** The end of a reply. */
+interface PageEnd {
+  readonly list: number
+  readonly number: number
+  readonly noted?: undefined
+  /** When the reply was asked for, if the list had nothing more. */
+  readonly askedMs: number | undefined
+  readonly isDone: true
+}
+
+/** Changes that a source may lack, and that other owners have to supply. */
+export interface Hole {
+  readonly lack: Lack
+  /** When the feed learned of it. */
+  readonly seenMs: number
+}
+
+/** What a feed sends with each request. */
+export interface Asking {
+  readonly prefix: Key
+  /** The marks of all lists; undefined while a feed that begins now takes its first. */
+  readonly marks: ReadonlyMap<number, Mark> | undefined
+  readonly nowMs: number
+  /** See `DeliveredChanges.sinceMs`. */
+  readonly sinceMs: number
+  readonly waitMs: number
+}
+
+/** The next reply is asked for when fewer notes than this wait for their turn. */
+const waitingNotesMin = 256
+/** Most notes behind the first that is not done. Keys that cannot be read stop the source here. */
+const windowNotesMax = 4_096
 
 /** A data thread of the cluster, as a feed follows it. */
 export class FeedSource {
   readonly thread: ThreadAddress
-  readonly host: string
-  readonly uid: number
-  vnode: number
-  minted = 0
-  merged = 0
-  /** The value of `minted` at the start of each half of the feed's memory: see `DeliveredChanges`. */
-  #halves: readonly [older: number, newer: number] = [0, 0]
-  /** The feed has all versions that the thread minted above this counter. */
-  #from = 0
-  /** When the feed began to follow the thread. */
-  readonly begunMs: number
-  /** The changes of this thread are known up to this time. */
-  coveredMs: number
-  /** The latest interruption; undefined if there was none. */
+  host: HostView
+  /** The id of its list; 0 until it has answered. */
+  list = 0
+  /** How far the list was read. An earlier release has two such numbers, and this is the lower. */
+  #readTo = 0
+  #earlier: Pick<ListChanges, 'minted' | 'merged'> | undefined = undefined
+  /** What was read, from the first note that is not done. The feed has begun to work on the first `#begun` of them. */
+  #window: (OpenNote | PageEnd)[] = []
+  #first = 0
+  #begun = 0
+  /** The last place before the window. */
+  #done: readonly [list: number, number: number] | undefined = undefined
   hole: Hole | undefined = undefined
-  /** The interruption whose changes other threads have reported. */
-  filled: Hole | undefined = undefined
-  /** Whether the thread answered the last request. */
-  answers = false
+  /** What the list lacks up to this number was supplied. */
+  #filledTo = -1
+  /** See `ChangeLists.minter`. */
+  minter: readonly [vnode: number, above: number] = [0, 0]
+  /** The consumer's queue has all that the thread had listed at this time. */
+  clearedMs = Number.NEGATIVE_INFINITY
+  /** Since when the thread has not answered; undefined while it does. */
+  silentMs: number | undefined
   /** When the last request that it answered was sent. */
   lastAskedMs = 0
   /** Whether a request has been answered or has failed. */
   isTried = false
+  /** Set while a request is in flight, or a pause before the next lasts. */
   isBusy = false
-  /** Whether the last request asked for merged versions, too. */
-  isMerging = false
   /** Whether the thread had nothing more to list in its last reply. */
   isAtEnd = false
 
-  constructor(thread: ThreadAddress, host: string, uid: number, isResumed: boolean, nowMs: number) {
+  constructor(thread: ThreadAddress, host: HostView, nowMs: number) {
     this.thread = thread
     this.host = host
-    this.uid = uid
-    this.vnode = isResumed ? resumed : 0
-    this.begunMs = nowMs
-    this.coveredMs = isResumed ? Number.NEGATIVE_INFINITY : nowMs
+    this.silentMs = nowMs
   }
 
-  get isKnown(): boolean {
-    return this.vnode > 0
+  get hasRoom(): boolean {
+    const { length } = this.#window
+    return length - this.#begun < waitingNotesMin && length - this.#first < windowNotesMax
   }
 
-  /**
-   * @param isFilled whether other threads have reported the changes of the latest interruption. If not, a feed that resumes from
-   * this mark asks for them again
-   */
-  mark(isFilled: boolean): Mark {
-    return [this.vnode, isFilled ? Math.min(this.minted, this.merged) : 0, this.minted]
-  }
-
-  /** The latest period in which the thread's changes are unknown. It is open-ended while the thread does not answer. */
-  holeAt(): Hole | undefined {
-    return this.answers ? this.hole : { fromMs: this.coveredMs, toMs: Number.POSITIVE_INFINITY }
-  }
-
-  /** What other replicas need not repeat: see `ListChanges.known`. */
-  known(): readonly number[] {
-    return this.isKnown ? [this.vnode, this.#from, Math.max(this.#from, this.#halves[0]), this.minted] : []
-  }
-
-  /** Call when the feed starts over: earlier interruptions no longer matter. */
-  healed(nowMs: number): void {
-    this.hole = undefined
-    this.coveredMs = nowMs
-  }
-
-  /** Call when the feed forgets the older half of what it remembers. */
-  aged(): void {
-    this.#halves = [this.#halves[1], this.minted]
-  }
-
-  /** @param askedMs when the request was sent @returns whether changes may be missing */
-  listed(reply: ChangesListed, askedMs: number, nowMs: number): boolean {
-    const { vnode, minted, merged, from, brokenMs, isMore, movedFrom, carriedTo = 0 } = reply
-    if (this.vnode !== vnode || movedFrom !== undefined) this.#halves = [minted, minted]
-    if (this.vnode === 0) this.coveredMs = nowMs
-    if (this.vnode === 0 || brokenMs !== undefined || movedFrom !== undefined) this.#from = from
-    this.#from = Math.max(this.#from, carriedTo)
-    this.vnode = vnode
-    this.minted = minted
-    this.merged = merged
-    this.lastAskedMs = askedMs
-    this.isAtEnd = !isMore
-    if (brokenMs !== undefined) {
-      this.hole = { fromMs: this.coveredMs, toMs: nowMs - brokenMs }
-      this.coveredMs = Math.max(this.coveredMs, this.hole.toMs)
+  /** The next note that the feed has not begun to work on. */
+  get next(): OpenNote | undefined {
+    for (; this.#begun < this.#window.length; this.#begun++) {
+      const each = this.#window[this.#begun]!
+      if (each.noted !== undefined) return each
     }
-    if (this.isMerging && !isMore) this.coveredMs = Math.max(this.coveredMs, askedMs - mergedHoldMs)
-    return brokenMs !== undefined
+    return undefined
   }
-}
 
-/** Whether the sources together have reported all changes in the period. */
-export function isCovered({ fromMs, toMs }: Hole, sources: readonly FeedSource[]): boolean {
-  let missing: Hole = { fromMs, toMs }
-  for (const { coveredMs, hole } of sources) {
-    if (coveredMs < toMs) continue
-    if (hole === undefined) return true
-    missing = { fromMs: Math.max(missing.fromMs, hole.fromMs), toMs: Math.min(missing.toMs, hole.toMs) }
+  /** Call when the feed begins to work on `next`. */
+  begin(): void {
+    this.#begun++
   }
-  return missing.fromMs >= missing.toMs
-}
 
-/** Whether there was a period in which the changes of every source are unknown. */
-export function areAllBroken(sources: readonly FeedSource[]): boolean {
-  let fromMs = Number.NEGATIVE_INFINITY
-  let toMs = Number.POSITIVE_INFINITY
-  for (const source of sources) {
-    const hole = source.holeAt()
-    if (hole === undefined) return false
-    fromMs = Math.max(fromMs, hole.fromMs)
-    toMs = Math.min(toMs, hole.toMs)
+  request({ prefix, marks, nowMs, sinceMs, waitMs }: Asking): Omit<ListNotes, 'replyTo'> | Omit<ListChanges, 'replyTo'> {
+    const rememberedMs = nowMs - sinceMs
+    const own = this.list === 0 ? undefined : this.#markAt(this.list, this.#readTo)
+    const all = [...(marks?.values() ?? [])].filter(([list]) => list !== this.list).flat()
+    if (wireRangeOf(this.host.version).most >= wireOfStoredLists)
+      return { kind: 'list-notes', prefix, marks: own === undefined ? marks && all : [...all, ...own], rememberedMs, waitMs }
+    const { minted, merged } = this.#earlier ?? { minted: this.#readTo, merged: this.#readTo }
+    const place = own === undefined ? { vnode: marks === undefined ? 0 : resumed, known: all } : { vnode: this.list, known: [] }
+    const terms = { isMerging: true, begunMs: rememberedMs, rememberedMs, waitMs, followsMoves: true }
+    return { kind: 'list-changes', prefix, minted, merged, ...place, ...terms }
   }
-  return fromMs < toMs
+
+  /** @param asked what the request was made of */
+  listed(reply: NotesListed | ChangesListed, asked: Asking, nowMs: number): void {
+    const isEarlier = reply.kind === 'changes-listed'
+    const [list, to] = isEarlier ? [reply.vnode, Math.min(reply.minted, reply.merged)] : [reply.list, reply.to]
+    const { wallMs, isMore } = reply
+    for (const { number, note, ageMs, record } of isEarlier ? notesIn(reply) : decodeNotes(bucketOf(asked.prefix), reply.frame)) {
+      const [changedMs, mintedAfterMs] = [nowMs - ageMs, Math.max(asked.nowMs - ageMs, asked.sinceMs)]
+      this.#window.push({ source: this, list, number, noted: note, changedMs, record, mintedAfterMs, wallMs, isDone: false })
+    }
+    // Replies without notes pile up behind a key that cannot be read.
+    if (this.#window.length > this.#first && this.#window.at(-1)!.noted === undefined && this.#window.at(-1)!.list === list)
+      this.#begun = Math.min(this.#begun, --this.#window.length)
+    this.#window.push({ list, number: to, askedMs: isMore ? undefined : asked.nowMs, isDone: true })
+    if (list !== this.list) this.#filledTo = -1
+    if (!isEarlier) this.#noteLack(reply.lack, nowMs)
+    // An earlier release reports a break only once.
+    else if (reply.brokenMs !== undefined) this.hole = { lack: { isAll: true, partitions: [], has: 0, upTo: to }, seenMs: nowMs }
+    this.#earlier = isEarlier ? { minted: reply.minted, merged: reply.merged } : undefined
+    this.minter = isEarlier ? [list, 0] : reply.minter
+    this.list = list
+    this.#readTo = to
+    this.isAtEnd = !isMore
+    this.lastAskedMs = asked.nowMs
+    this.silentMs = undefined
+  }
+
+  /** Passes the notes that are done. @returns the consumer's mark, if it has moved */
+  advance(): Mark | undefined {
+    const before = this.#done
+    for (; this.#window[this.#first]?.isDone === true; this.#first++) {
+      const each = this.#window[this.#first]!
+      if (each.number !== 0) this.#done = [each.list, each.number]
+      if (each.noted === undefined && each.askedMs !== undefined) this.clearedMs = each.askedMs
+    }
+    if (this.#first * 2 >= this.#window.length) {
+      this.#window = this.#window.slice(this.#first)
+      this.#begun = Math.max(0, this.#begun - this.#first)
+      this.#first = 0
+    }
+    return this.#done === before ? undefined : this.#markAt(...this.#done!)
+  }
+
+  /** The other owners have supplied what the list lacks. @returns the consumer's mark */
+  filled(): Mark | undefined {
+    this.#filledTo = this.hole!.lack.upTo
+    this.hole = undefined
+    return this.#done && this.#markAt(...this.#done)
+  }
+
+  #noteLack(lack: Lack | undefined, nowMs: number): void {
+    const { hole } = this
+    if (lack === undefined || lack.upTo <= this.#filledTo) this.hole = undefined
+    else if (hole === undefined || lack.upTo > hole.lack.upTo) this.hole = { lack, seenMs: nowMs }
+    else this.hole = { lack: { ...lack, upTo: hole.lack.upTo }, seenMs: hole.seenMs }
+  }
+
+  /** A mark claims nothing beyond a hole, so a feed that resumes there finds the hole again. */
+  #markAt(list: number, number: number): Mark {
+    return [list, Math.min(number, this.hole?.lack.has ?? number), number]
+  }
 }

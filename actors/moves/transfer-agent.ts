@@ -7,6 +7,7 @@ import { arrivalOf } from '../../model/moves/ring-change.ts'
 import { wireOfAll, wireOfPlans } from '../../model/wire-version.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
+import type { ListsAdopted } from '../feed/list-protocol.ts'
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import { type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
@@ -22,6 +23,7 @@ import {
   type VnodeReply,
   type PulledPage
 } from '../vnode/vnode-protocol.ts'
+import { ListMoves } from './list-moves.ts'
 import { TransferBudget } from './transfer-budget.ts'
 import { type TransferCheckReply, type CheckDue, TransferChecks } from './transfer-check.ts'
 import type { TransferQuestion, TransferStatus } from './transfer-protocol.ts'
@@ -64,6 +66,7 @@ type TransferMessage =
   | { readonly kind: 'go-on' }
   | TransferCheckReply
   | CheckDue
+  | ListsAdopted
 
 type TransferContext = Context<TransferMessage, SystemResources>
 
@@ -81,6 +84,7 @@ interface TransferState {
   readonly checks: TransferChecks
   /** Whether everything has been fetched and is being compared with its sources. */
   isChecking: boolean
+  readonly lists: ListMoves
   nextRun: number
   pairs: number
   /** Partitions that were fetched from at least one source, with the uids of the sources whose floors came along. */
@@ -123,6 +127,7 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
       sources: new Set(),
       checks: new TransferChecks(),
       isChecking: false,
+      lists: new ListMoves(),
       nextRun: 1,
       pairs: 0,
       copied: new Map(),
@@ -150,6 +155,7 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
         // The gossip agent may not have been ready for the first message.
         if (state.hasArrived && state.view?.moving !== 0) tellArrived(state, context)
         if (state.isChecking) runChecks(state, context)
+        if (state.view?.moving !== 0) state.lists.remind(context)
         return followRing(context, state.view)
       case 'describe-transfer':
         return context.send(message.replyTo, progressOf(state))
@@ -166,6 +172,8 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
       case 'checking':
       case 'checked':
         return checked(state, message, context)
+      case 'lists-adopted':
+        return state.lists.heard(message) ? arrive(state, context) : undefined
       default: {
         const run = state.active.get(context.correlation)
         if (run === undefined) return
@@ -214,6 +222,7 @@ function plan(state: TransferState, context: TransferContext): void {
   state.smallPages = 0
   state.isChecking = false
   state.checks.drop(context)
+  state.lists.drop()
   const runs = gainsOf(view, state.table, self).map(({ partition, source }) => runOf(partition, source))
   for (const run of state.active.values()) {
     if (keepsCopies && runs.some(({ partition }) => partition === run.partition)) continue
@@ -261,10 +270,10 @@ function proceed(state: TransferState, context: TransferContext): void {
     fetch(state, run, context)
   }
   const { view } = state
-  if (state.active.size > 0 || state.hasArrived || state.isChecking || view === undefined) return
+  if (state.active.size > 0 || state.hasArrived || state.isChecking || state.lists.left > 0 || view === undefined) return
   // Data from another datacenter is compared by the exchange with that datacenter.
   const checked = [...state.sources].filter(uid => view.hosts.some(host => host.uid === uid))
-  if (checked.length === 0 || !canBeCompared(view)) return arrive(state, context)
+  if (checked.length === 0 || !canBeCompared(view)) return moveLists(state, context)
   state.isChecking = true
   state.checks.begin(checked, state.arrival, context)
   runChecks(state, context)
@@ -282,12 +291,17 @@ function canBeCompared({ hosts }: RingView): boolean {
 function checked(state: TransferState, message: TransferCheckReply, context: TransferContext): void {
   if (!state.isChecking || !state.checks.heard(message, context)) return
   if (message.kind === 'checked') state.pairs += message.pulled
-  if (state.checks.left === 0) arrive(state, context)
+  if (state.checks.left === 0) moveLists(state, context)
   else runChecks(state, context)
 }
 
-function arrive(state: TransferState, context: TransferContext): void {
+function moveLists(state: TransferState, context: TransferContext): void {
   state.isChecking = false
+  state.lists.begin(state.view!, state.table, context)
+  if (state.lists.left === 0) arrive(state, context)
+}
+
+function arrive(state: TransferState, context: TransferContext): void {
   state.hasArrived = true
   state.budget.end(context.now())
   if (state.pairs > 0)
@@ -401,8 +415,18 @@ function replied(state: TransferState, run: Run, reply: VnodeReply, context: Tra
   }
 }
 
-function progressOf({ arrival, waiting, active, checks, pairs, copied, budget, hasArrived }: TransferState): TransferStatus {
-  const runs = hasArrived ? 0 : waiting.length + active.size + checks.left
+function progressOf({
+  arrival,
+  waiting,
+  active,
+  checks,
+  lists,
+  pairs,
+  copied,
+  budget,
+  hasArrived
+}: TransferState): TransferStatus {
+  const runs = hasArrived ? 0 : waiting.length + active.size + checks.left + lists.left
   const { bytes, measuredBytesPerSecond: bytesPerSecond } = budget
   return { kind: 'transfer', arrival, runs, pairs, bytes, bytesPerSecond, copied: [...copied.keys()] }
 }

@@ -20,7 +20,6 @@ import { untilNextMs } from '../../runtime/time/clock.ts'
 import type { Counter } from '../../runtime/metrics/metrics.ts'
 import { readIfSound } from '../../storage/record-store.ts'
 import type { CoordinatorMessage, PutReply } from '../coordinator/coordinator-protocol.ts'
-import { changeListerOn, type ExpiriesListed } from '../feed/change-lister-protocol.ts'
 import { defaultsIn, propertiesOf } from '../ring/bucket-table.ts'
 import { epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
 import { allBuckets, type BucketChoice } from '../ring/key-classes.ts'
@@ -37,7 +36,7 @@ import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.t
 
 type Reply = VnodeReply | PutReply | ExpiriesLent
 /** The replies, and two timers: look for expired values; stop waiting for replies, and take the next step. */
-type EraserMessage = Reply | ExpiriesListed | { readonly kind: 'look' } | { readonly kind: 'step' }
+type EraserMessage = Reply | { readonly kind: 'look' } | { readonly kind: 'step' }
 /** What a step did to its pass. If it `waits` for the disk, its message comes again. */
 type StepOutcome = 'advanced' | 'waits' | 'ended'
 type EraserContext = Context<EraserMessage, EraserResources>
@@ -83,7 +82,6 @@ export const eraser: Behaviour<Eraser, EraserMessage, undefined, EraserResources
 
   receive(state, message, context) {
     if (message.kind === 'look') state.look(context)
-    else if (message.kind === 'expiries-listed') state.begin(context)
     else if (message.kind === 'step') state.step(message, context)
     else state.replied(message, context)
   },
@@ -97,8 +95,6 @@ class Eraser {
   readonly #erased: Counter
   readonly #postponed: Counter
   readonly #lists: EraserResources['shared']['erasable']
-  /** False until the change lister has listed the values that expired while the host was stopped. */
-  #mayErase = false
   /** The partitions whose first owner in its datacenter is this host; undefined until the first look at a usable ring. */
   #partitions: readonly number[] | undefined
   /** Partitions that have not had their turn since the last look. */
@@ -128,17 +124,6 @@ class Eraser {
   look(context: EraserContext): void {
     context.after(untilNextMs(context.now(), lookMs), { kind: 'look' })
     context.resources.shared.clock.read(context.wallMs(), context.now())
-    if (this.#mayErase) this.#planTurns(context)
-    else
-      context.send(
-        changeListerOn(context.thread),
-        { kind: 'ask-expiries-listed', replyTo: context.replyRef<ExpiriesListed>(0) },
-        lookMs
-      )
-  }
-
-  begin(context: EraserContext): void {
-    this.#mayErase = true
     this.#planTurns(context)
   }
 

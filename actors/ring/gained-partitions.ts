@@ -23,7 +23,7 @@ export function sourcesOf(view: RingView, partition: number, gainer: number, n: 
   const areSound = displaced.length > 0 && !displaced.some(isLost)
   if (areSound) return displaced
   const sound = hostsOf(present.filter(index => index !== gainer)).filter(host => !isLost(host))
-  if (hostsOf(present).filter(isLost).length < quorumOf(present.length)) return sound
+  if (!hasLostMost(hostsOf(present))) return sound
   const uids = hostsOf(present).map(({ successor }) => successor)
   const successors = view.hosts.filter(({ uid }, index) => index !== gainer && uids.includes(uid))
   // Both sides of a transfer have to agree on what they compare.
@@ -33,6 +33,11 @@ export function sourcesOf(view: RingView, partition: number, gainer: number, n: 
 /** Whether the host's data is lost, so that nothing can be read from it. */
 export function isLost({ isReplaced, isRemoving }: HostView): boolean {
   return isReplaced || isRemoving
+}
+
+/** Whether a quorum of these owners is lost, so that acknowledged writes may be. */
+export function hasLostMost(owners: readonly HostView[]): boolean {
+  return owners.filter(isLost).length >= quorumOf(owners.length)
 }
 
 /**

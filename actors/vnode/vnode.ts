@@ -90,6 +90,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
 
   start({ partition }, context) {
     context.resources.shared.partitions.add(partition)
+    context.resources.shared.changes.open(context)
     const tree = new VnodeTree(partition, context.resources.shared.recentKeys)
     const owed = new VnodeOwed(partition, context)
     const records = new VnodeRecords(partition, tree, (key, hasTombstone) =>
@@ -97,8 +98,9 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
     )
     const floors: VnodeFloors = new VnodeFloors(partition, records, context)
     const repairNote = (key: Key): NoteRepair => {
-      const outcome = floors.repair(key, context)
-      return outcome === 'no-note' ? owed.repair(key, context) : outcome
+      let outcome = floors.repair(key, context)
+      if (outcome === 'no-note') outcome = owed.repair(key, context)
+      return outcome === 'no-note' ? context.resources.shared.changes.repair(key, context) : outcome
     }
     return {
       partition,
@@ -305,7 +307,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   const done = new Acknowledgement(message.replyTo, message.key, state, context, stored[message.durability])
   if (message.owes !== undefined) state.owed.owe(message.key, message.owes, siblings, true, message.resolver, context)
   const { key, durability } = message
-  const origin = isErased(message) ? 'upkeep' : 'minted'
+  const origin = isErased(message) ? 'merged' : 'minted'
   // If the store refuses at once, no other host knows the dot, so the write has no effect.
   if (!state.records.commit({ key, before, after: siblings, origin, durability }, done, context)) return
   context.send(message.replyTo, {
@@ -340,9 +342,10 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   const isPlain = purged === undefined && newerMs === undefined
   const reply: VnodeReply = isPlain ? stored[durability] : { kind: 'stored', durability, purged, newerMs }
   const done = new Acknowledgement(message.replyTo, message.key, state, context, reply)
+  const isRepair = message.work !== undefined
   if (merged === incoming)
-    state.records.commit({ key, before, after: merged, outline, origin: 'copied', durability }, done, context)
-  else state.records.commit({ key, before, after: merged, origin: 'merged', durability }, done, context)
+    state.records.commit({ key, before, after: merged, outline, origin: 'copied', durability, isRepair }, done, context)
+  else state.records.commit({ key, before, after: merged, origin: 'merged', durability, isRepair }, done, context)
 }
 
 function answer(state: VnodeState, message: Extract<VnodeMessage, { kind: 'read' }>, context: VnodeContext): void {

@@ -46,6 +46,8 @@ export interface DataThreadSettings extends CommonSettings {
   readonly generation: number
   /** See `HostIdentity.isContinued`. */
   readonly isContinued: boolean
+  /** See `HostIdentity.listEra`. */
+  readonly listEra: number
   readonly epoch: Epoch
   /** Port to the table writer. */
   readonly storage: MessagePort

@@ -27,6 +27,8 @@ export interface IdentityTerms {
    * directory lists none, but may be an old copy from before they joined.
    */
   readonly peers?: 'none' | 'members' | 'unknown'
+  /** Number of data threads in this run; default 1. */
+  readonly threads?: number
 }
 
 interface ThreadEpoch {
@@ -63,6 +65,8 @@ export interface IdentityFile {
   readonly epochs: Readonly<Record<string, ThreadEpoch>>
   /** Earlier releases drop this list, so it never outlives a run that it does not know of. */
   readonly kept?: readonly KeptEpoch[]
+  /** See `HostIdentity.listEra`. Earlier releases drop this, too. */
+  readonly lists?: { readonly era: number; readonly threads: number }
   /** Wall-clock time of the clean stop. */
   readonly stoppedMs?: number
   /** `IdentityTerms.origin` when the file was written. */
@@ -123,7 +127,9 @@ export class HostIdentity {
     const generation = (before?.generation ?? 0) + 1
     const isOriginal = own !== undefined && (own.origin === undefined || own.origin === terms.origin?.())
     const kept = isOriginal ? (own.kept ?? []).filter(each => this.#hasCountersLeft(each)) : []
-    this.#file = { version: 1, uid, cluster, name, generation, clean: false, nextEpoch, drawn, epochs: {}, kept }
+    const { threads = 1 } = terms
+    const lists = own?.lists?.threads === threads ? own.lists : { era: generation, threads }
+    this.#file = { version: 1, uid, cluster, name, generation, clean: false, nextEpoch, drawn, epochs: {}, kept, lists }
     this.#write(this.#file)
     this.isContinued = isOriginal && own.clean
     const { peers = 'members' } = terms
@@ -153,6 +159,11 @@ export class HostIdentity {
   /** 1 at the first start, and one more at each further start. It orders the log segments of different runs. */
   get generation(): number {
     return this.#file.generation
+  }
+
+  /** The generation since which all runs have kept lists of changes, on the same number of threads. */
+  get listEra(): number {
+    return this.#file.lists!.era
   }
 
   /**

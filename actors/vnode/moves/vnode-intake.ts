@@ -228,7 +228,6 @@ export class VnodeIntake {
     if (why !== undefined) return context.send(replyTo, { kind: 'failed', fault: why })
     const taken: IntakeReply = { kind: 'taken', upTo: comparedUpTo }
     if (comparedUpTo !== undefined || upTo !== undefined) return context.send(replyTo, taken)
-    context.resources.shared.changes.skipped(context)
     this.#floors.endIntake(fault => {
       context.send(replyTo, fault === undefined ? taken : { kind: 'failed', fault })
     }, context)

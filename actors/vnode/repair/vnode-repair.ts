@@ -41,7 +41,7 @@ export class VnodeRepair {
   readonly #lost: Counter
   #isReminding = false
 
-  /** @param repairNote repairs records that only this vnode has: floors, and notes of writes owed to other datacenters */
+  /** @param repairNote repairs records that only this vnode has: floors, and notes of changes and of owed writes */
   constructor(
     partition: number,
     records: VnodeRecords,

@@ -4,7 +4,7 @@ import { SteadyClock } from '../../../model/membership/clock-offset.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import type { SpanSink } from '../../../runtime/tracing/finished-span.ts'
 import type { DotClock, DotSource, RecordReader, RecordStore } from '../../../storage/record-store.ts'
-import { ChangeList, type ChangeSink } from './change-list.ts'
+import { ChangeLists, type ChangeSink, type ListKeeping } from '../changes/change-lists.ts'
 import { ColdReads } from './cold-reads.ts'
 import { ErasureLists } from './erasure-lists.ts'
 import { type HintCounts, HintLedger } from './hint-ledger.ts'
@@ -51,7 +51,7 @@ export interface SharedState {
   readonly erasable: ErasureLists
   readonly writeFaults: WriteFaults
   readonly recentKeys: RecentKeys
-  readonly changes: ChangeList
+  readonly changes: ChangeLists
   readonly clock: SteadyClock
   readonly reader: ReplicaReader
   readonly cold: ColdReads
@@ -80,7 +80,7 @@ export interface StoreResources<Own = unknown> {
   readonly spans: SpanSink | undefined
 }
 
-/** Only vnodes write records. Each changes only what belongs to its partition. */
+/** Only vnodes write users' records. Each changes only what belongs to its partition. */
 export interface VnodeResources extends StoreResources<VnodeOwn> {
   readonly store: RecordStore
   readonly dots: DotClock
@@ -91,8 +91,8 @@ interface VnodeOwn extends Pick<SharedState, 'partitions' | 'hints' | 'owed' | '
 }
 
 export interface CoordinatorResources extends StoreResources<Pick<SharedState, 'ring' | 'loads'>> {
-  /** For the ballots of consistent buckets. */
-  readonly dots: DotSource
+  /** For the ballots of consistent buckets, and to continue an earlier id once the ring allows that. */
+  readonly dots: DotSource & Pick<DotClock, 'resume'>
 }
 
 export type ListerResources = StoreResources<Pick<SharedState, 'changes'>>
@@ -105,7 +105,13 @@ export interface ThreadResources extends VnodeResources {
 
 export type VnodeContext = Context<VnodeMessage, VnodeResources>
 
-export function storeResources(store: RecordStore, dots: DotClock, settings: StoreSettings, spans?: SpanSink): ThreadResources {
+export function storeResources(
+  store: RecordStore,
+  dots: DotClock,
+  settings: StoreSettings,
+  keeping: ListKeeping = { partition: 0, era: 0 },
+  spans?: SpanSink
+): ThreadResources {
   const ring: ServedRing = { epoch: '', voting: '', resizes: '', hasAllData: true }
   const hints = new HintLedger(dots.isFresh)
   const reader = new ReplicaReader(store, hints, ring)
@@ -122,7 +128,7 @@ export function storeResources(store: RecordStore, dots: DotClock, settings: Sto
       cold: new ColdReads(store.prefetcher),
       hints,
       ...ledgers,
-      changes: new ChangeList(dots),
+      changes: new ChangeLists(store, dots, keeping),
       recentKeys: new RecentKeys(),
       erasable: new ErasureLists(),
       clock: new SteadyClock()

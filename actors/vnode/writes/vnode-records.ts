@@ -2,19 +2,15 @@ import { assert, costlyAssertions } from '../../../model/assertion.ts'
 import { covers, descends } from '../../../model/causal-context.ts'
 import { isIntent } from '../../../model/consistent/ballot.ts'
 import { nextExpiryOf } from '../../../model/deletes/erasure.ts'
-import type { Fault } from '../../../model/fault.ts'
-import type { Key } from '../../../model/key.ts'
+import { bucketOf, type Key } from '../../../model/key.ts'
 import { hasVersion } from '../../../model/versions/siblings.ts'
-import {
-  contextOfBytes,
-  decodeSiblings,
-  haveEqualHeaders,
-  outlineOf,
-  type SiblingsOutline
-} from '../../../model/versions/siblings-codec.ts'
+import { decodeSiblings, haveEqualHeaders, outlineOf, type SiblingsOutline } from '../../../model/versions/siblings-codec.ts'
 import type { Completion, Durability } from '../../../storage/record-store.ts'
-import { changeListerOn } from '../../feed/change-lister-protocol.ts'
-import type { ListedChange } from '../shared/change-list.ts'
+import { entryOf, replicaCountsOf } from '../../ring/bucket-table.ts'
+import { ownersOf } from '../../ring/ring-view.ts'
+import type { ChangeList, NotedWrite } from '../changes/change-list.ts'
+import { isNotedErasure } from '../changes/change-lists.ts'
+import { notedOfWrite } from '../changes/change-note.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { VnodeTree } from '../repair/vnode-tree.ts'
 
@@ -22,11 +18,11 @@ import type { VnodeTree } from '../repair/vnode-tree.ts'
 export type Origin =
   /** A client's write, with the latest dot of this thread. Feeds get the record. */
   | 'minted'
-  /** Another replica's record, unchanged. A feed that has delivered its dot skips it. */
+  /** Another replica's record, unchanged. A feed that has delivered it skips it. */
   | 'copied'
-  /** A merge, a vote or a repair. Feeds have to read the key. */
+  /** A merge, a vote, a repair or an erasure. Feeds have to read the key. */
   | 'merged'
-  /** A transfer, or the removal of what was deleted or has expired. Clients see no difference, so feeds are not told. */
+  /** A transfer, or the removal of what was deleted. Clients see no difference, so feeds are not told. */
   | 'upkeep'
 
 export interface Commit {
@@ -39,12 +35,12 @@ export interface Commit {
   readonly outline?: SiblingsOutline | undefined
   readonly origin: Origin
   readonly durability: Durability
+  /** Set if background work has brought the record. */
+  readonly isRepair?: boolean
 }
 
 /** Is told of a key that has no value left. @param hasTombstone false if it has only intents, which a value usually follows */
 type OnEmpty = (key: Key, hasTombstone: boolean) => void
-
-const noDots: readonly number[] = Object.freeze([])
 
 /**
  * The only way in which a vnode changes the record of a user's key. If the store takes a change, then the Merkle tree, the floors,
@@ -54,6 +50,8 @@ export class VnodeRecords {
   readonly #partition: number
   readonly #tree: VnodeTree
   readonly #onEmpty: OnEmpty
+  /** By list: the change of n in which this replica was last filled without notes. */
+  readonly #fills = new Map<number, string>()
 
   constructor(partition: number, tree: VnodeTree, onEmpty: OnEmpty) {
     this.#partition = partition
@@ -68,14 +66,12 @@ export class VnodeRecords {
     if (before !== undefined && haveEqualHeaders(before, after)) return store.write(this.#partition, key, after, durability, done)
     const outline = commit.outline ?? outlineOf(after)
     if (costlyAssertions.areOn) assertFollows(commit, outline)
-    const isNews =
-      origin === 'minted' ? shared.changes.isOpen : origin !== 'upkeep' && shared.changes.isNews(before, after, context)
-    const listed = isNews ? new ListedWrite(done, context) : undefined
-    if (!store.write(this.#partition, key, after, durability, listed ?? done)) return false
+    const list = shared.changes.listOfKey(key, context)
+    const noted = list === undefined || origin === 'upkeep' ? undefined : this.#note(list, commit, outline, done, context)
+    if (noted?.isTaken === false || !store.write(this.#partition, key, after, durability, noted?.expect() ?? done)) return false
     this.#tree.changed(key, before, after, outline.context)
     if (outline.hasTombstone) this.#noteTombstones(key, after)
-    if (outline.expiresMs !== 0) this.#noteExpiry(key, after, outline, context)
-    if (listed !== undefined) listed.change = listChange(commit, outline, context)
+    if (outline.expiresMs !== 0) this.#noteExpiry(key, after, outline, list !== undefined, context)
     return true
   }
 
@@ -86,55 +82,47 @@ export class VnodeRecords {
     return true
   }
 
+  /** @returns undefined if feeds need not learn of the change here */
+  #note(
+    list: ChangeList,
+    commit: Commit,
+    outline: SiblingsOutline,
+    done: Completion,
+    context: VnodeContext
+  ): NotedWrite | undefined {
+    const { key, before, after, origin, durability, isRepair } = commit
+    assert(origin !== 'upkeep', 'upkeep has no notes')
+    if (origin !== 'minted' && isNotedErasure(list, before, after, context.wallMs())) return undefined
+    if (isRepair === true && this.#isFilling(list, key, context)) return undefined
+    const noted = notedOfWrite(key, origin, before, after, outline)
+    return noted && list.note(noted, noted.kind === 'minted' ? after : undefined, durability, done, context)
+  }
+
+  /** Whether this replica gets all keys of a bucket, because its n was raised. The former owners have noted what has changed. */
+  #isFilling(list: ChangeList, key: Key, context: VnodeContext): boolean {
+    const { news, resizes } = context.resources.shared.ring
+    const entry = news && entryOf(news.table, bucketOf(key))
+    if (news === undefined || entry?.resize === undefined) return false
+    const filled = ownersOf(news.view, this.#partition, replicaCountsOf(entry, news.view.replicas).at(-1)!)
+    if (filled.some(({ name }) => name === context.host)) return false
+    if (this.#fills.get(list.id) !== resizes) list.beginIntake([this.#partition], undefined, context)
+    this.#fills.set(list.id, resizes)
+    return true
+  }
+
   /** A tombstone beside a value cannot be purged, so the floors need not know of it. */
   #noteTombstones(key: Key, record: Uint8Array): void {
     const { versions } = decodeSiblings(record)
     if (versions.every(({ tombstone }) => tombstone)) this.#onEmpty(key, !versions.every(isIntent))
   }
 
-  #noteExpiry(key: Key, record: Uint8Array, outline: SiblingsOutline, { resources: { shared } }: VnodeContext): void {
+  #noteExpiry(key: Key, record: Uint8Array, outline: SiblingsOutline, isFollowed: boolean, context: VnodeContext): void {
+    const { shared } = context.resources
     // The parts of a counter, set or map expire together, which the outline does not show.
     const expiresMs = outline.dots.length > 2 ? nextExpiryOf(decodeSiblings(record)) : outline.expiresMs
-    shared.changes.expires(this.#partition, key, expiresMs)
+    if (isFollowed) shared.changes.expiries.add(this.#partition, key, expiresMs)
     shared.erasable.add(this.#partition, key, expiresMs)
   }
-}
-
-/** Feeds wait at a change until its write has settled. */
-class ListedWrite implements Completion {
-  readonly #done: Completion
-  readonly #context: VnodeContext
-  change: ListedChange | undefined = undefined
-
-  constructor(done: Completion, context: VnodeContext) {
-    this.#done = done
-    this.#context = context
-  }
-
-  settled(why: Fault | undefined): void {
-    const isFirstUnread = this.change?.settled(why === undefined)
-    if (isFirstUnread === true) this.#context.signal(changeListerOn(this.#context.thread), { kind: 'change-settled' })
-    this.#done.settled(why)
-  }
-}
-
-function listChange(
-  { key, before, after, origin }: Commit,
-  outline: SiblingsOutline,
-  context: VnodeContext
-): ListedChange | undefined {
-  const { changes } = context.resources.shared
-  const change =
-    origin === 'minted'
-      ? changes.minted(key, after, context)
-      : changes.merged(key, origin === 'copied' ? newDots(outline.dots, before) : noDots, context)
-  if (change !== undefined) change.expires = outline.expiresMs !== 0
-  return change
-}
-
-/** A touch leaves the dot as it is, so a feed that knows the dot may still lack the change. */
-function newDots(dots: readonly number[], before: Uint8Array | undefined): readonly number[] {
-  return before !== undefined && dots.length > 0 && covers(contextOfBytes(before), dots[0]!, dots[1]!) ? noDots : dots
 }
 
 function assertFollows({ before, after, origin }: Commit, outline: SiblingsOutline): void {

@@ -138,6 +138,7 @@ export class CoordinatorRig {
         traceShare: options.traceShare ?? 0,
         events: false
       },
+      undefined,
       options.spans
     )
     this.shared = resources.shared

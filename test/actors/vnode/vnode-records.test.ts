@@ -2,8 +2,10 @@ import t from 'tap'
 import { encodeParcel } from '../../../actors/vnode/moves/parcel.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import type { Ref } from '../../../bus/bus.ts'
+import { bucketOf } from '../../../model/key.ts'
 import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import { CoordinatorRig, key } from '../coordinator/coordinator-rig.ts'
+import { listContext } from '../feed/list-rig.ts'
 import { recordOf } from '../records.ts'
 
 type Way = (siblings: Uint8Array, replyTo: Ref<VnodeReply>) => VnodeMessage
@@ -42,15 +44,16 @@ for (const [name, way] of Object.entries(ways)) {
     const rig = new CoordinatorRig()
     const { changes, erasable } = rig.shared
     const roots = (): unknown => ask(rig, replyTo => ({ kind: 'roots', classes, replyTo }))
-    changes.ask(0)
+    const context = listContext()
+    const list = changes.follow(bucketOf(key), 0, context)
     erasable.lend(0, { byMs: 0, scans: true, keysMax: 10 })
     t.match(roots(), { trees: [{ keys: 0 }] })
-    const { from } = changes
+    const from = list.end
     ask(rig, replyTo => way(recordOf(vnodeIdOf(9, 1), 1, { expiresMs: 4e12 }), replyTo))
     t.match(roots(), { trees: [{ keys: 1 }] })
     t.same([changes.expiries.size, erasable.listOf(0)!.expiries.size], [1, 1])
-    if (name === 'a transfer') t.ok(changes.from > from, 'the list starts over')
-    else t.match([...changes.after(from)], [{ key, state: 'stored', expires: true }])
+    const noted = list.after(from, 10, context).notes.map(({ note }) => [note.key, note.expires])
+    t.same(noted, name === 'a transfer' ? [] : [[key, true]])
   })
 
   t.test(`commit: ${name} brings a tombstone → the vnode wants a floor`, async t => {

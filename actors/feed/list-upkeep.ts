@@ -1,0 +1,184 @@
+import { type BucketProperties, bucketSchema } from '../../model/bucket-properties.ts'
+import type { Key } from '../../model/key.ts'
+import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
+import { hostNamed } from '../ring/ring-view.ts'
+import type { ChangeList, NumberedNote } from '../vnode/changes/change-list.ts'
+import { headsStart } from '../vnode/changes/list-keys.ts'
+import {
+  type ListerContext,
+  type ListerStep,
+  type Progress,
+  retentionMsOf,
+  servedProperties,
+  waitsForNotes
+} from './lister-context.ts'
+
+/** A walk through the notes of one list, from its horizon on. */
+interface Walk {
+  readonly list: ChangeList
+  after: number
+  /** @returns false to end the walk before this note */
+  visit(note: NumberedNote): boolean
+  end(): void
+}
+
+/** Notes that one step reads. */
+const stepNotes = 256
+/** Keys that a compaction tracks at once. It forgets them when there are more, and leaves more than one note of some. */
+const trackedKeysMax = 131_072
+/** A smaller list is not worth compacting, unless its limit is small, too. */
+const compactedBytesMin = 256 * 1024
+/** Notes stay up to this share longer than the bucket's retention, so that they are trimmed in batches. */
+const ageSlack = 1 / 100
+/** A list that is over its limit is trimmed to this share of it. */
+const trimmedShare = 15 / 16
+/** The limit shrinks to this share while the disk is above its high-water mark. */
+const fullDiskShare = 1 / 16
+/** Time for a feed to ask again, in addition to the retention. */
+const lapseSlackMs = 5_000
+
+/** Keeps the lists of a thread within their limits, one list at a time. */
+export class ListUpkeep {
+  readonly #overflows: Counter
+  #walk: Walk | undefined = undefined
+  #sweep: { readonly partitions: number[]; after: Key } | undefined = undefined
+  /** By list: a time on its clock before which no note was added. */
+  readonly #oldestMs = new Map<number, number>()
+  /** Lists whose overflow was logged. */
+  readonly #overflown = new Set<number>()
+
+  constructor(metrics: Metrics) {
+    this.#overflows = metrics.counter('change_list_overflows_total', 'Times that a list of changes was trimmed for its size')
+  }
+
+  step(message: ListerStep, context: ListerContext): Progress {
+    if (this.#walk !== undefined) return this.#continueWalk(this.#walk, message, context)
+    const { changes, partitions } = context.resources.shared
+    if (this.#sweep !== undefined) {
+      const sweep = this.#sweep
+      const next = changes.sweep(sweep.partitions.at(-1)!, sweep.after)
+      sweep.after = next ?? headsStart
+      if (next === undefined && sweep.partitions.pop() !== undefined && sweep.partitions.length === 0) this.#sweep = undefined
+      return 'more'
+    }
+    if (context.resources.shared.ring.news === undefined) return 'done'
+    for (const bucket of changes.buckets()) this.#look(bucket, context)
+    const leftovers = changes.takeLeftovers()
+    // The home partition comes last, since its old heads show that the others have to be swept.
+    if (leftovers !== 'none')
+      this.#sweep = { partitions: [changes.partition, ...(leftovers === 'anywhere' ? partitions : [])], after: headsStart }
+    return this.#walk === undefined && this.#sweep === undefined ? 'done' : 'more'
+  }
+
+  /** Drops the list if it has lapsed, or begins the walk that it needs. */
+  #look(bucket: string, context: ListerContext): void {
+    const { changes } = context.resources.shared
+    const list = changes.held(bucket)
+    if (list === undefined) return
+    const properties = servedProperties(bucket, context)!
+    const retentionMs = retentionMsOf(properties)
+    const slackMs = Math.max(1_000, retentionMs * ageSlack)
+    if (list.idleMs(context.now()) > retentionMs + slackMs + lapseSlackMs) return this.#lapse(list, context)
+    list.tend(slackMs, context)
+    if (this.#walk !== undefined || list.bytes === 0) return
+    const bytesMax = bytesMaxOf(properties, context)
+    const { compactedBytes } = list.head
+    const grown = list.bytes - compactedBytes
+    const dueMs = list.clockAt(context.now()) - retentionMs
+    // A few keys that change often must not push the others out.
+    if (grown > Math.max(compactedBytes, compactedBytesMin) || (list.bytes > bytesMax && grown > bytesMax / 4))
+      this.#walk = compaction(list, context)
+    else if (list.bytes > bytesMax || (this.#oldestMs.get(list.id) ?? 0) < dueMs - slackMs)
+      this.#walk = this.#trimming(list, dueMs, bytesMax, context)
+  }
+
+  #lapse({ bucket, id }: ChangeList, context: ListerContext): void {
+    if (!context.resources.shared.changes.drop(bucket, context)) return
+    this.#oldestMs.delete(id)
+    this.#overflown.delete(id)
+    context.log.info({ bucket }, "no feed has asked for the bucket's changes within its retention: they are no longer listed")
+  }
+
+  #trimming(list: ChangeList, dueMs: number, bytesMax: number, context: ListerContext): Walk {
+    const excess = list.bytes > bytesMax ? list.bytes - bytesMax * trimmedShare : 0
+    if (excess > 0) this.#noteOverflow(list, bytesMax, context)
+    let { from } = list.head
+    let freed = 0
+    let oldestMs = list.clockAt(context.now())
+    return {
+      list,
+      after: from,
+      visit({ number, note, bytes }) {
+        const addedMs = (note.addedSeconds + 1) * 1_000
+        if (freed >= excess && addedMs >= dueMs) {
+          oldestMs = addedMs
+          return false
+        }
+        from = number
+        freed += bytes
+        return true
+      },
+      end: () => {
+        this.#oldestMs.set(list.id, oldestMs)
+        // The size is an estimate, and may be higher than that of all notes.
+        list.bytes -= Math.max(0, excess - freed)
+        list.trim(from, freed, context)
+      }
+    }
+  }
+
+  #noteOverflow({ id, bucket }: ChangeList, bytesMax: number, context: ListerContext): void {
+    this.#overflows.add()
+    if (this.#overflown.has(id)) return
+    this.#overflown.add(id)
+    const text = 'a list of changes is full: consumers that are behind it get a gap, unless the property backlog is raised'
+    context.log.info({ bucket, bytesMax }, text)
+  }
+
+  #continueWalk(walk: Walk, message: ListerStep, context: ListerContext): Progress {
+    const { list } = walk
+    if (context.resources.shared.changes.held(list.bucket)?.id !== list.id) {
+      this.#walk = undefined
+      return 'more'
+    }
+    const after = Math.max(walk.after, list.head.from)
+    if (waitsForNotes(list, after, stepNotes, message, context)) return 'waits'
+    const { notes, to } = list.after(after, stepNotes, context)
+    walk.after = to
+    if (notes.every(note => walk.visit(note)) && to < list.end) return 'more'
+    this.#walk = undefined
+    walk.end()
+    return 'more'
+  }
+}
+
+/** Leaves the latest note of each key. One that has moved here replaces none, since some feeds pass over it. */
+function compaction(list: ChangeList, context: ListerContext): Walk {
+  const { end: upTo, bytes: bytesBefore } = list
+  const latest = new Map<Key, number>()
+  let kept = 0
+  return {
+    list,
+    after: list.head.from,
+    visit({ number, note: { key, origins }, bytes }) {
+      if (number > upTo) return false
+      const earlier = latest.get(key)
+      if (earlier === undefined || origins.length > 0) kept += bytes
+      else list.drop(earlier)
+      if (latest.size >= trackedKeysMax) latest.clear()
+      if (earlier === undefined || origins.length === 0) latest.set(key, number)
+      return true
+    },
+    end() {
+      list.bytes = Math.max(0, list.bytes - bytesBefore) + kept
+      list.save({ compactedBytes: kept }, undefined, context)
+    }
+  }
+}
+
+/** The share of this thread in the bucket's limit. */
+function bytesMaxOf({ backlog = bucketSchema.backlog.default }: BucketProperties, { resources, host }: ListerContext): number {
+  const { ring, room } = resources.shared
+  const threads = hostNamed(ring.news?.view, host)?.threads ?? 1
+  return (backlog / threads) * (room.fullShare > 0 ? fullDiskShare : 1)
+}

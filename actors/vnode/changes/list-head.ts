@@ -1,0 +1,165 @@
+import type { Mark } from '../../../model/feed-position.ts'
+
+/**
+ * What is stored about a list besides its notes, as JSON. This is a stored format. Notes have rising numbers, and a consumer's
+ * place in a list is the number up to which it has them.
+ */
+export interface ListHead {
+  /** Drawn when the list begins. A mark of a position names the list by it. */
+  readonly id: number
+  /** See `HostIdentity.listEra`. A list of another era may lack changes, and is dropped. */
+  readonly era: number
+  /** The horizon: the list has a note of every change above this number. */
+  readonly from: number
+  /** The first and the last number that each run of the thread has given out, oldest first. Never empty. */
+  readonly runs: readonly (readonly [first: number, last: number])[]
+  readonly intakes: readonly Intake[]
+  /** Set if the list continues one of an earlier release. */
+  readonly spans: readonly Span[]
+  /** The list's clock, which stands still while the thread is stopped, and its time when a feed last asked. */
+  readonly clockMs: number
+  readonly askedMs: number
+  /** All values that expired up to this time are listed, in milliseconds since 1970. */
+  readonly expiredToMs: number
+  /** About how much room the notes take, now and after the last compaction. */
+  readonly bytes: number
+  readonly compactedBytes: number
+}
+
+/** Lists that have every change of some partitions, each above a number. */
+export interface Coverage {
+  readonly partitions: readonly number[]
+  readonly lists: readonly (readonly [id: number, from: number])[]
+}
+
+/**
+ * Records of the partitions have arrived without notes of this list, which so has their changes only above `number`. The notes
+ * that `lists` had of them follow that number. So a consumer that has a place in any of those misses nothing.
+ */
+export interface Intake extends Coverage {
+  readonly number: number
+}
+
+/** The numbers that an earlier release gave out under a vnode id. */
+export interface Span {
+  readonly vnode: number
+  readonly from: number
+  readonly to: number
+  /** What to add to one of these numbers to get the present one. */
+  readonly shift: number
+}
+
+/** The partitions whose changes a list may lack for a consumer. */
+export interface Lack {
+  /** If set, it lacks all partitions but those that are named. */
+  readonly isAll: boolean
+  readonly partitions: readonly number[]
+  /** The consumer has the changes of all partitions up to this number. */
+  readonly has: number
+  /** Rises if the list comes to lack later changes. */
+  readonly upTo: number
+}
+
+/** Where a consumer continues in a list. */
+export interface ListPlace {
+  readonly after: number
+  readonly lack: Lack | undefined
+}
+
+type Lineage = Pick<ListHead, 'id' | 'from' | 'runs' | 'intakes' | 'spans'>
+
+/** Older runs are joined, and an old copy of the directory may then go unnoticed for positions of that time. */
+const runsMax = 64
+/** A partition that has moved more often names only its oldest and its latest lists. */
+const ancestorsMax = 6
+
+export function isLacking({ isAll, partitions }: Lack, partition: number): boolean {
+  return isAll !== partitions.includes(partition)
+}
+
+/**
+ * Finds a consumer's place. Without one, it continues at the notes that came from a list in which it has a place, or else at the
+ * end. The other owners then have to supply what this list lacks.
+ * @param end the number of the last note that is stored
+ */
+export function placeIn(head: Lineage, marks: ReadonlyMap<number, Mark>, end: number): ListPlace {
+  const [has, after] = ownMark(head, marks) ?? [0, undefined]
+  const ahead = head.intakes.filter(({ number }) => number > has)
+  if (has >= head.from && ahead.length === 0) return { after: after!, lack: undefined }
+  const joined = ahead.filter(
+    ({ number, lists }) => number >= head.from && lists.some(([id, from]) => hasPlaceIn(marks, id, from))
+  )
+  const covered = new Set(joined.flatMap(({ partitions }) => partitions))
+  const upTo = Math.max(head.from, ...ahead.map(({ number }) => number))
+  if (has >= head.from) {
+    const partitions = [...new Set(ahead.flatMap(each => each.partitions))].filter(each => !covered.has(each))
+    return { after: after!, lack: partitions.length === 0 ? undefined : { isAll: false, partitions, has, upTo } }
+  }
+  const start = after ?? Math.min(end, ...joined.map(({ number }) => number))
+  return {
+    after: start,
+    lack: { isAll: true, partitions: [...covered], has: 0, upTo: after === undefined ? Math.max(upTo, start) : upTo }
+  }
+}
+
+/** Whether the consumer has all that a list had up to a number. */
+export function hasPlaceIn(marks: ReadonlyMap<number, Mark>, id: number, number: number): boolean {
+  return (marks.get(id)?.[1] ?? 0) >= number
+}
+
+/** Numbers that the list never gave out are from a run that the directory has lost. */
+function ownMark({ id, from, runs, spans }: Lineage, marks: ReadonlyMap<number, Mark>): readonly [number, number] | undefined {
+  const mark = marks.get(id)
+  if (mark !== undefined) {
+    const [, has, after] = mark
+    return after >= from && runs.some(([first, last]) => first <= after && after <= last) ? [has, after] : undefined
+  }
+  const numbers = spans.flatMap(span => {
+    const has = marks.get(span.vnode)?.[1] ?? -1
+    return span.from <= has && has <= span.to ? has + span.shift : []
+  })
+  const latest = Math.max(-1, ...numbers)
+  return latest >= from ? [latest, latest] : undefined
+}
+
+/** What a list can pass on about partitions that move away, together with its notes. */
+export function coverageOf(head: Lineage, partitions: readonly number[]): Coverage[] {
+  const groups = new Map<string, { partitions: number[]; lists: Coverage['lists'] }>()
+  for (const partition of partitions) {
+    const intakes = head.intakes.filter(each => each.partitions.includes(partition) && each.number >= head.from)
+    const own = [head.id, Math.max(head.from, ...intakes.map(({ number }) => number))] as const
+    const lists = limited([...intakes.flatMap(each => each.lists), own], ancestorsMax)
+    const group = groups.get(lists.join()) ?? { partitions: [], lists }
+    groups.set(lists.join(), group)
+    group.partitions.push(partition)
+  }
+  return [...groups.values()]
+}
+
+/** The origins of a note that moves on from a list. */
+export function withOrigin(origins: readonly number[], id: number, number: number): readonly number[] {
+  return limited([...origins, id, number], 2 * ancestorsMax)
+}
+
+/** Adds an intake. It replaces earlier ones of its partitions, and what it said about the same source before. */
+export function withIntake(intakes: readonly Intake[], added: Intake): Intake[] {
+  const sourceOf = ({ lists }: Intake): number | undefined => lists.at(-1)?.[0]
+  const isReplaced = (each: Intake): boolean =>
+    each.number < added.number || sourceOf(each) === undefined || sourceOf(each) === sourceOf(added)
+  const left = intakes.map(each =>
+    isReplaced(each) ? { ...each, partitions: each.partitions.filter(partition => !added.partitions.includes(partition)) } : each
+  )
+  return [...left.filter(({ partitions }) => partitions.length > 0), added]
+}
+
+/** Begins a run at `first`, and forgets those behind the horizon. */
+export function withRun({ runs, from }: Lineage, first: number): ListHead['runs'] {
+  const kept = [...runs.filter(([, last]) => last >= from), [first, first] as const]
+  return kept.length > runsMax ? [[kept[0]![0], kept[1]![1]], ...kept.slice(2)] : kept
+}
+
+/** Keeps both ends of a list. */
+function limited<T>(items: readonly T[], lengthMax: number): readonly T[] {
+  const first = 2 * Math.floor(lengthMax / 4)
+  return items.length <= lengthMax ? items : [...items.slice(0, first), ...items.slice(first - lengthMax)]
+}

@@ -1,0 +1,266 @@
+// test: seconds 240
+import t from 'tap'
+import { keyOfText } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { versionWithRange } from '../../model/wire-version.ts'
+import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { FollowedCluster, notesOn, pull, shown } from './feed-rig.ts'
+
+const seeds = Number(process.env['CARILLON_FEED_SEEDS'] ?? 1)
+/** After this long, the host has ended the feed of a consumer that is away. */
+const goneMs = limits.feedIdleMsMax + 1_000
+const namesOf = (count: number, prefix = 'k'): string[] => Array.from({ length: count }, (_, index) => `${prefix}${index}`)
+const putsOf = (names: readonly string[], value = '1'): string[] => names.map(name => `put ${name} ${value}`).sort()
+
+/** A cluster with keys from before the feed began, and further ones that the consumer has received. */
+function usedCluster(seed: number, hosts: number, properties = {}): FollowedCluster {
+  const rig = new FollowedCluster(seed, hosts, each => {
+    if (Object.keys(properties).length > 0) each.client.setBucket('b', properties)
+    for (const name of namesOf(12, 'old')) each.set(name, '1')
+    each.wait(500)
+  })
+  for (const name of namesOf(12, 'had')) rig.set(name, '1')
+  rig.follow()
+  return rig
+}
+
+for (let seed = 1; seed <= 2 * seeds; seed++) {
+  const hosts = seed % 2 === 1 ? 1 : 3
+  t.test(`lists, seed ${seed}: ${hosts} restart or crash among writes and expiries → no gap, and nothing is missed`, async t => {
+    const rig = new FollowedCluster(seed, hosts)
+    const dice = rig.cluster.random.fork('steps')
+    const names = namesOf(12)
+    let writes = 0
+    const write = (): void => {
+      const running = rig.cluster.machines.filter(({ isRunning }) => isRunning)
+      if (running.length === 0) return
+      const [host, name] = [running[dice.below(running.length)]!.name, names[dice.below(names.length)]!]
+      if (dice.below(3) === 0) rig.delete(name, host)
+      else rig.set(name, `v${++writes}`, dice.below(2) * (1 + dice.below(3)), host)
+    }
+    for (let round = 0; round < 6; round++) {
+      for (let count = dice.below(8); count > 0; count--) write()
+      if (dice.below(2) === 0) rig.follow(1 + dice.below(2))
+      if (dice.below(2) === 0) rig.crash()
+      else
+        rig.restart(`h${1 + (round % hosts)}`, () => {
+          rig.wait(dice.below(3_000))
+          write()
+        })
+    }
+    rig.wait(5_000)
+    rig.follow()
+    t.same([rig.ledger.gaps, rig.faultsOf(names)], [0, []])
+  })
+}
+
+t.test('lists: a lone host restarts and crashes → a consumer gets only what it lacked, with expiries meanwhile', async t => {
+  const rig = usedCluster(8, 1)
+  rig.set('short', '1', 60)
+  t.same(rig.follow(1), ['put short 1'])
+  rig.crash()
+  t.same(rig.follow(), [], 'it had everything')
+  rig.set('behind', '1')
+  rig.restart('h1', () => rig.wait(120_000))
+  rig.wait(60_000)
+  rig.crash()
+  rig.set('new', '1')
+  t.same([rig.follow(), rig.ledger.gaps], [['expire short', 'put behind 1', 'put new 1'], 0])
+})
+
+t.test('lists: a host is stopped for longer than the retention → that time does not count', async t => {
+  const rig = usedCluster(9, 1, { retention: 60 })
+  rig.set('k', '1')
+  rig.restart('h1', () => rig.wait(200_000))
+  t.same([rig.follow(), rig.ledger.gaps], [['put k 1'], 0])
+})
+
+t.test('lists: keys are deleted and purged while the consumer is away → it gets the deletes', async t => {
+  const rig = usedCluster(10, 3)
+  rig.wait(goneMs)
+  for (const name of ['old1', 'had1']) rig.delete(name)
+  rig.wait(90_000)
+  const pulled = pull(rig.cluster, 'h2', rig.position)
+  t.same([pulled.gap, pulled.changes[0]?.siblings.length], [undefined, 0])
+  t.same(rig.follow(), ['delete had1', 'delete old1'])
+})
+
+for (const [n, type] of [[1], [2], [3], [3, 'consistent']] as const) {
+  t.test(
+    `lists: n = ${n}, ${type ?? 'plain'}, all hosts are replaced while the consumer is away → it gets what changed`,
+    async t => {
+      const rig = usedCluster(10 + n, 3, type === undefined ? { n } : { type })
+      const names = namesOf(9)
+      rig.delete('old1')
+      rig.set('short', '1', 20)
+      for (const [at, host] of ['h1', 'h2', 'h3'].entries()) {
+        for (const name of names.slice(3 * at, 3 * at + 3)) rig.set(name, '1')
+        rig.join()
+        rig.leave(host)
+      }
+      rig.wait(20_000)
+      t.same([rig.follow(), rig.ledger.gaps], [['delete old1', 'expire short', ...putsOf(names)], 0])
+      rig.follow()
+      t.ok(rig.position.length < 400, `the marks of the former hosts are dropped: ${rig.position.length} characters`)
+    }
+  )
+}
+
+t.test('lists: a consumer keeps up while hosts join, leave and lose their disk → nothing comes again', async t => {
+  const rig = usedCluster(14, 3)
+  const wipe = (): void => {
+    rig.cluster.kill('h3', true)
+    rig.cluster.wipe('h3')
+    rig.cluster.start('h3')
+    rig.wait(30_000)
+    rig.serve()
+  }
+  for (const [at, change] of [() => rig.join(), () => rig.leave('h2'), wipe].entries()) {
+    change()
+    rig.set(`k${at}`, '1')
+    t.same(rig.follow(), [`put k${at} 1`])
+  }
+  t.equal(rig.ledger.gaps, 0)
+})
+
+t.test('lists: n = 1, and a host loses its disk → a gap, since its keys are gone without a delete', async t => {
+  const rig = usedCluster(15, 3, { n: 1 })
+  rig.cluster.kill('h2', true)
+  rig.cluster.wipe('h2')
+  rig.cluster.start('h2')
+  rig.wait(30_000)
+  rig.serve()
+  rig.follow()
+  t.same([rig.ledger.gaps, rig.faultsOf(namesOf(12, 'had'))], [1, []])
+})
+
+t.test('lists: the n of the bucket is raised → the copies for its new owners are no changes', async t => {
+  const rig = usedCluster(16, 3, { n: 1 })
+  rig.set('k', '1')
+  rig.client.setBucket('b', { n: 3 }, 60_000)
+  t.same([rig.follow(), rig.ledger.gaps], [['put k 1'], 0])
+})
+
+t.test('lists: a host was down when the bucket was first followed → the others supply its part, and the hole closes', async t => {
+  const rig = new FollowedCluster(17, 3, each => each.cluster.stop('h3'))
+  rig.set('k', '1')
+  rig.cluster.start('h3')
+  rig.serve()
+  t.same(rig.follow(), ['put k 1'])
+  rig.follow()
+  rig.set('later', '1')
+  rig.wait(100)
+  for (const host of ['h1', 'h2'])
+    for (const [partition, key] of notesOn(rig.cluster, host)) rig.cluster.machine(host).disk.corrupt(partition, key)
+  rig.crash()
+  t.same([rig.follow(), rig.ledger.gaps], [['put later 1'], 0])
+})
+
+t.test('lists: a note is damaged on the only host → a gap, and no silent miss', async t => {
+  const rig = usedCluster(18, 1)
+  rig.wait(goneMs)
+  rig.delete('had1')
+  rig.wait(5_000)
+  for (const [partition, key] of notesOn(rig.cluster, 'h1')) rig.cluster.machine('h1').disk.corrupt(partition, key)
+  rig.follow()
+  t.same([rig.ledger.gaps, rig.faultsOf(['had1', 'had2'])], [1, []])
+})
+
+t.test('lists: a lone host is put back from a copy → a gap for a consumer that has later changes', async t => {
+  const rig = usedCluster(19, 1)
+  let copy!: ReturnType<SimulatedCluster['backUp']>
+  rig.restart('h1', () => (copy = rig.cluster.backUp('h1')))
+  rig.set('lost', '1')
+  t.same(rig.follow(), ['put lost 1'])
+  rig.restart('h1', () => rig.cluster.restore('h1', copy))
+  for (const name of namesOf(20)) rig.set(name, '1')
+  rig.follow()
+  t.same([rig.ledger.gaps, rig.faultsOf(['lost', ...namesOf(20)])], [1, []])
+})
+
+t.test('lists: one of three hosts is put back from a copy → the others supply what it lacks, without a gap', async t => {
+  const rig = usedCluster(20, 3)
+  let copy!: ReturnType<SimulatedCluster['backUp']>
+  rig.restart('h1', () => (copy = rig.cluster.backUp('h1')))
+  rig.set('k', '1')
+  rig.wait(6_000)
+  rig.restart('h1', () => rig.cluster.restore('h1', copy))
+  rig.wait(30_000)
+  t.same([rig.follow(), rig.ledger.gaps], [['put k 1'], 0])
+})
+
+t.test('lists: an earlier release has used the directory → its lists are dropped, and a consumer gets a gap', async t => {
+  const rig = usedCluster(21, 1)
+  rig.restart('h1', () => Object.assign(rig.cluster.machine('h1').identity!, { lists: undefined }))
+  rig.wait(3_000)
+  t.same(notesOn(rig.cluster, 'h1'), [])
+  rig.follow()
+  t.equal(rig.ledger.gaps, 1)
+})
+
+t.test('lists: no feed asks for longer than the retention → no note is left or written, and a consumer gets a gap', async t => {
+  const rig = usedCluster(22, 1, { retention: 20 })
+  rig.wait(70_000)
+  rig.set('k', '1')
+  t.same(notesOn(rig.cluster, 'h1'), [])
+  rig.follow()
+  t.same([rig.ledger.gaps, rig.faultsOf(['k'])], [1, []])
+})
+
+t.test('lists: a consumer keeps up for longer than the retention → old notes go, and it gets no gap', async t => {
+  const rig = usedCluster(23, 1, { retention: 20 })
+  for (let round = 0; round < 12; round++) rig.follow()
+  t.same(notesOn(rig.cluster, 'h1'), [])
+  rig.set('k', '1')
+  t.same([rig.follow(), rig.ledger.gaps], [['put k 1'], 0])
+})
+
+t.test('lists: more writes than the backlog holds → a gap only if they are of many keys', async t => {
+  const rig = usedCluster(24, 1, { backlog: 8_000 })
+  rig.wait(goneMs)
+  rig.set('first', '1')
+  for (let round = 0; round < 400; round++) rig.set(`hot${round % 2}`, String(round))
+  rig.wait(2_000)
+  t.same([rig.follow(), rig.ledger.gaps], [['put first 1', 'put hot0 398', 'put hot1 399'], 0])
+  rig.wait(goneMs)
+  for (const name of namesOf(400)) rig.set(name, '1')
+  rig.wait(2_000)
+  t.ok(notesOn(rig.cluster, 'h1').length * 50 <= 8_000)
+  rig.follow()
+  t.same([rig.ledger.gaps, rig.faultsOf(namesOf(400))], [1, []])
+})
+
+t.test('lists: a bucket that nothing follows is written → it has no notes', async t => {
+  const rig = new FollowedCluster(25, 1)
+  rig.client.put('h1', keyOfText('other', 'k'), '1', undefined, {}, { ttlSeconds: 1 })
+  rig.wait(3_000)
+  t.same(notesOn(rig.cluster, 'h1'), [])
+})
+
+for (const since of ['a position', 'first']) {
+  t.test(`lists: each run resumes from ${since}, and handles one change → each key comes once`, async t => {
+    const rig = new FollowedCluster(26, 3)
+    const names = namesOf(30)
+    for (const name of names) rig.set(name, '1', 0, `h${1 + (name.length % 3)}`)
+    rig.wait(3_000)
+    let position = since === 'first' ? pull(rig.cluster, 'h1', since).position : rig.position
+    const handled = names.flatMap((_, run) => {
+      const { changes, positions, positionWithin } = pull(rig.cluster, `h${1 + (run % 3)}`, position)
+      position = positions?.[0] ?? positionWithin
+      return shown(changes.slice(0, 1))
+    })
+    t.same(handled.sort(), putsOf(names))
+  })
+}
+
+t.test('lists: hosts announce an earlier wire version, and are upgraded in turn → a position goes on', async t => {
+  const announce = (rig: FollowedCluster, host: string, most: number): void =>
+    rig.restart(host, () => (rig.cluster.machine(host).version = versionWithRange('0', { least: 1, most })))
+  const rig = new FollowedCluster(27, 1, each => announce(each, 'h1', 14))
+  rig.set('early', '1')
+  t.same(rig.follow(), ['put early 1'])
+  t.equal(Buffer.from(rig.position, 'base64url')[0], 1, 'earlier hosts can read the position')
+  rig.delete('early')
+  announce(rig, 'h1', 15)
+  t.same([rig.follow(), rig.ledger.gaps], [['delete early'], 0])
+})
