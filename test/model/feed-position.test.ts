@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import fc from '../properties.ts'
-import { decodePosition, encodePosition } from '../../model/feed-position.ts'
+import { decodePosition, encodePosition, fingerprintOf, withFingerprint } from '../../model/feed-position.ts'
 import { isFault } from '../../model/fault.ts'
-import type { Key } from '../../model/key.ts'
+import { type Key, keyOfText } from '../../model/key.ts'
 
 const place = 'abc users'
 const position = { marks: [5 * 2 ** 20 + 1, 17, 20, 7 * 2 ** 20, 0, 3], snapshot: undefined }
@@ -22,9 +22,10 @@ t.test('feed position: any marks and snapshot → the token gives them back', as
     }
   )
   fc.assert(
-    fc.property(marks, snapshot, (marks, snapshot) =>
-      isDeepStrictEqual(decodePosition(encodePosition({ marks, snapshot }, place), place), { marks, snapshot })
-    ),
+    fc.property(marks, snapshot, fc.option(fc.array(fc.maxSafeNat(), { maxLength: 8 })), (marks, snapshot, recent) => {
+      const given = { marks, snapshot, ...(recent !== null && { recent }) }
+      return isDeepStrictEqual(decodePosition(encodePosition(given, place), place), given)
+    }),
     { numRuns: 500 }
   )
   t.pass()
@@ -39,4 +40,10 @@ t.test('feed position: of another bucket, truncated, altered or no token → bad
     const altered = token.slice(0, at) + (token[at] === 'A' ? 'B' : 'A') + token.slice(at + 1)
     t.ok(isFault(decodePosition(altered, place)), `character ${at}`)
   }
+})
+
+t.test('feed position: many changes → it keeps the fingerprints of the last eight keys, each with its latest state', async t => {
+  const of = (name: number, state: number): number => fingerprintOf(keyOfText('b', `k${name}`), state)
+  const changes = [...Array.from({ length: 10 }, (_, name) => of(name, 1)), of(5, 2)]
+  t.same(changes.reduce(withFingerprint, []), [...[2, 3, 4, 6, 7, 8, 9].map(name => of(name, 1)), of(5, 2)])
 })

@@ -246,3 +246,12 @@ void t.test('I5: a member loses writes in crashes, and its peer keeps them → a
   )
   t.pass()
 })
+
+t.test('identity: another number of threads, an empty store or a run of an earlier release → lists begin a new era', async t => {
+  let file: IdentityFile | undefined
+  const eraWith = (more: Partial<IdentityTerms>): number => new HostIdentity(file, saved => (file = saved), terms(more)).listEra
+  t.same([{}, {}, { threads: 2 }, { threads: 2 }, {}, { storeIsEmpty: true }].map(eraWith), [1, 1, 3, 3, 5, 6])
+  const { lists, ...ofEarlierRelease } = file!
+  file = ofEarlierRelease
+  t.same([lists?.era, eraWith({})], [6, 7])
+})
