@@ -2,7 +2,7 @@ import { assert } from '../../model/assertion.ts'
 import type { Key } from '../../model/key.ts'
 import { type ChangesPulled, type FeedShare, leaseMs, lentChangesMax, type MemberReport, wholeReply } from './feed-protocol.ts'
 import { type BacklogPorts, type Delivery, GroupBacklog, lentByOtherHost } from './group-backlog.ts'
-import { GroupProgress, type Notices } from './group-progress.ts'
+import { GroupProgress, type Notice, type Notices } from './group-progress.ts'
 import type { GroupPlace } from './group-records.ts'
 
 /** How long a member is remembered after its lease has ended. A group without members stays in memory for this long. */
@@ -24,6 +24,7 @@ interface Loan {
   handled: number
   open: Delivery[]
   readonly size: number
+  /** A reply has either notices or changes. */
   readonly notices: Notices
   /** When it began, and when `handled` last rose. */
   readonly lentMs: number
@@ -74,6 +75,10 @@ export class FeedGroup {
   readonly #awaited = new Map<string, number>()
   /** A gap waits until all before it is confirmed. Otherwise an earlier put could be taken for a key that still exists. */
   #afterGap: ChangesPulled | undefined = undefined
+  /** Nothing is lent while members handle this gap. Otherwise one of them could forget keys that another has got since. */
+  #gap: Notice | undefined = undefined
+  /** Until this time, changes may also have come from another host. */
+  #repeatsUntilMs = Number.NEGATIVE_INFINITY
 
   constructor({ bucket, since, handled = [], pending = [] }: GroupStart, ports: FeedGroupPorts) {
     this.#ports = ports
@@ -145,12 +150,12 @@ export class FeedGroup {
    */
   asks(share: FeedShare): boolean {
     const { report = { handled: wholeReply, hasFailed: false } } = share
-    return this.#endLoan(share, report, report.hasFailed ? report.handled : wholeReply)
+    return this.#endLoan(share, report, !report.hasFailed)
   }
 
   /** Removes a member. What it has not handled can go to the others at once. */
   leaves(share: FeedShare, leavesAfter: number): void {
-    this.#endLoan(share, share.report ?? { handled: leavesAfter, hasFailed: leavesAfter === 0 }, leavesAfter)
+    this.#endLoan(share, share.report ?? { handled: leavesAfter, hasFailed: leavesAfter === 0 }, leavesAfter > 0)
     this.#members.delete(share.member)
   }
 
@@ -163,7 +168,6 @@ export class FeedGroup {
     if (seen !== member.number) return false
     const { loan } = member
     this.#takeHandled(loan, report.handled)
-    if (loan.handled > 0) confirmNotices({ gap: loan.notices.gap })
     const isOverdue = member.heardMs - loan.progressMs >= handlerTimeoutMs
     const hasFailed = report.hasFailed || isOverdue
     if (loan.state === 'held' && hasFailed) this.#backlog.fail(loan.open, false)
@@ -188,6 +192,7 @@ export class FeedGroup {
     if (part.gap !== undefined) this.#backlog.forgetClosed()
     for (const change of pulled.changes) this.#backlog.add(change, part)
     if (part.gap !== undefined) {
+      this.#gap = part.gap
       for (const member of this.#members.values()) member.due = { gap: part.gap }
       this.#backlog.readPending()
     }
@@ -198,22 +203,23 @@ export class FeedGroup {
   hasNews(name: string): boolean {
     const member = this.#members.get(name)
     if (member === undefined || !this.hasBegun) return false
-    const hasNotice = (member.due.gap ?? member.due.current) !== undefined
-    return member.isNew || (this.#awaited.size === 0 && (this.#backlog.lendable > 0 || hasNotice))
+    if (member.isNew || this.#awaited.size > 0) return member.isNew
+    return hasNotice(member.due) || (this.#gap === undefined && this.#backlog.lendable > 0)
   }
 
   /** The next reply to a member that has asked. @param asking number of members that wait, which get equal shares */
   give(name: string, asking: number): ChangesPulled {
     const member = this.#members.get(name)
     assert(member?.loan.open.length === 0, 'a member gets changes only after it has reported on the earlier ones')
-    const isLending = this.#awaited.size === 0
+    const notices = this.#awaited.size === 0 ? member.due : {}
+    if (notices === member.due) member.due = {}
+    const isLending = this.#awaited.size === 0 && this.#gap === undefined && !hasNotice(notices)
     const lent = isLending ? this.#backlog.lend(member.size, Math.ceil(this.#backlog.lendable / asking)) : []
-    const notices = isLending ? member.due : {}
-    if (isLending) member.due = {}
     member.heardMs = this.#ports.now()
     member.loan = loanOf('held', lent, 0, member.heardMs, notices)
     member.number = ++member.lastNumber
     member.isNew = false
+    if (member.heardMs < this.#repeatsUntilMs) for (const delivery of lent) delivery.isRepeated = true
     const changes = lent.map(delivery => this.#backlog.changeOf(delivery))
     const { position } = this
     const { number } = member
@@ -263,8 +269,8 @@ export class FeedGroup {
     return member
   }
 
-  /** @param reached how far the member got in the reply. Its gap comes before the changes, and the end of a snapshot after them */
-  #endLoan({ member: name, seen, workMs = workMsDefault }: FeedShare, report: MemberReport, reached: number): boolean {
+  /** @param hasNoted whether the member has handled the notices of the reply */
+  #endLoan({ member: name, seen, workMs = workMsDefault }: FeedShare, report: MemberReport, hasNoted: boolean): boolean {
     const member = this.#hear(name)
     if (seen !== member.number) {
       this.#recall(member, report.keys === undefined)
@@ -274,7 +280,7 @@ export class FeedGroup {
     const { loan } = member
     const wasLate = loan.state !== 'held' && loan.open.length > 0
     this.#takeHandled(loan, report.handled)
-    if (reached > 0) confirmNotices(reached > loan.size ? loan.notices : { gap: loan.notices.gap })
+    if (hasNoted) confirmNotices(loan.notices)
     member.due = stillDue(member)
     const [failed] = report.hasFailed ? loan.open : []
     if (loan.state === 'held' && failed !== undefined) this.#backlog.fail(loan.open, false)
@@ -304,6 +310,7 @@ export class FeedGroup {
     if (isHeld && keys?.isLate === true) for (const key of all) this.#backlog.repair(key)
     member.loan = loanOf(isHeld ? 'held' : 'void', open, handled - (keys?.handled.length ?? 0), member.heardMs)
     member.number = seen
+    if (seen !== 0 && !isHeld) this.#repeatsUntilMs = member.heardMs + leaseMs
   }
 
   #takeHandled(loan: Loan, handled: number): void {
@@ -322,6 +329,10 @@ export class FeedGroup {
   #advance(): void {
     const current = this.#progress.advance()
     if (current !== undefined) for (const member of this.#members.values()) member.due.current = current
+    if (this.#gap?.state === 'confirmed' && ![...this.#members.values()].some(({ loan }) => hasNotice(loan.notices))) {
+      this.#gap = undefined
+      for (const { due } of this.#members.values()) due.gap = undefined
+    }
     const pulled = this.#afterGap
     if (pulled === undefined || !this.isConfirmed) return
     this.#afterGap = undefined
@@ -336,6 +347,10 @@ function newMember(lastNumber: number, heardMs: number): Member {
 
 function loanOf(state: Loan['state'], open: Delivery[], handled: number, nowMs: number, notices: Notices = {}): Loan {
   return { state, handled, open, size: open.length, notices, lentMs: nowMs, progressMs: nowMs }
+}
+
+function hasNotice({ gap, current }: Notices): boolean {
+  return (gap ?? current) !== undefined
 }
 
 function confirmNotices({ gap, current }: Notices): void {

@@ -17,7 +17,7 @@ export interface Part {
   readonly current: Notice | undefined
 }
 
-/** Every member gets a notice, and the position waits until one has confirmed it. */
+/** Members get a notice when they ask, and the position waits until one has confirmed it. */
 export interface Notice {
   readonly text: string
   state: 'new' | 'announced' | 'confirmed'

@@ -113,7 +113,7 @@ t.test('groups: each consumer handles a part of a backlog, at another host → e
   t.same(handled.sort(), keys)
 })
 
-t.test('groups: a part of a backlog is confirmed → it comes again only if it has changed, or after a gap', async t => {
+t.test('groups: a part of a backlog is confirmed → it comes again only if it has changed, even after a crash', async t => {
   for (const crashes of [false, true]) {
     const { cluster, consumer, put, restartAll } = clusterWithGroup(10, 1)
     const job = consumer('h1')
@@ -124,7 +124,10 @@ t.test('groups: a part of a backlog is confirmed → it comes again only if it h
     job.leave(2)
     put(changed!)
     restartAll(host => (crashes ? cluster.kill(host, false) : cluster.stop(host)))
-    t.same(consumer('h1').drain(), crashes ? ['(current)', '(gap)', ...keys, 'old'] : keys.filter(key => key !== unchanged))
+    t.same(
+      consumer('h1').drain(),
+      keys.filter(key => key !== unchanged)
+    )
   }
 })
 

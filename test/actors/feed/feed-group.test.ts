@@ -242,15 +242,21 @@ t.test('feed group: a key fails during a gap and a snapshot → both notices com
   feed(['a1'])
   one.ask()
   feed(['b1'], { gap: 'why', isCurrent: true })
-  t.same([one.fail(), one.fail(), takeReads()], [['a1#2'], ['(gap)', 'b1'], ['a']])
-  t.same(
-    [one.fail(), one.fail()],
-    [
-      ['(gap)', 'b1#2'],
-      ['(gap)', '(current)']
-    ]
-  )
+  t.same([one.fail(), one.fail(), takeReads()], [['a1#2'], ['(gap)'], ['a']])
+  t.same([one.fail(), one.ask(), one.fail(), one.fail()], [['(gap)'], ['b1'], ['b1#2'], ['(current)']])
 })
+
+t.test(
+  'feed group: a gap → no key is lent until all members that got it have handled it, and none gets it after that',
+  async t => {
+    const { feed, member } = rig()
+    const [one, other, away] = [member('one'), member('other'), member('away')]
+    for (const each of [one, other, away]) each.ask()
+    feed(['a1'], { gap: 'why' })
+    t.same([one.ask(), other.ask(), one.ask()], [['(gap)'], ['(gap)'], []])
+    t.same([other.ask(), away.ask(), member('new').ask()], [['a1'], [], []])
+  }
+)
 
 t.test('feed group: members of another host are awaited → nothing is lent until each has reported or lapsed', async t => {
   const { group, feed, member, pass, takeReads } = rig()
