@@ -214,8 +214,8 @@ export class FeedSession {
   #work(): void {
     const { isReady, queue, keys, snapshot, sources } = this.#run
     if (this.#hasEnded) return
-    while (isReady && !queue.isFull && !keys.isFull) {
-      const note = oldestOf(sources.values())
+    while (!queue.isFull && !keys.isFull) {
+      const note = isReady ? oldestOf(sources.values()) : undefined
       if (note === undefined) break
       note.source.begin()
       keys.add(note)

@@ -153,7 +153,7 @@ export class ChangeList {
   get head(): ListHead {
     const { runs } = this.#head
     const [first, last] = runs.at(-1)!
-    return last === this.#last ? this.#head : { ...this.#head, runs: runs.with(-1, [first, this.#last]) }
+    return last === this.#last ? this.#head : { ...this.#head, runs: [...runs.slice(0, -1), [first, this.#last]] }
   }
 
   /** Whether a write of the head is in flight. */

@@ -67,7 +67,7 @@ t.test('lists: the power fails → every number that a feed has seen is still a 
   t.same([placeIn(list.head, marksByList([list.id, end, end]), list.end), list.bytes], [{ after: end, lack: undefined }, bytes])
   note(list, 'f')
   clock.advance(10)
-  t.same(namesAfter(list, from), [...'abcdef'])
+  t.same(namesAfter(list, from), 'abcdef'.split(''))
 })
 
 t.test('lists: the disk refuses the head → it is stored before the next note', async t => {
