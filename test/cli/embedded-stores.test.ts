@@ -161,6 +161,27 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
       t.equal((await groups()).out, 'no groups\n')
     })
 
+    await t.test(
+      'groups: a consumer fails on two keys → the list names them, and each can be skipped as it is shown',
+      async t => {
+        const letters = store.bucket('letters')
+        const groups = (...words: string[]) => carillon(data, ['groups', ...words, '-b', 'letters'])
+        for (const key of ['bad', Uint8Array.of(255)]) {
+          const feed = letters.changes({ group: 'mail' })
+          await feed.ready()
+          await letters.set(key, 1)
+          for await (const change of feed) if (typeof change.key === typeof key) break
+          const shown = typeof key === 'string' ? key : 'base64:/w=='
+          t.match((await groups()).out, new RegExp(`mail +letters +failing [^]*\\nmail +letters +${shown} +1 `))
+          t.match(await groups('skip', 'mail', shown), { status: 1, err: /never get that change.*was not skipped/s })
+          t.match(await groups('skip', 'mail', 'other', '-y'), { status: 1, err: /fail/ })
+          const { status, out } = await groups('skip', 'mail', shown, '-y')
+          t.same([status, out], [0, `the failing change of ${shown} in the group mail of letters was skipped\n`])
+        }
+        t.match((await groups()).out, /mail +letters +no consumers +0 +0\n$/)
+      }
+    )
+
     await t.test('console → serves on loopback, only with the token of its link, until it is interrupted', async t => {
       const terminal = new TestTerminal()
       const status = run(terminal, 'console', '--data', data, '--json')

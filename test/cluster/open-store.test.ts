@@ -1,28 +1,14 @@
 // test: seconds 240
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { connect, KeyExists, openStore, type Store, startHost } from '../../index.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { ask, freeBasePort, hostsUpIn, temporaryDirectory, until } from './cluster-rig.ts'
 import { openPortsOf } from './open-ports.ts'
 import { hasProc } from './processes.ts'
 import { incompleteKeys } from './replicas-of.ts'
-
-const index = new URL('../../index.js', import.meta.url).href
-
-/** Runs a program that has opened `store` in the directory. */
-function program(t: Test, data: string, code: string) {
-  const text = `import { openStore } from '${index}'\nconst store = await openStore({ data: ${JSON.stringify(data)} })\n${code}`
-  const child = spawn(process.execPath, ['--input-type=module', '-e', text], { stdio: ['ignore', 'pipe', 'pipe'] })
-  const running = { child, out: '', err: '', ended: once(child, 'close') }
-  child.stdout.setEncoding('utf8').on('data', (more: string) => void (running.out += more))
-  child.stderr.setEncoding('utf8').on('data', (more: string) => void (running.err += more))
-  t.teardown(() => child.kill('SIGKILL'))
-  return running
-}
+import { program } from './store-program.ts'
 
 async function keysOf(store: Store, bucket: string): Promise<string[]> {
   const keys: string[] = []
