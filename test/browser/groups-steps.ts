@@ -28,11 +28,11 @@ export const groupsSteps: Steps = {
         await page.getByRole('row', { name: new RegExp(`invoices .*:${process.pid}:`) }).waitFor()
         const row = page.getByRole('row', { name: 'billing of orders:us&ü' })
         const dialog = page.getByRole('dialog')
-        await row.getByText(/^[12] writes?$/).waitFor()
+        await row.getByText('1 key', { exact: true }).waitFor()
         await row.getByRole('button', { name: 'Reset' }).click()
         await dialog.getByLabel('Continue from').selectOption('now')
         await dialog.getByRole('button', { name: 'Reset' }).click()
-        await row.getByText('0 writes').waitFor()
+        await row.getByText('0 keys').waitFor()
         await row.getByRole('button', { name: 'Remove' }).click()
         await dialog.getByRole('button', { name: 'Remove' }).click()
         await row.waitFor({ state: 'detached' })
@@ -42,5 +42,28 @@ export const groupsSteps: Steps = {
         )
       }
     )
+
+    await t.test('groups: a consumer fails on a key → the key shows as text, and an operator skips it', async t => {
+      const store = await connect({ servers: cluster.servers, token, timeoutMs: 30_000 })
+      t.teardown(() => store.close())
+      const [letters, key] = [store.bucket('letters'), '<b>a&b=?</b>']
+      const feed = letters.changes({ group: 'mail' })
+      await feed.ready()
+      await letters.set(key, 1)
+      await feed.next()
+      await feed.return()
+
+      await visit(page, 'Overview')
+      await visit(page, 'Groups and locks')
+      const group = page.getByRole('row', { name: /^mail of letters/ })
+      await group.getByText('failing').waitFor()
+      t.same(await group.getByRole('button').allInnerTexts(), ['Reset'])
+      const row = page.getByRole('row', { name: key })
+      await row.getByRole('button', { name: 'Skip' }).click()
+      await page.getByRole('dialog').getByRole('button', { name: 'Skip' }).click()
+      await row.waitFor({ state: 'detached' })
+      await group.getByText('no consumers').waitFor()
+      await store.dropBucket('letters')
+    })
   }
 }
