@@ -7,7 +7,7 @@ import type * as Library from '../../index.ts'
 import { root } from '../project/checkout.ts'
 
 /** The latest release. Clusters, directories and backups of it have to work with this build. */
-export const lastRelease = 'a0afe6ae'
+export const lastRelease = '9d752f60'
 
 const run = promisify(execFile)
 /** Inside the checkout, so that the builds find its packages. */

@@ -9,12 +9,13 @@ import type { BucketSizes } from '../../ops/buckets/bucket-sizes.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 import { buildOf, lastRelease, unlessInHistory } from './earlier-build.ts'
 
-/** The first commit of each format, the last release without stored summaries, the first with them, and the last release. */
+/** The first commit of each format, the last release without stored summaries, the first with them, and the last two releases. */
 const formats = [
   { commit: 'f7faa76', storageKeys: '' },
   { commit: 'c540143', storageKeys: Buffer.alloc(32, 7).toString('base64') },
   { commit: '22fdaf17', storageKeys: '' },
   { commit: '230f360a', storageKeys: '', hasSummaries: true },
+  { commit: 'a0afe6ae', storageKeys: '', hasSummaries: true },
   { commit: lastRelease, storageKeys: '', hasSummaries: true }
 ]
 const keys = Array.from({ length: 1_500 }, (_, index) => `k${index}`)

@@ -52,12 +52,15 @@ async function check(t: Test, store: Store, context: string): Promise<void> {
   t.match(await get('forks'), { value: 'both', siblings: { length: 1 } }, 'a context of the earlier release replaces them')
 }
 
-await t.test(
-  'a directory of the last release’s openStore → every kind of value is there, and can be changed',
-  { skip },
-  async t => {
+/** The last release whose files of state had the ending `.json`. */
+const withJsonFiles = 'a0afe6ae'
+
+for (const commit of [withJsonFiles, lastRelease]) {
+  const title = `a directory of openStore in ${commit} → every kind of value is there and can be changed, and that release opens it again`
+  await t.test(title, { skip: await unlessInHistory(commit) }, async t => {
     const data = join(temporaryDirectory(t), 'store')
-    const earlier = await (await libraryOf(lastRelease)).openStore({ data })
+    const openEarlier = async () => await (await libraryOf(commit)).openStore({ data })
+    const earlier = await openEarlier()
     t.teardown(() => earlier.close())
     await fill(earlier)
     const context = await change(earlier)
@@ -66,17 +69,14 @@ await t.test(
     await check(t, store, context)
     await store.close()
 
-    const openEarlier = async () => await (await libraryOf(lastRelease)).openStore({ data })
-    await t.rejects(openEarlier(), /use the release that wrote it/)
-    for (const file of readdirSync(data)) renameSync(join(data, file), join(data, file.replace(/\.state$/, '.json')))
+    if (commit === withJsonFiles) {
+      await t.rejects(openEarlier(), /use the release that wrote it/)
+      for (const file of readdirSync(data)) renameSync(join(data, file), join(data, file.replace(/\.state$/, '.json')))
+    }
     await using back = await openEarlier()
-    t.equal(
-      (await back.bucket('counter').get('k', patient))?.value,
-      6,
-      'that release opens it once the files have their old names'
-    )
-  }
-)
+    t.equal((await back.bucket('counter').get('k', patient))?.value, 6)
+  })
+}
 
 await t.test(
   'a full and an incremental backup of the last release → restored whole; both releases verify a new one',

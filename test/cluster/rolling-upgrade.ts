@@ -8,7 +8,7 @@ import { carillonPath } from '../../deploy/host-process.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
 import { buildOf, lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
-import { followTogether } from './mixed-feeds.ts'
+import { followTogether, pauseConsumers } from './mixed-feeds.ts'
 import { checkListings } from './mixed-listings.ts'
 
 interface Release {
@@ -38,7 +38,7 @@ const filling = ' some words'.repeat(60)
 export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Release): Promise<void> {
   const announcesWire = wire > 1
   await parent.test(
-    `I30: 3 hosts of release ${commit} under load are upgraded one by one, one goes back in between → no upgraded host fails a request, no write is lost${token === '' ? '' : ', and its token goes on working as an admin’s'}`,
+    `I30: 3 hosts of release ${commit} under load are upgraded one by one, one goes back in between → no upgraded host fails a request, no write is lost, no consumer gets a gap${token === '' ? '' : ', and its token goes on working as an admin’s'}`,
     { skip: await unlessInHistory(commit) },
     async t => {
       const folder = temporaryDirectory(t)
@@ -77,6 +77,7 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
       const failures: string[] = []
       const followers = commit === lastRelease ? [store, earlierStore] : []
       const haveArrived = await followTogether(followers, 'mixed', text => failures.push(text))
+      const resumePaused = commit === lastRelease ? await pauseConsumers(earlierStore, 'mixed') : undefined
       const stop = new AbortController()
       t.teardown(() => stop.abort())
       const load = Array.from({ length: writers }, async (_, writer) => {
@@ -127,12 +128,21 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
         await untilMoreWrites()
         await checkToken()
       }
+      /** The load overwrites its keys, which would hide a missed change. */
+      const writeOnce = async (key: string): Promise<void> => {
+        await bucket.put(key, key, { timeoutMs })
+        acknowledged.set(key, key)
+      }
       await untilMoreWrites()
+      await writeOnce('none-upgraded')
       await restartWith(first, carillonPath)
       await checkListings(t, [store, earlierStore], wire)
       t.equal((await shown(first)).wire, wire, 'an upgraded host uses the wire version of the others')
+      await writeOnce('one-upgraded')
       await restartWith(second, carillonPath)
+      await writeOnce('two-upgraded')
       await restartWith(first, before)
+      await writeOnce('one-back')
       await restartWith(first, carillonPath)
       if (!announcesWire) {
         const command = new CarillonProcess(t, ['hosts', '--servers', first.nats])
@@ -151,10 +161,11 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
       stop.abort()
       await Promise.all(load)
       await until('consumers of both releases have the last values', () => haveArrived([...acknowledged.values()]), 60_000)
-      t.same(failures, [])
       for (const host of cluster.hosts)
         await until(`${host.name} uses the newest wire version`, async () => (await shown(host)).wire === wireRange.most, 30_000)
       await checkListings(t, [store, earlierStore], wireRange.most)
+      await resumePaused?.(t, store, acknowledged)
+      t.same(failures, [])
       if (token !== '') {
         const [status, text] = await addUser()
         t.equal(status, 201, text)
