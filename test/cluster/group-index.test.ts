@@ -61,7 +61,7 @@ async function write(bucket: Bucket<string>, turn: number): Promise<void> {
 
 async function contentOf(bucket: Bucket<string>): Promise<Record<string, string>> {
   const content: Record<string, string> = {}
-  for await (const { key, value } of bucket.entries({ consistency: 'quorum', ...patient })) content[String(key)] = value
+  for await (const { key, value } of bucket.entries({ consistency: 'quorum', ...patient })) content[key] = value
   return content
 }
 
