@@ -19,7 +19,7 @@ import {
   keepsPendingKeys,
   sinceGap
 } from './group-records.ts'
-import { isServingThread, type MemberPull } from './group-relays.ts'
+import { isServingThread, type MemberPull, reportLate } from './group-relays.ts'
 
 export interface GroupPorts {
   readonly feeds: FeedPorts
@@ -71,6 +71,8 @@ const awaitMsMin = 3_000
 const namedMembersMax = 1_000
 /** Most requests that wait for the record to be read or stored. */
 const heldMax = 4_096
+/** Most keys that a host has repeated after it has served a group beside another host. */
+const doubtfulMax = 10_000
 /** Replies are numbered from a random start below this, so that a number from another host confirms nothing here. */
 const firstNumberMax = 2 ** 30
 const closed = fault('unavailable', 'this host no longer serves the group: ask again')
@@ -95,6 +97,8 @@ export class GroupFeed {
   readonly #unrecorded = new Map<string, number>()
   /** Members in this host's process. */
   readonly #local = new Set<string>()
+  /** Keys that were lent since the record last named this thread. Another host may have served the group meanwhile. */
+  readonly #doubtful = new Set<Key>()
   /** A thread that the record names, but that does not answer. */
   #silent: ThreadAddress | undefined
   /** `new` until a member is admitted. */
@@ -319,6 +323,7 @@ export class GroupFeed {
   #follow(stored: GroupRecord | 'none' | 'unknown'): void {
     const { group, generation } = this.#run
     const record = typeof stored === 'string' ? undefined : stored
+    if (record !== undefined) this.#settleDoubts(record)
     if (record !== undefined && this.#servesMembers(record)) return this.#moveTo(record.writer)
     const first = this.#held.find(({ share }) => share.leavesAfter === undefined)
     const isReset = record !== undefined && record.generation !== generation
@@ -341,6 +346,17 @@ export class GroupFeed {
       this.#run.isAnchored = stored === 'unknown' && first.since !== ''
     }
     for (const pull of this.#held.splice(0)) this.#admit(pull)
+  }
+
+  /** If this run ends because another host has served the group, its members may have overwritten newer work of that host's. */
+  #settleDoubts(record: GroupRecord): void {
+    const { feeds, records } = this.#ports
+    const isForeign = record.writer !== records.thread && record.generation === this.#run.generation
+    const hasMoved = this.#servesMembers(record)
+    if (isForeign && !hasMoved && !this.#isIdle) return
+    if (isForeign && keepsPendingKeys(feeds.view()))
+      reportLate(this.#name, [...this.#doubtful], hasMoved ? record.writer : records.thread, feeds)
+    this.#doubtful.clear()
   }
 
   #moveTo(thread: ThreadAddress): void {
@@ -444,6 +460,7 @@ export class GroupFeed {
     // The request may have waited so long that its member counts as gone.
     const pulled = group.isMember(member) ? group.give(member, this.#waiting.size) : closed
     this.#waiting.delete(member)
+    if (!isFault(pulled) && this.#doubtful.size < doubtfulMax) for (const { key } of pulled.changes) this.#doubtful.add(key)
     this.#ports.reply(pull.replyTo, pulled)
   }
 }

@@ -1,9 +1,11 @@
 import { hostOf, type ThreadAddress } from '../../bus/bus.ts'
 import type { Fault } from '../../model/fault.ts'
+import type { Key } from '../../model/key.ts'
 import type { Refused } from '../coordinator/coordinator-protocol.ts'
 import { hostNamed, isServing, type RingView } from '../ring/ring-view.ts'
 import type { FeedPorts } from './feed-ports.ts'
-import { type ChangesPulled, type FeedShare, feedServerOf, leaseMs, type PullChanges } from './feed-protocol.ts'
+import { type ChangesPulled, type FeedShare, feedServerOf, leaseMs, lentChangesMax, type PullChanges } from './feed-protocol.ts'
+import type { GroupName } from './group-protocol.ts'
 import { groupIdOf } from './group-records.ts'
 
 /** A member's request. */
@@ -59,6 +61,22 @@ export class GroupRelays {
 
   tick(nowMs: number): void {
     for (const [id, { usedMs }] of this.#relays) if (nowMs - usedMs >= leaseMs) this.#relays.delete(id)
+  }
+}
+
+/** Has the thread that serves a group deliver these keys again. It gets them as from members that were late, and leave. */
+export function reportLate(
+  { bucket, prefix, group }: GroupName,
+  keys: readonly Key[],
+  to: ThreadAddress,
+  feeds: FeedPorts
+): void {
+  for (let at = 0; at < keys.length; at += lentChangesMax) {
+    const handled = keys.slice(at, at + lentChangesMax)
+    const report = { handled: handled.length, hasFailed: false, keys: { handled, begun: [], isLate: true } }
+    const share: FeedShare = { group, member: 'former-host', seen: 1, leavesAfter: handled.length, report }
+    const request = { kind: 'pull-changes', bucket, prefix, since: '', waitMs: 0, share }
+    feeds.ask(feedServerOf(to), request, leaseMs, () => {})
   }
 }
 

@@ -182,3 +182,22 @@ t.test('loans: a change always throws → it is named, outlasts its host, and en
     t.same(calls.slice(before), ['(a2', 'a2)'])
   }
 })
+
+t.test('loans: a host is cut off with a consumer, which works on an older value → the newer one is handled last', async t => {
+  const { cluster, host, calls, until, wait, set, consume } = await rig(7)
+  await consume('inside', slowOnce(30_000))
+  await set('a', 1)
+  await until(() => calls.length > 0)
+  await consume('outside', () => 0)
+  cluster.network.partition([
+    [host, 'inside'],
+    [...['h1', 'h2', 'h3'].filter(each => each !== host), 'outside', 'operator']
+  ])
+  await wait(15_000)
+  await set('a', 2)
+  await until(() => calls.includes('a2)') && calls.at(-1) === 'a1)')
+  await wait(5_000)
+  cluster.network.heal()
+  await wait(30_000)
+  t.equal(calls.at(-1), 'a2)')
+})
