@@ -115,13 +115,10 @@ export class GroupBacklog {
     this.readPending()
   }
 
-  /** Reads the pending keys again. After a gap, the changes that wait for them may be outdated. */
+  /** Reads the pending keys again. After a gap, their changes may be outdated, and the feed has dropped the reads in flight. */
   readPending(): void {
-    const lines = [...this.#pending]
-    for (const line of lines) {
-      line.reading = { unless: undefined }
-      this.#place(line)
-    }
+    const lines = [...this.#lines.values()].filter(line => this.#pending.has(line) || line.reading !== undefined)
+    for (const line of lines) line.reading = { unless: undefined }
     if (lines.length > 0) this.#ports.again(lines.map(({ key }) => key))
   }
 
@@ -213,6 +210,8 @@ export class GroupBacklog {
     const lines = deliveries.toReversed().map(delivery => this.#takeBack(delivery))
     for (const line of new Set(lines.reverse())) {
       line.isSuspect ||= isSuspect
+      // The member may have handled a later change of the key, which an earlier one would then undo.
+      if (isSuspect) this.#dropReplaced(line)
       this.#place(line, this.#returned)
     }
   }
@@ -346,8 +345,7 @@ export class GroupBacklog {
 
   /** Puts a line where its state says, after any change of it. @param queue where it goes if it can be lent and is in none */
   #place(line: Line, queue = this.#ready): void {
-    const isFree = line.lent.length === 0 && line.reading === undefined
-    const canLend = isFree && line.waiting.length > 0
+    const canLend = line.lent.length === 0 && line.waiting.length > 0
     if (canLend && line.failure !== undefined) this.#keepLatest(line, line.failure)
     if (canLend && (line.failure === undefined || !isPausing(line, this.#ports.wallMs()))) {
       this.#pausing.delete(line)
@@ -358,15 +356,19 @@ export class GroupBacklog {
     this.#returned.delete(line)
     if (canLend) return void this.#pausing.add(line)
     this.#pausing.delete(line)
-    if (!isFree) return
+    if (line.lent.length > 0 || line.reading !== undefined) return
     this.#lines.delete(line.key)
     this.#setFailure(line, undefined)
     if (this.#pending.delete(line)) this.#pendingBytes -= pendingBytesOf(line)
   }
 
+  #dropReplaced({ waiting }: Line): void {
+    for (const replaced of waiting.splice(0, waiting.length - 1)) this.#detach(replaced)
+  }
+
   /** Replaces a failing change by the newest of its key, and sets the pause before the next attempt. */
   #keepLatest(line: Line, failure: Failure): void {
-    for (const replaced of line.waiting.splice(0, line.waiting.length - 1)) this.#detach(replaced)
+    this.#dropReplaced(line)
     const latest = line.waiting[0]!
     // A new value may well be the fix, so it waits only if the values before it have failed, too.
     const failures = failure.replaced + (isOf(failure, latest.change!) ? failure.attempts : 1)

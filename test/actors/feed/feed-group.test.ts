@@ -202,14 +202,17 @@ t.test('feed group: a host of an earlier release, or no room in the record → t
   }
 })
 
-t.test('feed group: a member dies with several changes → they come one by one, and only the first counts an attempt', async t => {
-  const { feed, member, pass } = rig()
-  feed(['a1', 'b1', 'c1'])
-  member('dead').ask()
-  pass(leaseMs)
-  const next = member('next')
-  t.same([next.ask(), next.ask(), next.ask()], [['a1#2'], ['b1'], ['c1']])
-})
+t.test(
+  'feed group: a member dies with several changes → the newest of each key comes alone, and only the first counts an attempt',
+  async t => {
+    const { feed, member, pass } = rig()
+    feed(['a1', 'b1', 'b2', 'c1'])
+    member('dead').ask()
+    pass(leaseMs)
+    const next = member('next')
+    t.same([next.ask(), next.ask(), next.ask()], [['a1#2'], ['b2'], ['c1']])
+  }
+)
 
 t.test('feed group: a reply is lost → its changes come again first, without an attempt', async t => {
   const { group, feed, member } = rig()
@@ -298,4 +301,14 @@ t.test('feed group: a handler hangs on a key with many writes → the group goes
   feed(['a3', 'b1'])
   t.same([group.isFull, other.ask(), other.ask(), group.position], [false, ['b1'], [], 'p0'])
   t.same([hanging.fail(), hanging.ask(), group.position], [['a3'], [], 'p20002'])
+})
+
+t.test('feed group: a gap comes while a lent key is read again → the key does not hold the gap up', async t => {
+  const { feed, member, takeReads } = rig()
+  const one = member('one')
+  feed(['a1'])
+  one.ask()
+  member('late', 7).ask({ report: keysReport(['a1'], []) })
+  feed([], { gap: 'why' })
+  t.same([one.fail(), one.ask(), takeReads()], [['a1#2'], ['(gap)'], ['a', 'a']])
 })
