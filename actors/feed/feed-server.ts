@@ -1,15 +1,6 @@
-import {
-  isToken,
-  type Message,
-  threadAddressOf,
-  type Address,
-  type Ref,
-  refTo,
-  type ThreadAddress,
-  threadOf
-} from '../../bus/bus.ts'
+import { type Message, type Ref, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { bucketFault, type Key } from '../../model/key.ts'
+import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { excessFault } from '../../model/load/use-limits.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
@@ -23,7 +14,8 @@ import type { RingView } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/shared/store-resources.ts'
 import type { Page } from '../vnode/vnode-protocol.ts'
 import type { FeedPorts } from './feed-ports.ts'
-import { type ChangesPulled, type FeedShare, leaseMs, lentChangesMax, noChanges, type PullChanges } from './feed-protocol.ts'
+import { type ChangesPulled, leaseMs, noChanges, type PullChanges } from './feed-protocol.ts'
+import { FeedRequests } from './feed-requests.ts'
 import { FeedSession, startOf } from './feed-session.ts'
 import { GroupFeed, type GroupPorts } from './group-feed.ts'
 import { GroupOrderRun } from './group-orders.ts'
@@ -31,50 +23,7 @@ import type { ListerReply } from './list-protocol.ts'
 import type { DescribeGroup, FailingKeySkipped, GroupDescribed, GroupOrder, SkipFailingKey } from './group-protocol.ts'
 import { groupIdOf, GroupRecords } from './group-records.ts'
 import { GroupRelays, type MemberPull } from './group-relays.ts'
-
-interface Request {
-  readonly id: number
-  readonly to: ThreadAddress
-  readonly deadlineMs: number
-  readonly answered: (reply: Message | undefined) => void
-}
-
-/** The requests in flight for all feeds of one server. */
-export class FeedRequests {
-  readonly #context: Context
-  readonly #waiting = new IdTable<Request>()
-  #lastId = 0
-
-  constructor(context: Context) {
-    this.#context = context
-  }
-
-  get size(): number {
-    return this.#waiting.size
-  }
-
-  /** @param answered called once with the reply, or with undefined if none arrived in time */
-  ask(to: Address, request: Message, timeoutMs: number, answered: (reply: Message | undefined) => void): void {
-    const id = ++this.#lastId
-    this.#waiting.set(id, { id, to: threadOf(to), deadlineMs: this.#context.now() + timeoutMs, answered })
-    this.#context.send(refTo<Message>(to), { ...request, replyTo: this.#context.replyRef(id) }, timeoutMs)
-  }
-
-  /** @param reply undefined if the request was not handled */
-  answered(id: number, reply: Message | undefined): void {
-    const request = this.#waiting.get(id)
-    if (request === undefined) return
-    this.#waiting.delete(id)
-    request.answered(reply)
-  }
-
-  /** Fails the requests whose deadline has passed. @param lost an unreachable thread: requests to it fail at once */
-  expire(lost?: ThreadAddress): void {
-    const nowMs = this.#context.now()
-    const ended = this.#waiting.values().filter(({ to, deadlineMs }) => to === lost || deadlineMs <= nowMs)
-    for (const { id } of ended) this.answered(id, undefined)
-  }
-}
+import { orderFault, requestFault } from './request-faults.ts'
 
 /** How long a refused consumer should wait before it retries. Short, since another feed may close at any time. */
 const retryAfterMs = 1_000
@@ -182,18 +131,6 @@ const warningMs = 60_000
 /** Most characters of the positions of single changes in one reply. Later changes have that of the last one that fits. */
 const positionsLengthMax = 256 * 1024
 const notKnown = fault('unavailable', 'this host does not know the cluster yet: try again in a moment')
-
-const malformed = fault(
-  'bad_request',
-  'the request for changes is malformed: send a bucket, a prefix, a position and a time to wait'
-)
-const badGroupName = fault('bad_request', 'group and member names must have 1 to 64 characters from A-Z a-z 0-9 _ -')
-const badKeys = fault(
-  'bad_request',
-  `a member names at most ${lentChangesMax} keys, all with the group's prefix: send those of its last reply`
-)
-/** Matches a binary string, which has one character per byte. */
-const binary = /^[\0-\xff]*$/
 
 /** Serves change feeds: each is a consumer's view of one bucket. There is one server on each data thread. */
 export const feedServer: Behaviour<State, FeedServerMessage, undefined, StoreResources> = {
@@ -405,35 +342,6 @@ function endFeed(state: State, { bucket, prefix, since, client, reader, replyTo 
     if (feed.pull !== undefined) respond(feed.pull.replyTo, noChanges(feed.position), context)
   }
   respond(replyTo, noChanges(since), context)
-}
-
-function orderFault(order: GroupOrder): Fault | undefined {
-  if (order.kind === 'list-groups') return undefined
-  if (order.kind === 'skip-group-key' && typeof order.key !== 'string') return malformed
-  return isToken(order.group) ? keysFault(order) : badGroupName
-}
-
-/** Validates a request, since it may come from any client. */
-function requestFault({ bucket, prefix, since, waitMs, share }: PullChanges): Fault | undefined {
-  if (share !== undefined && !(isToken(share.group) && isToken(share.member) && Number.isInteger(share.seen))) return badGroupName
-  if (typeof since !== 'string' || !Number.isInteger(waitMs) || waitMs < 0) return malformed
-  if (!Number.isInteger(share?.leavesAfter ?? 0)) return malformed
-  return keysFault({ bucket, prefix }) ?? reportFault(`${bucket}\0${prefix}`, share)
-}
-
-/** A consumer has the right to read only the keys of its group. */
-function reportFault(start: string, share: FeedShare | undefined): Fault | undefined {
-  const keys = share?.report?.keys
-  if (keys === undefined) return undefined
-  const isOfGroup = (key: Key): boolean => key.startsWith(start) && key.length - start.indexOf('\0') - 1 <= limits.keyBytesMax
-  const isValid =
-    keys.handled.length + keys.begun.length <= lentChangesMax && keys.handled.every(isOfGroup) && keys.begun.every(isOfGroup)
-  return isValid ? undefined : badKeys
-}
-
-function keysFault({ bucket, prefix }: Pick<PullChanges, 'bucket' | 'prefix'>): Fault | undefined {
-  if (typeof prefix !== 'string' || prefix.length > limits.keyBytesMax || !binary.test(prefix)) return malformed
-  return typeof bucket === 'string' ? bucketFault(bucket) : malformed
 }
 
 /** The feed that issued this position, if it is on this thread and has not moved on. Otherwise a new feed that resumes there. */

@@ -82,7 +82,7 @@ function reportOf(bucket: string, given: Given, leaves: boolean): MemberReport |
     return malformedHandled
   if (keep !== undefined && !(renew && isWholeNumber(keep, 0, wholeReply)))
     return badRequest('"keep" is the number of unhandled changes that a renewal keeps: send it with "renew":true')
-  const keeps = renew ? ((keep as number | undefined) ?? wholeReply) : undefined
+  const keeps = renew ? (keep ?? wholeReply) : undefined
   if (keys === undefined) return { handled, hasFailed: failed, keeps }
   if (!Array.isArray(keys) || keys.length > lentChangesMax || !keys.every(key => typeof key === 'string' && key !== ''))
     return badRequest(`"keys" is not a list of up to ${lentChangesMax} keys: send those of the last reply, in its order`)
