@@ -112,14 +112,14 @@ export class DeliveredChanges {
   /** Whether the consumer has the change that a note is about, or a later one. */
   has({ key, state, vnode, counter }: Noted): boolean {
     const last = this.#last(key)
-    if (last === undefined) return state !== 0 && this.#recent.length > 0 && this.#recent.includes(fingerprintOf(key, state))
+    if (last === undefined) return this.#isRecent(key, state)
     return (state !== 0 && state === last.state) || (vnode !== 0 && covers(last.seen, vnode, counter))
   }
 
   /** An empty record is `concurrent` with any value: its tombstone was purged, or it has not reached these replicas. */
   relationOf(key: Key, shown: Shown): Relation {
     const last = this.#last(key)
-    if (last === undefined) return 'unknown'
+    if (last === undefined) return this.#isRecent(key, shown.state) ? 'same' : 'unknown'
     if (shown.record.length === 0) return last.op === 'put' ? 'concurrent' : 'same'
     const { context, versions } = shown.siblings
     // The erasure of an expired value is no further change.
@@ -168,6 +168,10 @@ export class DeliveredChanges {
     return this.#newer.changes.get(key) ?? this.#older.changes.get(key)
   }
 
+  #isRecent(key: Key, state: number): boolean {
+    return state !== 0 && this.#recent.length > 0 && this.#recent.includes(fingerprintOf(key, state))
+  }
+
   #age(): void {
     this.#older = this.#newer
     this.#newer = this.#newHalf()
@@ -197,7 +201,7 @@ export function shownAt(record: Uint8Array, nowMs: number, expires = false): Sho
   const all = decodeSiblings(record)
   if (!hasValue(all, nowMs)) {
     const isExpiry = all.versions.some(version => !version.tombstone) || all.versions.every(isErased)
-    const expiredMs = isExpiry ? lastExpiryOf(all, Number.POSITIVE_INFINITY) : 0
+    const expiredMs = isExpiry ? lastExpiryOf(all, Number.MAX_SAFE_INTEGER) : 0
     return { op: isExpiry ? 'expire' : 'delete', record, siblings: all, state: stateOf(digestOf(record), isExpiry), expiredMs }
   }
   const expired = expiredVersions(all, nowMs)

@@ -12,14 +12,22 @@ export interface HoleVerdict {
   readonly filled: readonly FeedSource[]
 }
 
+export interface HoleTerms {
+  readonly view: RingView
+  /** Since when the feed knows this ring. */
+  readonly ringMs: number
+  /** The number of owners that get every write of the bucket. */
+  readonly n: number
+  readonly nowMs: number
+}
+
 /** How long a feed waits for a silent owner that could spare it a gap. */
 const patienceMs = 30_000
 
 /**
  * Every owner gets every acknowledged write, at once or by repair. So one list without a hole is enough for a partition.
- * @param n the number of owners that get every write of the bucket
  */
-export function judgeHoles(sources: ReadonlyMap<string, FeedSource>, view: RingView, n: number, nowMs: number): HoleVerdict {
+export function judgeHoles(sources: ReadonlyMap<string, FeedSource>, { view, ringMs, n, nowMs }: HoleTerms): HoleVerdict {
   const holed = [...sources.values()].filter(({ hole }) => hole !== undefined)
   const filled = new Set(holed)
   for (let partition = 0; partition < view.partitions && holed.length > 0; partition++) {
@@ -33,7 +41,10 @@ export function judgeHoles(sources: ReadonlyMap<string, FeedSource>, view: RingV
     const owners = hosts.flatMap(host => sources.get(threadAddressOf(host.name, dataThreadOf(host, partition))) ?? [])
     const others = owners.filter(each => !lacking.includes(each) && !isLost(each.host))
     const isHopeless = ({ silentMs }: FeedSource): boolean => silentMs !== undefined && nowMs - silentMs >= patienceMs
-    if (owners.some(each => lacking.includes(each)) && others.every(isHopeless)) return { isGap: true, filled: [] }
+    // A list has a hole for a moment while it gains a partition, so only what it says as an owner counts.
+    const holedOwners = owners.filter(each => lacking.includes(each))
+    const areSure = holedOwners.length > 0 && holedOwners.every(each => each.lastAskedMs >= ringMs || isHopeless(each))
+    if (areSure && others.every(isHopeless)) return { isGap: true, filled: [] }
     const clearedMs = hasLostMost(hosts) ? Number.NEGATIVE_INFINITY : Math.max(...others.map(each => each.clearedMs))
     for (const source of lacking) if (clearedMs < source.hole!.seenMs) filled.delete(source)
   }

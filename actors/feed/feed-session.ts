@@ -88,6 +88,8 @@ export class FeedSession {
   readonly #startedMs: number
   readonly #delivered: DeliveredChanges
   #run: Run
+  /** The latest view, and since when the feed knows its owners. */
+  #ring: { readonly view: RingView; readonly sinceMs: number }
   /** Whether the consumer has its first position. */
   #hasPosition: boolean
   #hasEnded = false
@@ -107,6 +109,7 @@ export class FeedSession {
       isPresent: (vnode, counter) => this.#sources.some(({ minter }) => minter[0] === vnode && counter > minter[1]),
       isForeign: vnode => ports.view().others?.some(({ hosts }) => hosts.some(({ uid }) => uid === uidOf(vnode))) === true
     })
+    this.#ring = { view: ports.view(), sinceMs: this.#startedMs }
     this.#run = this.#runFrom(start.from, start.isFirst ? firstPlace : undefined)
     this.follow(ports.view())
   }
@@ -121,6 +124,7 @@ export class FeedSession {
     const { home, type } = this.#ports.propertiesOf(this.#bucket)
     if (type === 'consistent' && home !== undefined && home !== view.hosts[0]?.dc)
       return this.#fail(decidedIn(this.#bucket, home))
+    this.#ring = { view, sinceMs: view.epoch === this.#ring.view.epoch ? this.#ring.sinceMs : this.#ports.now() }
     const run = this.#run
     const present = new Set<string>()
     for (const host of view.hosts) {
@@ -294,7 +298,12 @@ export class FeedSession {
     const { sources } = this.#run
     if (this.#sources.every(({ hole }) => hole === undefined)) return false
     const n = Math.min(...this.#ports.replicaCountsOf(this.#bucket))
-    const { isGap, filled } = judgeHoles(sources, this.#ports.view(), n, this.#ports.now())
+    const { isGap, filled } = judgeHoles(sources, {
+      view: this.#ring.view,
+      ringMs: this.#ring.sinceMs,
+      n,
+      nowMs: this.#ports.now()
+    })
     for (const source of filled) this.#mark(source.filled())
     return isGap
   }

@@ -54,3 +54,10 @@ t.test('delivered changes: a fingerprint of the position → it holds until the 
   t.same([delivered.relationOf(key, shown(7, 4)), delivered.has(noteOf(state))], ['unknown', false])
   t.same([delivered.hasForgottenSince(0), delivered.mayRepeat(key, shown(7, 4), 0)], [true, true])
 })
+
+t.test('delivered changes: a feed resumes, and reads what its position has → it is no change, or is marked', async t => {
+  const delivered = memory({ marks: [], snapshot: undefined, recent: [fingerprintOf(key, shown(7, 5).state)] })
+  t.same([delivered.relationOf(key, shown(7, 5)), delivered.relationOf(key, shown(7, 6))], ['same', 'unknown'])
+  const erased = shownAt(recordOf(8, 1, { tombstone: true, expiresMs: 100, value: Buffer.alloc(0) }), 200)
+  t.same([erased.op, erased.expiredMs], ['expire', 100])
+})
