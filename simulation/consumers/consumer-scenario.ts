@@ -82,7 +82,9 @@ export function drawConsumerScenario(seed: number): ConsumerScenario {
 }
 
 function drawFollower(name: string, isGroup: boolean, dice: Random): FollowerPlan {
-  const drawHabits = (): Habit[] => habits.filter(habit => dice.next() < (habit === 'slow' ? 0.5 : 0.3))
+  // Most groups have a slow consumer and a quick one.
+  const drawHabits = (_: unknown, index: number): Habit[] =>
+    habits.filter(habit => dice.next() < (habit === 'slow' ? ([0.75, 0.15][index] ?? 0.5) : 0.3))
   return {
     name,
     isGroup,

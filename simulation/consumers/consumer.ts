@@ -174,7 +174,8 @@ export class Consumer {
   /** Whether the habit shows in this call. */
   #shows(habit: Habit): boolean {
     const { nowMs, phase } = this.#world
-    if (!this.#habits.includes(habit) || phase === 'ending') return false
+    // In a rush, a slow consumer stays with its changes.
+    if (!this.#habits.includes(habit) || phase === 'ending' || phase === 'rush') return false
     const dueMs = this.#dueMs.get(habit)
     if (dueMs !== undefined && nowMs < dueMs) return false
     this.#dueMs.set(habit, nowMs + (habit === 'hangs' ? 4 : 1) * this.#dice.next() * mishapMs)
