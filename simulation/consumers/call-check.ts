@@ -29,8 +29,9 @@ export class CallCheck {
     const earlier = this.#follower.calls.get(call.change.key)!.slice(0, -1)
     const same = earlier.filter(({ change }) => change.op === 'put' && isSame(change, call.change))
     this.#checkAlone(call, earlier)
-    this.#checkOrder(call, earlier)
+    this.#checkOrder(call, earlier.filter(each => !this.#diedWith(each)))
     this.#checkRepetition(call, same)
+    this.#checkRemoval(call, earlier.at(-1))
     this.#checkOldKey(call, earlier)
     this.#checkAttempt(call, earlier.at(-1))
   }
@@ -38,6 +39,11 @@ export class CallCheck {
   #report(invariant: string, call: Call, text: string): void {
     const { key } = call.change
     this.#world.report(invariant, key, `${callText(call)}${text}; ${this.#ledger.textOf(key)}`)
+  }
+
+  /** Whether a consumer of a group died before a host had certainly heard of this call. Its whole reply then comes again. */
+  #diedWith({ process, begunMs }: Call): boolean {
+    return this.#follower.plan.isGroup && process.hasDied && process.core.feedAnsweredMs < begunMs
   }
 
   #checkAlone(call: Call, earlier: readonly Call[]): void {
@@ -72,12 +78,29 @@ export class CallCheck {
     const handled = same.filter(({ end }) => end?.how === 'handled')
     const last = handled.at(-1)
     if (last === undefined) return
-    if (!call.change.repeated) this.#report(promised.repetition, call, ` without the mark \`repeated\`, after ${callText(last)}`)
+    this.#checkMark(call, last)
     const { deaths, gaps, plan, calls } = this.#follower
     const late = calls.get(call.change.key)!.filter(({ begunMs, end }) => (end?.atMs ?? 0) - begunMs > plan.handlerTimeoutMs)
     // Each failure may repeat a change once, and a host both ends and returns.
-    const allowed = timesUsual + 2 * this.#world.hostEvents + deaths + gaps + 2 * late.length
+    const byFailures = 2 * this.#world.hostEvents + deaths + gaps + 2 * late.length
+    // A single feed that resumes may get the latest value once for each owner's note of each write.
+    const notes = plan.isGroup ? 0 : this.#world.scenario.n * this.#ledger.keys.get(call.change.key)!.length
+    const allowed = timesUsual + byFailures + notes
     if (handled.length === allowed) this.#report(promised.repetition, call, `, which was handled ${allowed} times before`)
+  }
+
+  /** Deletes and expiries carry no version. A second one is a repetition if only one write can have removed the key. */
+  #checkRemoval(call: Call, last: Call | undefined): void {
+    if (call.change.op === 'put' || last?.end?.how !== 'handled' || !isSame(last.change, call.change)) return
+    const writes = this.#ledger.keys.get(call.change.key)!
+    const removals = writes.filter(({ op, fate }) => op !== 'set' && fate !== 'refused')
+    if (removals.length === 1 && writes.every(({ fate }) => fate === 'strong')) this.#checkMark(call, last)
+  }
+
+  #checkMark(call: Call, last: Call): void {
+    // While the network is split, two hosts may serve a group, and neither knows what the other delivers.
+    if (call.change.repeated || (this.#follower.plan.isGroup && last.begunMs < this.#world.splitUntilMs)) return
+    this.#report(promised.repetition, call, ` without the mark \`repeated\`, after ${callText(last)}`)
   }
 
   /** Without a gap, a key that has not changed since the feed began is delivered only by `first`. */

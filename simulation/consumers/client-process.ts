@@ -59,6 +59,8 @@ export class ClientProcess {
   readonly dice: Random
   readonly startedMs: number
   isAlive = true
+  /** Whether it ended without closing its store. */
+  hasDied = false
   readonly #world: ConsumerWorld
   readonly #ownClock: HostClock
 
@@ -100,6 +102,7 @@ export class ClientProcess {
   /** Like SIGKILL: no timer fires and no message arrives, so none of its promises ever continues. */
   kill(): void {
     this.isAlive = false
+    this.hasDied = !this.core.isClosed
     this.#ownClock.end()
     this.#world.cluster.network.detach(threadAddressOf(this.name, 'api'))
   }

@@ -109,11 +109,13 @@ export class ClusterActs {
       for (const { name } of follower.processes.keys()) sides[this.#dice.below(4)]?.push(name)
     }
     this.#begin(`the network splits: ${sides.map(side => side.join(' ')).join(' | ')}`)
+    world.splitUntilMs = Number.POSITIVE_INFINITY
     world.cluster.network.partition(sides)
     await world.pause(1_000 + this.#dice.next() * 11_000)
     world.say('the network is whole')
     world.cluster.network.heal()
     await this.settle()
+    world.splitUntilMs = world.nowMs + reconnectMs
   }
 
   /** Waits until all hosts are up with the same ring, and no data moves. @param gone a host that has to be out @throws {DeadEnd} */

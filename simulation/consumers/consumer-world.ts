@@ -33,6 +33,8 @@ export class ConsumerWorld {
   calmSinceMs = 0
   /** How often a host has ended or joined, or the network was split. */
   hostEvents = 0
+  /** Until when the last split of the network has an effect. */
+  splitUntilMs = Number.NEGATIVE_INFINITY
   /** Whether a host's disk is gone for good. */
   hasLostDisk = false
   /** Whether all replicas of some keys were lost. */
