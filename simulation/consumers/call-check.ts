@@ -1,4 +1,4 @@
-import { type ConsumerWorld, promised } from './consumer-world.ts'
+import { type ConsumerWorld, promised, reconnectMs } from './consumer-world.ts'
 import type { Call, Follower } from './follower.ts'
 import type { WriteLedger } from './write-ledger.ts'
 
@@ -119,7 +119,7 @@ export class CallCheck {
 
   /** After a handler has thrown, the same change comes with a higher `attempt`, unless hosts have come or gone. */
   #checkAttempt(call: Call, last: Call | undefined): void {
-    if (!this.#follower.plan.isGroup || last?.end?.how !== 'threw' || last.begunMs < this.#world.calmSinceMs) return
+    if (!this.#follower.plan.isGroup || last?.end?.how !== 'threw' || last.begunMs < this.#world.calmSinceMs + reconnectMs) return
     const [before, now] = [last.change.attempt, call.change.attempt]
     if (last.gaps !== call.gaps || !isSame(last.change, call.change)) return
     if (call.change.op === 'put' && now <= before)

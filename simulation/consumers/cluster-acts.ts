@@ -8,13 +8,11 @@ import { resizingBuckets } from '../replica-check.ts'
 import { checkRings } from '../ring-check.ts'
 import type { RingViews } from '../ring-observer.ts'
 import type { ClientProcess } from './client-process.ts'
-import type { ConsumerWorld } from './consumer-world.ts'
+import { type ConsumerWorld, reconnectMs } from './consumer-world.ts'
 import type { Follower } from './follower.ts'
 import type { WriteLedger } from './write-ledger.ts'
 
 const patienceMs = 240_000
-/** Time after the cluster has settled until all consumers have found their host again. */
-const reconnectMs = 10_000
 
 /**
  * What happens to the hosts. Consumers count as connected throughout, except after a crash of a host that one of their follower
@@ -112,7 +110,7 @@ export class ClusterActs {
     world.splitUntilMs = Number.POSITIVE_INFINITY
     world.cluster.network.partition(sides)
     await world.pause(1_000 + this.#dice.next() * 11_000)
-    world.say('the network is whole')
+    this.#begin('the network is whole')
     world.cluster.network.heal()
     await this.settle()
     world.splitUntilMs = world.nowMs + reconnectMs

@@ -11,6 +11,9 @@ export const followedBucket = 'followed'
 /** The promises to consumers, by their numbers in docs/testing.md. */
 export const promised = Object.freeze({ copy: 'I40', gap: 'I41', order: 'I42', repetition: 'I43', delay: 'I44', behind: 'I45' })
 
+/** Time after the cluster has settled until all consumers have found their host again. */
+export const reconnectMs = 10_000
+
 /** Far more than a run takes. */
 const eventsMax = 20_000_000
 /** Quicker than the product's, so that a purge takes little virtual time. */
@@ -31,7 +34,7 @@ export class ConsumerWorld {
   readonly lost = new Set<string>()
   /** Since when all hosts are up and the ring is settled; infinite during an event of the cluster. */
   calmSinceMs = 0
-  /** How often a host has ended or joined, or the network was split. */
+  /** How often a host has ended or joined, or the network was split or mended. */
   hostEvents = 0
   /** Until when the last split of the network has an effect. */
   splitUntilMs = Number.NEGATIVE_INFINITY
