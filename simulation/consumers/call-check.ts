@@ -29,7 +29,10 @@ export class CallCheck {
     const earlier = this.#follower.calls.get(call.change.key)!.slice(0, -1)
     const same = earlier.filter(({ change }) => change.op === 'put' && isSame(change, call.change))
     this.#checkAlone(call, earlier)
-    this.#checkOrder(call, earlier.filter(each => !this.#diedWith(each)))
+    this.#checkOrder(
+      call,
+      earlier.filter(each => !this.#diedWith(each))
+    )
     this.#checkRepetition(call, same)
     this.#checkRemoval(call, earlier.at(-1))
     this.#checkOldKey(call, earlier)
