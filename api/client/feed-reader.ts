@@ -132,7 +132,17 @@ export class FeedReader {
     }
     // Only the host that has sent a reply can confirm it, unless it passes the request on.
     const host = knowsLoans(asked) ? this.#chooseHost() : asked
-    if (host !== undefined && knowsLeaving(host)) await this.#ask(host, 0, graceMs, progress).catch(() => {})
+    if (host === undefined || !knowsLeaving(host)) return
+    try {
+      await this.#ask(host, 0, graceMs, progress)
+    } catch (error) {
+      // If the host has just stopped, the next one would wait for this member.
+      if (!(error instanceof StoreError) || error.code !== 'unavailable') return
+      this.#avoid(host)
+      const next = this.#chooseHost()
+      if (next !== undefined && next.name !== host.name && knowsLoans(next))
+        await this.#ask(next, 0, graceMs, progress).catch(() => {})
+    }
   }
 
   /** Leaves out what the host would misread. */
