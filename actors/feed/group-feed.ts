@@ -3,6 +3,7 @@ import { assert } from '../../model/assertion.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { encodePosition } from '../../model/feed-position.ts'
 import type { Key } from '../../model/key.ts'
+import { hostNamed } from '../ring/ring-view.ts'
 import { FeedGroup, lateMsMax } from './feed-group.ts'
 import type { FeedPorts } from './feed-ports.ts'
 import { type ChangesPulled, leaseMs, noChanges, type PullChanges, sinceFirst } from './feed-protocol.ts'
@@ -158,6 +159,7 @@ export class GroupFeed {
 
   tick(nowMs: number): void {
     const { group, saved } = this.#run
+    if (!this.#isInRing) return this.end()
     group.tick()
     if (this.isPaused && nowMs - this.#askedMs >= lateMsMax) return this.end()
     for (const [member, { untilMs }] of this.#waiting) if (untilMs <= nowMs && this.#mayAnswer(member)) this.#answer(member)
@@ -172,6 +174,11 @@ export class GroupFeed {
     this.session.end()
     for (const { replyTo } of this.#takePulls()) this.#ports.reply(replyTo, why)
     for (const reply of this.#afterSync.splice(0)) reply(why)
+  }
+
+  /** A host that has left the ring cannot read the record, so it would not learn that another has taken over. */
+  get #isInRing(): boolean {
+    return hostNamed(this.#ports.feeds.view(), hostOf(this.#ports.records.thread)) !== undefined
   }
 
   get #isIdle(): boolean {
@@ -418,7 +425,7 @@ export class GroupFeed {
     if (this.hasEnded) return
     if (why !== undefined) this.#ports.failed(this.#name, why, !this.#isFailing)
     this.#isFailing = why !== undefined
-    if (why !== undefined && !this.#run.isAnchored) return this.end(why)
+    if (why !== undefined && (!this.#run.isAnchored || !this.#isInRing)) return this.end(why)
     for (const reply of this.#afterSync.splice(0, covered)) reply(why)
     if (!isFinal) this.#syncAtMs = 0
     else for (const [member, early] of this.#unrecorded) if (early < this.#syncs) this.#unrecorded.delete(member)
