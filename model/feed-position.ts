@@ -3,6 +3,7 @@ import { type Fault, fault } from './fault.ts'
 import { hash32 } from './hash.ts'
 import { type Key, positionOf } from './key.ts'
 import { limits } from './limits.ts'
+import { vnodeIdOf } from './versions/version-vector.ts'
 
 /** A consumer's position in the changes of a bucket. Each data thread has a list of them, so one mark for each is enough. */
 export interface FeedPosition {
@@ -113,6 +114,11 @@ function readRecent(cursor: Cursor): number[] {
   const count = readVarint(cursor)
   if (count > recentMax) throw new MalformedBytes('there are too many fingerprints', cursor.at)
   return Array.from({ length: count }, () => readVarint(cursor))
+}
+
+/** A mark with this id says that the host was away when the feed began. What its lists had by then is older than the feed. */
+export function awayIdOf(uid: number): number {
+  return vnodeIdOf(uid, 2 ** 20 - 1)
 }
 
 export function marksByList(marks: readonly number[]): Map<number, Mark> {

@@ -1,9 +1,9 @@
 import { fingerprintOf, marksByList } from '../../model/feed-position.ts'
 import { bucketOf, type Key, partitionOf, positionOf } from '../../model/key.ts'
 import type { ChangeList } from '../vnode/changes/change-list.ts'
-import { type Lack, placeIn } from '../vnode/changes/list-head.ts'
+import type { Lack } from '../vnode/changes/list-head.ts'
 import type { ChangesCounted, CountChanges } from './list-protocol.ts'
-import { isNeeded, type Wanted } from './listed-changes.ts'
+import { isNeeded, placeFor, type Wanted } from './listed-changes.ts'
 import { type ListerContext, type ListerStep, waitsForNotes } from './lister-context.ts'
 
 interface Count extends Pick<Wanted, 'prefix' | 'marks'> {
@@ -37,7 +37,7 @@ export class ChangeCounts {
     const list = context.resources.shared.changes.find(bucketOf(prefix), context)
     if (list === undefined) return context.send(request.replyTo, broken)
     const marks = marksByList(request.marks)
-    const { after, lack } = placeIn(list.head, marks, list.end)
+    const { after, lack } = placeFor(list, marks, context)
     if (lack?.isAll === true && lack.partitions.length === 0) return context.send(request.replyTo, broken)
     if (this.#counts.length >= countsMax) return
     const none = { keys: new Set<Key>(), counts: new Map<number, number>(), oldestMs: undefined, bytes: 0 }

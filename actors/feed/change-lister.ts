@@ -3,7 +3,6 @@ import { bucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Behaviour, TimerId } from '../../runtime/actor.ts'
 import type { ChangeList } from '../vnode/changes/change-list.ts'
-import { placeIn } from '../vnode/changes/list-head.ts'
 import type { ListerResources } from '../vnode/shared/store-resources.ts'
 import { ChangeCounts } from './change-counts.ts'
 import { earlierReplyOf, marksIn } from './earlier-lists.ts'
@@ -11,7 +10,7 @@ import { ExpiryWatch } from './expiry-watch.ts'
 import { lend, ListAdoption } from './list-adoption.ts'
 import type { AdoptLists, ChangeSettled, CountChanges, LendReply, LendRequest, ListChanges, ListNotes } from './list-protocol.ts'
 import { ListUpkeep } from './list-upkeep.ts'
-import { encodeNotes, type ListedPage, pageFor, type Wanted } from './listed-changes.ts'
+import { encodeNotes, type ListedPage, pageFor, placeFor, type Wanted } from './listed-changes.ts'
 import { type ListerContext, type ListerStep, type Progress, waitsForNotes } from './lister-context.ts'
 
 export type ChangeListerMessage =
@@ -127,7 +126,7 @@ function handleRequest(state: State, request: ListNotes | ListChanges, context: 
   startPeriodic(state, context)
   const given = request.kind === 'list-changes' ? marksIn(request) : request.marks && marksByList(request.marks)
   const marks = given ?? marksByList([list.id, list.end, list.end])
-  const { after } = placeIn(list.head, marks, list.end)
+  const { after } = placeFor(list, marks, context)
   if (waitsForNotes(list, after, limits.feedChangesMax, request, context)) return
   const asked = { request, bucket, prefix, marks, isNew: given === undefined, recordsAfterMs: context.now() - rememberedMs }
   const waitMs = asked.isNew ? saveMsMax : Math.min(request.waitMs, waitMsMax)

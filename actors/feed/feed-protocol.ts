@@ -117,10 +117,10 @@ export interface ChangesPulled {
   readonly servedBy?: string | undefined
 }
 
-/** For each change of a reply, where to resume after handling it. */
-export function positionsOf({ changes, positions, position, positionWithin }: ChangesPulled): string[] {
+/** For each change of a reply, where to resume after handling it. The end of a snapshot still follows the last. */
+export function positionsOf({ changes, positions, position, positionWithin, isCurrent }: ChangesPulled): string[] {
   let last = positionWithin
-  return changes.map((_, at) => (at === changes.length - 1 ? position : (last = positions?.[at] || last)))
+  return changes.map((_, at) => (at === changes.length - 1 && !isCurrent ? position : (last = positions?.[at] || last)))
 }
 
 /** A reply that leaves a consumer where it is. */

@@ -116,7 +116,8 @@ export class FeedQueue {
       if (step.change === undefined) continue
       const at = changes.push(step.change) - 1
       if (!terms.isForEach || steps.length === 1) continue
-      positions.push(at % stride === 0 ? this.#position(terms) : '')
+      // The last change before the end of a snapshot must not get the position after that.
+      positions.push(at % stride === 0 || at >= steps.length - 2 ? this.#position(terms) : '')
       if (at > 0) continue
       positionWithin = positions[0]!
       stride = Math.ceil((steps.length * positionWithin.length) / positionCharactersMax)

@@ -1,7 +1,14 @@
 import { threadAddressOf } from '../../bus/bus.ts'
 import { stampsId } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { decodePosition, type FeedPosition, type Mark, marksByList, type SnapshotPlace } from '../../model/feed-position.ts'
+import {
+  awayIdOf,
+  decodePosition,
+  type FeedPosition,
+  type Mark,
+  marksByList,
+  type SnapshotPlace
+} from '../../model/feed-position.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfStoredLists } from '../../model/wire-version.ts'
@@ -209,7 +216,11 @@ export class FeedSession {
   #proceed(): void {
     const run = this.#run
     if (this.#hasEnded) return
-    run.isReady ||= run.sources.size > 0 && this.#sources.every(({ isTried }) => isTried)
+    if (!run.isReady && run.sources.size > 0 && this.#sources.every(({ isTried }) => isTried)) {
+      run.isReady = true
+      for (const { list, host } of run.beginsNow ? run.sources.values() : [])
+        if (list === 0) this.#mark([awayIdOf(host.uid), 0, 0])
+    }
     if (run.isReady && this.#hasGap()) return this.#startOver()
     this.#work()
     this.#wake()

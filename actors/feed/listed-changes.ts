@@ -1,10 +1,12 @@
 import { Reader, Writer } from '../../bus/codec.ts'
-import type { Mark } from '../../model/feed-position.ts'
+import { awayIdOf, type Mark } from '../../model/feed-position.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import type { ChangeList, ListContext, NumberedNote } from '../vnode/changes/change-list.ts'
+import { uidOf } from '../../model/versions/version-vector.ts'
+import type { ChangeList, NumberedNote } from '../vnode/changes/change-list.ts'
 import { type ChangeNote, readNote, writeNote } from '../vnode/changes/change-note.ts'
-import { hasPlaceIn, type Lack, placeIn } from '../vnode/changes/list-head.ts'
+import { hasPlaceIn, type Lack, type ListPlace, placeIn } from '../vnode/changes/list-head.ts'
+import type { ListerContext } from './lister-context.ts'
 
 /** A note on its way from a list to a feed, or to another list. */
 export interface SentNote {
@@ -35,9 +37,16 @@ export interface ListedPage {
 const noBytes = new Uint8Array(0)
 const scratch = new Writer()
 
+/** Where a feed continues in a list of this thread. */
+export function placeFor({ head, end }: ChangeList, marks: Wanted['marks'], { resources }: ListerContext): ListPlace {
+  const wasAway = marks.has(awayIdOf(uidOf(resources.shared.changes.minter()[0])))
+  // Its older notes must not be delivered, which is the same as if they were gone.
+  return placeIn(wasAway ? { ...head, isTrimmed: true } : head, marks, end)
+}
+
 /** The next notes that a feed needs. */
-export function pageFor(wanted: Wanted, list: ChangeList, context: ListContext): ListedPage {
-  const { after: from, lack } = placeIn(list.head, wanted.marks, list.end)
+export function pageFor(wanted: Wanted, list: ChangeList, context: ListerContext): ListedPage {
+  const { after: from, lack } = placeFor(list, wanted.marks, context)
   const page = list.after(from, limits.feedChangesMax, context)
   const [nowMs, wallMs] = [context.now(), context.wallMs()]
   const notes: SentNote[] = []

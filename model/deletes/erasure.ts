@@ -51,9 +51,12 @@ export function lastExpiryOf({ versions }: Siblings, byMs: number): number {
 /** Whether a change of a record is only a step of erasing what has expired, so that readers see no difference. */
 export function isOnlyErasure(before: Siblings, after: Siblings, nowMs: number): boolean {
   const expired = expiredVersions(before, nowMs)
+  // A touch keeps the dot, and may bring back a value that had expired here.
+  const isKept = ({ vnode, counter, expiresMs }: Sibling): boolean =>
+    before.versions.some(each => each.vnode === vnode && each.counter === counter && each.expiresMs === expiresMs)
   return (
     expired.length > 0 &&
-    after.versions.every(version => isErased(version) || isIntent(version) || hasVersion(before, version)) &&
+    after.versions.every(version => isErased(version) || isIntent(version) || isKept(version)) &&
     withoutVersions(before, expired).versions.every(version => version.tombstone || hasVersion(after, version))
   )
 }

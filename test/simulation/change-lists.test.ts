@@ -1,5 +1,6 @@
 // test: seconds 240
 import t from 'tap'
+import { positionsOf } from '../../actors/feed/feed-protocol.ts'
 import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
@@ -263,4 +264,40 @@ t.test('lists: hosts announce an earlier wire version, and are upgraded in turn 
   rig.delete('early')
   announce(rig, 'h1', 15)
   t.same([rig.follow(), rig.ledger.gaps], [['delete early'], 0])
+})
+
+t.test('lists: a value expires on a lone host, and a touch from the others then renews it → that host notes it', async t => {
+  const rig = new FollowedCluster(28, 3)
+  const key = keyOfText('b', 'k')
+  rig.set('k', '1', 4)
+  rig.wait(500)
+  rig.cluster.stop('h3')
+  rig.client.put('h1', key, '', undefined, {}, { mode: 'touch', ttlSeconds: 3_600 })
+  rig.wait(5_000)
+  for (const host of ['h1', 'h2']) rig.cluster.stop(host)
+  rig.cluster.start('h3')
+  rig.wait(8_000)
+  const before = notesOn(rig.cluster, 'h3').length
+  for (const host of ['h1', 'h2']) rig.cluster.start(host)
+  rig.serve()
+  rig.wait(30_000)
+  t.same([before, notesOn(rig.cluster, 'h3').length], [2, 3])
+})
+
+t.test('lists: a consumer stops after the last key of a snapshot → its resume still gets the end', async t => {
+  const rig = new FollowedCluster(29, 1)
+  for (const name of namesOf(5)) rig.set(name, '1')
+  const start = pull(rig.cluster, 'h1', 'first').position
+  rig.wait(1_000)
+  const all = pull(rig.cluster, 'h1', start)
+  const rest = pull(rig.cluster, 'h1', positionsOf(all).at(-1)!)
+  t.same([all.changes.length, all.isCurrent, rest.changes, rest.isCurrent], [5, true, [], true])
+})
+
+t.test('lists: a feed begins while a host is down that has joined lately → it gets no change from before', async t => {
+  const rig = usedCluster(30, 3)
+  rig.join()
+  rig.restart('h4', () => (rig.position = pull(rig.cluster, 'h1', '').position))
+  rig.set('k', '1')
+  t.same([rig.follow(), rig.ledger.gaps], [['put k 1'], 0])
 })

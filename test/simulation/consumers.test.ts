@@ -10,6 +10,7 @@ const seeds = {
   20: 'a pause past a purge',
   22: 'a slow handler in a consistent bucket',
   26: 'all hosts replaced while consumers are away',
+  42: 'a partition that comes to the same host twice',
   30: 'a slow handler'
 }
 

@@ -145,7 +145,7 @@ export class ChangeList {
   /** The head of a list that begins now. */
   static newHead(era: number, context: ListContext): ListHead {
     const [id, from] = [newListId(context), firstNumberAt(context)]
-    const empty = { intakes: [], spans: [], clockMs: 0, askedMs: 0, bytes: 0, compactedBytes: 0 }
+    const empty = { isTrimmed: false, intakes: [], spans: [], clockMs: 0, askedMs: 0, bytes: 0, compactedBytes: 0 }
     return { id, era, from, runs: [[from, from]], expiredToMs: context.wallMs(), ...empty }
   }
 
@@ -207,7 +207,8 @@ export class ChangeList {
     if (from <= this.#head.from) return
     this.bytes = from >= this.#last ? 0 : Math.max(0, this.bytes - freedBytes)
     const intakes = this.#head.intakes.filter(({ number }) => number >= from)
-    this.save({ from, intakes, compactedBytes: Math.max(0, this.#head.compactedBytes - freedBytes) }, undefined, context)
+    const compactedBytes = Math.max(0, this.#head.compactedBytes - freedBytes)
+    this.save({ from, isTrimmed: true, intakes, compactedBytes }, undefined, context)
   }
 
   /** Erases a note that a later one of its key has made needless. */

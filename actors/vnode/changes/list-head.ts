@@ -11,6 +11,8 @@ export interface ListHead {
   readonly era: number
   /** The horizon: the list has a note of every change above this number. */
   readonly from: number
+  /** Whether the horizon has moved since the list began. */
+  readonly isTrimmed: boolean
   /** The first and the last number that each run of the thread has given out, oldest first. Never empty. */
   readonly runs: readonly (readonly [first: number, last: number])[]
   readonly intakes: readonly Intake[]
@@ -66,7 +68,7 @@ export interface ListPlace {
   readonly lack: Lack | undefined
 }
 
-type Lineage = Pick<ListHead, 'id' | 'from' | 'runs' | 'intakes' | 'spans'>
+type Lineage = Pick<ListHead, 'id' | 'from' | 'isTrimmed' | 'runs' | 'intakes' | 'spans'>
 
 /** Older runs are joined, and an old copy of the directory may then go unnoticed for positions of that time. */
 const runsMax = 64
@@ -78,24 +80,24 @@ export function isLacking({ isAll, partitions }: Lack, partition: number): boole
 }
 
 /**
- * Finds a consumer's place. Without one, it continues at the notes that came from a list in which it has a place, or else at the
- * end. The other owners then have to supply what this list lacks.
+ * Finds a consumer's place. Without one, it reads all of a list that has gained partitions, since it may have a place in the lists
+ * that they came from. In any other list it continues at the end. The other owners have to supply what this list lacks.
  * @param end the number of the last note that is stored
  */
 export function placeIn(head: Lineage, marks: ReadonlyMap<number, Mark>, end: number): ListPlace {
   const [has, after] = ownMark(head, marks) ?? [0, undefined]
   const ahead = head.intakes.filter(({ number }) => number > has)
   if (has >= head.from && ahead.length === 0) return { after: after!, lack: undefined }
-  const joined = ahead.filter(
-    ({ number, lists }) => number >= head.from && lists.some(([id, from]) => hasPlaceIn(marks, id, from))
-  )
+  // A mark excuses later copies of all notes before it. So these must be read, also those of a partition that came twice.
+  const joinable = has >= head.from || !head.isTrimmed ? ahead : []
+  const joined = joinable.filter(({ lists }) => lists.some(([id, from]) => hasPlaceIn(marks, id, from)))
   const covered = new Set(joined.flatMap(({ partitions }) => partitions))
   const upTo = Math.max(head.from, ...ahead.map(({ number }) => number))
   if (has >= head.from) {
     const partitions = [...new Set(ahead.flatMap(each => each.partitions))].filter(each => !covered.has(each))
     return { after: after!, lack: partitions.length === 0 ? undefined : { isAll: false, partitions, has, upTo } }
   }
-  const start = after ?? Math.min(end, ...joined.map(({ number }) => number))
+  const start = after ?? (joinable.length > 0 ? head.from : end)
   return {
     after: start,
     lack: { isAll: true, partitions: [...covered], has: 0, upTo: after === undefined ? Math.max(upTo, start) : upTo }

@@ -13,7 +13,7 @@ import { marksByList } from '../../../model/feed-position.ts'
 const [own, source, ancestor] = [70, 71, 72]
 const end = 350
 const runs = [[100, 150] as const, [300, end] as const]
-const plain = { id: own, from: 120, runs, intakes: [], spans: [] }
+const plain = { id: own, from: 120, isTrimmed: false, runs, intakes: [], spans: [] }
 const moved = { ...plain, intakes: [{ number: 310, partitions: [1, 2], lists: [[source, 50] as const] }] }
 
 /** Where a consumer continues, and which of the partitions 0 to 2 the list lacks for it. */
@@ -40,8 +40,8 @@ t.test('list head: partitions have moved here → they need a mark after the int
   t.same(placeOf(moved, [own, 130, 130, source, 49, 60]), [130, [1, 2]])
   t.same(placeOf(moved, [own, 130, 130, source, 50, 50]), [130, []])
   t.same(placeOf(moved, [own, 310, 310]), [310, []])
-  t.same(placeOf(moved, [source, 50, 50]), [310, [0]], 'the consumer has never seen this list')
-  t.same(placeOf({ ...moved, from: 311 }, [source, 50, 50]), [end, [0, 1, 2]], 'notes of the source are trimmed')
+  t.same(placeOf(moved, [source, 50, 50]), [120, [0]], 'the consumer has never seen this list')
+  t.same(placeOf({ ...moved, isTrimmed: true }, [source, 50, 50]), [end, [0, 1, 2]], 'it cannot read all notes')
 })
 
 t.test('list head: a mark of an earlier release → its latest span gives the place', async t => {
