@@ -13,6 +13,7 @@ interface Count extends Pick<Wanted, 'prefix' | 'marks'> {
   readonly untilMs: number
   readonly from: number
   after: number
+  /** Those that were counted, or must not be. */
   readonly keys: Set<Key>
   readonly counts: Map<number, number>
   oldestMs: number | undefined
@@ -40,7 +41,7 @@ export class ChangeCounts {
     const { after, lack } = placeFor(list, marks, context)
     if (lack?.isAll === true && lack.partitions.length === 0) return context.send(request.replyTo, broken)
     if (this.#counts.length >= countsMax) return
-    const none = { keys: new Set<Key>(), counts: new Map<number, number>(), oldestMs: undefined, bytes: 0 }
+    const none = { keys: new Set(request.except), counts: new Map<number, number>(), oldestMs: undefined, bytes: 0 }
     const untilMs = context.now() + countMsMax
     if (this.#counts.push({ request, list, prefix, marks, lack, untilMs, from: after, after, ...none }) === 1)
       context.after(0, { kind: 'count' })
@@ -72,12 +73,19 @@ export class ChangeCounts {
   }
 }
 
-function countedOf({ list, from, after, keys, counts, bytes, oldestMs, lack }: Count): ChangesCounted {
+function countedOf({ list, from, after, counts, bytes, oldestMs, lack }: Count): ChangesCounted {
   const numbersAbove = (number: number): number =>
     list.head.runs.reduce((sum, [first, last]) => sum + Math.max(0, last - Math.max(first, number)), 0)
   const [read, all] = [numbersAbove(from) - numbersAbove(after), numbersAbove(from)]
   // Compaction leaves numbers without a note, so the size of the list limits the estimate.
   const scale = after >= list.end || bytes === 0 ? 1 : Math.max(1, Math.min(all / read, list.bytes / bytes))
   const scaled = [...counts].map(([partition, count]) => [partition, Math.round(count * scale)] as const)
-  return { kind: 'changes-counted', count: Math.round(keys.size * scale), oldestMs, isBroken: false, counts: scaled, lack }
+  return {
+    kind: 'changes-counted',
+    count: scaled.reduce((sum, [, count]) => sum + count, 0),
+    oldestMs,
+    isBroken: false,
+    counts: scaled,
+    lack
+  }
 }

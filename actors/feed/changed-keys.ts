@@ -14,6 +14,8 @@ export interface KeySink {
   deliver(key: Key, shown: Shown, isRepeated: boolean, changedMs: number | undefined): void
   /** Called after the delivery that makes a note done. */
   done(note: OpenNote): void
+  /** See `SnapshotSink.expiredToMs`. */
+  expiredToMs(): number
   /** Called at the end of a turn in which reads or timers have made progress. */
   proceed(): void
   fail(why: Fault): void
@@ -172,7 +174,8 @@ export class ChangedKeys {
     const { key, notes } = changed
     const delivered = this.#delivered
     if (delivered.hasForgottenSince(count)) return 'overtaken'
-    const wallMs = notes.reduce((latest, each) => Math.max(latest, each.wallMs), this.#ports.wallMs())
+    const ownMs = isAgain ? this.#sink.expiredToMs() : this.#ports.wallMs()
+    const wallMs = notes.reduce((latest, each) => Math.max(latest, each.wallMs), ownMs)
     const shown = shownAt(record, wallMs, notes.at(-1)?.noted.expires)
     const relation = delivered.relationOf(key, shown)
     const isOvertaken = delivered.hasChangedSince(key, count)

@@ -73,6 +73,8 @@ export class FeedGroup {
   readonly #late = new Map<string, Member>()
   /** Members that may hold keys which this host does not know, with the end of their leases. Nothing is lent meanwhile. */
   readonly #awaited = new Map<string, number>()
+  /** Those of them whose changes are from before a reset. If they fail, the group does not take that up. */
+  readonly #superseded = new Set<string>()
   /** A gap waits until all before it is confirmed. Otherwise an earlier put could be taken for a key that still exists. */
   #afterGap: ChangesPulled | undefined = undefined
   /** Nothing is lent while members handle this gap. Otherwise one of them could forget keys that another has got since. */
@@ -140,7 +142,8 @@ export class FeedGroup {
   }
 
   /** Lends nothing until these members of another host have reported, or their leases have ended. */
-  await(names: readonly string[], untilMs: number): void {
+  await(names: readonly string[], untilMs: number, isSuperseded = false): void {
+    for (const name of isSuperseded ? names : []) this.#superseded.add(name)
     for (const name of names) if (!this.#members.has(name)) this.#awaited.set(name, untilMs)
   }
 
@@ -307,6 +310,7 @@ export class FeedGroup {
     const all = keys === undefined ? [] : [...keys.handled, ...keys.begun]
     const isHeld = this.#awaited.has(name)
     const open = all.map(key => (isHeld ? this.#backlog.hold(key) : lentByOtherHost(key)))
+    if (this.#superseded.delete(name)) for (const delivery of open) delivery.isDone = true
     if (isHeld && keys?.isLate === true) for (const key of all) this.#backlog.repair(key)
     member.loan = loanOf(isHeld ? 'held' : 'void', open, handled - (keys?.handled.length ?? 0), member.heardMs)
     member.number = seen

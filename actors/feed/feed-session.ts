@@ -197,6 +197,7 @@ export class FeedSession {
       deliver: (key, shown, isRepeated, changedMs) => this.#deliver(key, shown, isRepeated, changedMs),
       done: note => this.#onDone(note),
       scanned: next => queue.scanned(next),
+      expiredToMs: () => Math.max(this.#ports.wallMs(), ...this.#sources.map(({ wallMs }) => wallMs)),
       proceed: () => this.#proceed(),
       fail: why => this.#fail(why)
     }

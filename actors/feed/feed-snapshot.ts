@@ -10,6 +10,8 @@ export interface SnapshotSink {
   deliver(key: Key, shown: Shown, isRepeated: true, changedMs: undefined): void
   /** The snapshot continues here. @param place undefined: it is complete */
   scanned(place: SnapshotPlace | undefined): void
+  /** Up to this time, the feed may have passed the note of an expiry. The owners' clocks decide that, not only its own. */
+  expiredToMs(): number
   /** Called after each page. */
   proceed(): void
   fail(why: Fault): void
@@ -72,7 +74,7 @@ export class FeedSnapshot {
     const delivered = this.#delivered
     // Otherwise the feed has delivered newer values during the read, and does not know of which keys.
     if (!delivered.hasForgottenSince(count)) {
-      const wallMs = this.#ports.wallMs()
+      const wallMs = this.#sink.expiredToMs()
       // A key that the feed remembers was delivered since the snapshot began, and its notes bring all that follows.
       const keys = [...records.keys()].filter(key => !delivered.hasChangedSince(key, 0)).sort()
       for (const key of keys) {

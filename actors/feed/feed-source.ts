@@ -85,6 +85,8 @@ export class FeedSource {
   silentMs: number | undefined
   /** When the last request that it answered was sent. */
   lastAskedMs = 0
+  /** The wall clock of the thread in its last reply. */
+  wallMs = 0
   /** Whether a request has been answered or has failed. */
   isTried = false
   /** Set while a request is in flight, or a pause before the next lasts. */
@@ -151,6 +153,7 @@ export class FeedSource {
     this.list = list
     this.#readTo = to
     this.isAtEnd = !isMore
+    this.wallMs = wallMs
     this.lastAskedMs = asked.nowMs
     this.silentMs = undefined
   }

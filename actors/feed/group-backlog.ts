@@ -4,13 +4,14 @@ import { limits } from '../../model/limits.ts'
 import type { Change } from './feed-protocol.ts'
 import type { GroupProgress, Part } from './group-progress.ts'
 import type { Failure, PendingKey } from './group-records.ts'
-import { fingerprintOf } from './handled-changes.ts'
+import { fingerprintOf, lastingFingerprintOf } from './handled-changes.ts'
 
 /** The first repetition of a failed change comes at once. The pause before later ones doubles, from the first to the second. */
 const pauseMsMin = 1_000
 const pauseMsMax = 60_000
-/** Most changes of one key that wait. Beyond that the oldest is skipped, so that a slow key does not stop the group's reading. */
+/** Most changes of one key that wait, and their bytes. Older ones are skipped, so that a slow key does not stop the group. */
 const waitingMax = 1_000
+const waitingBytesMax = 1024 * 1024
 /** Room in the group's record: failing keys may fill the first amount, and keys that were handled too late the second. */
 const failingBytesMax = 128 * 1024
 const pendingBytesMax = 192 * 1024
@@ -25,7 +26,7 @@ export interface Delivery {
   /** The part whose position waits for it, if there is one. */
   part: Part | undefined
   isRepeated: boolean
-  /** Whether it has to undo what a late member did, so that another late member cannot confirm it. */
+  /** Whether it has to undo what a late member did, so that a member that got the change before cannot confirm it. */
   isRepair: boolean
   /** Whether it was confirmed or skipped while a member held it. */
   isDone: boolean
@@ -96,11 +97,10 @@ export class GroupBacklog {
 
   /** What the group's record has to name, if it is stored with the present position. */
   pending(): PendingKey[] {
-    return [...this.#pending].map(({ key, failure, waiting, lent }) => ({
+    return [...this.#pending].map(({ key, failure }) => ({
       key: key.slice(key.indexOf('\0') + 1),
       failure,
-      skipped: this.#closed.get(key)?.isSkipped === true ? this.#closed.get(key)!.fingerprint : undefined,
-      isPassed: [...lent, ...waiting].every(({ part }) => part === undefined)
+      skipped: this.#closed.get(key)?.isSkipped === true ? this.#closed.get(key)!.fingerprint : undefined
     }))
   }
 
@@ -146,7 +146,8 @@ export class GroupBacklog {
       this.#detach(last)
       last.part = part
     } else line.waiting.push({ key, change, part, isRepeated: change.isRepeated, isRepair: false, isDone: false })
-    if (line.waiting.length > waitingMax) this.#detach(line.waiting.shift()!)
+    const keptMax = Math.max(1, Math.min(waitingMax, waitingBytesMax / change.siblings.length))
+    while (line.waiting.length > keptMax) this.#detach(line.waiting.shift()!)
     this.#place(line)
   }
 
@@ -163,7 +164,6 @@ export class GroupBacklog {
         for (const delivery of line.waiting) {
           bytes += delivery.key.length + delivery.change!.siblings.length
           if (lent.length >= countMax || (lent.length > 0 && bytes > limits.feedPageBytes)) break
-          delivery.isRepair = false
           line.lent.push(delivery)
           lent.push(delivery)
         }
@@ -230,14 +230,15 @@ export class GroupBacklog {
   }
 
   /** A member has handled a change after its lease had ended. That confirms it, unless the key has changed since. */
-  confirmLate({ key, change }: Delivery): void {
+  confirmLate(late: Delivery): void {
+    const { key, change } = late
     if (change === undefined) return this.repair(key)
     const fingerprint = fingerprintOf(change)
     const line = this.#lines.get(key)
     const last = line?.waiting.at(-1) ?? line?.lent.at(-1)
-    if (line?.failure?.fingerprint === fingerprint) this.#setFailure(line, undefined)
+    if (line?.failure?.fingerprint === lastingFingerprintOf(change)) this.#setFailure(line, undefined)
     if (last?.change === undefined || !isSame(last.change, change)) this.repair(key, fingerprint)
-    else if (!last.isRepair && line!.lent.every(each => each === last)) {
+    else if ((last === late || !last.isRepair) && line!.lent.every(each => each === last)) {
       for (const delivery of line!.waiting.splice(0)) this.#detach(delivery)
       last.isDone = true
       this.#detach(last)
@@ -253,8 +254,8 @@ export class GroupBacklog {
   repair(key: Key, unless?: string): void {
     if (this.#closed.get(key)?.isSkipped === false) this.#closed.delete(key)
     const line = this.#lineOf(key)
-    const last = line.waiting.at(-1)
-    if (last !== undefined) return void (last.isRepair = true)
+    const last = line.waiting.pop()
+    if (last !== undefined) return void line.waiting.push({ ...last, isRepair: true })
     const { reading } = line
     line.reading = { unless: reading === undefined || reading.unless === unless ? unless : undefined }
     this.#store(line, pendingBytesMax)
@@ -298,7 +299,9 @@ export class GroupBacklog {
   /** Only a key's next change counts: after any other, members need this one again. */
   #isClosed(change: Change): boolean {
     if (this.#closed.size === 0) return false
-    if (isChange(this.#closed.get(change.key)?.fingerprint, change)) return true
+    const closed = this.#closed.get(change.key)
+    if (closed !== undefined && closed.fingerprint === (closed.isSkipped ? lastingFingerprintOf : fingerprintOf)(change))
+      return true
     this.#closed.delete(change.key)
     return false
   }
@@ -401,11 +404,11 @@ function isSame(one: Change, other: Change): boolean {
 }
 
 function isOf({ fingerprint }: Failure, change: Change): boolean {
-  return fingerprint === '' || fingerprint === fingerprintOf(change)
+  return fingerprint === '' || fingerprint === lastingFingerprintOf(change)
 }
 
 function failureAfter(before: Failure | undefined, change: Change | undefined, lastMs: number): Failure {
-  const fingerprint = change === undefined ? (before?.fingerprint ?? '') : fingerprintOf(change)
+  const fingerprint = change === undefined ? (before?.fingerprint ?? '') : lastingFingerprintOf(change)
   if (before === undefined) return { fingerprint, attempts: 1, replaced: 0, firstMs: lastMs, lastMs }
   if (change === undefined || isOf(before, change)) return { ...before, fingerprint, attempts: before.attempts + 1, lastMs }
   return { ...before, fingerprint, attempts: 1, replaced: before.replaced + 1, lastMs }

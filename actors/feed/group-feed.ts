@@ -227,9 +227,10 @@ export class GroupFeed {
       return isFault(why) ? this.end(why) : this.#begin(unknown, true, record)
     }
     const holders = this.#run.group.holders()
+    const { generation } = this.#run
     this.session.end()
     this.#run = this.#runFrom(start, since, mayRepeat, record, handled)
-    this.#run.group.await(holders, feeds.now() + leaseMs)
+    this.#run.group.await(holders, feeds.now() + leaseMs, generation !== undefined && generation !== record?.generation)
     if (record !== undefined && (this.#state === 'new' || record.writer !== records.thread)) this.#awaitMembersOf(record)
     const waiting = [...this.#waiting.values()]
     this.#waiting.clear()

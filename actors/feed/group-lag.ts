@@ -18,12 +18,14 @@ export function measureLag(record: GroupRecord, ports: FeedPorts, askAll: AskLis
   const savedAgoMs = Math.max(1, Math.round(ports.wallMs() - record.savedMs))
   if (isFault(start) || start.from === undefined) return done({ behind: 0, behindMs: savedAgoMs, startsOver: true })
   const { marks, recent, snapshot } = start.from
-  const request = { kind: 'count-changes', prefix: start.prefix, marks, recent }
+  // These wait whether or not the position has passed them.
+  const pending = (record.pending ?? []).flatMap(({ key, skipped }) => (skipped === undefined ? `${record.bucket}\0${key}` : []))
+  const request = { kind: 'count-changes', prefix: start.prefix, marks, recent, except: pending }
   askAll(request, replies => {
     const { behind, hasGap } = changedKeysIn(replies, ports.view(), Math.min(...ports.replicaCountsOf(record.bucket)))
     const startsOver = hasGap || snapshot !== undefined
     const ages = [...replies.values()].flatMap(({ count, oldestMs = savedAgoMs }) => (count > 0 && behind > 0 ? oldestMs : []))
-    done({ behind, behindMs: Math.max(startsOver ? savedAgoMs : 0, ...ages), startsOver })
+    done({ behind: behind + pending.length, behindMs: Math.max(startsOver ? savedAgoMs : 0, ...ages), startsOver })
   })
 }
 

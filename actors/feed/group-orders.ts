@@ -96,7 +96,7 @@ export class GroupOrderRun {
       const pending = record.pending!.filter(each => each !== skipped)
       const { fingerprint } = skipped.failure!
       // The key is read once more, since a newer change may have replaced the one that is skipped.
-      if (fingerprint !== '') pending.push({ key, isPassed: false, skipped: fingerprint })
+      if (fingerprint !== '') pending.push({ key, skipped: fingerprint })
       const place = { position, mayRepeat, writer, members, localMembers, pending, handled }
       const failingCount = (record.failingCount ?? 1) - 1
       this.#records.write(record, { generation: this.#nextGeneration(record), failingCount, ...place }, seen, done)
@@ -143,7 +143,7 @@ export class GroupOrderRun {
             (request, done) => this.#askAll(changeListerOf, request, done),
             lag => {
               if (this.#threads.size === 0) return done(fault('unavailable', 'no data thread answered in time: try again'))
-              groups[at] = { ...groups[at]!, ...consumers, ...withPending(lag, record, groups[at]!) }
+              groups[at] = { ...groups[at]!, ...consumers, ...withFailing(lag, groups[at]!) }
               measure(at + 1)
             }
           )
@@ -196,10 +196,8 @@ function failingOf({ pending = [] }: GroupRecord): PendingKey[] {
   return pending.filter(({ failure }) => failure !== undefined)
 }
 
-/** Adds the keys that the position has passed although they are not confirmed. */
-function withPending(lag: Lag, { pending = [] }: GroupRecord, { failing, failingCount }: GroupStatus): Lag {
-  const behind = Math.max(lag.behind + pending.filter(({ isPassed }) => isPassed).length, failingCount)
-  return { ...lag, behind, behindMs: Math.max(lag.behindMs, failing[0]?.ageMs ?? 0) }
+function withFailing(lag: Lag, { failing, failingCount }: GroupStatus): Lag {
+  return { ...lag, behind: Math.max(lag.behind, failingCount), behindMs: Math.max(lag.behindMs, failing[0]?.ageMs ?? 0) }
 }
 
 function threadAt(host: HostView, partition: number): ThreadAddress {

@@ -3,8 +3,9 @@ import type { Key } from '../../model/key.ts'
 import { type Change, type ChangesPulled, sinceFirst } from './feed-protocol.ts'
 import { HandledChanges } from './handled-changes.ts'
 
-/** Maximum number of changes that the position waits for. At this limit, the group stops reading. */
+/** Most changes that the position waits for, and their bytes. At either limit, the group stops reading. */
 const unconfirmedMax = 10_000
+const unconfirmedBytesMax = 16 * 1024 * 1024
 
 /** Changes that the feed handed to the group in one reply. */
 export interface Part {
@@ -12,6 +13,8 @@ export interface Part {
   readonly position: string
   /** Number of its changes that the position waits for. */
   left: number
+  /** The mean size of its changes. */
+  readonly bytesEach: number
   /** The start and the end of a snapshot. */
   readonly gap: Notice | undefined
   readonly current: Notice | undefined
@@ -33,6 +36,7 @@ export class GroupProgress {
   #lastNumber = 0
   #position: string
   #unconfirmed = 0
+  #unconfirmedBytes = 0
 
   /**
    * @param since '' or `sinceFirst` if the group begins where its feed does
@@ -55,7 +59,7 @@ export class GroupProgress {
   }
 
   get isFull(): boolean {
-    return this.#unconfirmed >= unconfirmedMax
+    return this.#unconfirmed >= unconfirmedMax || this.#unconfirmedBytes >= unconfirmedBytesMax
   }
 
   /** The notices that a new member needs. */
@@ -85,11 +89,13 @@ export class GroupProgress {
       number: ++this.#lastNumber,
       position,
       left: changes.length,
+      bytesEach: Math.ceil(changes.reduce((sum, { siblings }) => sum + siblings.length, 0) / Math.max(1, changes.length)),
       gap: gap === undefined ? undefined : { text: gap, state: 'announced' },
       current: isCurrent ? { text: '', state: 'new' } : undefined
     }
     this.#parts.push(part)
     this.#unconfirmed += changes.length
+    this.#unconfirmedBytes += changes.length * part.bytesEach
     return part
   }
 
@@ -98,6 +104,7 @@ export class GroupProgress {
     assert(part.left > 0, 'a change is settled only once')
     part.left--
     this.#unconfirmed--
+    this.#unconfirmedBytes -= part.bytesEach
     if (handled !== undefined) this.#handled.add(handled, part.number)
   }
 

@@ -43,8 +43,6 @@ export interface PendingKey {
   readonly failure?: Failure | undefined
   /** Fingerprint of a change of the key that an operator has skipped. */
   readonly skipped?: string | undefined
-  /** Whether the position does not wait for the key. */
-  readonly isPassed: boolean
 }
 
 /** The failed attempts at a key since a change of it was last confirmed. Times count from 1970. This is a stored format. */

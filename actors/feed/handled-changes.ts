@@ -6,6 +6,8 @@ import type { Change } from './feed-protocol.ts'
 
 /** More than one reply of a feed holds, so a group always gets past the first. Further changes are delivered again. */
 const handledMax = 2_048
+/** Most fingerprints are never needed, so they are computed late. Of a larger change, only the fingerprint is kept. */
+const keptBytesMax = 1_024
 /** A fingerprint is a digest of the key, followed by one of the whole change. This is a stored format. */
 const keyDigits = 8
 const changeDigits = 16
@@ -15,7 +17,7 @@ const changeDigits = 16
  * a few changes each time it runs would get the same ones for ever.
  */
 export class HandledChanges {
-  readonly #latest = new Map<Key, { readonly change: Change; readonly part: number }>()
+  readonly #latest = new Map<Key, { readonly change: Change | string; readonly part: number }>()
   /** Fingerprints from the group's record whose keys have not come again yet, by the digest of the key. */
   readonly #stored: Map<string, string>
 
@@ -38,7 +40,8 @@ export class HandledChanges {
 
   /** @param part number of the feed's reply that had the change */
   add(change: Change, part: number): void {
-    if (this.#latest.size < handledMax || this.#latest.has(change.key)) this.#latest.set(change.key, { change, part })
+    if (this.#latest.size >= handledMax && !this.#latest.has(change.key)) return
+    this.#latest.set(change.key, { change: change.siblings.length > keptBytesMax ? fingerprintOf(change) : change, part })
   }
 
   /** Forgets the changes of the replies up to this one, which the position has passed. */
@@ -48,7 +51,9 @@ export class HandledChanges {
 
   /** @param unconfirmed keys with a later change, which a consumer may have begun to handle */
   fingerprints(unconfirmed: { has(key: Key): boolean }): string[] {
-    const latest = [...this.#latest].flatMap(([key, { change }]) => (unconfirmed.has(key) ? [] : fingerprintOf(change)))
+    const latest = [...this.#latest].flatMap(([key, { change }]) =>
+      unconfirmed.has(key) ? [] : typeof change === 'string' ? change : fingerprintOf(change)
+    )
     return [...latest, ...this.#stored.values()].slice(0, handledMax)
   }
 }
@@ -63,6 +68,11 @@ export function fingerprintOf({ key, op, siblings }: Change): string {
     version => `${version.vnode} ${version.counter} ${version.modifiedMs} ${version.expiresMs} ${plainLength(version)}`
   )
   return digestOfKey(key) + digestOfText(`${op} ${versions.join()} ${key}`).slice(0, changeDigits)
+}
+
+/** The fingerprint of a change that fails or is skipped. A removal keeps it when its record is erased or purged. */
+export function lastingFingerprintOf(change: Change): string {
+  return fingerprintOf(change.op === 'put' ? change : { ...change, op: 'delete', siblings: new Uint8Array(0) })
 }
 
 /** The fingerprint that releases before `wireOfStoredLists` have stored. */

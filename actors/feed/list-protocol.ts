@@ -44,6 +44,8 @@ export interface CountChanges {
   /** See `FeedPosition`. */
   readonly marks: readonly number[]
   readonly recent?: readonly number[] | undefined
+  /** Keys that do not count. */
+  readonly except?: readonly Key[] | undefined
   readonly replyTo: Ref<ChangesCounted>
 }
 

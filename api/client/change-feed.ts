@@ -40,11 +40,11 @@ export interface ChangesOptions extends AbortOptions {
   readonly handlerTimeoutMs?: number | undefined
   /**
    * Called if changes cannot be replayed. All existing keys are then delivered as changes, and `onCurrent` is called. Any key
-   * that was not delivered by then no longer exists.
+   * that was not delivered by then no longer exists. If either callback returns a promise, the feed waits for it.
    */
-  readonly onGap?: ((gap: ChangesGap) => void) | undefined
+  readonly onGap?: ((gap: ChangesGap) => unknown) | undefined
   /** Called once all existing keys have been delivered, after a gap or with `since: 'first'`. */
-  readonly onCurrent?: (() => void) | undefined
+  readonly onCurrent?: (() => unknown) | undefined
 }
 
 export interface ChangesGap {
@@ -150,12 +150,15 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
 
   next(): Promise<IteratorResult<StoreChange<T, K>, undefined>> {
     return this.#enqueue(async () => {
-      if (this.#leaving !== undefined && this.#loan?.isBusy === true) await this.#reportLate(this.#loan)
-      this.confirm()
+      if (this.#leaving !== undefined) await this.#reportLate()
+      this.#loan?.confirm()
       while (!this.#ended.signal.aborted && this.#options.signal?.aborted !== true) {
-        const change = this.#take()
+        // A reply is not complete until `onGap` has returned.
+        const pulled = this.#filling === undefined ? this.#pulled : undefined
+        const change = pulled && this.#take(pulled)
         if (change !== undefined) return { value: change, done: false }
-        await this.#fill()
+        if (pulled !== undefined) await this.#endReply(pulled)
+        else await this.#fill()
       }
       void this.#end()
       checkAbort(this.#options.signal)
@@ -170,7 +173,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
 
   /** Ends the feed. In a group, a change in hand counts as failed, and the other consumers take over at once. */
   async return(): Promise<IteratorResult<StoreChange<T, K>, undefined>> {
-    await this.#end()
+    await (this.#leaving === undefined ? this.#end() : this.#reportLate())
     return { value: undefined, done: true }
   }
 
@@ -193,17 +196,17 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     await this.#reader.end(this.#loan?.leave(this.#isAtEnd) ?? { leavesAfter: 0, ...noProgress })
   }
 
-  /** The feed was ended while the loop worked on a change, so another consumer may have handled a newer one first. */
-  async #reportLate(loan: MemberLoan): Promise<void> {
-    const progress = loan.finishLate()
+  /** If the feed was ended while the loop worked on a change, another consumer may have handled a newer one first. */
+  async #reportLate(): Promise<void> {
+    const progress = this.#loan?.isBusy === true ? this.#loan.lateReport() : undefined
     await this.#leaving
-    if (this.#reader.lease.isRenewable) await this.#reader.end(progress)
+    if (progress !== undefined && this.#reader.lease.isRenewable) await this.#reader.end(progress)
   }
 
   /** Runs a callback of the program. If it throws, a member leaves, since its next request would confirm the notice. */
-  #notify(callback: () => void): void {
+  async #notify(callback: () => unknown): Promise<void> {
     try {
-      callback()
+      await callback()
     } catch (error) {
       if (this.#options.group !== undefined) void this.#end()
       throw error
@@ -216,19 +219,24 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     return result
   }
 
-  #take(): StoreChange<T, K> | undefined {
-    const pulled = this.#pulled
-    if (pulled === undefined) return undefined
-    const change = pulled.changes[this.#index]
-    if (change === undefined || this.#loan?.begin() === false) {
-      this.#pulled = undefined
-      this.#position = pulled.position
-      if (pulled.isCurrent) this.#notify(() => this.#options.onCurrent?.())
-      this.#isAtEnd = true
-      return undefined
-    }
+  /** @returns undefined at the end of the reply */
+  #take({ changes }: ChangesPulled): StoreChange<T, K> | undefined {
+    const change = changes[this.#index]
+    if (change === undefined || this.#loan?.begin() === false) return undefined
     this.#position = this.#positions[this.#index++]!
-    return this.#toStoreChange(change)
+    try {
+      return this.#toStoreChange(change)
+    } catch (error) {
+      this.#loan?.markUnread()
+      throw error
+    }
+  }
+
+  async #endReply({ position, isCurrent }: ChangesPulled): Promise<void> {
+    this.#pulled = undefined
+    this.#position = position
+    if (isCurrent) await this.#notify(() => this.#options.onCurrent?.())
+    this.#isAtEnd = true
   }
 
   /** Waits for the next reply, or until the feed is closed. @throws {AbortError} */
@@ -269,7 +277,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     if (isMember) this.#loan = new MemberLoan(pulled, asked, isRenewable ? this.#loanPorts : undefined)
     if (pulled.changes.length === 0) this.#position = pulled.position
     const { gap } = pulled
-    if (gap !== undefined) this.#notify(() => this.#options.onGap?.({ bucket: this.#bucket, why: gap }))
+    if (gap !== undefined) await this.#notify(() => this.#options.onGap?.({ bucket: this.#bucket, why: gap }))
   }
 
   #toStoreChange({ key, op, siblings, isRepeated, attempt = 1 }: Change): StoreChange<T, K> {

@@ -47,21 +47,28 @@ export class MemberLoan {
   #handled = 0
   #begun = 0
   #kept: number
-  #begunMs = 0
+  #begunMs: number
   /** When the last request was sent that a host has answered. The lease counts from then. */
   #leased: Moment
   #isLate = false
+  /** Set if the change in hand could not be given to the loop. */
+  #isUnread = false
+  /** Whether the reply has a gap or the end of a snapshot, whose callback may take time like a handler. */
+  readonly #hasNotice: boolean
   #timer: Cancellable | undefined
   #hasEnded = false
 
   /** @param ports undefined if the host has an earlier release. It confirms only whole replies, and knows no renewals. */
-  constructor({ changes, number = 0 }: ChangesPulled, asked: Moment, ports: LoanPorts | undefined) {
+  constructor({ changes, number = 0, gap, isCurrent }: ChangesPulled, asked: Moment, ports: LoanPorts | undefined) {
     this.#changes = changes
     this.#number = number
     this.#ports = ports
     this.#kept = changes.length
     this.#leased = asked
-    if (ports !== undefined && changes.length > 0) this.#renewAfter(ports, Math.min(firstRenewalMs, ports.handlerTimeoutMs))
+    this.#hasNotice = gap !== undefined || isCurrent
+    this.#begunMs = ports?.nowMs() ?? 0
+    if (ports !== undefined && (changes.length > 0 || this.#hasNotice))
+      this.#renewAfter(ports, Math.min(firstRenewalMs, ports.handlerTimeoutMs))
   }
 
   /** Whether the loop has a change that it has not confirmed. */
@@ -74,8 +81,14 @@ export class MemberLoan {
     if (this.#begun < this.#kept && this.#hasLapsed()) this.#kept = this.#begun
     if (this.#begun === this.#kept) return false
     this.#begun++
+    this.#isUnread = false
     this.#begunMs = this.#ports?.nowMs() ?? 0
     return true
+  }
+
+  /** The change in hand fails with the next renewal, unless the loop reads on before that. */
+  markUnread(): void {
+    this.#isUnread = true
   }
 
   confirm(): void {
@@ -89,12 +102,11 @@ export class MemberLoan {
     return this.#report(this.isBusy, undefined)
   }
 
-  /** The report on a change that was in hand when the member left, and that the loop has finished since. */
-  finishLate(): Progress {
-    this.#confirmed = this.#handled
-    this.#isLate = true
-    this.confirm()
-    return this.leave(false)
+  /** The report on a change that was in hand when the member left, and that the loop may have finished since. */
+  lateReport(): Progress {
+    const handled = this.#changes.slice(this.#handled, this.#begun).map(({ key }) => key)
+    const report = { handled: this.#begun, hasFailed: false, keys: { handled, begun: [], isLate: true } }
+    return { seen: this.#number, leavesAfter: this.#begun, report }
   }
 
   /** @param isAtEnd whether the loop has gone past the reply's changes and notices */
@@ -126,7 +138,7 @@ export class MemberLoan {
   async #renew(ports: LoanPorts): Promise<void> {
     this.#kept = this.#begun
     const leftMs = (): number => this.#begunMs + ports.handlerTimeoutMs - ports.nowMs()
-    const hasFailed = this.isBusy && leftMs() <= 0
+    const hasFailed = this.isBusy && (this.#isUnread || leftMs() <= 0)
     this.#isLate ||= hasFailed
     const handled = this.#handled
     const keeps = this.#begun - handled
@@ -137,6 +149,6 @@ export class MemberLoan {
     if (!isHeld) return void (this.#isLate = true)
     this.#leased = asked
     this.#confirmed = handled
-    if (keeps > 0) this.#renewAfter(ports, Math.max(0, Math.min(renewalMs, leftMs())))
+    if (keeps > 0 || (this.#hasNotice && leftMs() > 0)) this.#renewAfter(ports, Math.max(0, Math.min(renewalMs, leftMs())))
   }
 }

@@ -11,7 +11,7 @@ import {
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { isWholeNumber } from '../../model/value-checks.ts'
+import { isObject, isWholeNumber } from '../../model/value-checks.ts'
 import { textOfBytes } from '../json-value.ts'
 
 export type ChangeTerms = Pick<PullChanges, 'since' | 'prefix' | 'waitMs' | 'share' | 'ends'>
@@ -84,11 +84,19 @@ function reportOf(bucket: string, given: Given, leaves: boolean): MemberReport |
     return badRequest('"keep" is the number of unhandled changes that a renewal keeps: send it with "renew":true')
   const keeps = renew ? (keep ?? wholeReply) : undefined
   if (keys === undefined) return { handled, hasFailed: failed, keeps }
-  if (!Array.isArray(keys) || keys.length > lentChangesMax || !keys.every(key => typeof key === 'string' && key !== ''))
-    return badRequest(`"keys" is not a list of up to ${lentChangesMax} keys: send those of the last reply, in its order`)
-  const all = keys.map(key => `${bucket}\0${binaryOf(key)}` as Key)
+  const named = Array.isArray(keys) && keys.length <= lentChangesMax ? keys.map(namedKeyOf) : ['']
+  if (named.includes('')) return malformedKeys
+  const all = named.map(key => `${bucket}\0${key}` as Key)
   const begun = all.slice(handled, handled + (keeps ?? Number(failed)))
   return { handled, hasFailed: failed, keeps, keys: { handled: all.slice(0, handled), begun, isLate: false } }
+}
+
+/** @returns '' unless it is a key, as text or as `{"key_base64"}` */
+function namedKeyOf(given: unknown): string {
+  const base64 = isObject(given) ? given['key_base64'] : undefined
+  const key =
+    typeof given === 'string' ? binaryOf(given) : typeof base64 === 'string' ? Buffer.from(base64, 'base64').latin1Slice() : ''
+  return key.length <= limits.keyBytesMax ? key : ''
 }
 
 function binaryOf(text: string): string {
@@ -99,6 +107,9 @@ function badRequest(detail: string): Fault {
   return fault('bad_request', detail)
 }
 
+const malformedKeys = badRequest(
+  `"keys" is not a list of up to ${lentChangesMax} keys: send those of the last reply in its order, as text or as {"key_base64":"…"}`
+)
 const malformedHandled = badRequest(
   '"handled":N says that a member has handled only the first N changes of the last reply: send it with "leave", "renew" or "failed"'
 )

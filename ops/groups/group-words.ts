@@ -22,7 +22,9 @@ export function groupText({ group, bucket, prefix }: NamedGroup): string {
 /** What a reset does, as a sentence. */
 export function effectOfReset(to: string): string {
   if (to === 'now') return 'Its consumers never get the changes that are waiting.'
-  return to === 'first' ? 'Its consumers get all existing keys again.' : 'Its consumers get only the changes after that position.'
+  return to === 'first'
+    ? 'Its consumers get all existing keys again, but not the deletes that are waiting.'
+    : 'Its consumers get only the changes after that position.'
 }
 
 export const effectOfSkip = 'Its consumers never get that change, but they get later changes of the key.'
