@@ -60,6 +60,7 @@ export class ChangedKeys {
   readonly #held: { readonly note: OpenNote; readonly untilMs: number }[] = []
   /** Reads that are in flight, or wait for an earlier one. */
   readonly #reads: Read[] = []
+  #isProceeding = false
   #hasEnded = false
 
   constructor(ports: FeedPorts, reader: FeedReads, delivered: DeliveredChanges, sink: KeySink) {
@@ -147,7 +148,18 @@ export class ChangedKeys {
       read.outcome = outcome ?? 'failed'
       if (this.#reads[0] !== read) return
       while (this.#reads[0]?.outcome !== undefined) this.#finish(this.#reads.shift()!)
-      this.#sink.proceed()
+      this.#proceedSoon()
+    })
+  }
+
+  /** Replies arrive in bursts. One step after all of them makes one position, and sends the next reads together. */
+  #proceedSoon(): void {
+    if (this.#reads.length === 0) return this.#sink.proceed()
+    if (this.#isProceeding) return
+    this.#isProceeding = true
+    this.#ports.after(0, () => {
+      this.#isProceeding = false
+      if (!this.#hasEnded) this.#sink.proceed()
     })
   }
 
