@@ -8,6 +8,8 @@ import { program } from './store-program.ts'
 
 /** The last release that kept its lists of changes in memory, and saved them only when it stopped in order. */
 const withListsInMemory = '9d752f60'
+/** The first commit with the present formats of lists, positions and groups. */
+const withStoredLists = 'a0a42512'
 const skip = await unlessInHistory(withListsInMemory)
 const patient = { timeoutMs: 30_000 }
 const group = 'index'
@@ -55,14 +57,18 @@ await t.test('openStore: a group begins and works in a process that is killed �
   t.strictSame(await backlogOf(store.bucket('b'), { group }, ['k0', 'k1']), { gaps: [], changed: { k0: 'new', k1: 'delete' } })
 })
 
-for (const isKilled of [false, true]) {
+for (const [commit, isKilled] of [
+  [withListsInMemory, false],
+  [withListsInMemory, true],
+  [withStoredLists, true]
+] as const) {
   const then = isKilled ? 'opened by this build and killed' : 'opened by this build'
   await t.test(
-    `a backlog of ${withListsInMemory}, ${then} → its position and group get what changed, and no gap`,
-    { skip },
+    `a backlog of ${commit}, ${then} → its position and group get what changed, and no gap`,
+    { skip: await unlessInHistory(commit) },
     async t => {
       const data = temporaryDirectory(t)
-      await using earlier = await (await libraryOf(withListsInMemory)).openStore({ data })
+      await using earlier = await (await libraryOf(commit)).openStore({ data })
       const since = await pauseIn(earlier)
       const bucket = earlier.bucket('b')
       await bucket.set('k0', 'new', patient)

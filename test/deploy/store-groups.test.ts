@@ -97,3 +97,63 @@ t.test('group: options that are not valid, or need a group → bad_request', asy
   const wrong = [{ group, start: 'last' }, { group, handlerTimeoutMs: 0 }, { start: 'first' }, { handlerTimeoutMs: 1_000 }]
   for (const options of wrong) t.throws(() => store.bucket('b').changes(options as never), { code: 'bad_request' })
 })
+
+t.test('group: a feed is ended during a call, which then throws → the latest value comes again', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const bucket = store.bucket('b')
+  await bucket.set('x', 1)
+  const [late, other] = [bucket.changes({ group, start: 'first' }), bucket.changes({ group })]
+  await late.next()
+  await late.return()
+  await bucket.set('x', 2)
+  while ((await other.next()).value?.value !== 2);
+  const again = other.next()
+  await late.return()
+  t.match(await again, { value: { key: 'x', value: 2, repeated: true } })
+})
+
+t.test('group: a reset to now during a call, which then fails → that change does not come again', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const bucket = store.bucket('b')
+  await bucket.set('bad', 1)
+  const failing = bucket.changes({ group, start: 'first' })
+  await failing.next()
+  await store.admin('group-reset', { bucket: 'b', group, to: 'now' })
+  await store.advance(5_000)
+  await failing.return()
+  await bucket.set('good', 1)
+  t.equal(await nextKey(store, () => t.fail('gap')), 'good')
+})
+
+t.test('group: a codec throws, and the feed is abandoned → the next value goes to another consumer soon', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const encode = (value: unknown) => ({ bytes: Buffer.from(String(value)), contentType: 'text/plain' })
+  const bucket = store.bucket('b', { codec: { encode, decode: bytes => JSON.parse(Buffer.from(bytes).toString()) as unknown } })
+  await bucket.set('x', '{')
+  await t.rejects(bucket.changes({ group, start: 'first' }).next())
+  await bucket.set('x', 2)
+  let value: unknown
+  const feed = bucket.changes({ group })
+  const next = feed.next().then(result => (value = result.value?.value))
+  await store.advance(5_000)
+  t.equal(value, 2)
+  await feed.return()
+  await next
+})
+
+t.test('feed: onCurrent returns a promise → no change is delivered until it has settled', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const bucket = store.bucket('b')
+  let isSwept = false
+  const onCurrent = async (): Promise<void> => {
+    await bucket.set('x', 1)
+    await store.advance(2_000)
+    isSwept = true
+  }
+  const { value } = await bucket.changes({ since: 'first', onCurrent }).next()
+  t.same([value?.key, isSwept], ['x', true])
+})

@@ -301,3 +301,18 @@ t.test('lists: a feed begins while a host is down that has joined lately → it 
   rig.set('k', '1')
   t.same([rig.follow(), rig.ledger.gaps], [['put k 1'], 0])
 })
+
+t.test('lists: a snapshot at a host whose clock is behind → no key whose expiry the owners have listed before', async t => {
+  const rig = new FollowedCluster(1, 4)
+  rig.cluster.host('h1').skew(-3_000)
+  for (const name of namesOf(12)) rig.set(name, '1', 2, 'h2')
+  rig.set('stays', '1')
+  rig.wait(3_600)
+  rig.position = 'first'
+  const first = rig.follow()
+  rig.wait(10_000)
+  t.same(
+    [...first, ...rig.follow()].filter(change => change.startsWith('put')),
+    ['put stays 1']
+  )
+})

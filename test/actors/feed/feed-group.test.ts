@@ -312,3 +312,39 @@ t.test('feed group: a gap comes while a lent key is read again → the key does 
   feed([], { gap: 'why' })
   t.same([one.fail(), one.ask(), takeReads()], [['a1#2'], ['(gap)'], ['a', 'a']])
 })
+
+t.test('feed group: a repair is lent, and a member that had the change before reports late → the repair stays', async t => {
+  const { feed, pass, member } = rig()
+  const [first, second] = [member('first'), member('second')]
+  feed(['a1'])
+  first.ask()
+  feed(['a2'])
+  pass(leaseMs)
+  t.same(second.ask(), ['a2'])
+  pass(leaseMs)
+  pass(60_000)
+  t.same(first.ask(), ['a2#2'], 'its late work may have undone that of the second')
+  second.ask()
+  t.same(first.fail(), ['a2#2'])
+})
+
+t.test('feed group: a skipped expiry is read again after its purge → it stays skipped', async t => {
+  const { group, member } = rig()
+  const one = member('one')
+  group.take({ ...noChanges('p1'), changes: [{ ...changeOf('a1'), op: 'expire' }] })
+  one.ask()
+  one.fail()
+  one.fail()
+  t.ok(group.skip(keyOf('a1')))
+  group.take({ ...noChanges('p2'), changes: [{ key: keyOf('a1'), op: 'delete', siblings: new Uint8Array(0), isRepeated: true }] })
+  t.same([group.hasNews('one'), group.position], [false, 'p2'])
+})
+
+t.test('feed group: large changes are not confirmed → the group stops reading at 16 MB', async t => {
+  const { group } = rig()
+  const siblings = Buffer.alloc(128 * 1024)
+  let count = 0
+  while (!group.isFull && count < 1_000)
+    group.take({ ...noChanges(`p${++count}`), changes: [{ key: keyOf(`k${count}-1`), op: 'put', siblings, isRepeated: false }] })
+  t.equal(count, 128)
+})
