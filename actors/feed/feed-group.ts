@@ -13,6 +13,9 @@ const replyGrowth = 4
 /** Unless a member asks for less, a reply has as many changes as it handles in this time, judging by its previous reply. */
 const workMsDefault = leaseMs / 4
 
+/** The group reads no further while this many keys can be lent. More would only wait, and burden the garbage collector. */
+const readAheadKeys = 10 * lentChangesMax
+
 /** The changes of one reply. */
 interface Loan {
   /**
@@ -109,7 +112,7 @@ export class FeedGroup {
   }
 
   get isFull(): boolean {
-    return this.#progress.isFull || this.#afterGap !== undefined
+    return this.#progress.isFull || this.#backlog.lendable >= readAheadKeys || this.#afterGap !== undefined
   }
 
   /** Number of members whose lease has not ended. */
