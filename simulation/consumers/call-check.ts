@@ -18,6 +18,8 @@ export class CallCheck {
   readonly #follower: Follower
   /** Repeated calls for old keys that no write has changed. */
   #oldRepeated = 0
+  /** Calls of a single feed while some keys may have had no quorum. Its position waits at the first of those. */
+  readonly #withoutQuorum = new Set<Call>()
 
   constructor(world: ConsumerWorld, ledger: WriteLedger, follower: Follower) {
     this.#world = world
@@ -28,6 +30,8 @@ export class CallCheck {
   begun(call: Call): void {
     const earlier = this.#follower.calls.get(call.change.key)!.slice(0, -1)
     const same = earlier.filter(({ change }) => change.op === 'put' && isSame(change, call.change))
+    const { scenario, calmSinceMs } = this.#world
+    if (!this.#follower.plan.isGroup && scenario.n < 3 && call.begunMs < calmSinceMs) this.#withoutQuorum.add(call)
     this.#checkAlone(call, earlier)
     this.#checkOrder(
       call,
@@ -88,7 +92,7 @@ export class CallCheck {
     const byFailures = 2 * this.#world.hostEvents + deaths + gaps + 2 * late.length
     // A single feed that resumes may get the latest value once for each owner's note of each write.
     const notes = plan.isGroup ? 0 : this.#world.scenario.n * this.#ledger.keys.get(call.change.key)!.length
-    const allowed = timesUsual + byFailures + notes
+    const allowed = timesUsual + byFailures + notes + handled.filter(each => this.#withoutQuorum.has(each)).length
     if (handled.length === allowed) this.#report(promised.repetition, call, `, which was handled ${allowed} times before`)
   }
 

@@ -132,7 +132,7 @@ for (const end of ['is killed', 'exits']) {
     )
 
     for (const seen of [feed, group]) await until('every key has arrived', () => load.keys.every(key => seen.keys.has(key)))
-    t.same([feed.gaps > 0, group.gaps > 0], [end !== 'exits', end !== 'exits'], 'only a kill makes feeds start over')
+    t.same([feed.gaps, group.gaps], [0, 0])
     await until('the watch reports its gap', () => watch.gaps > 0)
     await one.bucket('b').set('after', 1)
     await until('the watch continues', () => watch.keys.has('after'))
