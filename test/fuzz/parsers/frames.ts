@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { clientCodecs } from '../../../actors/coordinator/wire/request-wire.ts'
+import { decodeNotes, encodeNotes } from '../../../actors/feed/listed-changes.ts'
+import { notedOfKey, noteOf } from '../../../actors/vnode/changes/change-note.ts'
 import { wireCodecs } from '../../../actors/wire.ts'
 import { clientRequestOf } from '../../../api/nats/client-request.ts'
 import { sampleEnvelopes } from '../sample-messages.ts'
@@ -69,6 +71,21 @@ export const frameParsers: readonly FuzzedParser[] = [
       )
       return whole
     },
+    refusals: [MalformedFrame]
+  }),
+  fuzzed<Buffer>({
+    name: 'notes of a list of changes',
+    covers: ['actors/feed/listed-changes.ts'],
+    make(draw) {
+      const notes = Array.from({ length: 1 + draw.below(4) }, (_, at) => ({
+        number: 1 + at,
+        note: noteOf(notedOfKey(keyOfText('b', `k${at}`), draw.chance(0.5)), draw.below(2 ** 30), 7, draw.pick([[], [3, 9]])),
+        ageMs: draw.below(1_000),
+        record: draw.pick([undefined, Buffer.from('record')])
+      }))
+      return Buffer.from(encodeNotes(notes))
+    },
+    call: bytes => decodeNotes('b', bytes),
     refusals: [MalformedFrame]
   }),
   fuzzed<Buffer>({
