@@ -139,6 +139,7 @@ export class GroupFeed {
 
   /** Handles a request for changes, a renewal or a leave. @param silent see `RelayPorts.takeOver` */
   pull(pull: MemberPull, silent?: ThreadAddress): void {
+    if (this.hasEnded) return this.#ports.reply(pull.replyTo, this.session.fault ?? closed)
     this.#silent = silent ?? this.#silent
     if (this.#isIdle || this.#held.length > 0) {
       if (this.#held.length >= heldMax) return this.#ports.reply(pull.replyTo, crowded)

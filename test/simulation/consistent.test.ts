@@ -10,6 +10,7 @@ import { ConsistentCrew } from '../../simulation/consistent-crew.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import { backupDirectory, BackupOperator } from './backup-rig.ts'
 import { datacenters } from './datacenters-cluster.ts'
+import { startPull } from './feed-rig.ts'
 import { servingCluster } from './serving-cluster.ts'
 
 const key = keyOfText('locks', 'leader')
@@ -186,6 +187,11 @@ t.test('consistent bucket: two datacenters → the first decides, even if it is 
   const refusal = { kind: 'refused', fault: { code: 'bad_request', detail: /datacenter dc1/ } }
   t.match(client.get('h4', key), refusal)
   t.match(client.put('h5', key, 'b'), { ...refusal, fault: { ...refusal.fault, outcome: 'refused' } })
+  const feeds = [undefined, { group: 'g', member: 'one', seen: 0 }].map(share =>
+    startPull(cluster, 'h4', { bucket: 'locks', since: '', waitMs: 100, share })
+  )
+  run(1_000)
+  t.match(feeds, [[refusal], [refusal]], 'a single feed and a group')
   cut()
   run(20_000)
   t.equal(codeOf(client.put('h2', key, 'c')), 'written')
