@@ -94,10 +94,13 @@ export class ProgressCheck {
   }
 
   #noteLimits(): void {
-    const { nowMs, scenario } = this.#world
+    const { nowMs, calmSinceMs, scenario } = this.#world
     const { retention = Number.POSITIVE_INFINITY, backlog = Number.POSITIVE_INFINITY } = scenario.limits
     const { atMs, writes } = this.#caughtUp
-    if (nowMs - atMs >= retention * 1_000 || (this.#ledger.count - writes) * entryBytesMax >= backlog) this.#pastLimitsMs = nowMs
+    // A partition that moves brings its older notes along, and they take room in the list of its new owner.
+    const hasMoved = calmSinceMs > atMs && scenario.events.includes('replace-all')
+    const entries = this.#ledger.count - (hasMoved ? 0 : writes)
+    if (nowMs - atMs >= retention * 1_000 || entries * entryBytesMax >= backlog) this.#pastLimitsMs = nowMs
   }
 
   /** If a consumer was idle for most of the time, only the key's own calls may hold a change back. */
