@@ -261,7 +261,7 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
       warnedMs = context.now()
       const what = isStored
         ? 'a change keeps failing in a group'
-        : 'a group has so many failing keys that its position waits for them'
+        : 'a group has too many failing keys to store, so its position cannot advance'
       context.log.warn({ bucket, group }, `${what}: see carillon groups`)
     },
     records: new GroupRecords(feeds, context.host, context.thread),

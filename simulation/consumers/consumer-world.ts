@@ -34,7 +34,7 @@ export class ConsumerWorld {
   readonly lost = new Set<string>()
   /** Since when all hosts are up and the ring is settled; infinite during an event of the cluster. */
   calmSinceMs = 0
-  /** How often a host has ended or joined, or the network was split or mended. */
+  /** How often a host has ended or joined, or a network split began or ended. */
   hostEvents = 0
   /** Until when the last split of the network has an effect. */
   splitUntilMs = Number.NEGATIVE_INFINITY
