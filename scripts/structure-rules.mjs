@@ -101,3 +101,6 @@ export const impureCalls = [
 
 export const impureModules =
   /^(?:node:)?(?:fs|net|http|https|http2|tls|dgram|dns|child_process|cluster|worker_threads|timers|process|os|perf_hooks|readline|inspector)(?:\/.*)?$/
+
+/** tap's assertions that accept longer lists or strings than their pattern. */
+export const looseAssertions = ['match', 'matchStrict', 'matchOnly', 'matchOnlyStrict', 'resolveMatch', 'has', 'hasStrict']

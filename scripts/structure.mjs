@@ -55,6 +55,7 @@ function checkFile(name, text, errors) {
   checkBarrel(name, program.body, report)
   checkPurity(name, nodes, imports, report)
   checkWords(nodes, report)
+  if (name.startsWith('test/')) checkPatterns(nodes, report)
   return imports
     .filter(node => node.source.value.startsWith('.'))
     .map(node => ({
@@ -121,6 +122,19 @@ function checkWords(nodes, report) {
     for (const [word, instead] of rules.retiredWords) {
       if (words.includes(` ${word} `)) report('word', node, `${node.name}: '${word}' is retired, write ${instead}`)
     }
+  }
+}
+
+/** To tap's patterns, `[]` fits every list, and a code fits every longer one. So they may only look for a text or a class. */
+function checkPatterns(nodes, report) {
+  for (const { callee, arguments: [, pattern] = [] } of nodes) {
+    if (callee?.object?.name !== 't' || pattern === undefined) continue
+    const method = callee.property.name
+    const isText = pattern.regex || pattern.value?.length > 0 || pattern.quasis || pattern.callee?.name === 'RegExp'
+    if (rules.looseAssertions.includes(method) && !isText)
+      report('pattern', pattern, `t.${method} accepts too much: use fits of test/patterns.ts`)
+    else if (['throws', 'rejects'].includes(method) && pattern.type === 'ObjectExpression')
+      report('pattern', pattern, `t.${method} accepts too much: use ${method}With of test/patterns.ts`)
   }
 }
 

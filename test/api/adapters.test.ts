@@ -11,6 +11,7 @@ import { testStore } from '../../deploy/testing/test-store.ts'
 import { limits } from '../../model/limits.ts'
 import { until } from '../cluster/cluster-rig.ts'
 import { root } from '../project/checkout.ts'
+import { fits, rejectsWith, throwsWith } from '../patterns.ts'
 import { type AdaptedStores, keyvContract, rateLimitContract, sessionContract } from './adapter-contract.ts'
 
 async function storeOf(t: Test) {
@@ -90,7 +91,7 @@ t.test('Keyv: a ttl in milliseconds → the store expires the value; failures �
   t.equal(await cache.set('large', 'x'.repeat(11_000)), false)
   await store.close()
   t.equal(await cache.get('endless'), undefined)
-  t.match(errors, [{ code: 'too_large' }, { code: 'unavailable' }])
+  fits(t, errors, [{ code: 'too_large' }, { code: 'unavailable' }])
 })
 
 t.test('Keyv: a set fails for its size or its ttl → no process reads the old value; a ttl as text → it counts', async t => {
@@ -99,7 +100,7 @@ t.test('Keyv: a set fails for its size or its ttl → no process reads the old v
   for (const ttl of [Number.NaN, '1h', '', false, {}] as number[]) {
     await cache.set('menu', 'old')
     t.strictSame([await cache.set('menu', 'new', ttl), await other.get('menu')], [false, undefined])
-    t.throws(() => createKeyv(store, { ttl }), { message: /^ttl is .*milliseconds/ })
+    throwsWith(t, () => createKeyv(store, { ttl }), { message: /^ttl is .*milliseconds/ })
   }
   await cache.set('menu', 'old')
   await cache.setMany([
@@ -152,13 +153,13 @@ t.test('express-session: a request saves its new session again → as it was at 
   }
 
   const retried = Object.assign(begun('retried'), { text: 'x'.repeat(11_000) })
-  await t.rejects(sessions.set('retried', retried), { code: 'too_large' })
+  await rejectsWith(t, sessions.set('retried', retried), { code: 'too_large' })
   const saved = sessions.set('retried', Object.assign(retried, { text: '' }))
   retried.visits++
   await saved
   t.strictSame(await sessions.get('retried'), plain)
   const undated = { ...plain, cookie: { originalMaxAge: null, expires: new Date(Number.NaN) } }
-  await t.rejects(sessions.touch('retried', undated), { code: 'bad_request' })
+  await rejectsWith(t, sessions.touch('retried', undated), { code: 'bad_request' })
 })
 
 t.test('rate limit: other windows or limits → counted and reset apart; a count of an earlier release → goes on', async t => {
@@ -181,7 +182,7 @@ t.test('rate limit: other windows or limits → counted and reset apart; a count
   t.strictSame(await counts(), [12, 0, undefined])
   await new RateLimitStore({ store }).resetKey('ip')
   t.strictSame(await counts(), [undefined, undefined, undefined])
-  await t.rejects(limiter(Number.NaN, 3).increment('ip'), { message: /^windowMs is/ })
+  await rejectsWith(t, limiter(Number.NaN, 3).increment('ip'), { message: /^windowMs is/ })
 })
 
 t.test(
@@ -209,7 +210,7 @@ t.test(
     t.ok(await sessions.get('century'))
 
     const large = { ...endingIn(1_000), text: 'x'.repeat(11_000) }
-    t.match(await new Promise(resolve => void sessions.set('large', large, resolve)), { code: 'too_large' })
+    fits(t, await new Promise(resolve => void sessions.set('large', large, resolve)), { code: 'too_large' })
   }
 )
 
@@ -253,7 +254,7 @@ t.test('rate limit: concurrent windows, as a partition leaves them → counting 
 t.test('adapters: a wrong argument → an error that says what to give', async t => {
   const store = await storeOf(t)
   for (const Adapter of [SessionStore, RateLimitStore]) {
-    const refuses = (options: unknown, message: RegExp) => t.throws(() => new Adapter(options as never), { message })
+    const refuses = (options: unknown, message: RegExp) => throwsWith(t, () => new Adapter(options as never), { message })
     refuses(undefined, /the store is missing.*new CarillonStore\({ store }\)/)
     refuses(store, /new CarillonStore\({ store }\)/)
     refuses({ store: Promise.resolve(store) }, /the store is a promise: await/)
@@ -261,9 +262,9 @@ t.test('adapters: a wrong argument → an error that says what to give', async t
     refuses({ store, bucket: 'a b' }, /bucket/)
     refuses({ store, client: 1 }, /"client" is unknown/)
   }
-  t.throws(() => new SessionStore({ store, ttl: 0 }), { message: /ttl is 0/ })
-  t.throws(() => new KeyvCarillon('nats://127.0.0.1' as never), { message: /new KeyvCarillon\(store\)/ })
-  t.throws(() => createKeyv(store, { prefix: 'a' } as never), { message: /"prefix" is unknown/ })
+  throwsWith(t, () => new SessionStore({ store, ttl: 0 }), { message: /ttl is 0/ })
+  throwsWith(t, () => new KeyvCarillon('nats://127.0.0.1' as never), { message: /new KeyvCarillon\(store\)/ })
+  throwsWith(t, () => createKeyv(store, { prefix: 'a' } as never), { message: /"prefix" is unknown/ })
 })
 
 t.test('adapters: an entry point → loads its framework and parts of the client, and nothing of a host', async t => {

@@ -11,11 +11,12 @@ import { silentLog } from '../../runtime/log.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 
 t.test('backup directory: the path is a file, or below one → refused, with the advice to name a directory', async t => {
   const folder = t.testdir({ file: 'text' })
   for (const path of [join(folder, 'file'), join(folder, 'file', 'below')])
-    await t.rejects(new BackupDirectory(path).prepare(), {
+    await rejectsWith(t, new BackupDirectory(path).prepare(), {
       message: `${path} is a file, or below one: name a directory, which is created if missing`
     })
   const fresh = new BackupDirectory(join(folder, 'new', 'deep'))
@@ -83,7 +84,7 @@ t.test('backup prune: cuts that share segments, leftovers and other files → on
   t.same(JSON.parse((await command('--keep', '2', '--dry-run', '--json')).out), { dry_run: true, ...figures })
   for (const words of [[], ['--keep', '0'], ['--keep', '-1'], ['--keep', 'all']]) t.equal((await command(...words)).status, 2)
   t.same(files(), before)
-  t.match(await command('--keep', '2'), { status: 0, out: /2 cuts and 5 files deleted .*, 2 cuts kept\n$/ })
+  fits(t, await command('--keep', '2'), { status: 0, out: /2 cuts and 5 files deleted .*, 2 cuts kept\n$/ })
   t.same([await directory.cuts(), segments()], [ids.slice(2), 'ade'])
   t.same([...leftovers, ...others].filter(existsSync), others)
 })
@@ -107,7 +108,7 @@ t.test('backup prune: no cut, a damaged manifest, or a backup in progress → ex
   const { directory, put, pathOf, cut, journal, command, files } = await backupOf(t)
   const refuses = async (err: RegExp): Promise<void> => {
     const before = files()
-    t.match(await command('--keep', '1'), { status: 1, err })
+    fits(t, await command('--keep', '1'), { status: 1, err })
     t.same(files(), before)
   }
   put(pathOf('h'))
@@ -164,10 +165,10 @@ t.test('restore without --cut: cuts of single buckets and of two clusters → th
   const first = await cut(1, 'a', { bucket: 'early' })
   t.equal((await chosen()).cut.id, first)
   const [whole, late] = [await cut(2, 'b'), await cut(3, 'c', { bucket: 'late' })]
-  t.match(await chosen(), { cut: { id: whole }, warnings: [/holds only the bucket late/] })
+  fits(t, await chosen(), { cut: { id: whole }, warnings: [/holds only the bucket late/] })
   t.same([(await chosen('early')).cut.id, (await chosen('late')).cut.id], [whole, late])
   const other = await cut(4, 'd', { cluster_id: '2' })
-  t.match(await chosen(), { cut: { id: other }, warnings: [new RegExp(`another cluster.*--cut ${whole}`)] })
+  fits(t, await chosen(), { cut: { id: other }, warnings: [new RegExp(`another cluster.*--cut ${whole}`)] })
   const both = new RegExp(`--cut ${whole}; for the latest of all`)
   await t.rejects(chooseCut(directory, { bucket: undefined, isMirror: true, nowMs: Date.now() }), both, 'a mirror does not guess')
   const [part] = (await directory.manifest(other)).parts
@@ -182,9 +183,9 @@ t.test('a cut from a clock that was ahead → it displaces no other, and the nex
   await cut(1, 'a', { id: ahead, began: new Date(aheadMs).toISOString() })
   const ofEarlierRelease = await cut(2, 'b')
   const chosen = (isMirror: boolean) => chooseCut(directory, { bucket: undefined, isMirror, nowMs: Date.now() })
-  t.match(await chosen(false), { warnings: [/in the future/] })
+  fits(t, await chosen(false), { warnings: [/in the future/] })
   await t.rejects(chosen(true), /--cut/)
-  t.match(await command('--keep', '1'), { status: 0, err: /in the future/ })
+  fits(t, await command('--keep', '1'), { status: 0, err: /in the future/ })
   t.same(await directory.cuts(), [ofEarlierRelease, ahead])
   const id = await nextCutId(directory, dayOf(3).getTime(), () => {})
   await cut(3, 'c', { id })

@@ -17,6 +17,7 @@ import { NodeSet } from '../../model/repair/node-set.ts'
 import { nodeAt, treeHashOf } from '../../model/repair/merkle-tree.ts'
 import { recordOf } from '../actors/records.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 
 const place = { partition: 3, partitions: 8 }
 const classes = { replicas: 3, others: [['two', 2] as [string, number]] }
@@ -266,7 +267,7 @@ t.test('verify: an intact cut → no damage; damaged records, segments or manife
   writeFileSync(directory.cutPath(cut.id), `\ufeff${manifest.replaceAll('\n', '\r\n')}`)
   const intact = await verified()
   t.same(intact.damages, [])
-  t.match(intact.figures, { segments: 1, records: 30 })
+  fits(t, intact.figures, { segments: 1, records: 30 })
   t.equal(await intact.unused(), 0)
   await write(directory, [])
   t.equal(await intact.unused(), 1)
@@ -281,20 +282,20 @@ t.test('verify: an intact cut → no damage; damaged records, segments or manife
   writeFileSync(path, damaged)
   const { damages } = await verified()
   t.equal(damages.length, 2)
-  t.match(damages[0], { partition: 3, file: path, what: /entry \d+ \(bucket "b", key "k20"\)/ })
-  t.match(damages[1], { what: /key "k4"/ })
+  fits(t, damages[0], { partition: 3, file: path, what: /entry \d+ \(bucket "b", key "k20"\)/ })
+  fits(t, damages[1], { what: /key "k4"/ })
   writeFileSync(path, content.subarray(0, 100))
-  t.match((await verified()).damages, [{ what: /it was cut short/ }])
+  fits(t, (await verified()).damages, [{ what: /it was cut short/ }])
   rmSync(path)
-  t.match((await verified()).damages, [{ what: 'it is missing' }])
+  fits(t, (await verified()).damages, [{ what: 'it is missing' }])
 
   writeFileSync(path, content)
   const wrongCounts = cut.parts.map(part => (part.partition === 3 ? { ...part, records: 29 } : part))
   await directory.writeManifest({ ...cut, parts: wrongCounts })
-  t.match((await verified()).damages, [{ what: /it has 30 records, the manifest says 29/ }])
+  fits(t, (await verified()).damages, [{ what: /it has 30 records, the manifest says 29/ }])
   const wrongRoots = cut.parts.map(part => ({ ...part, trees: part.trees.map(tree => ({ ...tree, root: '00000000000000ff' })) }))
   await directory.writeManifest({ ...cut, parts: wrongRoots })
-  t.match((await verified()).damages, [{ what: /the Merkle root of its records differs from the one in the manifest/ }])
+  fits(t, (await verified()).damages, [{ what: /the Merkle root of its records differs from the one in the manifest/ }])
 })
 
 t.test('verify: two cuts share a damaged file → reported in full once, then by reference', async t => {
@@ -306,8 +307,8 @@ t.test('verify: two cuts share a damaged file → reported in full once, then by
   const reports: string[] = []
   const run = new VerifyRun(directory, ({ cut: id, what }) => reports.push(`${id.slice(-4)} ${what}`))
   await run.verify(await directory.cuts(), never)
-  t.match(reports, [/^aaaa .*it was cut short/, 'bbbb it is damaged, as reported above'])
-  t.match(run.figures, { partitions: 16, done: 16, segments: 1 })
+  fits(t, reports, [/^aaaa .*it was cut short/, 'bbbb it is damaged, as reported above'])
+  fits(t, run.figures, { partitions: 16, done: 16, segments: 1 })
   rmSync(path)
   mkdirSync(path)
   await t.rejects(

@@ -4,6 +4,7 @@ import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import { currentUsers } from '../../model/access/user-table.ts'
 import { fault } from '../../model/fault.ts'
+import { rejectsWith } from '../patterns.ts'
 import { SmallStore } from './small-store.ts'
 
 function clusterFor(test: Test) {
@@ -52,8 +53,8 @@ t.test('users: a row with an invalid hash → refused; a host of an earlier rele
   await users.add({ user: 'ann', role: 'reader' })
   const { ann } = store.users
   const bad = { bob: { ...ann!, secret: { ...ann!.secret!, bcrypt: 'plain' } } }
-  await t.rejects(requests.restoreUsers('other', bad, false), { code: 'bad_request' })
+  await rejectsWith(t, requests.restoreUsers('other', bad, false), { code: 'bad_request' })
   const earlier = new CutRequests({ admin: () => Promise.reject(errorOf(fault('not_found', 'there is no request'))) })
   t.equal(await earlier.users(), undefined)
-  await t.rejects(earlier.restoreUsers('other', store.users, false), { message: /upgrade it, or give --no-users/ })
+  await rejectsWith(t, earlier.restoreUsers('other', store.users, false), { message: /upgrade it, or give --no-users/ })
 })

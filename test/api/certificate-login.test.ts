@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { tokenAt } from '../../api/client/certificate-login.ts'
 import { issue } from '../deploy/certificate-files.ts'
+import { rejectsWith } from '../patterns.ts'
 
 t.test('certificate login: the host closes the connection in the middle of its reply → unavailable, not a hang', async t => {
   const { ca, cert, key } = await issue(t, '127.0.0.1')
@@ -13,5 +14,5 @@ t.test('certificate login: the host closes the connection in the middle of its r
   t.teardown(() => void server.close())
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
-  await t.rejects(tokenAt(url, { ca, cert, key }, 'shop', 60_000), { code: 'unavailable', message: /aborted/ })
+  await rejectsWith(t, tokenAt(url, { ca, cert, key }, 'shop', 60_000), { code: 'unavailable', message: /aborted/ })
 })

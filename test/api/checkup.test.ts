@@ -1,5 +1,6 @@
 import t from 'tap'
 import { keyOf } from '../../model/key.ts'
+import { fits } from '../patterns.ts'
 import { SmallStore } from './small-store.ts'
 
 t.test(
@@ -27,7 +28,7 @@ t.test(
     store.cut = ['a', 'c']
     store.kill('b')
     const { hosts, defaults, buckets } = await store.admin.checkup()
-    t.match(hosts, [
+    fits(t, hosts, [
       // This store answers like hosts of an earlier release, which do not describe their machines.
       {
         host: 'a',
@@ -44,7 +45,7 @@ t.test(
     ])
     const age = hosts[0]!.hints[0]!.oldest_ms
     t.ok(age !== null && age >= 0 && age < 60_000, `${age} ms`)
-    t.match(defaults, { n: 3, r: 0, w: 0 })
+    fits(t, defaults, { n: 3, r: 0, w: 0 })
     t.same(buckets, [{ bucket: 'orders', n: 5, r: 0, w: 0 }])
   }
 )

@@ -7,6 +7,7 @@ import { EventQueue } from '../../api/client/event-queue.ts'
 import type { Store } from '../../api/client/store.ts'
 import type { StoreEvent } from '../../api/client/watch.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { rejection } from './client-coordinators.ts'
 import { storeRig, view } from './client-store-rig.ts'
 
@@ -58,7 +59,7 @@ t.test('signal: aborted before a call → AbortError with its reason, writes are
     const expected = ['AbortError', 'aborted', 'enough', name in reads ? undefined : 'refused']
     t.strictSame([error.name, error.code, error.cause, error.outcome], expected, name)
   }
-  await t.rejects(connect({ servers: '127.0.0.1:1', signal }), { code: 'aborted' })
+  await rejectsWith(t, connect({ servers: '127.0.0.1:1', signal }), { code: 'aborted' })
   cluster.clock.step(1_000)
   t.same(cluster.requests, [])
   await store.close()
@@ -88,23 +89,23 @@ t.test('signal: never aborted → calls succeed or fail as without it, and leave
   await run(bucket.put('k', 1, { signal }))
   t.equal((await errorOf(bucket.create('k', 5, { signal }))).code, 'key_exists')
   await run(bucket.update('k', count => count! + 1, { signal }))
-  t.match(await run(first(bucket.entries({ signal }))), { value: { key: 'k', value: 2 } })
+  fits(t, await run(first(bucket.entries({ signal }))), { value: { key: 'k', value: 2 } })
   await bucket.watch({ signal })[Symbol.asyncDispose]()
   const feed = bucket.changes({ signal })
   const next = feed.next()
   await new Promise(resolve => setImmediate(resolve))
   await feed[Symbol.asyncDispose]()
-  t.match(await next, { done: true })
+  fits(t, await next, { done: true })
   t.equal(listeners(signal), 0)
   await store[Symbol.asyncDispose]()
-  t.match(await errorOf(bucket.get('k')), { message: 'the client is closed' })
+  fits(t, await errorOf(bucket.get('k')), { message: 'the client is closed' })
 })
 
 t.test('signal: not an AbortSignal → BadRequest from every call', async t => {
   const { store, errorOf } = storeRig()
   for (const [name, call] of Object.entries({ ...reads, ...writes, ...others })) {
     const wrong = async () => call(store.bucket('b'), { signal: new AbortController() as never }, store)
-    t.match(await errorOf(wrong()), { code: 'bad_request', message: /^signal is not/ }, name)
+    fits(t, await errorOf(wrong()), { code: 'bad_request', message: /^signal is not/ }, name)
   }
   await store.close()
 })
@@ -116,8 +117,8 @@ t.test('signal: update is aborted in its function, and another waits for it → 
   const { signal } = stop
   const running = rejection(bucket.update('k', () => (stop.abort(), 1), { signal }))
   const waiting = errorOf(bucket.update('k', () => (t.fail('it is called after the abort'), 2), { signal }))
-  t.match([await waiting, await running], [{ outcome: 'refused' }, { outcome: 'refused' }])
-  t.match(await run(bucket.update('k', (count = 10) => count + 1)), { value: 11 })
+  fits(t, [await waiting, await running], [{ outcome: 'refused' }, { outcome: 'refused' }])
+  fits(t, await run(bucket.update('k', (count = 10) => count + 1)), { value: 11 })
   await store.close()
 })
 
@@ -129,7 +130,7 @@ t.test(
     const stop = new AbortController()
     const errors = Promise.all([1, 2].map(value => rejection(bucket.put('k', value, { signal: stop.signal }))))
     stop.abort()
-    t.match(await errors, [{ outcome: 'indeterminate' }, { outcome: 'refused' }])
+    fits(t, await errors, [{ outcome: 'indeterminate' }, { outcome: 'refused' }])
     await run(bucket.put('k', 3))
     t.equal(cluster.requests.length, 2)
     t.same(
@@ -146,7 +147,7 @@ t.test('signal: a batch is aborted after its first operation began → each outc
   const puts = ['k', 'l'].map(key => ({ op: 'put', key, value: 1 }) as const)
   const outcomes = store.bucket('b').batch(puts, { signal: stop.signal })
   stop.abort()
-  t.match(await outcomes, [{ error: { code: 'aborted', outcome: 'indeterminate' } }, { error: { outcome: 'refused' } }])
+  fits(t, await outcomes, [{ error: { code: 'aborted', outcome: 'indeterminate' } }, { error: { outcome: 'refused' } }])
   await store.close()
 })
 
@@ -159,8 +160,8 @@ t.test('signal: aborted while keys and events are unread → the loops throw ins
   await keys.next()
   events.push({ key: 'k' } as StoreEvent)
   stop.abort()
-  await t.rejects(keys.next(), { code: 'aborted' })
-  await t.rejects(first(watch), { code: 'aborted' })
+  await rejectsWith(t, keys.next(), { code: 'aborted' })
+  await rejectsWith(t, first(watch), { code: 'aborted' })
   await store.close()
 })
 
@@ -168,7 +169,7 @@ t.test('signal: clear is aborted in a step → it ends after that step, as indet
   const stop = new AbortController()
   let steps = 0
   const { store } = storeRig({ admin: async () => (stop.abort(), { deleted: ++steps, cursor: 'more' }) })
-  await t.rejects(store.bucket('b').clear({ signal: stop.signal }), { code: 'aborted', outcome: 'indeterminate' })
+  await rejectsWith(t, store.bucket('b').clear({ signal: stop.signal }), { code: 'aborted', outcome: 'indeterminate' })
   t.equal(steps, 1)
   await store.close()
 })

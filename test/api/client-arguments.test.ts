@@ -1,5 +1,6 @@
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { storeRig } from './client-store-rig.ts'
 
 t.test('arguments: a value that JSON would empty, or a ttl that is not a number → BadRequest, and nothing is sent', async t => {
@@ -14,13 +15,13 @@ t.test('arguments: a value that JSON would empty, or a ttl that is not a number 
     runInNewContext('new Set([1])')
   ]
   for (const value of values) {
-    t.match(await errorOf(bucket.put('k', value)), { code: 'bad_request', message: /has no JSON form/ })
-    t.match(await errorOf(bucket.apply('k', { set: value })), { code: 'bad_request', message: /has no JSON form/ })
+    fits(t, await errorOf(bucket.put('k', value)), { code: 'bad_request', message: /has no JSON form/ })
+    fits(t, await errorOf(bucket.apply('k', { set: value })), { code: 'bad_request', message: /has no JSON form/ })
   }
   for (const ttl of [Number.NaN, null, '', '60', false] as never[])
-    t.match(await errorOf(bucket.put('k', 1, { ttl })), { message: /^ttl is/ })
-  t.match(await errorOf(bucket.touch('k', undefined as never)), { message: /^ttl is undefined/ })
-  t.match(await errorOf(store.backup('unused')), { message: /run carillon backup/ })
+    fits(t, await errorOf(bucket.put('k', 1, { ttl })), { message: /^ttl is/ })
+  fits(t, await errorOf(bucket.touch('k', undefined as never)), { message: /^ttl is undefined/ })
+  fits(t, await errorOf(store.backup('unused')), { message: /run carillon backup/ })
   t.same(cluster.requests, [])
 })
 
@@ -43,5 +44,5 @@ t.test('arguments: the options of a listing change before its loop begins → it
   const options = { prefix: 'asked' }
   const keys = store.bucket('b').keys(options)
   options.prefix = 'changed'
-  t.match(await keys[Symbol.asyncIterator]().next(), { value: 'asked' })
+  fits(t, await keys[Symbol.asyncIterator]().next(), { value: 'asked' })
 })

@@ -9,6 +9,7 @@ import { medianBy, percentileMs } from '../../bench/peers/figures.ts'
 import { cpuPerOperation, cpuSum, readCpu, statOf, withDescendants } from '../../bench/peers/process-cpu.ts'
 import { keysOf, uniformKeys, valuesOf, zipfKeys } from '../../bench/peers/workload.ts'
 import { SeededRandom } from '../../runtime/random.ts'
+import { rejectsWith, throwsWith } from '../patterns.ts'
 
 /** A clock that advances by `stepMs` in each turn. */
 function turnClock(stepMs: number): LoadClock & { waits: (() => boolean)[] } {
@@ -221,9 +222,9 @@ t.test('plan: no options → the defaults; a wrong option → refused by name', 
     zipf: { zipf: 4 },
     rate: { rate: Number.NaN }
   })) {
-    t.throws(() => benchPlan(options as unknown as BenchOptions), { code: 'bad_request', message: name })
+    throwsWith(t, () => benchPlan(options as unknown as BenchOptions), { code: 'bad_request', message: name })
   }
-  await t.rejects(runBench({}), { code: 'bad_request' })
+  await rejectsWith(t, runBench({}), { code: 'bad_request' })
 })
 
 t.test('HTTP reply: with a length, in chunks, or without a body → complete only with its last byte', async t => {

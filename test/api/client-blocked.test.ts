@@ -3,6 +3,7 @@ import { PauseWatch, timeoutAfter } from '../../api/client/blocked-time.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { keyOfText } from '../../model/key.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
+import { fits } from '../patterns.ts'
 import { acceptAll, Coordinators, putOf, rejection, type RequestHandler } from './client-coordinators.ts'
 import { view } from './client-store-rig.ts'
 
@@ -34,14 +35,14 @@ t.test('blocked program: the time of a write is up before its reply is read → 
   const { cluster, block, put } = blockable(acceptAll)
   const written = put()
   block(3_000)
-  t.match(await cluster.settle(written), { kind: 'written' })
+  fits(t, await cluster.settle(written), { kind: 'written' })
 })
 
 t.test('blocked program: again and again, and the hosts are silent → a write still times out', async t => {
   const { block, put } = blockable(() => undefined)
   const failed = rejection(put())
   for (let round = 0; round < 6; round++) block(1_000)
-  t.match(await failed, { code: 'timeout' })
+  fits(t, await failed, { code: 'timeout' })
 })
 
 t.test(

@@ -5,6 +5,7 @@ import { badRequest } from '../../api/client/errors.ts'
 import type { FeedCore } from '../../api/client/feed-reader.ts'
 import { anyValue } from '../../api/client/value-codec.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
+import { rejectsWith } from '../patterns.ts'
 import { view } from './client-store-rig.ts'
 
 const begun: ChangesPulled = {
@@ -38,7 +39,7 @@ t.test('ready(): a loop already waits, and no change comes → resolves once the
 
 t.test('ready(): the feed is refused while a loop waits → both fail', async t => {
   const feed = feedWith(() => Promise.reject(badRequest('the position is not valid')))
-  await Promise.all([t.rejects(feed.next(), { code: 'bad_request' }), t.rejects(feed.ready(), { code: 'bad_request' })])
+  await Promise.all([rejectsWith(t, feed.next(), { code: 'bad_request' }), rejectsWith(t, feed.ready(), { code: 'bad_request' })])
 })
 
 t.test('ready(): the feed is closed while its host is silent → resolves', async t => {

@@ -3,6 +3,7 @@ import { type Message, threadAddressOf } from '../../bus/bus.ts'
 import { HedgeDelay } from '../../api/client/retry-policy.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { fits } from '../patterns.ts'
 import { acceptAll, Coordinators, got, putOf, rejection, ringOf, written } from './client-coordinators.ts'
 
 const hosts = ['a', 'b', 'c']
@@ -30,11 +31,11 @@ t.test(
     cluster.clock.advance(20)
     cluster.kill(first)
     await cluster.settle(core.put(putOf(key, create), {}, minuteMs))
-    t.match(await cluster.settle(put), { code: 'unavailable', outcome: 'indeterminate' })
+    fits(t, await cluster.settle(put), { code: 'unavailable', outcome: 'indeterminate' })
     t.ok(tookMs() < 2_000, `it took ${tookMs()} ms`)
     t.equal(cluster.requests.filter(each => each.at === first).length, 1)
     t.equal(cluster.requests.length, 2)
-    t.match(core.figures(), { lost: 1, timeouts: 0, waiting: 0 })
+    fits(t, core.figures(), { lost: 1, timeouts: 0, waiting: 0 })
     await core.close()
   }
 )
@@ -44,10 +45,10 @@ t.test('dead host: 16 puts wait for it, no other requests → they end within a 
   const puts = Array.from({ length: 16 }, () => rejection(core.put(putOf(key, create), {}, 2_000)))
   cluster.clock.advance(20)
   cluster.kill(first)
-  for (const each of puts) t.match(await cluster.settle(each), { code: 'unavailable', outcome: 'indeterminate' })
+  for (const each of puts) fits(t, await cluster.settle(each), { code: 'unavailable', outcome: 'indeterminate' })
   t.ok(tookMs() < 1_000, `it took ${tookMs()} ms`)
   t.equal(cluster.requests.length, puts.length)
-  t.match(core.figures(), { lost: puts.length, timeouts: 0, waiting: 0 })
+  fits(t, core.figures(), { lost: puts.length, timeouts: 0, waiting: 0 })
   await core.close()
 })
 
@@ -56,7 +57,7 @@ t.test('frozen host: the ring marks it as down, or no longer has it → a put th
     const { cluster, core, tookMs } = rig()
     const put = rejection(core.put(putOf(key, create), {}, minuteMs))
     cluster.clock.after(3_000, () => core.setView(next))
-    t.match(await cluster.settle(put), { code: 'unavailable', outcome: 'indeterminate' })
+    fits(t, await cluster.settle(put), { code: 'unavailable', outcome: 'indeterminate' })
     t.ok(tookMs() >= 3_000 && tookMs() < 6_000, `it took ${tookMs()} ms`)
     await core.close()
   }
@@ -78,9 +79,9 @@ t.test('lost connection: a put in flight → ends within a second; a put sent af
   core.disconnected()
   cluster.clock.advance(1)
   const later = rejection(core.put(putOf(key, create), {}, 5_000))
-  t.match(await cluster.settle(put), { code: 'unavailable', outcome: 'indeterminate' })
+  fits(t, await cluster.settle(put), { code: 'unavailable', outcome: 'indeterminate' })
   t.ok(tookMs() < 800, `it took ${tookMs()} ms`)
-  t.match(await cluster.settle(later), { code: 'timeout', outcome: 'indeterminate' })
+  fits(t, await cluster.settle(later), { code: 'timeout', outcome: 'indeterminate' })
   await core.close()
 })
 
@@ -152,9 +153,9 @@ t.test(
         : { kind: 'refused', fault: fault('key_exists', 'no', { outcome: 'refused' }), epoch: view.epoch }
     )
     const core = cluster.core({ view })
-    t.match(await cluster.settle(rejection(core.put(putOf(key, create), {}, 1_000))), { code: 'key_exists', outcome: 'refused' })
+    fits(t, await cluster.settle(rejection(core.put(putOf(key, create), {}, 1_000))), { code: 'key_exists', outcome: 'refused' })
     cluster.kill(first)
-    t.match(await cluster.settle(rejection(core.put(putOf(key, create), {}, 1_000))), {
+    fits(t, await cluster.settle(rejection(core.put(putOf(key, create), {}, 1_000))), {
       code: 'key_exists',
       outcome: 'indeterminate'
     })
@@ -172,9 +173,9 @@ t.test('slow put: the check of its host is refused or not delivered → indeterm
       return answer ?? rig.undelivered('overloaded')
     })
     const core = rig.core({ view: ringOf(hosts) })
-    t.match(await rejection(rig.settle(core.put(putOf(key), {}, 1_000))), { code: 'timeout', outcome: 'indeterminate' })
+    fits(t, await rejection(rig.settle(core.put(putOf(key), {}, 1_000))), { code: 'timeout', outcome: 'indeterminate' })
     t.equal(puts.length, 1)
-    t.match(core.figures(), { retries: 0, waiting: 0 })
+    fits(t, core.figures(), { retries: 0, waiting: 0 })
   }
 })
 
@@ -189,7 +190,7 @@ t.test(
     t.equal(rig.requests.length, 1)
     for (const host of hosts) rig.kill(host)
     core.get(key, { replicas: 3 }, 1_000).catch(() => {})
-    t.match(await rejection(rig.settle(put)), { outcome: 'indeterminate' })
-    t.match(core.figures(), { waiting: 0 })
+    fits(t, await rejection(rig.settle(put)), { outcome: 'indeterminate' })
+    fits(t, core.figures(), { waiting: 0 })
   }
 )

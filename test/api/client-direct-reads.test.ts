@@ -6,6 +6,7 @@ import { fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
 import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { recordOf } from '../actors/records.ts'
+import { fits } from '../patterns.ts'
 import { Coordinators, got, ringOf } from './client-coordinators.ts'
 
 const key = keyOfText('b', 'k')
@@ -41,14 +42,14 @@ t.test(
     t.same(kinds(), ['peek', 'peek'])
     t.not(rig.requests[0]!.at, rig.requests[1]!.at)
     t.same(rig.requests.map(({ request }) => (request as unknown as PeekRequest).isDigest).sort(), [false, true])
-    t.match(core.figures(), { direct: 1, hedges: 0, waiting: 0 })
+    fits(t, core.figures(), { direct: 1, hedges: 0, waiting: 0 })
   }
 )
 
 t.test('direct read: the owners do not have the key → no value', async t => {
   const { rig, core } = rigFor(peek => peekedOf(peek, nothing))
   t.equal((await rig.settle(core.get(key, {}, 2_000))).siblings.length, 0)
-  t.match(core.figures(), { direct: 1 })
+  fits(t, core.figures(), { direct: 1 })
 })
 
 t.test('direct read: owners differ → a coordinator is asked, which merges and repairs', async t => {
@@ -85,7 +86,7 @@ t.test('direct read: an owner refuses, since its ring has changed → a coordina
   )
   for (let round = 0; round < 3; round++) t.equal((await rig.settle(core.get(key, {}, 2_000))).kind, 'got')
   t.ok(kinds().includes('get'))
-  t.match(core.figures(), { waiting: 0 })
+  fits(t, core.figures(), { waiting: 0 })
 })
 
 t.test('direct read: an owner is overloaded → a coordinator is asked after the pause that it requested', async t => {
@@ -94,14 +95,14 @@ t.test('direct read: an owner is overloaded → a coordinator is asked after the
   const startedMs = rig.clock.now()
   t.equal((await rig.settle(core.get(key, {}, 2_000))).kind, 'got')
   t.ok(rig.clock.now() - startedMs >= 50)
-  t.match(core.figures(), { waiting: 0 })
+  fits(t, core.figures(), { waiting: 0 })
 })
 
 t.test('direct read: an owner is silent → the third one is asked, without a coordinator', async t => {
   const { rig, core, kinds } = rigFor((peek, host) => (host === 'h2' ? undefined : peekedOf(peek, recordOf(7, 3))))
   for (let round = 0; round < 3; round++) t.equal((await rig.settle(core.get(key, {}, 2_000))).answered, 2)
   t.notOk(kinds().includes('get'))
-  t.match(core.figures(), { direct: 3, waiting: 0 })
+  fits(t, core.figures(), { direct: 3, waiting: 0 })
   t.ok(core.figures().hedges >= 1)
 })
 
@@ -116,7 +117,7 @@ t.test('direct read: an owner’s host is dead → a coordinator is asked at onc
   const { rig, core } = rigFor(peek => peekedOf(peek, recordOf(7, 3)))
   rig.kill('h2')
   for (let round = 0; round < 4; round++) t.equal((await rig.settle(core.get(key, {}, 2_000))).kind, 'got')
-  t.match(core.figures(), { waiting: 0, timeouts: 0 })
+  fits(t, core.figures(), { waiting: 0, timeouts: 0 })
 })
 
 t.test('direct read: an answer arrives three times, and again after the end → it counts once', async t => {
@@ -139,5 +140,5 @@ t.test('direct read: an answer arrives three times, and again after the end → 
   rig.reply(at, peek.replyTo, peekedOf(peek, recordOf(7, 3)))
   rig.flush()
   rig.clock.run(rig.clock.now() + 5)
-  t.match(core.figures(), { waiting: 0, direct: 0 })
+  fits(t, core.figures(), { waiting: 0, direct: 0 })
 })

@@ -7,6 +7,7 @@ import { fault } from '../../model/fault.ts'
 import { keyOfText, lockBucket } from '../../model/key.ts'
 import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 
 const lost = fault('timeout', 'no reply', { outcome: 'indeterminate' })
 const taken = (code: 'key_exists' | 'precondition_failed') => fault(code, 'held', { etag: '"1"', retryAfterMs: 4_000 })
@@ -54,14 +55,14 @@ function scripted() {
 t.test('lock: the replies to a take and a renewal are lost, but both were stored → it is held, without waiting', async t => {
   const { answer, events, clock } = scripted()
   answer(lost)
-  t.match(answer(taken('key_exists')), { mode: 'create' })
+  fits(t, answer(taken('key_exists')), { mode: 'create' })
   answer(got('me', 1))
-  t.match(answer(written(2)), { mode: 'put', ifMatch: etagAt(1) })
+  fits(t, answer(written(2)), { mode: 'put', ifMatch: etagAt(1) })
   t.ok(clock.now() < 100)
-  t.match(answer(lost), { ifMatch: etagAt(2) })
+  fits(t, answer(lost), { ifMatch: etagAt(2) })
   answer(taken('precondition_failed'))
   answer(got('me', 3))
-  t.match(answer(written(4)), { ifMatch: etagAt(3) })
+  fits(t, answer(written(4)), { ifMatch: etagAt(3) })
   t.same(events, ['held'])
 })
 
@@ -116,7 +117,7 @@ t.test('lock: the caller gives up, and the reply to its take is lost → its own
     claim.end()
     answer(lost)
     answer(got(holder, 1))
-    if (holder === 'me') t.match(answer(written(2)), { kind: 'delete', ifMatch: etagAt(1) })
+    if (holder === 'me') fits(t, answer(written(2)), { kind: 'delete', ifMatch: etagAt(1) })
     t.same(events, ['unavailable at 0', 'over'])
   }
 })
@@ -141,11 +142,11 @@ t.test("store.lock: the caller's signal → ends the wait; close → ends waits 
   const store = await testStore()
   const caller = new AbortController()
   const held = await store.lock('a', { ttl: 600, signal: caller.signal })
-  const aborted = t.rejects(store.lock('a', { signal: caller.signal }), { name: 'AbortError' })
+  const aborted = rejectsWith(t, store.lock('a', { signal: caller.signal }), { name: 'AbortError' })
   const waiting = t.rejects(store.lock('a'), Unavailable)
   caller.abort()
   await aborted
-  await t.rejects(store.lock('b', { signal: caller.signal }), { name: 'AbortError' })
+  await rejectsWith(t, store.lock('b', { signal: caller.signal }), { name: 'AbortError' })
   t.notOk(held.signal.aborted)
   await store.close()
   await waiting
@@ -175,6 +176,9 @@ t.test('store.lock: a name or option that is not valid → BadRequest that names
     { signal: {} },
     { wait: 1 }
   ])
-    await t.rejects(store.lock('a', options as never), { code: 'bad_request', message: new RegExp(Object.keys(options)[0]!) })
+    await rejectsWith(t, store.lock('a', options as never), {
+      code: 'bad_request',
+      message: new RegExp(Object.keys(options)[0]!)
+    })
   for (const name of ['', 5]) await t.rejects(store.lock(name as never), BadRequest)
 })

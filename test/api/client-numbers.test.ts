@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits, throwsWith } from '../patterns.ts'
 import { storeRig } from './client-store-rig.ts'
 
 interface Order {
@@ -30,7 +31,7 @@ t.test(
       () => bucket.put('k', visited, { ifMatch: `"${found.etag}"` }),
       () => store.bucket('orders').put('k', [visited], { context: found.context })
     ]) {
-      t.match(await errorOf(write()), { code: 'bad_request', message: /member id is 9223372036854775807.*bigints: true/ })
+      fits(t, await errorOf(write()), { code: 'bad_request', message: /member id is 9223372036854775807.*bigints: true/ })
     }
     t.equal(await raw('k'), stored)
     await run(bucket.update('k', order => ({ ...order!, id: undefined as never, note: 'no id' })))
@@ -50,8 +51,8 @@ t.test('numbers: the bucket is opened with bigints → updates keep every digit'
   t.equal(await raw('k'), '{"ids":[],"total":-18446744073709551616}')
   await run(exact.put('top', (2n ** 64n) as never))
   t.equal(await raw('top'), '18446744073709551616')
-  t.throws(() => store.bucket('orders', { bigints: true, codec: {} as never }), { code: 'bad_request' })
-  t.match(await errorOf(store.bucket('orders').put('k', { id: 1n })), { code: 'bad_request' })
+  throwsWith(t, () => store.bucket('orders', { bigints: true, codec: {} as never }), { code: 'bad_request' })
+  fits(t, await errorOf(store.bucket('orders').put('k', { id: 1n })), { code: 'bad_request' })
   await store.close()
 })
 
@@ -59,10 +60,10 @@ t.test('numbers: a rounded integer in a sibling, or a decimal with too many digi
   const { store, run, errorOf, put, bucket } = orders()
   await put('k')
   await run(bucket.put('k', { id: 1, visits: 1 }))
-  t.match(await errorOf(bucket.update('k', order => order, { merge: values => values.at(-1)! })), { message: /member id/ })
+  fits(t, await errorOf(bucket.update('k', order => order, { merge: values => values.at(-1)! })), { message: /member id/ })
   await run(bucket.update('k', order => order, { merge: () => ({ id: '1' as never, visits: 2 }) }))
   const decimal = orders('[0.12345678901234567890]')
   await decimal.put('k')
-  t.match(await decimal.errorOf(decimal.bucket.update('k', value => value)), { message: /member \[0\] is 0.12345.*getBytes/ })
+  fits(t, await decimal.errorOf(decimal.bucket.update('k', value => value)), { message: /member \[0\] is 0.12345.*getBytes/ })
   await Promise.all([store.close(), decimal.store.close()])
 })

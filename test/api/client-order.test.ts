@@ -3,6 +3,7 @@ import t from 'tap'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { type Key, positionOf } from '../../model/key.ts'
 import { pause } from '../../runtime/time/clock.ts'
+import { fits } from '../patterns.ts'
 import { acceptAll, rejection } from './client-coordinators.ts'
 import { storeRig } from './client-store-rig.ts'
 
@@ -54,7 +55,7 @@ t.test('order: a get merges, its function reads the key, a set follows → the g
   store.resolver<number>('sum', async values => (await bucket.has('k'), values[0]! + values[1]!))
   await bucket.configure({ merge: 'sum' })
   const calls = [bucket.put('k', 1), bucket.put('k', 2), bucket.get('k'), bucket.set('k', 9), bucket.get('k')]
-  t.match(await Promise.all(calls), { 2: { value: 3 }, 4: { value: 9 } })
+  fits(t, await Promise.all(calls), { 2: { value: 3 }, 4: { value: 9 } })
 })
 
 t.test(
@@ -107,20 +108,20 @@ t.test('order: the hosts are silent → waiting calls are refused unsent, after 
   const { store, cluster, run } = storeRig({}, () => undefined)
   const write = () => Promise.all(times(3, () => rejection(store.bucket('b').put('k', 1))))
   const failures = (code: string) => ['indeterminate', 'refused', 'refused'].map(outcome => ({ code, outcome }))
-  t.match(await run(write()), failures('timeout'))
+  fits(t, await run(write()), failures('timeout'))
   t.ok(cluster.clock.now() < 2_100)
   t.equal(cluster.requests.length, 1)
   const closed = write()
   t.equal(store.figures().queued, 2)
   await store.close()
-  t.match(await closed, failures('unavailable'))
+  fits(t, await closed, failures('unavailable'))
 })
 
 t.test('order: the functions of two updates read their own and each other’s keys → neither waits for a timeout', async t => {
   const { store, cluster, run } = storeRig()
   const bucket = store.bucket('b')
   const change = async () => (await bucket.getMany(['x', 'y'])).every(({ ok }) => ok)
-  t.match(await run(Promise.all([bucket.update('x', change), bucket.update('y', change)])), [{ value: true }, { value: true }])
+  fits(t, await run(Promise.all([bucket.update('x', change), bucket.update('y', change)])), [{ value: true }, { value: true }])
   t.ok(cluster.clock.now() < 50)
 })
 
@@ -132,7 +133,7 @@ t.test('order: the function of an update awaits a later call → that passes aft
   const hurried = rejection(bucket.get('k', { timeoutMs: 50 }))
   const request = new AsyncLocalStorage<number>()
   const last = request.run(2, () => bucket.update('k', value => value! * request.getStore()!))
-  t.match(await run(Promise.all([slow, hurried, last])), [{ value: 11, attempts: 2 }, { code: 'timeout' }, { value: 22 }])
+  fits(t, await run(Promise.all([slow, hurried, last])), [{ value: 11, attempts: 2 }, { code: 'timeout' }, { value: 22 }])
   request.disable()
 })
 
@@ -145,14 +146,14 @@ t.test('order: the function of an update leaves writes of its key unawaited → 
     void bucket.touch('k', 60)
     return value! + 1
   })
-  t.match([updated, await bucket.get('k')], [{ attempts: 1 }, { value: 20 }])
+  fits(t, [updated, await bucket.get('k')], [{ attempts: 1 }, { value: 20 }])
 })
 
 t.test('order: the function of an update awaits another update of its key → that passes after the timeout', async t => {
   const { store, run } = storeRig()
   const bucket = store.bucket<number>('b')
   const outer = bucket.update('k', async value => (value ?? (await bucket.update('k', () => 5))!.value) + 1)
-  t.match(await run(outer), { value: 6, attempts: 2 })
+  fits(t, await run(outer), { value: 6, attempts: 2 })
 })
 
 t.test('order: the function of an update sets a key after a clear that does not wait for it → the value stays', async t => {

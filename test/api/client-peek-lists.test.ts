@@ -4,6 +4,7 @@ import type { Peeked, PeekedList } from '../../actors/vnode/peek-protocol.ts'
 import type { Message } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
+import { fits } from '../patterns.ts'
 import { Coordinators, got, ringOf } from './client-coordinators.ts'
 
 const hosts = ['h1', 'h2', 'h3']
@@ -51,7 +52,7 @@ t.test('peek lists: 30 gets in one turn → one message for each owner', async t
   await learnOwners()
   await getAll()
   t.same(takeCounts(), { 'peek-list': 2 })
-  t.match(core.figures(), { waiting: 0 })
+  fits(t, core.figures(), { waiting: 0 })
 })
 
 t.test('peek lists: 100 gets in one turn → several smaller lists, so that owners can start earlier', async t => {

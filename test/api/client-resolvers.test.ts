@@ -5,6 +5,7 @@ import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import type { MergeFailure } from '../../api/client/resolvers.ts'
 import type { VirtualClock } from '../../runtime/time/virtual-clock.ts'
+import { fits, throwsWith } from '../patterns.ts'
 import { storeRig } from './client-store-rig.ts'
 
 type Cart = readonly string[]
@@ -57,11 +58,11 @@ t.test('resolver: the bucket names a function of this program → reads return i
   const carts = store.bucket<Cart>('carts')
   t.equal((await run(carts.get('k')))?.siblings.length, 2, 'before the function is registered')
   store.resolver('cart', union)
-  t.match(await run(carts.get('k')), { value: ['bread', 'milk'], siblings: { length: 1 } })
-  t.match(store.figures(), { merged: 1, mergesFailed: 0 })
+  fits(t, await run(carts.get('k')), { value: ['bread', 'milk'], siblings: { length: 1 } })
+  fits(t, store.figures(), { merged: 1, mergesFailed: 0 })
   t.equal((await run(store.bucket('plain').get('k')))?.siblings.length, 2, 'another bucket')
   await run(carts.put('k', ['tea']))
-  t.match(await run(carts.update('k', cart => [...cart!, 'jam'])), { value: ['bread', 'milk', 'tea', 'jam'] })
+  fits(t, await run(carts.update('k', cart => [...cart!, 'jam'])), { value: ['bread', 'milk', 'tea', 'jam'] })
   await store.close()
 })
 
@@ -84,7 +85,8 @@ t.test(
       t.equal((await run(store.bucket('carts').get('k')))?.siblings.length, 2)
       t.ok(cluster.requests.every(({ request }) => request.kind === 'get'))
     }
-    t.match(
+    fits(
+      t,
       failures.map(({ resolver, bucket, key, error }) => [resolver, bucket, key, error.message]),
       [
         ['cart', 'carts', 'k', 'no idea'],
@@ -98,7 +100,7 @@ t.test(
       ['cart', union, { timeoutMs: 0 }],
       ['cart', union, { retries: 1 }]
     ] as const)
-      t.throws(() => store.resolver(name, merge as never, options as never), { code: 'bad_request' })
+      throwsWith(t, () => store.resolver(name, merge as never, options as never), { code: 'bad_request' })
     await store.close()
   }
 )
@@ -121,9 +123,9 @@ t.test('trial: functions in modules → what they return; one that never ends is
     await run(tried(good!)),
     ['a', 'b'].map(key => ({ key, values: [['bread'], ['milk']], merged: ['bread', 'milk'] }))
   )
-  t.match(await run(tried(random!)), [{ problem: /another value each time/ }, {}])
-  t.match(await run(tried(first!)), [{ merged: ['bread'], problem: /another order/ }, {}])
-  t.match(await run(tried(endless!, 2_000)), [{ problem: /did not end within 2000 ms/ }, {}])
+  fits(t, await run(tried(random!)), [{ problem: /another value each time/ }, {}])
+  fits(t, await run(tried(first!)), [{ merged: ['bread'], problem: /another order/ }, {}])
+  fits(t, await run(tried(endless!, 2_000)), [{ problem: /did not end within 2000 ms/ }, {}])
   t.ok(cluster.requests.every(({ request }) => request.kind === 'get'))
   await store.close()
 })

@@ -4,6 +4,7 @@ import type { StoreCore } from '../../api/client/store-core.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
 import { withHostChanges } from '../actors/host-views.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { acceptAll, Coordinators, got, putOf, rejection, ringOf, written } from './client-coordinators.ts'
 
 const hosts = ['a', 'b', 'c']
@@ -102,7 +103,7 @@ t.test(
     cluster.kill(owners[0]!)
     const second = core.put(putOf(key, { mode: 'create' }), {}, 300)
     const read = core.get(key, {}, 300)
-    t.match(await cluster.settle(first), { code: 'timeout', outcome: 'indeterminate' })
+    fits(t, await cluster.settle(first), { code: 'timeout', outcome: 'indeterminate' })
     await cluster.settle(second)
     await cluster.settle(read)
     t.same(
@@ -170,7 +171,7 @@ t.test('store core: all hosts down → the request waits for a new ring', async 
 t.test('store core: no ring yet → requests are refused, and ready() resolves once there is one', async t => {
   const cluster = new Coordinators(hosts, acceptAll)
   const core = cluster.core()
-  t.match(await rejection(core.get(key, {}, 1_000)), { code: 'unavailable' })
+  fits(t, await rejection(core.get(key, {}, 1_000)), { code: 'unavailable' })
   const ready = core.ready()
   core.setView(view)
   await ready
@@ -190,7 +191,7 @@ t.test('I30: a set, a touch or a new form of ttl, while one host is of the relea
   const core = cluster.core({ view: viewWith(9) })
   const puts = [{ mode: 'set' }, { mode: 'touch' }, { ttlSeconds: 0.5 }, { ttlSeconds: keepTtl }] as const
   for (const put of puts)
-    await t.rejects(core.put(putOf(key, put), {}, 1_000), { outcome: 'refused', message: /upgrade all hosts/ })
+    await rejectsWith(t, core.put(putOf(key, put), {}, 1_000), { outcome: 'refused', message: /upgrade all hosts/ })
   await cluster.settle(core.put(putOf(key, { ttlSeconds: 5 }), {}, 1_000))
   t.equal(cluster.requests.length, 1)
   core.setView(viewWith(10))

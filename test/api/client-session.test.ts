@@ -5,6 +5,7 @@ import { EventQueue } from '../../api/client/event-queue.ts'
 import { SessionMemory } from '../../api/client/session-memory.ts'
 import { emptyContext, withCounter } from '../../model/causal-context.ts'
 import { keyOfText } from '../../model/key.ts'
+import { fits, rejectsWith, throwsWith } from '../patterns.ts'
 import { OneReplica } from './client-one-replica.ts'
 import { storeRig, view } from './client-store-rig.ts'
 
@@ -44,7 +45,8 @@ t.test('session: a read lacks the session’s own write → repeated with more o
   stale = 2
   cluster.requests.length = 0
   t.equal((await run(bucket.get('k', { r: 1 })))?.value, 1)
-  t.match(
+  fits(
+    t,
     cluster.requests.map(each => each.request.options),
     [{ replicas: 1 }, { receipt: true }, { level: 'all', receipt: true }]
   )
@@ -75,10 +77,10 @@ t.test(
     t.equal(await run(bucket.get('never')), undefined)
     t.equal(cluster.requests.length, 2)
     const continued = store.session({ token: session.token })
-    t.match(await errorOf(continued.bucket('b').get('b')), { code: 'quorum_unavailable' }, 'the token does not list the key')
+    fits(t, await errorOf(continued.bucket('b').get('b')), { code: 'quorum_unavailable' }, 'the token does not list the key')
     strength = 'strong'
     t.equal((await run(continued.bucket('b').get('b')))?.value, 1)
-    for (const token of ['', 'alice', 7]) t.throws(() => store.session({ token: token as string }), { code: 'bad_request' })
+    for (const token of ['', 'alice', 7]) throwsWith(t, () => store.session({ token: token as string }), { code: 'bad_request' })
     await store.close()
   }
 )
@@ -108,7 +110,7 @@ t.test('batch: some operations fail → one outcome for each, in order, and the 
       { op: 'steal', key: 'a' } as never
     ])
   )
-  t.match(outcomes, [
+  fits(t, outcomes, [
     { op: 'put', ok: true, stored: { context: String } },
     { op: 'create', ok: true },
     { op: 'put', ok: false, error: { code: 'bad_request' } },
@@ -137,7 +139,7 @@ t.test('getMany: 300 keys, one of them wrong → one message to each host, and o
     outcomes.slice(0, 300).map(each => each.ok && [each.key, each.found?.value]),
     keys.map((key, index) => [key, index])
   )
-  t.match(outcomes.slice(300), [
+  fits(t, outcomes.slice(300), [
     { key: 'nothing', ok: true, found: undefined },
     { key: '', ok: false, error: { code: 'bad_request' } }
   ])
@@ -161,11 +163,11 @@ t.test('keys: two pages → all keys in order, as bytes if they are not text', a
   const keys: unknown[] = []
   for await (const key of store.bucket('b').keys({ prefix: 'p', pageSize: 2 })) keys.push(key)
   t.strictSame(keys, ['a', 'b', Uint8Array.of(255)])
-  t.match(asked, [
+  fits(t, asked, [
     { name: 'keys', bucket: 'b', prefix: 'p', limit: 2, strict: true },
     { name: 'keys', bucket: 'b', cursor: 'next' }
   ])
-  t.throws(() => store.bucket('b').keys({ pageSize: 0 }), { code: 'bad_request' })
+  throwsWith(t, () => store.bucket('b').keys({ pageSize: 0 }), { code: 'bad_request' })
   await store.close()
 })
 
@@ -187,7 +189,8 @@ t.test('event queue: events in order → it ends when the loop is left, when it 
   const lagging = new EventQueue<number>(2, () => void (ends += 1))
   for (const event of [1, 2, 3]) lagging.push(event)
   const got: number[] = []
-  await t.rejects(
+  await rejectsWith(
+    t,
     (async () => {
       for await (const event of lagging) got.push(event)
     })(),

@@ -6,6 +6,7 @@ import { ClusterConnection } from '../../api/client/cluster-connection.ts'
 import { natsServerFor } from '../bus/nats-fixture.ts'
 import { unsteadyFront } from '../bus/unsteady-front.ts'
 import { until } from '../runtime/until.ts'
+import { rejectsWith } from '../patterns.ts'
 import { natsRig } from './nats-rig.ts'
 
 /** It takes two seconds on an idle machine. Without a probe, the client would notice after 15 s of unanswered pings. */
@@ -44,7 +45,7 @@ t.test('client: a server is silent at first → it connects once that answers; a
   const once = await unsteadyFront(t, rig.server.ports.client, [silent])
   const always = await unsteadyFront(t, 1, [silent, silent, silent, silent])
   const connects = async (): Promise<void> => (await connect({ servers: once, connectTimeoutMs: 60_000 })).close()
-  const fails = t.rejects(connect({ servers: always, connectTimeoutMs: 8_000 }), {
+  const fails = rejectsWith(t, connect({ servers: always, connectTimeoutMs: 8_000 }), {
     code: 'unavailable',
     message: /^no server answers at .*: timeout$/
   })
@@ -55,6 +56,6 @@ t.test('client: a server does not serve yet → connect fails at once, but waits
   const rig = await natsRig(t)
   const drops = Array.from({ length: 9 }, () => (socket: Socket) => void socket.destroy())
   const servers = await unsteadyFront(t, rig.server.ports.client, drops)
-  await t.rejects(connect({ servers }), { code: 'unavailable' })
+  await rejectsWith(t, connect({ servers }), { code: 'unavailable' })
   await t.resolves(connect({ servers, connectTimeoutMs: 60_000 }).then(store => store.close()))
 })

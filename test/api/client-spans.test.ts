@@ -3,6 +3,7 @@ import t from 'tap'
 import { beginClientSpan } from '../../api/client/client-spans.ts'
 import { keyOfText } from '../../model/key.ts'
 import { fault } from '../../model/fault.ts'
+import { fits } from '../patterns.ts'
 import { acceptAll, Coordinators, putOf, rejection, ringOf } from './client-coordinators.ts'
 
 const hosts = ['a', 'b', 'c']
@@ -45,8 +46,8 @@ t.test('client spans: the program has an SDK → a span for each request, whose 
   await cluster.settle(core.put(putOf(key), {}, 500, above))
   await cluster.settle(core.get(key, {}, 500))
   cluster.answer = () => ({ kind: 'refused', fault: fault('storage_full', 'full'), epoch: view.epoch })
-  t.match(await cluster.settle(rejection(core.put(putOf(key), {}, 500))), { code: 'storage_full' })
-  t.match(spans, [
+  fits(t, await cluster.settle(rejection(core.put(putOf(key), {}, 500))), { code: 'storage_full' })
+  fits(t, spans, [
     {
       name: 'put users',
       parent: 'b7ad6b7169203331',

@@ -4,6 +4,7 @@ import * as errors from '../../api/client/errors.ts'
 import { type Address, refTo } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { fits } from '../patterns.ts'
 import { actorNameOf, acceptAll, Coordinators, got, putOf, rejection, ringOf, written } from './client-coordinators.ts'
 
 const hosts = ['a', 'b', 'c']
@@ -26,7 +27,7 @@ t.test(
     t.ok(owners.includes(seen!.at))
     t.equal(actorNameOf(seen!.envelope), 'coordinator')
     t.ok(seen!.envelope.budgetMs > 0 && seen!.envelope.budgetMs <= 500)
-    t.match(seen!.request, {
+    fits(t, seen!.request, {
       kind: 'put',
       key,
       hops: 0,
@@ -62,10 +63,10 @@ t.test('store core: no coordinator answers a put → Timeout at its deadline, in
   const error = await cluster.settle(rejection(core.put(putOf(key), {}, 300)))
   const tookMs = cluster.clock.now() - before
   t.ok(error instanceof errors.Timeout)
-  t.match(error, { code: 'timeout', outcome: 'indeterminate' })
+  fits(t, error, { code: 'timeout', outcome: 'indeterminate' })
   t.ok(tookMs >= 300 && tookMs < 330, `it took ${tookMs} ms`)
   t.equal(cluster.requests.length, 1)
-  t.match(core.figures(), { waiting: 0, timeouts: 1, retries: 0 })
+  fits(t, core.figures(), { waiting: 0, timeouts: 1, retries: 0 })
   await core.close()
 })
 
@@ -91,7 +92,7 @@ t.test('store core: a put is refused as overloaded → retried twice with pauses
   const core = cluster.core({ view })
   const error = await cluster.settle(rejection(core.put(putOf(key), {}, 1_000)))
   t.ok(error instanceof errors.Overloaded)
-  t.match(error, { limit: 5, size: 6, outcome: 'refused' })
+  fits(t, error, { limit: 5, size: 6, outcome: 'refused' })
   t.equal(cluster.requests.length, 3)
   t.ok(cluster.requests[1]!.nowMs - cluster.requests[0]!.nowMs >= 8)
   await core.close()
@@ -124,7 +125,7 @@ t.test('store core: a put is returned undelivered → sent again; refused as ind
     epoch: view.epoch
   }))
   const core = cluster.core({ view })
-  t.match(await cluster.settle(rejection(core.put(putOf(key), {}, 1_000))), { code: 'overloaded', outcome: 'indeterminate' })
+  fits(t, await cluster.settle(rejection(core.put(putOf(key), {}, 1_000))), { code: 'overloaded', outcome: 'indeterminate' })
   t.equal(cluster.requests.length, 1)
   await core.close()
 })
@@ -140,7 +141,7 @@ t.test('store core: an owner’s disk is full → the put goes to another owner;
 
   const all = new Coordinators(hosts, () => full)
   const other = all.core({ view })
-  t.match(await all.settle(rejection(other.put(putOf(key), {}, 1_000))), { code: 'storage_full', outcome: 'refused' })
+  fits(t, await all.settle(rejection(other.put(putOf(key), {}, 1_000))), { code: 'storage_full', outcome: 'refused' })
   t.equal(new Set(all.requests.map(each => each.at)).size, 3)
   await other.close()
 })
@@ -157,7 +158,7 @@ t.test('store core: two of three owners have no ring yet → after one refusal e
 t.test('store core: a put expires before it is handled → timeout, refused', async t => {
   const cluster = new Coordinators(hosts, () => cluster.undelivered('expired'))
   const core = cluster.core({ view })
-  t.match(await cluster.settle(rejection(core.put(putOf(key), {}, 1_000))), { code: 'timeout', outcome: 'refused' })
+  fits(t, await cluster.settle(rejection(core.put(putOf(key), {}, 1_000))), { code: 'timeout', outcome: 'refused' })
   await core.close()
 })
 
@@ -165,7 +166,7 @@ t.test('store core: puts are always undelivered, timeout of a minute → given u
   const cluster = new Coordinators(hosts, () => cluster.undelivered('no-such-actor'))
   const core = cluster.core({ view })
   const error = await cluster.settle(rejection(core.put(putOf(key), {}, 60_000)))
-  t.match(error, { code: 'unavailable', outcome: 'refused' })
+  fits(t, error, { code: 'unavailable', outcome: 'refused' })
   t.equal(cluster.requests.length, 5)
   t.ok(cluster.clock.now() < 1_000)
   await core.close()
@@ -188,7 +189,7 @@ t.test('store core: a coordinator refuses with a fault → rejected with its cla
     const error = await cluster.settle(rejection(core.delete({ key, context: undefined, ifMatch: '' }, {}, 1_000)))
     t.ok(error instanceof of, code)
     t.equal(error.name, of.name)
-    t.match(error, { code, needed: 2, answered: 1, outcome: 'indeterminate', message: 'why' })
+    fits(t, error, { code, needed: 2, answered: 1, outcome: 'indeterminate', message: 'why' })
     await core.close()
   }
 })
@@ -199,7 +200,7 @@ t.test('store core: 10 requests in flight, the limit → one more is refused wit
   const ten = Array.from({ length: 10 }, () => core.get(key, {}, 1_000))
   const error = await cluster.settle(rejection(core.put(putOf(key), {}, 1_000)))
   t.ok(error instanceof errors.Overloaded)
-  t.match(error, { limit: 10, size: 10, outcome: 'refused' })
+  fits(t, error, { limit: 10, size: 10, outcome: 'refused' })
   await cluster.settle(Promise.all(ten))
   await cluster.settle(core.get(key, {}, 1_000))
   await core.close()
@@ -230,7 +231,7 @@ t.test('store core: ask → one reply from any actor; listen → all messages to
   const cluster = new Coordinators(hosts, () => ({ kind: 'described', name: 'a' }) as never)
   const core = cluster.core({ view })
   const to = refTo('a.data-0.host' as Address) as never
-  t.match(await cluster.settle(core.ask(to, { kind: 'describe' }, 1_000)), { kind: 'described', name: 'a' })
+  fits(t, await cluster.settle(core.ask(to, { kind: 'describe' }, 1_000)), { kind: 'described', name: 'a' })
   const received: string[] = []
   const ref = core.listen(message => void received.push(message.kind))
   const sendTwo = () => {
@@ -245,10 +246,10 @@ t.test('store core: ask → one reply from any actor; listen → all messages to
   sendTwo()
   t.equal(received.length, 2)
   cluster.kill('a')
-  t.match(await cluster.settle(rejection(core.ask(to, { kind: 'describe' }, 1_000))), { code: 'unavailable' })
+  fits(t, await cluster.settle(rejection(core.ask(to, { kind: 'describe' }, 1_000))), { code: 'unavailable' })
   cluster.answer = () => ({ kind: 'refused', fault: fault('forbidden', 'no'), epoch: '' })
   cluster.start('a')
-  t.match(await cluster.settle(rejection(core.ask(to, { kind: 'describe' }, 1_000))), { code: 'forbidden' })
+  fits(t, await cluster.settle(rejection(core.ask(to, { kind: 'describe' }, 1_000))), { code: 'forbidden' })
   await core.close()
 })
 
@@ -258,9 +259,9 @@ t.test('store core: closed with requests in flight → they are rejected, and no
   const put = rejection(core.put(putOf(key), {}, 1_000))
   const get = rejection(core.get(key, {}, 1_000))
   await core.close()
-  t.match(await put, { code: 'unavailable', outcome: 'indeterminate' })
-  t.match(await get, { code: 'unavailable', outcome: undefined })
-  t.match(await rejection(core.get(key, {}, 1_000)), { code: 'unavailable' })
+  fits(t, await put, { code: 'unavailable', outcome: 'indeterminate' })
+  fits(t, await get, { code: 'unavailable', outcome: undefined })
+  fits(t, await rejection(core.get(key, {}, 1_000)), { code: 'unavailable' })
   cluster.clock.advance(5_000)
   t.equal(cluster.clock.waiting, 0)
 })

@@ -1,6 +1,7 @@
 import t from 'tap'
 import * as errors from '../../api/client/errors.ts'
 import fc from '../properties.ts'
+import { fits, including, rejectsWith, throwsWith } from '../patterns.ts'
 import { storeRig } from './client-store-rig.ts'
 
 t.test('store: values of every kind, put and read → unchanged', async t => {
@@ -85,10 +86,10 @@ t.test('store: values without JSON, invalid keys and bucket names → refused be
   for (const key of ['', new Uint8Array(0), '\ud800', 7 as never, undefined as never]) {
     t.ok((await errorOf(bucket.get(key))) instanceof errors.BadRequest)
   }
-  t.match(await errorOf(bucket.get('x'.repeat(513))), { code: 'too_large', limit: 512, size: 513 })
+  fits(t, await errorOf(bucket.get('x'.repeat(513))), { code: 'too_large', limit: 512, size: 513 })
   for (const name of ['', 'a b', 'a.b', '../x', 'x'.repeat(65), 7 as never])
-    t.throws(() => store.bucket(name), { code: 'bad_request' })
-  await t.rejects(store.admin('cluster', {}, 0), { code: 'bad_request', message: /timeoutMs/ })
+    throwsWith(t, () => store.bucket(name), { code: 'bad_request' })
+  await rejectsWith(t, store.admin('cluster', {}, 0), { code: 'bad_request', message: /timeoutMs/ })
   t.equal(cluster.requests.length, 0)
   await store.close()
 })
@@ -120,7 +121,7 @@ t.test('store: a pair over the limit → refused before it is sent, with the fig
   const bucket = store.bucket('b')
   const error = await errorOf(bucket.put('key', new Uint8Array(10_238)))
   t.ok(error instanceof errors.TooLarge)
-  t.match(error, { limit: 10_240, size: 10_241, outcome: 'refused' })
+  fits(t, error, { limit: 10_240, size: 10_241, outcome: 'refused' })
   t.equal(cluster.requests.length, 0)
   await run(bucket.put('key', new Uint8Array(10_237)))
   await store.close()
@@ -143,13 +144,13 @@ t.test('store: options → passed on to the coordinator; a wrong one → refused
     })
   )
   const put = cluster.requests.at(-1)!
-  t.match(put.request, {
+  fits(t, put.request, {
     ttlSeconds: 60,
     options: { replicas: 2, primaries: 1, durable: 1, level: 'all', durability: 'committed', sloppy: false, receipt: true }
   })
   t.ok(put.envelope.budgetMs <= 700 && put.envelope.budgetMs > 600)
   await run(bucket.get('k', { r: 3, pr: 2, consistency: 'one' }))
-  t.match(cluster.requests.at(-1)!.request, { options: { replicas: 3, primaries: 2, level: 'one' } })
+  fits(t, cluster.requests.at(-1)!.request, { options: { replicas: 3, primaries: 2, level: 'one' } })
   const { length } = cluster.requests
   for (const [name, options] of Object.entries({
     w: { w: 0 },
@@ -168,7 +169,7 @@ t.test('store: options → passed on to the coordinator; a wrong one → refused
   })) {
     const error = await errorOf(bucket.put('k', 1, options as never))
     t.equal(error.code, 'bad_request', name)
-    t.match(error.message, name)
+    fits(t, error.message, including(name))
   }
   t.match(
     (await errorOf(bucket.get('k', { w: 2 } as never))).message,
@@ -190,7 +191,7 @@ t.test('store: writes without a context → siblings, newest first, until a writ
     ['two', 'one']
   )
   const stored = await run(bucket.put('k', 'both', { context: found?.context, receipt: true }))
-  t.match(stored, { consistency: 'strong', answered: 1, receipt: { coordinator: 'a' } })
+  fits(t, stored, { consistency: 'strong', answered: 1, receipt: { coordinator: 'a' } })
   t.same(
     (await run(bucket.get('k')))?.siblings.map(each => each.value),
     ['both']
@@ -211,11 +212,11 @@ t.test('store: create, ifMatch and delete → refused if their condition does no
   await run(bucket.put('k', 3, { ifMatch: etag, context }))
   t.ok((await errorOf(bucket.put('k', 4, { ifMatch: etag, context }))) instanceof errors.PreconditionFailed)
   t.ok((await errorOf(bucket.delete('k', { ifMatch: etag }))) instanceof errors.PreconditionFailed)
-  t.match(await errorOf(bucket.create('k', 4, { ifMatch: etag })), { code: 'bad_request' })
+  fits(t, await errorOf(bucket.create('k', 4, { ifMatch: etag })), { code: 'bad_request' })
   await run(bucket.delete('k'))
   t.equal(await run(bucket.get('k')), undefined)
   await run(bucket.create('k', 5))
-  t.match(await run(bucket.get('k')), { value: 5, siblings: { length: 1 } })
+  fits(t, await run(bucket.get('k')), { value: 5, siblings: { length: 1 } })
   await store.close()
 })
 
@@ -234,8 +235,8 @@ t.test('store: bytes with a content type → JSON and text are decoded, other ty
   t.strictSame((await run(bucket.get('broken')))?.value, Uint8Array.from(Buffer.from('{"a"')))
   await run(bucket.put('value', [1]))
   t.strictSame(Buffer.from((await run(bucket.getBytes('value')))!.value).toString(), '[1]')
-  t.match(await errorOf(bucket.putBytes('x', text, { contentType: 'a\r\nb' })), { code: 'bad_request' })
-  t.match(await errorOf(bucket.putBytes('x', 'text' as never)), { code: 'bad_request' })
+  fits(t, await errorOf(bucket.putBytes('x', text, { contentType: 'a\r\nb' })), { code: 'bad_request' })
+  fits(t, await errorOf(bucket.putBytes('x', 'text' as never)), { code: 'bad_request' })
   await store.close()
 })
 
@@ -273,14 +274,14 @@ t.test('batch: options beside the key, or for the whole batch → they take effe
   )
   const refused = (message: RegExp) => ({ ok: false, error: { code: 'bad_request', message } })
   const failures = [{ error: { code: 'precondition_failed' } }, refused(/ifMatch/), refused(/"value"/), refused(/ttl differs/)]
-  t.match(outcomes, [{ ok: true }, { ok: true }, { ok: true }, ...failures])
+  fits(t, outcomes, [{ ok: true }, { ok: true }, { ok: true }, ...failures])
   const ttls = cluster.requests.flatMap(({ request }) =>
     request.kind === 'put' ? [[request.key.slice(2), request.ttlSeconds]] : []
   )
   t.same(Object.fromEntries(ttls), { guarded: 0, own: 5, shared: 500 })
-  t.match(await run(bucket.get('guarded')), { value: 'first', siblings: { length: 1 } })
-  t.match(await errorOf(bucket.batch({ op: 'get', key: 'k' } as never)), { message: /not an array/ })
-  t.match(await errorOf(bucket.batch([], { ifMatch: '1f' } as never)), { message: /"ifMatch" is unknown/ })
+  fits(t, await run(bucket.get('guarded')), { value: 'first', siblings: { length: 1 } })
+  fits(t, await errorOf(bucket.batch({ op: 'get', key: 'k' } as never)), { message: /not an array/ })
+  fits(t, await errorOf(bucket.batch([], { ifMatch: '1f' } as never)), { message: /"ifMatch" is unknown/ })
   await store.close()
 })
 
@@ -321,12 +322,12 @@ t.test('entries: a listed key has no value any more → it is left out, and the 
     { key: 'a', ...(await run(bucket.get('a'))) },
     { key: 'b', ...(await run(bucket.get('b'))) }
   ])
-  t.match(asked, { length: 2, 0: { prefix: 'p', from: 'f', to: 't', limit: 2 } })
+  fits(t, asked, { length: 2, 0: { prefix: 'p', from: 'f', to: 't', limit: 2 } })
   t.same(await all(bucket.entries({ limit: 0 })), [])
   t.same(await all(bucket.keys({ limit: 3 })), ['a', 'gone', 'b'])
   t.equal((await all(bucket.entries())).length, 4)
   for (const wrong of [{ limit: -1 }, { limit: 1.5 }, { keysAs: 'hex' }, { values: true }, { prefix: 7 }])
-    t.throws(() => bucket.entries(wrong as never), { code: 'bad_request' })
+    throwsWith(t, () => bucket.entries(wrong as never), { code: 'bad_request' })
   await store.close()
 })
 
@@ -336,8 +337,8 @@ t.test('listings: a key that is not UTF-8 → never comes typed as a string; byt
   const bytes = [Uint8Array.of(97), Uint8Array.of(255)]
   for (const key of bytes) await run(bucket.put(key, 1))
   const refusal = { code: 'bad_request', message: /ff \(in hex\) is not UTF-8/ }
-  await t.rejects(all(bucket.entries() satisfies AsyncIterable<{ key: string }>), refusal)
-  await t.rejects(all(bucket.keys({ keysAs: 'text' }) satisfies AsyncIterable<string>), refusal)
+  await rejectsWith(t, all(bucket.entries() satisfies AsyncIterable<{ key: string }>), refusal)
+  await rejectsWith(t, all(bucket.keys({ keysAs: 'text' }) satisfies AsyncIterable<string>), refusal)
   t.strictSame(await all(bucket.keys({ keysAs: 'bytes' }) satisfies AsyncIterable<Uint8Array>), bytes)
   t.strictSame(
     (await all(bucket.entries({ keysAs: 'bytes' }))).map(({ key }): Uint8Array => key),
@@ -357,7 +358,7 @@ t.test('configure: NaN, which JSON would turn into a reset → refused unsent; n
   const bucket = store.bucket('b')
   t.strictSame(await bucket.configure({ type: 'counter', ttl: null }), { n: 3 })
   t.equal((await bucket.properties()).n satisfies number, 3)
-  await t.rejects(bucket.configure({ ttl: Number.NaN }), { code: 'bad_request', message: /ttl is NaN/ })
+  await rejectsWith(t, bucket.configure({ ttl: Number.NaN }), { code: 'bad_request', message: /ttl is NaN/ })
   t.same(asked, [
     ['bucket-set', { bucket: 'b', properties: { type: 'counter', ttl: null } }],
     ['bucket-get', { bucket: 'b' }]

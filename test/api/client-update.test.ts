@@ -7,20 +7,21 @@ import { fault } from '../../model/fault.ts'
 import { resolveLastWriteWins } from '../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 import { OneReplica } from './client-one-replica.ts'
 import { storeRig, view } from './client-store-rig.ts'
 
 t.test('update: a missing key → undefined is passed; undefined is returned → nothing is written', async t => {
   const { store, cluster, run } = storeRig()
   const bucket = store.bucket<{ count: number }>('b')
-  t.match(await run(bucket.update('k', value => ({ count: (value?.count ?? 0) + 1 }))), { value: { count: 1 }, attempts: 1 })
+  fits(t, await run(bucket.update('k', value => ({ count: (value?.count ?? 0) + 1 }))), { value: { count: 1 }, attempts: 1 })
   await run(bucket.update('k', async value => ({ count: value!.count + 1 })))
   t.equal((await run(bucket.get('k')))?.value.count, 2)
   const { length } = cluster.requests
   t.equal(await run(bucket.update('k', () => undefined)), undefined)
   t.equal(cluster.requests.length, length + 1)
   await run(bucket.delete('k'))
-  t.match(await run(bucket.update('k', value => ({ count: (value?.count ?? 0) + 10 }))), { value: { count: 10 } })
+  fits(t, await run(bucket.update('k', value => ({ count: (value?.count ?? 0) + 10 }))), { value: { count: 10 } })
   t.equal((await run(bucket.get('k')))?.siblings.length, 1)
   await store.close()
 })
@@ -46,7 +47,7 @@ t.test('update: another client writes in between → it starts over, up to the n
       return value! + 1
     })
   )
-  t.match(result, { value: 202, attempts: 3 })
+  fits(t, result, { value: 202, attempts: 3 })
   const error = await errorOf(
     bucket.update(
       'k',
@@ -58,7 +59,7 @@ t.test('update: another client writes in between → it starts over, up to the n
     )
   )
   t.ok(error instanceof errors.PreconditionFailed)
-  t.match(await errorOf(bucket.update('k', value => value, { attempts: 0 })), { code: 'bad_request' })
+  fits(t, await errorOf(bucket.update('k', value => value, { attempts: 0 })), { code: 'bad_request' })
   await store.close()
 })
 
@@ -70,14 +71,14 @@ t.test('update: the key has siblings → merged by `merge`; refused without it, 
   let calls = 0
   const error = await errorOf(bucket.update('k', value => [...value!, ++calls]))
   t.ok(error instanceof errors.TooManySiblings)
-  t.match(error, { limit: 1, size: 2, outcome: 'refused', message: 'merge' })
+  fits(t, error, { limit: 1, size: 2, outcome: 'refused', message: 'merge' })
   t.equal(calls, 0)
   t.same(
     (await run(bucket.get('k')))?.siblings.map(each => each.value),
     [[2], [1]]
   )
   await run(bucket.update('k', value => [...value!, 3], { merge: values => values.flat() }))
-  t.match(await run(bucket.get('k')), { value: [2, 1, 3], siblings: { length: 1 } })
+  fits(t, await run(bucket.get('k')), { value: [2, 1, 3], siblings: { length: 1 } })
   await run(bucket.update('k', value => [...value!, 4]))
   t.same((await run(bucket.get('k')))?.value, [2, 1, 3, 4])
   await store.close()
@@ -88,8 +89,8 @@ t.test('update: equal siblings → refused like others, since they may be two in
   const bucket = store.bucket<number>('b')
   await run(bucket.put('k', 6))
   await run(bucket.put('k', 6))
-  t.match(await errorOf(bucket.update('k', count => count! + 1)), { code: 'too_many_siblings', size: 2 })
-  t.match(await run(bucket.update('k', count => count! + 1, { merge: values => values[0]! })), { value: 7 })
+  fits(t, await errorOf(bucket.update('k', count => count! + 1)), { code: 'too_many_siblings', size: 2 })
+  fits(t, await run(bucket.update('k', count => count! + 1, { merge: values => values[0]! })), { value: 7 })
   await store.close()
 })
 
@@ -99,8 +100,8 @@ t.test('update: a tombstone beside one value → updated without `merge`', async
   const { context } = await run(bucket.put('k', 1))
   await run(bucket.put('k', 20))
   await run(bucket.delete('k', { context }))
-  t.match(await run(bucket.update('k', value => value! + 1)), { value: 21, attempts: 1 })
-  t.match(await run(bucket.get('k')), { value: 21, siblings: { length: 1 } })
+  fits(t, await run(bucket.update('k', value => value! + 1)), { value: 21, attempts: 1 })
+  fits(t, await run(bucket.get('k')), { value: 21, siblings: { length: 1 } })
   await store.close()
 })
 
@@ -137,7 +138,7 @@ t.test('update: the write is indeterminate, with any code → not repeated', asy
     const bucket = store.bucket<number>('b')
     let calls = 0
     const error = await errorOf(bucket.update('k', () => ++calls))
-    t.match(error, { code, outcome: 'indeterminate' })
+    fits(t, error, { code, outcome: 'indeterminate' })
     t.equal(calls, 1)
     t.equal((await run(bucket.get('k')))?.value, 1)
     await store.close()

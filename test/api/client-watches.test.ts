@@ -5,6 +5,7 @@ import type { WatchGap } from '../../api/client/watch.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { natsServerFor, ownPorts } from '../bus/nats-fixture.ts'
 import { until } from '../runtime/until.ts'
+import { fits } from '../patterns.ts'
 import { natsRig, type NatsRig } from './nats-rig.ts'
 
 interface WatchRig {
@@ -83,7 +84,7 @@ t.test('watch: the only nats-server restarts → a gap that covers its absence, 
   const backMs = Date.now()
   await own.restart()
   await until('a gap is reported', () => gaps.length > 0)
-  t.match(gaps, [{ bucket: 'pens', why: 'connection-lost', hosts: [] }])
+  fits(t, gaps, [{ bucket: 'pens', why: 'connection-lost', hosts: [] }])
   t.ok(isCovered(gaps, endedMs, backMs), JSON.stringify(gaps))
   await untilEvents()
   t.equal(gaps.length, 1)
@@ -99,10 +100,10 @@ t.test(
     t.teardown(() => process.kill(pid!, 'SIGCONT'))
     await write(3)
     await until('a gap is reported', () => gaps.length > 0)
-    t.match(gaps, [{ bucket: 'pens', why: 'server-silent' }])
+    fits(t, gaps, [{ bucket: 'pens', why: 'server-silent' }])
     t.ok(isCovered(gaps, stoppedMs, stoppedMs + 1), JSON.stringify(gaps))
     await untilEvents()
-    t.match(await connection.ring(5_000), { cluster: 'carillon' }, 'requests go to the new server, too')
+    fits(t, await connection.ring(5_000), { cluster: 'carillon' }, 'requests go to the new server, too')
   }
 )
 
@@ -160,7 +161,7 @@ t.test('watch: another host’s nats-server restarts → a gap that names the ho
   await writeOn('the client had time to learn the host’s name', 1, 150)
   await rig.server.restart()
   await until('a gap is reported', () => gaps.length > 0)
-  t.match(gaps, [{ bucket: 'pens', hosts: ['a'] }])
+  fits(t, gaps, [{ bucket: 'pens', hosts: ['a'] }])
 })
 
 t.test('watch: another host stops answering → one gap that names it', async t => {
@@ -173,7 +174,7 @@ t.test('watch: another host stops answering → one gap that names it', async t 
   } finally {
     process.kill(pid!, 'SIGCONT')
   }
-  t.match(gaps, [{ bucket: 'pens', why: 'host-silent', hosts: ['a'] }])
+  fits(t, gaps, [{ bucket: 'pens', why: 'host-silent', hosts: ['a'] }])
 })
 
 t.test('watch: a reader that lags too far behind → overloaded', async t => {

@@ -2,6 +2,7 @@ import t from 'tap'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
 import { clusterHealthOf } from '../../ops/cluster/cluster-health.ts'
 import { withHostChanges } from '../actors/host-views.ts'
+import { fits } from '../patterns.ts'
 import { ringOfHosts } from './small-store.ts'
 
 const ringWith = (changes: Readonly<Record<string, Partial<HostView>>>): RingView =>
@@ -18,12 +19,12 @@ t.test('health: one host down, joining, leaving or unready → unhealthy, and th
   t.same(codesOf(ringWith({ b: { state: 'down' } })), ['host_away b'])
   t.same(codesOf(ringWith({ d: { state: 'suspect' } })), ['host_away d'])
   t.same(codesOf(ringWith({ c: { state: 'leaving' } })), ['host_moving c'])
-  t.match(clusterHealthOf(ringWith({ c: { state: 'joining', isWaiting: true } })), {
+  fits(t, clusterHealthOf(ringWith({ c: { state: 'joining', isWaiting: true } })), {
     healthy: false,
     reasons: [{ detail: 'c is waiting for a plan that lets it join' }]
   })
   const unready = new Map([['a', 'gets are not answered']])
-  t.match(clusterHealthOf(ringWith({}), unready), {
+  fits(t, clusterHealthOf(ringWith({}), unready), {
     healthy: false,
     reasons: [{ code: 'host_unready', host: 'a', detail: 'a: gets are not answered' }]
   })
@@ -33,7 +34,7 @@ t.test('health: one host down, joining, leaving or unready → unhealthy, and th
 t.test('health: N=3, two of four hosts down → the first reason is the number of partitions without a quorum', async t => {
   const { healthy, reasons } = clusterHealthOf(ringWith({ a: { state: 'down' }, b: { state: 'down' } }))
   t.equal(healthy, false)
-  t.match(reasons[0], { code: 'no_quorum', host: null, detail: '8 of 16 partitions have no quorum' })
+  fits(t, reasons[0], { code: 'no_quorum', host: null, detail: '8 of 16 partitions have no quorum' })
   t.same(
     reasons.slice(1).map(({ host }) => host),
     ['a', 'b']

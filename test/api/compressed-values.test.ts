@@ -5,6 +5,7 @@ import { isFault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
 import { deflated, isDeflatable, type TypedValue } from '../../model/versions/value-coding.ts'
 import { recordOf } from '../actors/records.ts'
+import { fits, including } from '../patterns.ts'
 import { got } from './client-coordinators.ts'
 import { storeRig, view } from './client-store-rig.ts'
 import { OneReplica } from './client-one-replica.ts'
@@ -56,7 +57,7 @@ t.test('HTTP doors: a compressed and a plain sibling → both as they were writt
   t.same(siblings, [{ value: 'plain text', content_type: 'text/plain' }, { value: document }])
   const mixed = await ask('GET', '/api/v1/buckets/b/keys/k')
   t.equal(mixed.statusCode, 300)
-  t.match(mixed.body, json.value.toString())
+  fits(t, mixed.body, including(json.value.toString()))
   t.notMatch(mixed.body, '\x01')
 })
 
@@ -67,16 +68,17 @@ t.test('HTTP doors: a damaged compressed value → corrupt_record for its key, a
   for (const path of ['/api/v1/store/bad?bucket=b', '/api/v1/buckets/b/keys/bad']) {
     const answer = await ask('GET', path)
     t.equal(answer.statusCode, 500)
-    t.match(problemOf(answer), { code: 'corrupt_record', detail: /compressed value of version .* cannot be read/ })
+    fits(t, problemOf(answer), { code: 'corrupt_record', detail: /compressed value of version .* cannot be read/ })
   }
   const operations = ['bad', 'good'].map(key => ({ op: 'get', key }))
   const { results } = (await ask('POST', '/api/v1/buckets/b/batch', { operations })).json()
-  t.match(results, [
+  fits(t, results, [
     { status: 500, code: 'corrupt_record' },
     { status: 200, value: document }
   ])
   const { pairs } = (await ask('GET', '/api/v1/buckets/b/keys?values=true')).json()
-  t.match(
+  fits(
+    t,
     pairs.toSorted((one: { key: string }, other: { key: string }) => (one.key < other.key ? -1 : 1)),
     [
       { key: 'bad', value: null, code: 'corrupt_record' },
@@ -112,7 +114,7 @@ t.test('NATS door: a compressed value → returned plain, with its type; a damag
   const all = gotReply(gotValue(deflated(json)!), 'siblings', 0)
   if (isFault(all)) throw new Error(all.detail)
   t.same(JSON.parse(Buffer.from(all.payload).toString()), [{ value: document }])
-  t.match(gotReply(gotValue(damaged), 0, 0), { code: 'corrupt_record' })
+  fits(t, gotReply(gotValue(damaged), 0, 0), { code: 'corrupt_record' })
 })
 
 t.test('TypeScript client: bucket with compression → reads, updates and ETags work as without it', async t => {
@@ -138,7 +140,7 @@ t.test('TypeScript client: bucket with compression → reads, updates and ETags 
   t.same((await run(bucket.get('k')))?.value, 'short')
   t.same(stored, ['\x01application/json', '\x01application/json', 'application/json'])
   await run(bucket.put('bad', document))
-  t.match(await errorOf(bucket.get('bad')), { name: 'CorruptRecord', code: 'corrupt_record' })
-  t.match(await errorOf(bucket.update('bad', () => 1)), { code: 'corrupt_record' })
+  fits(t, await errorOf(bucket.get('bad')), { name: 'CorruptRecord', code: 'corrupt_record' })
+  fits(t, await errorOf(bucket.update('bad', () => 1)), { code: 'corrupt_record' })
   await store.close()
 })

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { type Counted, EventLedger } from '../../api/client/event-ledger.ts'
+import { fits } from '../patterns.ts'
 
 const secondMs = 1_000
 
@@ -59,7 +60,7 @@ t.test('event ledger: the last events are lost → one gap, as the publisher’s
     gaps.push(...rig.tick())
     rig.reports('h1-a', 4)
   }
-  t.match(gaps, [{ why: 'events-lost', hosts: ['h1'] }])
+  fits(t, gaps, [{ why: 'events-lost', hosts: ['h1'] }])
   t.equal(gaps.length, 1)
 })
 
@@ -89,7 +90,7 @@ t.test(
     t.same(rig.tick(3), [], 'it has published nothing meanwhile')
     rig.reports('h1-a', 5)
     otherReports()
-    t.match(rig.tick(3), [{ why: 'events-lost', hosts: ['h1'] }])
+    fits(t, rig.tick(3), [{ why: 'events-lost', hosts: ['h1'] }])
   }
 )
 
@@ -105,7 +106,7 @@ t.test('event ledger: two publishers shut down → a gap only for the one whose 
   rig.reports('h2-b', 1)
   rig.reports('h1-a', 1, { hasEnded: true })
   rig.reports('h2-b', 3, { hasEnded: true })
-  t.match(rig.tick(12), [{ why: 'events-lost', hosts: ['h2'] }])
+  fits(t, rig.tick(12), [{ why: 'events-lost', hosts: ['h2'] }])
 })
 
 t.test('event ledger: a publisher has lost its connection → one gap', async t => {
@@ -113,7 +114,7 @@ t.test('event ledger: a publisher has lost its connection → one gap', async t 
   rig.reports('h1-a', 1, { interruptions: 3 })
   t.same(rig.tick(), [], 'earlier interruptions do not count')
   rig.reports('h1-a', 1, { interruptions: 4 })
-  t.match(rig.tick(), [{ why: 'host-interrupted', hosts: ['h1'] }])
+  fits(t, rig.tick(), [{ why: 'host-interrupted', hosts: ['h1'] }])
   rig.reports('h1-a', 1, { interruptions: 4 })
   t.same(rig.tick(), [])
 })
@@ -136,7 +137,7 @@ t.test('event ledger: a publisher was cut off when the watch began → a gap whe
   const rig = new LedgerRig()
   t.same(rig.tick(5), [])
   rig.reports('h1-a', 9)
-  t.match(rig.tick(3), [{ why: 'events-lost', hosts: ['h1'], fromMs: 0 }])
+  fits(t, rig.tick(3), [{ why: 'events-lost', hosts: ['h1'], fromMs: 0 }])
 })
 
 t.test('event ledger: restarted after an interruption → no second gap for the same events', async t => {

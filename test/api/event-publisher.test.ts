@@ -2,6 +2,7 @@ import t from 'tap'
 import { addressOf, type Message, refTo } from '../../bus/bus.ts'
 import { ownPorts } from '../bus/nats-fixture.ts'
 import { until } from '../runtime/until.ts'
+import { fits } from '../patterns.ts'
 import { natsRig } from './nats-rig.ts'
 import { header } from './raw-nats-client.ts'
 
@@ -29,11 +30,11 @@ t.test('event publisher: events of two buckets → numbered by bucket, and a que
   const events: { bucket: string; publisher: string; number: number }[] = []
   await client.subscribe('carillon.event.>', ({ payload }) => events.push(JSON.parse(payload.toString())))
   const before = JSON.parse((await client.request(countsSubject, { payload: '{"buckets":["pens"]}' })).payload.toString())
-  t.match(before, { host: 'a', interruptions: 0, buckets: { pens: 0 } })
+  fits(t, before, { host: 'a', interruptions: 0, buckets: { pens: 0 } })
   for (const key of ['pens.1', 'inks.1', 'pens.2', 'inks.2', 'pens.3'])
     await client.request(`carillon.kv.put.${key}`, { payload: 'x' })
   const answer = await client.request(countsSubject, { payload: '{"buckets":["pens","inks","none"]}' })
-  t.match(JSON.parse(answer.payload.toString()), { publisher: before.publisher, buckets: { pens: 3, inks: 2, none: 0 } })
+  fits(t, JSON.parse(answer.payload.toString()), { publisher: before.publisher, buckets: { pens: 3, inks: 2, none: 0 } })
   // The answer arrives after the events that it counts.
   t.same(
     events.map(({ bucket, number }) => `${bucket} ${number}`),
@@ -58,7 +59,7 @@ t.test('event publisher: a query without valid buckets → 400 that says what to
   ]) {
     const answer = await client.request(countsSubject, { payload })
     t.equal(header(answer, 'Nats-Service-Error-Code'), '400', payload.slice(0, 40))
-    t.match(JSON.parse(answer.payload.toString()), { code: 'bad_request', detail: /name the buckets/ })
+    fits(t, JSON.parse(answer.payload.toString()), { code: 'bad_request', detail: /name the buckets/ })
   }
   t.same(system.crashes(), [])
 })
@@ -71,7 +72,7 @@ t.test('event publisher: it shuts down → recent watchers get its last numbers'
   await client.request('carillon.kv.put.pens.1', { payload: 'x' })
   await system.stop()
   while (answers.length < 2) await client.ping()
-  t.match(answers, [{ buckets: { pens: 0 } }, { buckets: { pens: 1 }, ended: true }])
+  fits(t, answers, [{ buckets: { pens: 0 } }, { buckets: { pens: 1 }, ended: true }])
 })
 
 t.test('event publisher: no subscriber for a subject → nothing is published there, but the numbers still rise', async t => {

@@ -6,6 +6,7 @@ import { testStore } from '../../deploy/testing/test-store.ts'
 import { type Access, accessOf, fullAccess } from '../../model/access/access.ts'
 import { keyOfText, lockBucket } from '../../model/key.ts'
 import { Admin } from '../../ops/admin.ts'
+import { fits } from '../patterns.ts'
 import { SmallStore } from './small-store.ts'
 
 const idle = { position: 'p', savedMs: 0, members: 0, host: '', startsOver: false, failing: [], failingCount: 0 }
@@ -92,7 +93,7 @@ t.test('locks: held, released and abandoned ones → only the held are listed an
   await store.lock('held', { ttl: 600 })
   await (await store.lock('released')).release()
   await store.bucket(lockBucket).create('abandoned', 'a script', { ttl: 14 })
-  t.match(await store.admin('locks', { limit: 1 }), { locks: { length: 1, 0: { holder: /^a script$/ } }, more: true })
+  fits(t, await store.admin('locks', { limit: 1 }), { locks: { length: 1, 0: { holder: /^a script$/ } }, more: true })
   t.match(await store.admin('metrics'), /^carillon_locks_held 2$/m)
   await store.advance(15_000)
   const { locks, more } = await store.admin('locks', { limit: 1 })

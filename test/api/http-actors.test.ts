@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 const requests = [
@@ -16,8 +17,8 @@ const requests = [
 t.test('single actors and recordings: a wrong or unknown parameter, or an unknown host → refused by name', async t => {
   const { ask } = await httpRig(t)
   for (const [method, path] of requests) {
-    t.match(problemOf(await ask(method, `${path}?host=zz`)), { status: 404, detail: /a, b, c/ }, `${method} ${path}`)
-    t.match(problemOf(await ask(method, `${path}?hots=a`)), { status: 400, detail: /"hots" is unknown/ })
+    fits(t, problemOf(await ask(method, `${path}?host=zz`)), { status: 404, detail: /a, b, c/ }, `${method} ${path}`)
+    fits(t, problemOf(await ask(method, `${path}?hots=a`)), { status: 400, detail: /"hots" is unknown/ })
   }
   for (const [method, path, named] of [
     ['POST', '/api/v1/actors/vnode-1/watch?seconds=61', /seconds.*from 1 to 60/],
@@ -29,7 +30,7 @@ t.test('single actors and recordings: a wrong or unknown parameter, or an unknow
     ['POST', `/api/v1/recording?actors=${Array.from({ length: 65 }, (_, at) => `vnode-${at}`).join()}`, /65 actors.*vnode-\*/],
     ['DELETE', '/api/v1/recording?discard=1', /discard.*true/]
   ] as const)
-    t.match(problemOf(await ask(method, path)), { status: 400, detail: named }, path)
+    fits(t, problemOf(await ask(method, path)), { status: 400, detail: named }, path)
 })
 
 t.test('single actors and recordings: a token is set, the request has none → 401', async t => {

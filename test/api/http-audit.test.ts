@@ -4,6 +4,7 @@ import type { Act, Audit, Refusal } from '../../model/audit/audit.ts'
 import { adminAnswer } from '../../ops/admin-requests.ts'
 import { requests } from '../../ops/operations.ts'
 import { StoreError } from '../../api/client/errors.ts'
+import { fits } from '../patterns.ts'
 import { httpRig } from './http-rig.ts'
 import { SmallStore } from './small-store.ts'
 
@@ -87,7 +88,7 @@ t.test('audit: an act with its arguments and outcome; wrong credentials → a re
   await ask('GET', '/api/v1/cluster?token=guess', undefined, { authorization: 'Bearer guess' })
   await ask('DELETE', '/api/v1/cluster', undefined, headers)
   const about = { door: 'http', act: 'PUT /api/v1/buckets/:bucket', address: '127.0.0.1', identity: 'token' }
-  t.match(audit.acts, [
+  fits(t, audit.acts, [
     { ...about, arguments: { bucket: 'carts', ttl: 60 }, outcome: 'done' },
     { ...about, arguments: { bucket: 'carts', x: '1', ttl: -1 }, outcome: 'bad_request' }
   ])

@@ -5,6 +5,7 @@ import { membersOf } from '../../api/json-text.ts'
 import { fault } from '../../model/fault.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { emptyContext } from '../../model/causal-context.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 const path = '/api/v1/buckets/b/batch'
@@ -14,13 +15,13 @@ t.test('batch: keys instead of operations → one read each, in order', async t 
   const { ask } = await httpRig(t)
   await ask('POST', path, { operations: [{ op: 'put', key: 'a', value: 1 }] })
   const { results } = (await ask('POST', path, { keys: ['a', 'nothing', 'a'] })).json()
-  t.match(results, [
+  fits(t, results, [
     { status: 200, op: 'get', key: 'a', value: 1 },
     { status: 404, op: 'get', key: 'nothing' },
     { status: 200, value: 1 }
   ])
-  t.match(problemOf(await ask('POST', path, { keys: ['a'], operations: [] })), { status: 400, detail: /both/ })
-  t.match((await ask('POST', path, { keys: [7] })).json().results, [{ status: 400, detail: /"key"/ }])
+  fits(t, problemOf(await ask('POST', path, { keys: ['a'], operations: [] })), { status: 400, detail: /both/ })
+  fits(t, (await ask('POST', path, { keys: [7] })).json().results, [{ status: 400, detail: /"key"/ }])
   t.equal((await ask('POST', path, { keys: Array.from({ length: 1001 }, () => 'k') })).statusCode, 413)
 })
 
@@ -35,9 +36,9 @@ t.test('batch: if_match of each operation → 412 with the present ETag, and onl
     { op: 'put', key: 'c', value: 3 }
   ]
   const { results } = (await ask('POST', path, { operations })).json()
-  t.match(results, [{ status: 412, etag }, { status: 412 }, { status: 400, detail: /if_match/ }, { status: 201 }])
+  fits(t, results, [{ status: 412, etag }, { status: 412 }, { status: 400, detail: /if_match/ }, { status: 201 }])
   const again = (await ask('POST', path, { operations: [{ op: 'put', key: 'a', value: 2, if_match: etag }] })).json()
-  t.match(again.results, [{ status: 201 }])
+  fits(t, again.results, [{ status: 201 }])
 })
 
 t.test('batch: an update → the change as it was written, without the other members', async t => {
@@ -45,11 +46,11 @@ t.test('batch: an update → the change as it was written, without the other mem
     '{"op":"update","key":"k","increment":9007199254740993,"id":"c:1"}',
     terms
   ) as BatchOperation
-  t.match(action, { kind: 'put', contentType: mutationType })
+  fits(t, action, { kind: 'put', contentType: mutationType })
   const value = action.kind === 'put' ? action.value : ''
   t.equal(Buffer.from(value).toString(), '{"increment":9007199254740993,"id":"c:1"}')
-  t.match(batchOperationOf('{"op":"update","key":"k","value":1}', terms), { code: 'bad_request', detail: /"value"/ })
-  t.match(operationTextsOf(membersOf('{}', 'the body') as never), { code: 'bad_request' })
+  fits(t, batchOperationOf('{"op":"update","key":"k","value":1}', terms), { code: 'bad_request', detail: /"value"/ })
+  fits(t, operationTextsOf(membersOf('{}', 'the body') as never), { code: 'bad_request' })
 })
 
 t.test('batch: results that exceed the limit → reads without their value, writes without their context', async t => {

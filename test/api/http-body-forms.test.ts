@@ -1,5 +1,6 @@
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:zlib'
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 const rawPath = '/api/v1/buckets/files/keys/page'
@@ -52,7 +53,7 @@ t.test('request bodies: unknown or too many codings → 415 that names the suppo
       t.equal(answer.headers['accept-encoding'], 'gzip, deflate, br')
     }
   }
-  t.match(problemOf(await ask('PUT', rawPath, 'x', { 'content-encoding': 'zstd' })), { detail: /"zstd".*gzip, deflate, br/ })
+  fits(t, problemOf(await ask('PUT', rawPath, 'x', { 'content-encoding': 'zstd' })), { detail: /"zstd".*gzip, deflate, br/ })
   t.equal(store.requests.length, 0)
 })
 
@@ -69,7 +70,7 @@ t.test('request bodies: not in the coding that the header names → 400, and not
   for (const [name, coding, body] of cases) {
     const answer = await ask('PUT', rawPath, body, { 'content-type': 'text/plain', 'content-encoding': coding })
     t.equal(answer.statusCode, 400, name)
-    t.match(problemOf(answer), { detail: new RegExp(`not ${coding}`) }, name)
+    fits(t, problemOf(answer), { detail: new RegExp(`not ${coding}`) }, name)
   }
   t.equal(store.requests.length, 0)
 })
@@ -89,7 +90,7 @@ t.test('request bodies: the limit applies to the plain size → 413 for a small 
     ] as const) {
       const answer = await ask(method, url, body, { 'content-encoding': coding })
       t.equal(answer.statusCode, 413, `${method} ${url} ${coding}`)
-      t.match(problemOf(answer), { limit, outcome: 'refused' })
+      fits(t, problemOf(answer), { limit, outcome: 'refused' })
       t.notOk('size' in problemOf(answer), 'the plain size is not known')
     }
   }
@@ -124,17 +125,17 @@ t.test('JSON bodies: with a byte-order mark → decoded as UTF-8 or UTF-16 accor
 t.test('JSON bodies: UTF-16 without a mark, invalid UTF-16, or UTF-32 → 400 that names the encoding', async t => {
   const { ask } = await httpRig(t)
   const put = async (bytes: Buffer) => problemOf(await ask('PUT', '/api/v1/store/k', bytes))
-  t.match(await put(Buffer.from('{"value":1}', 'utf16le')), { status: 400, detail: /UTF-16.*without a byte-order mark/ })
-  t.match(await put(Buffer.from('\ufeff{"value":"\ud800"}', 'utf16le')), { status: 400, detail: /not valid UTF-16/ })
-  t.match(await put(Buffer.from('\ufeff{"value":1}', 'utf16le').subarray(0, -1)), { status: 400, detail: /not valid UTF-16/ })
-  t.match(await put(Buffer.from([0xff, 0xfe, 0, 0, 0x31, 0, 0, 0])), { status: 400, detail: /UTF-32/ })
+  fits(t, await put(Buffer.from('{"value":1}', 'utf16le')), { status: 400, detail: /UTF-16.*without a byte-order mark/ })
+  fits(t, await put(Buffer.from('\ufeff{"value":"\ud800"}', 'utf16le')), { status: 400, detail: /not valid UTF-16/ })
+  fits(t, await put(Buffer.from('\ufeff{"value":1}', 'utf16le').subarray(0, -1)), { status: 400, detail: /not valid UTF-16/ })
+  fits(t, await put(Buffer.from([0xff, 0xfe, 0, 0, 0x31, 0, 0, 0])), { status: 400, detail: /UTF-32/ })
 })
 
 t.test('request bodies: Content-Range for a part of a value → 400, and the value stays the same', async t => {
   const { ask } = await httpRig(t)
   await ask('PUT', rawPath, 'whole', { 'content-type': 'text/plain' })
   const part = { 'content-type': 'text/plain', 'content-range': 'bytes 0-1/5' }
-  t.match(problemOf(await ask('PUT', rawPath, 'xx', part)), { status: 400, detail: /Content-Range/ })
+  fits(t, problemOf(await ask('PUT', rawPath, 'xx', part)), { status: 400, detail: /Content-Range/ })
   t.equal((await ask('PUT', '/api/v1/store/k', '{"value":1}', { 'content-range': 'bytes 0-10/20' })).statusCode, 400)
   t.equal((await ask('GET', rawPath)).body, 'whole')
 })

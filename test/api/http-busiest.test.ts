@@ -1,24 +1,25 @@
 import t from 'tap'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 t.test('busiest: all hosts, or one → the clients with their shares, and the hosts that did not answer', async t => {
   const { ask, store } = await httpRig(t)
   const shown = (await ask('GET', '/api/v1/busiest')).json()
-  t.match(shown, { hosts: ['a', 'b', 'c'], silent: [], total: { minute: { requests: 60 }, hour: { requests: 60 } } })
-  t.match(shown.clients, [
+  fits(t, shown, { hosts: ['a', 'b', 'c'], silent: [], total: { minute: { requests: 60 }, hour: { requests: 60 } } })
+  fits(t, shown.clients, [
     { client: 'orders', addresses: ['10.0.0.1'], minute: { requests: 45, share: 0.75 } },
     { client: '10.0.0.2', addresses: [], minute: { requests: 15, share: 0.25 }, hour: { requests: 15 } }
   ])
   t.equal(shown.clients[0].requests_per_minute.length, 60)
-  t.match(shown.buckets, [{ bucket: 'default', minute: { requests: 45, share: 1 }, hour: { requests: 45, share: 1 } }])
-  t.match(shown.keys, [
+  fits(t, shown.buckets, [{ bucket: 'default', minute: { requests: 45, share: 1 }, hour: { requests: 45, share: 1 } }])
+  fits(t, shown.keys, [
     { bucket: 'default', key: 'cart', minute: { requests: 45, share: 0.75 } },
     { bucket: 'default', key_base64: '/wA=', minute: { requests: 15, share: 0.25 } }
   ])
   store.kill('c')
-  t.match((await ask('GET', '/api/v1/busiest')).json(), { hosts: ['a', 'b'], silent: ['c'], total: { minute: { requests: 40 } } })
-  t.match((await ask('GET', '/api/v1/busiest?host=b')).json(), { hosts: ['b'], clients: [{ minute: { requests: 15 } }, {}] })
+  fits(t, (await ask('GET', '/api/v1/busiest')).json(), { hosts: ['a', 'b'], silent: ['c'], total: { minute: { requests: 40 } } })
+  fits(t, (await ask('GET', '/api/v1/busiest?host=b')).json(), { hosts: ['b'], clients: [{ minute: { requests: 15 } }, {}] })
   const unknown = await ask('GET', '/api/v1/busiest?host=zz')
   t.equal(unknown.statusCode, 404)
   t.match(problemOf(unknown)['detail'], /a, b, c/)
@@ -36,8 +37,8 @@ t.test('HTTP clients: with a name, without, a batch, a wrong request → counted
   await ask('POST', '/api/v1/buckets/b/batch', { operations })
   await ask('GET', '/api/v1/cluster')
   const counted = new Map(clients.take().named)
-  t.match(counted.get('shop'.repeat(16)), { requests: 2, errors: 0, place: '127.0.0.1' })
-  t.match(counted.get('127.0.0.1'), { requests: 5, errors: 1, place: '' })
+  fits(t, counted.get('shop'.repeat(16)), { requests: 2, errors: 0, place: '127.0.0.1' })
+  fits(t, counted.get('127.0.0.1'), { requests: 5, errors: 1, place: '' })
   t.ok(counted.get('127.0.0.1')!.bytes > 100)
   t.equal(counted.size, 2)
 })

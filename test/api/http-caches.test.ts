@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { httpRig } from './http-rig.ts'
 
 const raw = '/api/v1/buckets/default/keys/k'
@@ -49,7 +50,7 @@ t.test('browser headers: without TLS → replies and errors forbid framing and s
   const { ask } = await httpRig(t)
   for (const url of ['/healthz', raw, '/no-such-path']) {
     const { headers } = await ask('GET', url)
-    t.has(headers, {
+    fits(t, headers, {
       'cross-origin-opener-policy': 'same-origin',
       'cross-origin-resource-policy': 'same-origin',
       'referrer-policy': 'no-referrer',

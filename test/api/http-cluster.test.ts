@@ -4,14 +4,15 @@ import { bucketDefaults } from '../../model/bucket-properties.ts'
 import { arrivalOf } from '../../model/moves/ring-change.ts'
 import { movesShown } from '../../ops/plans/moves.ts'
 import { withHostChanges } from '../actors/host-views.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 t.test('administration: cluster, ring, actors and explain → the documented members', async t => {
   const { ask, store } = await httpRig(t)
   await ask('PUT', '/api/v1/store/k', { value: 1 })
   const cluster = (await ask('GET', '/api/v1/cluster')).json()
-  t.match(cluster, { cluster: 'carillon', epoch: '0000abcd', datacenters: ['dc1'], plan: null })
-  t.match(cluster.hosts[0], {
+  fits(t, cluster, { cluster: 'carillon', epoch: '0000abcd', datacenters: ['dc1'], plan: null })
+  fits(t, cluster.hosts[0], {
     name: 'a',
     uid: 1,
     incarnation: 1,
@@ -26,20 +27,20 @@ t.test('administration: cluster, ring, actors and explain → the documented mem
     version: '0.1.0'
   })
   const ring = (await ask('GET', '/api/v1/ring')).json()
-  t.match(ring, { epoch: '0000abcd', partitions: 16, replicas: 3 })
+  fits(t, ring, { epoch: '0000abcd', partitions: 16, replicas: 3 })
   t.same(ring.owners[1], ['b', 'c', 'a'])
-  t.match((await ask('GET', '/api/v1/actors?host=b')).json(), { host: 'b', tree: { name: 'b', children: [] } })
+  fits(t, (await ask('GET', '/api/v1/actors?host=b')).json(), { host: 'b', tree: { name: 'b', children: [] } })
   const unknown = await ask('GET', '/api/v1/actors?host=zz')
   t.equal(unknown.statusCode, 404)
   t.match(problemOf(unknown)['detail'], /a, b, c/)
 
   const explained = (await ask('GET', '/api/v1/explain/default/k')).json()
-  t.match(explained, { bucket: 'default', key: 'k', partition: Number, hints: [], agree: true })
+  fits(t, explained, { bucket: 'default', key: 'k', partition: Number, hints: [], agree: true })
   t.same(
     explained.preference.map((replica: { host: string }) => replica.host),
     ring.owners[explained.partition]
   )
-  t.match(explained.preference[0], {
+  fits(t, explained.preference[0], {
     role: 'primary',
     state: 'up',
     found: true,
@@ -55,7 +56,8 @@ t.test('administration: cluster, ring, actors and explain → the documented mem
   t.equal((await ask('GET', '/api/v1/explain/default/k')).json().agree, false)
   store.kill(second.host)
   const afterKill = (await ask('GET', '/api/v1/explain/default/k')).json()
-  t.match(
+  fits(
+    t,
     afterKill.preference.find((replica: { host: string }) => replica.host === second.host),
     { reached: false, found: false }
   )
@@ -65,7 +67,7 @@ t.test('work: one of three hosts is dead → the work of the others, and `reache
   const { ask, store } = await httpRig(t)
   store.kill('c')
   const { hosts } = (await ask('GET', '/api/v1/work')).json()
-  t.match(hosts, [
+  fits(t, hosts, [
     { host: 'a', reached: true },
     { host: 'b', reached: true },
     { host: 'c', reached: false, items: [] }
@@ -91,7 +93,7 @@ t.test('buckets: properties → read, changed one by one, and refused by name if
   t.same((await ask('GET', '/api/v1/buckets/b')).json(), { bucket: 'b', ...bucketDefaults })
   t.equal((await ask('PUT', '/api/v1/buckets/b', { w: 3 })).json().w, 3)
   const after = await ask('PUT', '/api/v1/buckets/b', { ttl: 60, resolver: 'last-write-wins' })
-  t.match(after.json(), { n: 3, w: 3, ttl: 60, resolver: 'last-write-wins' })
+  fits(t, after.json(), { n: 3, w: 3, ttl: 60, resolver: 'last-write-wins' })
   t.same((await ask('PUT', '/api/v1/buckets/b', after.json())).statusCode, 200, 'the reply to GET can be sent back')
   for (const [body, named] of [
     [{ n: 99 }, /property n/],
@@ -102,7 +104,7 @@ t.test('buckets: properties → read, changed one by one, and refused by name if
   ] as const) {
     const answer = await ask('PUT', '/api/v1/buckets/b', body)
     t.equal(answer.statusCode, 400)
-    t.match(problemOf(answer)['detail'], named)
+    fits(t, problemOf(answer)['detail'], named)
   }
   t.equal((await ask('GET', '/api/v1/buckets/no%20name')).statusCode, 400)
   t.same((await ask('GET', '/api/v1/buckets')).json().buckets, ['b'])
@@ -112,10 +114,10 @@ t.test('buckets: null → resets one property to the cluster’s default; DELETE
   const { ask } = await httpRig(t)
   await ask('PUT', '/api/v1/store/k?bucket=b', { value: 1 })
   await ask('PUT', '/api/v1/buckets/b', { n: 2, w: 2, ttl: 60 })
-  t.match((await ask('PUT', '/api/v1/buckets/b', { ttl: null })).json(), { n: 2, w: 2, ttl: 0 })
+  fits(t, (await ask('PUT', '/api/v1/buckets/b', { ttl: null })).json(), { n: 2, w: 2, ttl: 0 })
   t.match(problemOf(await ask('PUT', '/api/v1/buckets/b', { colour: null }))['detail'], /"colour"/)
   for (const bucket of ['b', 'b', 'never']) t.equal((await ask('DELETE', `/api/v1/buckets/${bucket}`)).statusCode, 204)
-  t.match((await ask('GET', '/api/v1/buckets/b')).json(), { n: 3, w: 0, ttl: 0 })
+  fits(t, (await ask('GET', '/api/v1/buckets/b')).json(), { n: 3, w: 0, ttl: 0 })
   t.same((await ask('GET', '/api/v1/buckets')).json().buckets, [])
   t.equal((await ask('GET', '/api/v1/store/k?bucket=b')).json().value, 1)
   t.equal((await ask('DELETE', '/api/v1/buckets/no%20name')).statusCode, 400)
@@ -168,7 +170,7 @@ t.test('keys: 2,400 keys, pages of any size → every key once, in order; from a
   const all = await listed(1_000)
   t.same(all, keys.toSorted())
   const range = (await ask('GET', '/api/v1/buckets/many/keys?from=k1999&to=k2001&prefix=k')).json()
-  t.match(range, { keys: ['k1999', 'k2', 'k20', 'k200', 'k2000'], cursor: null, coverage: 1 })
+  fits(t, range, { keys: ['k1999', 'k2', 'k20', 'k200', 'k2000'], cursor: null, coverage: 1 })
   t.same((await ask('GET', '/api/v1/buckets/many/keys?from=k5&to=k51&prefix=k50&limit=3')).json().keys, ['k50', 'k500', 'k501'])
   const latest = (await ask('GET', '/api/v1/buckets/many/keys?from=k1999&to=k2001&reverse=true&consistency=quorum')).json()
   t.same(latest.keys, range.keys.toReversed())
@@ -211,17 +213,18 @@ t.test('keys: no replica answers → coverage 0, and 503 with strict=true; wrong
   const { ask, store } = await httpRig(t)
   await ask('PUT', '/api/v1/store?bucket=b', { key: 'k', value: 1 })
   store.kill('b')
-  t.match(
+  fits(
+    t,
     (await ask('GET', '/api/v1/buckets/b/keys')).json(),
     { keys: ['k'], coverage: 1 },
     'with one host dead, another replica answers'
   )
   store.scanned = () => undefined
   const partial = (await ask('GET', '/api/v1/buckets/b/keys?timeout=500')).json()
-  t.match(partial, { keys: [], cursor: null, coverage: 0 })
+  fits(t, partial, { keys: [], cursor: null, coverage: 0 })
   const strict = await ask('GET', '/api/v1/buckets/b/keys?strict=true&timeout=500')
   t.equal(strict.statusCode, 503)
-  t.match(problemOf(strict), { code: 'quorum_unavailable', needed: 1, answered: 0 })
+  fits(t, problemOf(strict), { code: 'quorum_unavailable', needed: 1, answered: 0 })
   for (const query of ['cursor=nonsense', 'cursor=W10', 'limit=0', 'limit=1001', 'strict=yes', 'timeout=0', 'nonsense=1']) {
     t.equal((await ask('GET', `/api/v1/buckets/b/keys?${query}`)).statusCode, 400, query)
   }
@@ -246,8 +249,8 @@ t.test('batch: some of eight operations are wrong → one result for each, in or
     results.map((result: { status: number }) => result.status),
     [201, 201, 404, 413, 400, 400, 400, 400]
   )
-  t.match(results[0], { op: 'put', message: 'key stored', key: 'a', value: { deep: [1, ']}', '"'] }, context: String })
-  t.match(results[3], { code: 'too_large', limit: 10_240, size: 11_005 })
+  fits(t, results[0], { op: 'put', message: 'key stored', key: 'a', value: { deep: [1, ']}', '"'] }, context: String })
+  fits(t, results[3], { code: 'too_large', limit: 10_240, size: 11_005 })
   const second = (
     await ask('POST', '/api/v1/buckets/default/batch', {
       operations: [
@@ -271,7 +274,7 @@ t.test('batch: a malformed body → 400; too many operations → 413', async t =
   const many = { operations: Array.from({ length: 1001 }, () => ({ op: 'get', key: 'k' })) }
   const answer = await ask('POST', '/api/v1/buckets/b/batch', many)
   t.equal(answer.statusCode, 413)
-  t.match(problemOf(answer), { limit: 1000, size: 1001 })
+  fits(t, problemOf(answer), { limit: 1000, size: 1001 })
   t.equal((await ask('POST', '/api/v1/buckets/b/batch?context=x', { operations: [] })).statusCode, 400)
   t.equal(store.requests.length, 0)
   t.same((await ask('POST', '/api/v1/buckets/b/batch', { operations: [] })).json(), { results: [] })
@@ -284,7 +287,7 @@ t.test('health: two of three hosts down → /healthz says alive, /readyz says wh
   store.core.setView(withHostChanges(store.view, { b: { state: 'down' }, c: { state: 'down' } }))
   const notReady = await ask('GET', '/readyz')
   t.equal(notReady.statusCode, 503)
-  t.match(notReady.json(), { status: 'not ready', missing: [/partition 0 has 1 of 3 reachable owners, but needs 2/] })
+  fits(t, notReady.json(), { status: 'not ready', missing: [/partition 0 has 1 of 3 reachable owners, but needs 2/] })
   const metrics = await ask('GET', '/metrics')
   t.match(metrics.headers['content-type'], /^text\/plain/)
   t.match(metrics.body, /^carillon_up 1$/m)
@@ -316,13 +319,13 @@ t.test('openapi: the document → names every route; its page → loads nothing 
   const page = await ask('GET', '/docs/')
   t.equal(page.statusCode, 200)
   t.notMatch(page.body, /(?:src|href)="https?:/)
-  t.match(page.headers, {
+  fits(t, page.headers, {
     'content-type': /^text\/html/,
     'content-security-policy': /default-src 'self'/,
     'x-content-type-options': 'nosniff'
   })
-  t.match((await ask('GET', '/docs/static/swagger-ui.css')).headers, { 'content-type': /^text\/css/ })
-  t.match((await ask('GET', '/docs/nothing')).headers, { 'content-type': /^application\/problem\+json/ })
+  fits(t, (await ask('GET', '/docs/static/swagger-ui.css')).headers, { 'content-type': /^text\/css/ })
+  fits(t, (await ask('GET', '/docs/nothing')).headers, { 'content-type': /^application\/problem\+json/ })
 })
 
 t.test('the place of a key → the partition and the owners that explain names; a bad key or bucket is refused', async t => {

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { type HttpRig, httpRig, problemOf } from './http-rig.ts'
 
 const paths = ['/api/v1/store/k', '/api/v1/buckets/default/keys/k']
@@ -80,14 +81,14 @@ t.test('write with If-Match: the current ETag is not listed, or the header is ma
     for (const path of paths) {
       for (const method of ['PUT', 'DELETE']) {
         const answer = await rig.ask(method, path, method === 'PUT' ? { value: 2 } : undefined, { 'if-match': condition })
-        t.match(problemOf(answer), { status: 412, etag, outcome: 'refused' }, `${method} ${condition}`)
+        fits(t, problemOf(answer), { status: 412, etag, outcome: 'refused' }, `${method} ${condition}`)
         t.equal(answer.headers['etag'], etag)
       }
     }
   }
   t.equal(await etagOf(rig), etag)
   const weak = await rig.ask('PUT', paths[0]!, { value: 2 }, { 'if-match': `W/${etag}` })
-  t.match(problemOf(weak), { detail: /no strong ETag.*without W\// })
+  fits(t, problemOf(weak), { detail: /no strong ETag.*without W\// })
 })
 
 t.test('write with If-Match: the current ETag is listed among others → written', async t => {
@@ -117,7 +118,7 @@ t.test('write with If-None-Match: the current ETag is listed → 412; otherwise 
   const first = await etagOf(rig)
   for (const condition of [first, `W/${first}`, `"x", ${first}`]) {
     for (const path of paths) {
-      t.match(problemOf(await put(1, condition, path)), {
+      fits(t, problemOf(await put(1, condition, path)), {
         status: 412,
         etag: first,
         outcome: 'refused',
@@ -130,7 +131,7 @@ t.test('write with If-None-Match: the current ETag is listed → 412; otherwise 
   const { value, siblings } = (await rig.ask('GET', paths[0]!)).json()
   t.same([value, siblings], [2, undefined], 'it replaces the earlier value')
   for (const condition of [(await etagOf(rig)).replaceAll('"', ''), '', ',', '*, "1"', '"1'])
-    t.match(problemOf(await put(3, condition)), { status: 400, detail: /ETags in quotes/ }, condition)
+    fits(t, problemOf(await put(3, condition)), { status: 400, detail: /ETags in quotes/ }, condition)
   t.equal((await rig.ask('DELETE', paths[0]!, undefined, { 'if-none-match': first })).statusCode, 204)
   t.equal((await rig.ask('DELETE', paths[0]!, undefined, { 'if-none-match': first })).statusCode, 204, 'the key has been deleted')
   t.equal((await put(4, first)).statusCode, 201)

@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { Log, LogFields } from '../../runtime/log.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf, rawAnswer } from './http-rig.ts'
 
 const token = 'correct horse battery staple'
@@ -53,7 +54,7 @@ t.test(
       }
     }
     const refused = await ask('GET', '/api/v1/store/k')
-    t.match(problemOf(refused), { code: 'unauthorized', detail: /Authorization: Bearer/ })
+    fits(t, problemOf(refused), { code: 'unauthorized', detail: /Authorization: Bearer/ })
     t.match(refused.headers['www-authenticate'], /^Bearer/)
     t.equal((await ask('GET', '/healthz')).statusCode, 200)
     for (const path of ['/docs', '/docs/', '/docs/static/swagger-ui.css', '/docs/static/theme/token.js']) {

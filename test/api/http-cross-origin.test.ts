@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { httpRig } from './http-rig.ts'
 
 const origin = 'https://shop.example.org:8443'
@@ -39,6 +40,6 @@ t.test('permitted origin: without the token → a 401 that the page can read; wi
 t.test('permitted origin *: any origin → permitted, but the token is still required', async t => {
   const { ask } = await httpRig(t, { settings: { token: 'abcdefgh', corsOrigins: ['*'] } })
   const answer = await ask('OPTIONS', '/api/v1/store/k', undefined, preflight)
-  t.match([answer.statusCode, answer.headers['access-control-allow-origin']], [204, '*'])
+  fits(t, [answer.statusCode, answer.headers['access-control-allow-origin']], [204, '*'])
   t.equal((await ask('GET', '/api/v1/store/k', undefined, { origin })).statusCode, 401)
 })

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { httpRig } from './http-rig.ts'
 
 interface Described {
@@ -12,7 +13,7 @@ t.test('openapi.json: routes that read a body → describe its members', async t
   const { ask } = await httpRig(t)
   const { paths } = (await ask('GET', '/openapi.json')).json<Described>()
   const bodyOf = (method: string, path: string) => paths[path]?.[method]?.requestBody?.content
-  t.match(bodyOf('put', '/api/v1/buckets/{bucket}/keys/{key}'), { '*/*': { schema: { type: 'string', format: 'binary' } } })
+  fits(t, bodyOf('put', '/api/v1/buckets/{bucket}/keys/{key}'), { '*/*': { schema: { type: 'string', format: 'binary' } } })
   for (const [method, path, member] of [
     ['post', '/api/v1/store', 'value'],
     ['put', '/api/v1/store', 'key'],
@@ -23,6 +24,6 @@ t.test('openapi.json: routes that read a body → describe its members', async t
     ['post', '/api/v1/plan', 'change'],
     ['post', '/api/v1/plan/throttle', 'bytes_per_second']
   ] as const) {
-    t.match(bodyOf(method, path), { 'application/json': { schema: { properties: { [member]: Object } } } }, `${method} ${path}`)
+    fits(t, bodyOf(method, path), { 'application/json': { schema: { properties: { [member]: Object } } } }, `${method} ${path}`)
   }
 })

@@ -3,6 +3,7 @@ import { get } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { EventFeed, eventsKeptMax, idsBegin } from '../../ops/cluster/events.ts'
 import { withHostChanges } from '../actors/host-views.ts'
+import { fits } from '../patterns.ts'
 import { httpRig } from './http-rig.ts'
 import { ringOfHosts } from './small-store.ts'
 
@@ -12,14 +13,14 @@ t.test('events: the ring changes → server-sent events; with Last-Event-ID → 
   const { port } = app.server.address() as AddressInfo
   feed.viewChanged(ringOfHosts(['a', 'b']))
   const first = await frames(port, 3, '0')
-  t.match(first, [
+  fits(t, first, [
     { id: 1, event: 'host', data: { type: 'host', host: 'a', state: 'up', before: null } },
     { id: 2, event: 'host', data: { host: 'b' } },
     { id: 3, event: 'ring', data: { epoch: '0000abcd', hosts: 2 } }
   ])
   const later = frames(port, 1, '3')
   feed.viewChanged(withHostChanges(ringOfHosts(['a', 'b']), { b: { state: 'down' } }))
-  t.match(await later, [{ id: 4, event: 'host', data: { host: 'b', state: 'down', before: 'up' } }])
+  fits(t, await later, [{ id: 4, event: 'host', data: { host: 'b', state: 'down', before: 'up' } }])
 })
 
 t.test('events: Last-Event-ID is unknown or too old → a gap, then all events that are kept', async t => {
@@ -33,7 +34,7 @@ t.test('events: Last-Event-ID is unknown or too old → a gap, then all events t
   t.ok(Number.isSafeInteger(idsBegin(() => 1 - Number.EPSILON) + 1_000_000))
   for (const lastSeen of ['3', String(begin + 4), String(idsBegin(() => 0.6) + 1), 'x', '-1', '9'.repeat(30)]) {
     const [gap, ...events] = await frames(port, 4, lastSeen)
-    t.match(gap, { event: 'gap', data: { type: 'gap', from: null, to: /^20.*Z$/, why: 'unknown-id' } }, lastSeen)
+    fits(t, gap, { event: 'gap', data: { type: 'gap', from: null, to: /^20.*Z$/, why: 'unknown-id' } }, lastSeen)
     t.same(
       events.map(({ id }) => id),
       all
@@ -47,8 +48,8 @@ t.test('events: Last-Event-ID is unknown or too old → a gap, then all events t
   const [view, later] = [ringOfHosts(['a', 'b']), ringOfHosts(['a', 'b', 'c'])]
   for (let turn = 0; turn <= eventsKeptMax; turn++) feed.viewChanged(turn % 2 === 0 ? later : view)
   const [gap, oldest] = await frames(port, 2, String(begin + 3))
-  t.match(gap, { event: 'gap', data: { why: 'too-old' } })
-  t.match(await frames(port, 1, String(oldest!.id - 1)), [{ id: oldest!.id }], 'no gap right before the oldest event')
+  fits(t, gap, { event: 'gap', data: { why: 'too-old' } })
+  fits(t, await frames(port, 1, String(oldest!.id - 1)), [{ id: oldest!.id }], 'no gap right before the oldest event')
 })
 
 t.test('events: the host’s process was stopped for a minute → an event named gap, with its start and end', async t => {
@@ -60,7 +61,7 @@ t.test('events: the host’s process was stopped for a minute → an event named
   wallMs += 60_000
   feed.beat(62_100)
   const gap = { type: 'gap', from: '2026-01-01T00:00:00.000Z', to: '2026-01-01T00:01:00.000Z', why: 'host-stopped' }
-  t.match(feed.since(undefined).events, [{ id: 1, event: gap }])
+  fits(t, feed.since(undefined).events, [{ id: 1, event: gap }])
 })
 
 interface Frame {

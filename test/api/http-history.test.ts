@@ -1,5 +1,6 @@
 import t from 'tap'
 import { historyFigures } from '../../model/history/host-totals.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 t.test('history: this host, another one, only the latest interval → one array for each figure', async t => {
@@ -13,7 +14,7 @@ t.test('history: this host, another one, only the latest interval → one array 
     const answer = await ask('GET', `/api/v1/history${query}`)
     t.equal(answer.statusCode, 200)
     const { figures, ...shown } = answer.json()
-    t.match(shown, { host, interval_seconds: 10 })
+    fits(t, shown, { host, interval_seconds: 10 })
     t.equal(shown.times.length, intervals)
     t.equal(shown.seconds.length, intervals)
     t.same(Object.keys(figures), historyFigures)
@@ -33,6 +34,6 @@ t.test('history: an unknown host, a wrong number, a host that does not answer �
   ] as const) {
     const answer = await ask('GET', `/api/v1/history?${query}`)
     t.equal(answer.statusCode, status, query)
-    t.match(problemOf(answer)['detail'], named, query)
+    fits(t, problemOf(answer)['detail'], named, query)
   }
 })

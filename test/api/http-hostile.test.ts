@@ -1,6 +1,7 @@
 // test: slow
 import t from 'tap'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf, rawAnswer } from './http-rig.ts'
 
 const anyKey = fc.oneof(
@@ -168,7 +169,7 @@ t.test('I28: malformed HTTP, oversized headers, wrong lengths, endless bodies â†
       /^HTTP\/1\.1 404 (?!.*\r\nSet-Cookie)/s
     ]
   ]
-  for (const [name, write, expected] of cases) t.match(await rawAnswer(app, write), expected, name)
+  for (const [name, write, expected] of cases) fits(t, await rawAnswer(app, write), expected, name)
   t.equal((await app.inject('/healthz')).statusCode, 200)
   t.equal(app.server.headersTimeout, 10_000)
   t.equal(app.server.requestTimeout, 30_000)

@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { until } from '../runtime/until.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 import { clusterToken, gateFor, userWith } from './user-tokens.ts'
 
@@ -23,7 +24,7 @@ t.test('HTTP limits: a user at two addresses → one allowance; other users and 
   const servedMax = 3 + Math.ceil(((performance.now() - sinceMs) * 3) / 1_000)
   t.ok(served >= 3 && served <= servedMax, `${served} requests were served`)
   const problem = problemOf(answer)
-  t.match(problem, {
+  fits(t, problem, {
     code: 'rate_limited',
     limit: 3,
     outcome: 'refused',
@@ -32,7 +33,7 @@ t.test('HTTP limits: a user at two addresses → one allowance; other users and 
   t.equal((await ask(other.headers, '10.0.0.1')).statusCode, 404)
   t.equal((await ask({ authorization: `Bearer ${clusterToken}` }, '10.0.0.1')).statusCode, 404)
   const exceeded = metrics.snapshot().find(({ name }) => name === 'limits_exceeded_total')
-  t.match(exceeded?.series, [{ labels: { scope: 'client', limit: 'requests' }, value: 1 }])
+  fits(t, exceeded?.series, [{ labels: { scope: 'client', limit: 'requests' }, value: 1 }])
 })
 
 t.test('HTTP limits: 2 in flight → the third is refused at once; replies make room, also after a client has gone', async t => {
@@ -55,7 +56,7 @@ t.test('HTTP limits: 2 in flight → the third is refused at once; replies make 
   const slow = ask('GET', '/slow').then(answer => answer)
   const refused = async (): Promise<boolean> => (await ask('GET', url)).statusCode === 429
   await until('the second request waits', () => arrived === 2)
-  t.match(problemOf(await ask('GET', url)), { limit: 2, detail: /^one address may have 2 requests in flight/ })
+  fits(t, problemOf(await ask('GET', url)), { limit: 2, detail: /^one address may have 2 requests in flight/ })
   t.equal((await ask('GET', '/healthz')).statusCode, 200)
   left.destroy()
   await until('there is room again', async () => !(await refused()))
@@ -68,7 +69,7 @@ t.test('HTTP limits: 1,000 bytes a second → a large value passes, and what fol
   t.equal((await ask('PUT', url, { value: 'x'.repeat(5_000) })).statusCode, 201)
   const answer = await ask('GET', url)
   t.equal(answer.statusCode, 429)
-  t.match(problemOf(answer), { limit: 1_000, detail: /\(limits\.bytesPerSecond\)/ })
+  fits(t, problemOf(answer), { limit: 1_000, detail: /\(limits\.bytesPerSecond\)/ })
   t.ok(Number(answer.headers['retry-after']) >= 4)
 })
 

@@ -2,6 +2,7 @@ import t from 'tap'
 import type { LogLevelsShown } from '../../ops/log/log-levels.ts'
 import type { LogShown } from '../../ops/log/log.ts'
 import type { LogLine } from '../../model/log/log-line.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 import type { SmallStore } from './small-store.ts'
 
@@ -27,12 +28,12 @@ t.test('log: all hosts → the newest lines first; one hangs → it is named, an
   const search = async (query: string): Promise<LogShown> => (await ask('GET', `/api/v1/log${query}`)).json()
   const hostsIn = ({ lines }: LogShown): string => lines.map(({ host }) => host).join('')
   t.equal(hostsIn(await search('')), 'cba')
-  t.match(await search('?level=warn'), { lines: [{ host: 'b', part: 'bus', request: 'req-1', fields: { url: 'nats://h' } }] })
+  fits(t, await search('?level=warn'), { lines: [{ host: 'b', part: 'bus', request: 'req-1', fields: { url: 'nats://h' } }] })
   t.equal(hostsIn(await search('?since=25s')), 'cb')
   t.equal(hostsIn(await search(`?until=${new Date(Date.now() - 15_000).toISOString()}`)), 'ba')
   t.equal(hostsIn(await search('?text=NATS:')), 'b')
-  t.match(await search('?limit=1'), { lines: [{ host: 'c' }], more: true })
-  t.match(await search('?host=a'), { lines: [{ host: 'a' }], more: false, hosts: [{ host: 'a', reached: true }] })
+  fits(t, await search('?limit=1'), { lines: [{ host: 'c' }], more: true })
+  fits(t, await search('?host=a'), { lines: [{ host: 'a' }], more: false, hosts: [{ host: 'a', reached: true }] })
   store.kill('b')
   const rest = await search('')
   t.equal(hostsIn(rest), 'ca')
@@ -57,7 +58,7 @@ t.test('log: an unknown host, level, part or parameter, a wrong time or number �
   ] as const) {
     const answer = await ask('GET', `/api/v1/log?${query}`)
     t.equal(answer.statusCode, status, query)
-    t.match(problemOf(answer)['detail'], named, query)
+    fits(t, problemOf(answer)['detail'], named, query)
   }
 })
 
@@ -76,12 +77,12 @@ t.test('log levels: a part of one host, then all of them → each host tells its
     hosts.find(each => each.host === host)?.levels.find(each => each.part === part)
   const changed = await ask('PUT', '/api/v1/log/levels?host=b', { levels: { vnode: 'debug' }, for: '10m' })
   t.equal(changed.statusCode, 200)
-  t.match(levelOf(changed.json(), 'b', 'vnode'), { level: 'debug', changed: true, until: /^20/ })
+  fits(t, levelOf(changed.json(), 'b', 'vnode'), { level: 'debug', changed: true, until: /^20/ })
   store.kill('c')
   const all = (await ask('PUT', '/api/v1/log/levels', { levels: { all: 'warn', vnode: 'default' } })).json<LogLevelsShown>()
   t.same(levelOf(all, 'a', 'bus'), { part: 'bus', level: 'warn', changed: true, until: null })
   t.same(levelOf(all, 'b', 'vnode'), { part: 'vnode', level: 'info', changed: false, until: null })
-  t.match(all.hosts[2], { host: 'c', reached: false, levels: [] })
+  fits(t, all.hosts[2], { host: 'c', reached: false, levels: [] })
   t.same((await ask('GET', '/api/v1/log/levels')).json(), all)
 })
 
@@ -98,7 +99,7 @@ t.test('log levels: an unknown part or level, a wrong time, no levels → refuse
   ] as const) {
     const answer = await ask('PUT', '/api/v1/log/levels', body)
     t.equal(answer.statusCode, 400, JSON.stringify(body))
-    t.match(problemOf(answer)['detail'], named)
+    fits(t, problemOf(answer)['detail'], named)
   }
   const { hosts } = (await ask('GET', '/api/v1/log/levels')).json<LogLevelsShown>()
   t.notOk(hosts.some(({ levels }) => levels.some(({ changed }) => changed)))

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 t.test('paths: a key with an unencoded slash → 400 that names %2F, not a 404 as for a missing key', async t => {
@@ -8,16 +9,16 @@ t.test('paths: a key with an unencoded slash → 400 that names %2F, not a 404 a
     for (const key of ['orders/2026/7', 'orders/2026%2F7', 'orders/', '/orders', 'a//b', 'x/keys/y', 'orders/7?r=1']) {
       for (const method of base.includes('explain') ? ['GET'] : ['GET', 'PUT', 'DELETE']) {
         const answer = await ask(method, `${base}/${key}`, method === 'PUT' ? { value: 2 } : undefined)
-        t.match(problemOf(answer), { status: 400, detail: /%2F/ }, `${method} ${base}/${key}`)
+        fits(t, problemOf(answer), { status: 400, detail: /%2F/ }, `${method} ${base}/${key}`)
       }
       t.equal((await ask('HEAD', `${base}/${key}`)).statusCode, 400)
     }
   }
   t.equal((await ask('GET', '/api/v1/store/orders%2F2026%2F7')).json().value, 1)
-  t.match(problemOf(await ask('GET', '/api/v1/buckets/a/b/keys/k')), { status: 400, detail: /bucket/ })
-  t.match(problemOf(await ask('POST', '/api/v1/buckets/a/b/batch', {})), { status: 400, detail: /bucket/ })
+  fits(t, problemOf(await ask('GET', '/api/v1/buckets/a/b/keys/k')), { status: 400, detail: /bucket/ })
+  fits(t, problemOf(await ask('POST', '/api/v1/buckets/a/b/batch', {})), { status: 400, detail: /bucket/ })
   for (const other of ['/api/v1/nothing/x', '/api/v1/stores/a/b', '/x', '/api/v1/buckets/b/nothing'])
-    t.match(problemOf(await ask('GET', other)), { status: 404, detail: /there is nothing at/ })
+    fits(t, problemOf(await ask('GET', other)), { status: 404, detail: /there is nothing at/ })
 })
 
 t.test('paths: probes and metrics, with any query → exempt from rate limits', async t => {

@@ -15,6 +15,7 @@ import { keyOfText } from '../../model/key.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { systemRandom } from '../../runtime/random.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 import { clusterToken, gateFor, userWith } from './user-tokens.ts'
 
@@ -169,7 +170,7 @@ t.test('Last-Modified: any times in turn → the text that Date gives', async t 
 
 t.test('a door for keys only, whose limits two ports share → half the limit, and other paths name the main port', async t => {
   const { ask } = await httpRig(t, { operations: undefined, settings: { ports: 2, bytesPerSecond: 1_000 } })
-  t.match(problemOf(await ask('GET', '/api/v1/cluster')), { status: 404, detail: /use the host's http\.port$/ })
+  fits(t, problemOf(await ask('GET', '/api/v1/cluster')), { status: 404, detail: /use the host's http\.port$/ })
   t.equal((await ask('PUT', `${raw}/k`, 'x'.repeat(9_000))).statusCode, 201)
   const waitMs = problemOf(await ask('GET', `${raw}/k`))['retry_after_ms'] as number
   t.ok(waitMs > 9_000, `9,000 bytes at 500 a second: ${waitMs} ms`)

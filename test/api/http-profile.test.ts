@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 t.test(
@@ -17,7 +18,7 @@ t.test(
     ] as const) {
       const answer = await ask(method, `/api/v1/profile?${query}`)
       t.equal(answer.statusCode, status, query)
-      t.match(problemOf(answer)['detail'], named, query)
+      fits(t, problemOf(answer)['detail'], named, query)
     }
     t.equal((await ask('GET', '/api/v1/profile/data-0-1?host=zz')).statusCode, 404)
   }

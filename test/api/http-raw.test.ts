@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 const path = '/api/v1/buckets/files/keys/photo'
@@ -99,9 +100,9 @@ t.test('raw door: body or type too large → 413; wrong context → 400; wrong E
   const { ask } = await httpRig(t)
   const large = await ask('PUT', path, Buffer.alloc(10_241), { 'content-type': 'image/png' })
   t.equal(large.statusCode, 413)
-  t.match(problemOf(large), { limit: 10_240, size: 10_241 })
+  fits(t, problemOf(large), { limit: 10_240, size: 10_241 })
   const withKey = await ask('PUT', path, Buffer.alloc(10_240), { 'content-type': 'image/png' })
-  t.match(problemOf(withKey), { limit: 10_240, size: 10_245 })
+  fits(t, problemOf(withKey), { limit: 10_240, size: 10_245 })
   t.equal((await ask('PUT', path, 'x', { 'content-type': `text/${'x'.repeat(200)}` })).statusCode, 413)
   t.equal((await ask('PUT', path, 'x', { 'content-type': 'text/plain', 'carillon-context': 'AAAA' })).statusCode, 400)
   t.equal((await ask('PUT', path, 'x', { 'content-type': 'text/plain', 'if-match': '"1"' })).statusCode, 412)

@@ -1,5 +1,6 @@
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { httpRig, rawAnswer } from './http-rig.ts'
 
 t.test('refused bodies: 12 MB sent by fetch → the client receives the status, not a connection error', async t => {
@@ -9,7 +10,7 @@ t.test('refused bodies: 12 MB sent by fetch → the client receives the status, 
   const body = new Uint8Array(12_000_000)
   const ask = async (method: string, path: string, headers: Record<string, string>): Promise<number> => {
     const answer = await fetch(base + path, { method, body, headers: { authorization: 'Bearer abcdefgh', ...headers } })
-    t.match(await answer.json(), { status: answer.status })
+    fits(t, await answer.json(), { status: answer.status })
     return answer.status
   }
   const bytes = { 'content-type': 'application/octet-stream' }

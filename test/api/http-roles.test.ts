@@ -2,6 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
 import type { Act, Audit, Refusal } from '../../model/audit/audit.ts'
 import type { BucketList } from '../../ops/buckets/bucket-list.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 import { clusterToken, gateFor, userWith } from './user-tokens.ts'
 
@@ -55,7 +56,7 @@ t.test('a grant for a prefix → no other keys, by any way of naming them', asyn
   t.equal(await statusOf('GET', '/api/v1/buckets/config/keys/k'), 404)
   t.equal(await statusOf('GET', '/api/v1/buckets/orders/keys?prefix=eu-1'), 200)
   const refused = problemOf(await ask('GET', '/api/v1/store/us-1?bucket=orders', undefined, user.headers))
-  t.match(refused, { code: 'forbidden', detail: /the user shop may not read orders\/us-1.*carillon grant shop orders/ })
+  fits(t, refused, { code: 'forbidden', detail: /the user shop may not read orders\/us-1.*carillon grant shop orders/ })
 })
 
 t.test('the list of buckets → a user sees those of its grants, and figures only if a grant covers the whole bucket', async t => {
@@ -83,15 +84,15 @@ t.test('users over HTTP: added, granted, rotated, removed → the audit names wh
   const send = async (method: string, url: string, body?: unknown): Promise<Record<string, unknown>> =>
     (await ask(method, url, body, admin.headers)).json<Record<string, unknown>>()
   const added = await send('POST', '/api/v1/users', { user: 'shop', role: 'writer', grants: ['orders'], expires: '90d' })
-  t.match(added, { user: 'shop', role: 'writer', grants: [{ bucket: 'orders', prefix: '', read_only: false }] })
+  fits(t, added, { user: 'shop', role: 'writer', grants: [{ bucket: 'orders', prefix: '', read_only: false }] })
   t.match(added['token'], /^cu_shop\.[\w-]{32}$/)
   const granted = await send('POST', '/api/v1/users/shop/grants', { grants: [{ bucket: 'config', read_only: true }] })
   t.equal((granted['grants'] as unknown[]).length, 2)
-  t.match(await send('DELETE', '/api/v1/users/shop/grants', { grants: ['orders'] }), { grants: [{ bucket: 'config' }] })
-  t.match(await send('PUT', '/api/v1/users/shop', { role: 'reader', expires: 'never' }), { role: 'reader', expires: null })
+  fits(t, await send('DELETE', '/api/v1/users/shop/grants', { grants: ['orders'] }), { grants: [{ bucket: 'config' }] })
+  fits(t, await send('PUT', '/api/v1/users/shop', { role: 'reader', expires: 'never' }), { role: 'reader', expires: null })
   const rotated = await send('POST', '/api/v1/users/shop/token', {})
   t.not(rotated['token'], added['token'])
-  t.match(await send('GET', '/api/v1/users'), { users: [{ user: 'shop', role: 'reader' }] })
+  fits(t, await send('GET', '/api/v1/users'), { users: [{ user: 'shop', role: 'reader' }] })
   t.same(await send('GET', '/api/v1/access'), { user: 'root', role: 'admin', reads: ['*'], writes: ['*'] })
   await send('DELETE', '/api/v1/users/shop')
   t.same(await send('GET', '/api/v1/users'), { users: [] })
@@ -108,12 +109,12 @@ t.test('users over HTTP: added, granted, rotated, removed → the audit names wh
     [{ user: 'x', role: 'reader', expires: '2001-01-01' }, /"expires"/],
     [{ user: 'x', role: 'reader', rights: 1 }, /"rights" is unknown/]
   ] as const)
-    t.match(await send('POST', '/api/v1/users', body), { status: 400, detail: wrong })
+    fits(t, await send('POST', '/api/v1/users', body), { status: 400, detail: wrong })
   t.equal(acts.filter(({ user }) => user === 'root').length, acts.length)
   t.ok(acts.length >= 13)
   t.notMatch(JSON.stringify(acts), /cu_shop/)
   await ask('DELETE', '/api/v1/users/root', undefined, { authorization: `Bearer ${String(rotated['token'])}` })
-  t.match(refusals, [{ act: 'DELETE /api/v1/users/root', address: '127.0.0.1' }])
+  fits(t, refusals, [{ act: 'DELETE /api/v1/users/root', address: '127.0.0.1' }])
 })
 
 t.test('a user is removed, expires or changes → its open connections end, others go on', async t => {
@@ -178,7 +179,7 @@ t.test('grants over HTTP: taking access away takes none → refused; takes a par
     const before = store.users
     const reply = await ask(method, `/api/v1/users/u${at}/grants`, { grants: [grant] }, admin.headers)
     const { detail, warnings = [] } = reply.json<{ detail?: string; warnings?: string[] }>()
-    t.match([reply.statusCode, detail ?? warnings.join(), store.users === before], [status, text, status === 400], `case ${at}`)
+    fits(t, [reply.statusCode, detail ?? warnings.join(), store.users === before], [status, text, status === 400], `case ${at}`)
   }
 })
 
@@ -205,9 +206,9 @@ t.test('a user expires → its stream ends with that error, and so do its reques
     text,
     /event: error\ndata: .*"code":"unauthorized","detail":"the access of the user guest expired at 1970-01-01T00:00:01/
   )
-  t.match(problemOf(await ask('GET', '/api/v1/cluster', undefined, headers)), { status: 401, detail: /guest expired at 1970/ })
+  fits(t, problemOf(await ask('GET', '/api/v1/cluster', undefined, headers)), { status: 401, detail: /guest expired at 1970/ })
   const guess = { authorization: `Bearer cu_guest.${'a'.repeat(32)}` }
-  t.match(problemOf(await ask('GET', '/api/v1/cluster', undefined, guess)), { status: 401, detail: /^the token is wrong/ })
+  fits(t, problemOf(await ask('GET', '/api/v1/cluster', undefined, guess)), { status: 401, detail: /^the token is wrong/ })
 })
 
 async function endOf(stream: ReadableStreamDefaultReader<Uint8Array>): Promise<string> {

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { fault } from '../../model/fault.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 t.test('store door: a missing key → 404 with exactly the documented body', async t => {
@@ -110,9 +111,9 @@ t.test('store door: values stored as bytes → text as a string, others in base6
   await ask('PUT', '/api/v1/buckets/default/keys/text', 'grüezi', { 'content-type': 'text/plain; charset=utf-8' })
   await ask('PUT', '/api/v1/buckets/default/keys/bytes', Buffer.from([0, 255]), { 'content-type': 'image/png' })
   await ask('PUT', '/api/v1/buckets/default/keys/broken', '{"not json', { 'content-type': 'application/json' })
-  t.match((await ask('GET', '/api/v1/store/text')).json(), { value: 'grüezi', content_type: 'text/plain; charset=utf-8' })
-  t.match((await ask('GET', '/api/v1/store/bytes')).json(), { value: 'AP8=', encoding: 'base64', content_type: 'image/png' })
-  t.match((await ask('GET', '/api/v1/store/broken')).json(), { encoding: 'base64' })
+  fits(t, (await ask('GET', '/api/v1/store/text')).json(), { value: 'grüezi', content_type: 'text/plain; charset=utf-8' })
+  fits(t, (await ask('GET', '/api/v1/store/bytes')).json(), { value: 'AP8=', encoding: 'base64', content_type: 'image/png' })
+  fits(t, (await ask('GET', '/api/v1/store/broken')).json(), { encoding: 'base64' })
 
   const { value, encoding, content_type, context } = (await ask('GET', '/api/v1/store/bytes')).json()
   t.equal((await ask('PUT', '/api/v1/store/bytes', { value, encoding, content_type, context })).statusCode, 201)
@@ -138,14 +139,14 @@ t.test('store door: request options → passed on to the coordinator', async t =
   )
   await ask('GET', '/api/v1/store/k?r=1&pr=0&consistency=one')
   const [put, get] = store.requests
-  t.match(put, {
+  fits(t, put, {
     kind: 'put',
     ttlSeconds: 60,
     options: { level: 'all', replicas: 3, primaries: 2, durable: 1, sloppy: false, receipt: true, durability: 'committed' }
   })
-  t.match(get, { kind: 'get', options: { level: 'one', replicas: 1 } })
+  fits(t, get, { kind: 'get', options: { level: 'one', replicas: 1 } })
   const receipt = (await ask('GET', '/api/v1/store/k?receipt=true')).json().receipt
-  t.match(receipt, {
+  fits(t, receipt, {
     consistency: 'strong',
     needed: 2,
     acks: [{ host: String, durability: 'flushed' }],
@@ -179,12 +180,12 @@ t.test('store door: wrong parameters → 400 that names the parameter and its va
   for (const [query, named] of wrong) {
     const answer = await ask('PUT', `/api/v1/store/k?${query}`, { value: 1 })
     t.equal(answer.statusCode, 400, query)
-    t.match(problemOf(answer)['detail'], named)
+    fits(t, problemOf(answer)['detail'], named)
   }
   t.equal(store.requests.length, 0)
   const tooMany = await ask('PUT', '/api/v1/store/k?w=4', { value: 1 })
   t.equal(tooMany.statusCode, 400, 'the coordinator refuses w > n')
-  t.match(problemOf(tooMany), { code: 'bad_request', limit: 3, size: 4 })
+  fits(t, problemOf(tooMany), { code: 'bad_request', limit: 3, size: 4 })
 })
 
 t.test('store door: wrong bodies → 400 or 415, never stored', async t => {
@@ -211,7 +212,7 @@ t.test('store door: wrong bodies → 400 or 415, never stored', async t => {
   for (const [body, status, named] of wrong) {
     const answer = await ask('PUT', '/api/v1/store', body)
     t.equal(answer.statusCode, status, String(body).slice(0, 40))
-    t.match(problemOf(answer)['detail'], named)
+    fits(t, problemOf(answer)['detail'], named)
   }
   for (const type of ['text/plain', 'application/x-www-form-urlencoded', 'multipart/form-data; boundary=x', 'nonsense']) {
     const answer = await ask('PUT', '/api/v1/store', '{"key":"k","value":1}', { 'content-type': type })
@@ -229,13 +230,13 @@ t.test('store door: key and value over the limit → 413 with limit and size; at
   t.equal((await ask('PUT', '/api/v1/store', atLimit)).statusCode, 201)
   const over = await ask('PUT', '/api/v1/store', { key: 'k', value: `${atLimit.value}x` })
   t.equal(over.statusCode, 413)
-  t.match(problemOf(over), { code: 'too_large', limit: 10_240, size: 10_241 })
+  fits(t, problemOf(over), { code: 'too_large', limit: 10_240, size: 10_241 })
   const farOver = await ask('POST', '/api/v1/store', { key: 'k', value: 'x'.repeat(10_000_000) })
   t.equal(farOver.statusCode, 413)
-  t.match(problemOf(farOver), { code: 'too_large', limit: 10_240, size: Number })
+  fits(t, problemOf(farOver), { code: 'too_large', limit: 10_240, size: Number })
   const longKey = await ask('PUT', `/api/v1/store/${'k'.repeat(513)}`, { value: 1 })
   t.equal(longKey.statusCode, 413)
-  t.match(problemOf(longKey), { code: 'too_large', limit: 512, size: 513 })
+  fits(t, problemOf(longKey), { code: 'too_large', limit: 512, size: 513 })
 })
 
 t.test('store door: conditions → 412 if they do not hold, 304 if nothing has changed', async t => {
@@ -266,7 +267,7 @@ t.test('store door: the coordinator refuses with a fault → a problem document 
     store.refusal = refusal
     const answer = await ask('PUT', '/api/v1/store/k', { value: 1 })
     t.equal(answer.statusCode, status)
-    t.match(problemOf(answer), { ...refusal, type: `urn:carillon:error:${refusal.code}`, title: String })
+    fits(t, problemOf(answer), { ...refusal, type: `urn:carillon:error:${refusal.code}`, title: String })
   }
   store.refusal = fault('overloaded', 'too much to do', { outcome: 'indeterminate' })
   const busy = await ask('PUT', '/api/v1/store/k', { value: 1 })

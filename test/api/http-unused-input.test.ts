@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 const raw = '/api/v1/buckets/b/keys/k'
@@ -11,8 +12,8 @@ t.test('every route of the API, with a parameter or header that it does not know
   for (const [path, methods] of routes) {
     const url = path.replaceAll(/\{\w+\}/g, 'a')
     for (const method of Object.keys(methods).map(each => each.toUpperCase())) {
-      t.match(problemOf(await ask(method, `${url}?dry=true`)), { status: 400, detail: /"dry" is unknown/ }, `${method} ${path}`)
-      t.match(problemOf(await ask(method, url, undefined, { 'carillon-dry': 'true' })), { status: 400, detail: /carillon-dry/ })
+      fits(t, problemOf(await ask(method, `${url}?dry=true`)), { status: 400, detail: /"dry" is unknown/ }, `${method} ${path}`)
+      fits(t, problemOf(await ask(method, url, undefined, { 'carillon-dry': 'true' })), { status: 400, detail: /carillon-dry/ })
     }
   }
   t.same([store.requests, store.table], [[], {}], 'nothing was carried out')
@@ -22,7 +23,7 @@ t.test('options as headers, as over NATS → they take effect', async t => {
   const { ask, store } = await httpRig(t)
   const headers = { 'carillon-ttl': '90', 'carillon-w': '3', 'carillon-durability': 'committed' }
   t.equal((await ask('PUT', `${raw}?ttl=90`, '1', headers)).statusCode, 201)
-  t.match(store.requests.at(-1), { ttlSeconds: 90, options: { replicas: 3, durability: 'committed' } })
+  fits(t, store.requests.at(-1), { ttlSeconds: 90, options: { replicas: 3, durability: 'committed' } })
   const etag = String((await ask('GET', raw)).headers.etag)
   t.equal((await ask('DELETE', raw, undefined, { 'carillon-if-match': '"1"' })).statusCode, 412)
   t.equal((await ask('DELETE', raw, undefined, { 'carillon-if-match': etag.slice(1, -1) })).statusCode, 204)
@@ -34,8 +35,8 @@ t.test('a delete with a context in its body, or with receipt=true → they take 
     const { context } = (await ask('PUT', '/api/v1/store/k' + (url === raw ? '?bucket=b' : ''), { value: 'seen' })).json()
     await ask('PUT', url, { value: 'unseen' })
     const deleted = await ask('DELETE', `${url}?receipt=true`, { context })
-    t.match(JSON.parse(String(deleted.headers['carillon-receipt'])), { needed: 2 })
-    t.match((await ask('GET', url)).json(), { value: 'unseen' })
+    fits(t, JSON.parse(String(deleted.headers['carillon-receipt'])), { needed: 2 })
+    fits(t, (await ask('GET', url)).json(), { value: 'unseen' })
   }
 })
 
@@ -62,7 +63,7 @@ t.test('input that would have no effect → 400 that says what to send, and noth
     ['GET', '/api/v1/slow?host=a&host=b', undefined, {}, /given 2 times/]
   ]
   for (const [method, url, body, headers, detail] of wrong)
-    t.match(problemOf(await ask(method, url, body, headers)), { status: 400, detail }, `${method} ${url}`)
+    fits(t, problemOf(await ask(method, url, body, headers)), { status: 400, detail }, `${method} ${url}`)
   t.same([store.requests, store.table], [[], {}])
 })
 
@@ -80,7 +81,7 @@ t.test('batch: members of each operation → a ttl takes effect, and those of an
   const { results } = (await ask('POST', '/api/v1/buckets/b/batch?ttl=600', { operations })).json()
   const refused = (detail: RegExp) => ({ status: 400, detail })
   const expected = [refused(/"value"/), refused(/if_match/), refused(/"ttl"/), refused(/number of seconds/)]
-  t.match(results, [{ status: 201 }, { status: 201 }, { status: 404 }, ...expected])
+  fits(t, results, [{ status: 201 }, { status: 201 }, { status: 404 }, ...expected])
   const ttls = store.requests.flatMap(request => (request.kind === 'put' ? [[request.key.slice(2), request.ttlSeconds]] : []))
   t.same(Object.fromEntries(ttls), { own: 30, shared: 600 })
 })

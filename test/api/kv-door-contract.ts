@@ -1,4 +1,5 @@
 import type { Test } from 'tap'
+import { fits } from '../patterns.ts'
 import { base64url, code, header, type RawMessage, type RawNatsClient } from './raw-nats-client.ts'
 
 /** Limit for an event or a write to become visible, on a busy machine. */
@@ -88,7 +89,7 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
     const answer = await batch({ operations })
     t.equal(code(answer), '')
     t.equal(header(answer, 'Content-Type'), 'application/json')
-    t.match(JSON.parse(answer.payload.toString()).results, [
+    fits(t, JSON.parse(answer.payload.toString()).results, [
       { status: 201, op: 'put', key: 'batch-1', context: String },
       { status: 201, op: 'create', key: 'batch 2' },
       { status: 400, code: 'bad_request', detail: /"fly"/ },
@@ -96,12 +97,12 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
       { status: 413, code: 'too_large' }
     ])
     const read = await batch({ keys: ['batch-1', 'batch 2'] }, { 'Carillon-Consistency': 'all' })
-    t.match(JSON.parse(read.payload.toString()).results, [
+    fits(t, JSON.parse(read.payload.toString()).results, [
       { status: 200, key: 'batch-1', value: { n: 1 }, context: String },
       { status: 200, value: 2 }
     ])
     const encoded = await batch({ keys: [base64url('batch 2')] }, { 'Carillon-Encoding': 'base64url' })
-    t.match(JSON.parse(encoded.payload.toString()).results, [{ status: 200, value: 2 }])
+    fits(t, JSON.parse(encoded.payload.toString()).results, [{ status: 200, value: 2 }])
     t.same(JSON.parse((await batch({ operations: [] })).payload.toString()), { results: [] })
   })
 
@@ -157,7 +158,7 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
   await t.test('kv door: Carillon-Receipt: true → a receipt', async t => {
     const put = await ask(`put.${bucket}.receipt`, { payload: '1', headers: { 'Carillon-Receipt': 'true' } })
     const receipt = JSON.parse(header(put, 'Carillon-Receipt'))
-    t.match(receipt, { consistency: String, needed: Number, acks: Array, coordinator: String, epoch: String })
+    fits(t, receipt, { consistency: String, needed: Number, acks: Array, coordinator: String, epoch: String })
   })
 
   await t.test('kv door: wrong requests → 400 that names what is wrong', async t => {
@@ -189,14 +190,14 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
     for (const [what, headers, named] of wrong) {
       const answer = await ask(what, { headers })
       t.equal(code(answer), '400', what)
-      t.match(header(answer, 'Nats-Service-Error'), named)
+      fits(t, header(answer, 'Nats-Service-Error'), named)
     }
   })
 
   await t.test('kv door: a value over the limit → 413 with limit and size', async t => {
     const answer = await ask(`put.${bucket}.big`, { payload: Buffer.alloc(600_000) })
     t.equal(code(answer), '413')
-    t.match(JSON.parse(answer.payload.toString()), { code: 'too_large', size: 600_003, limit: Number })
+    fits(t, JSON.parse(answer.payload.toString()), { code: 'too_large', size: 600_003, limit: Number })
     t.equal(code(await ask(`put.${bucket}`, { headers: { 'Carillon-Key': base64url('k'.repeat(513)) } })), '413')
   })
 
@@ -210,17 +211,17 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
 
   await t.test('services convention: PING, INFO and STATS, by name and by id → the documented members', async t => {
     const ping = JSON.parse((await client.request('$SRV.PING.carillon')).payload.toString())
-    t.match(ping, { type: 'io.nats.micro.v1.ping_response', name: 'carillon', id: String, version: /^\d+\.\d+\.\d+/ })
+    fits(t, ping, { type: 'io.nats.micro.v1.ping_response', name: 'carillon', id: String, version: /^\d+\.\d+\.\d+/ })
     t.equal(JSON.parse((await client.request('$SRV.PING')).payload.toString()).name, 'carillon')
     const info = JSON.parse((await client.request(`$SRV.INFO.carillon.${ping.id}`)).payload.toString())
-    t.match(info, { type: 'io.nats.micro.v1.info_response', id: ping.id, description: String })
+    fits(t, info, { type: 'io.nats.micro.v1.info_response', id: ping.id, description: String })
     t.same(
       info.endpoints.map((endpoint: { name: string }) => endpoint.name),
       ['get', 'put', 'create', 'delete', 'update', 'batch', 'set', 'touch']
     )
     const stats = JSON.parse((await client.request(`$SRV.STATS.carillon.${ping.id}`)).payload.toString())
-    t.match(stats, { type: 'io.nats.micro.v1.stats_response', started: /^\d{4}-/, endpoints: Array })
-    t.match(stats.endpoints[0], {
+    fits(t, stats, { type: 'io.nats.micro.v1.stats_response', started: /^\d{4}-/, endpoints: Array })
+    fits(t, stats.endpoints[0], {
       name: 'get',
       num_requests: Number,
       num_errors: Number,
@@ -231,7 +232,7 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
 
   await t.test('ring: any client asks → the ring as JSON', async t => {
     const ring = JSON.parse((await client.request(`${cluster}.ring`)).payload.toString())
-    t.match(ring, { cluster, epoch: /^[0-9a-f]{8}$/, partitions: Number, hosts: Array, owners: Array })
+    fits(t, ring, { cluster, epoch: /^[0-9a-f]{8}$/, partitions: Number, hosts: Array, owners: Array })
     t.equal(ring.owners.length, ring.partitions)
   })
 }
@@ -252,7 +253,7 @@ export async function eventContract(t: Test, client: RawNatsClient, bucket: stri
     await ask(`delete.${bucket}.written`)
     for (const endMs = performance.now() + visibleMsMax; events.length < 3 && performance.now() < endMs; ) await client.ping()
     const shown = events.map(event => [event.subject, JSON.parse(event.payload.toString())] as const)
-    t.match(shown, [
+    fits(t, shown, [
       [`${cluster}.event.${bucket}.written`, { bucket, key: 'written', op: 'put', content_type: 'text/plain', context: String }],
       [`${cluster}.event.${bucket}`, { bucket, key: 'two words', op: 'put' }],
       [`${cluster}.event.${bucket}.written`, { bucket, key: 'written', op: 'delete' }]

@@ -5,6 +5,7 @@ import { errorOf } from '../../api/client/errors.ts'
 import { listedKeys } from '../../api/client/listed-keys.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
+import { rejectsWith } from '../patterns.ts'
 import { SmallStore } from './small-store.ts'
 
 const names = Array.from({ length: 40 }, (_, index) => `k${10 + index}`)
@@ -59,7 +60,8 @@ t.test('keys(): the first requests fail → the page is asked for again, with th
   t.same(await listedKeys({ admin, core: { view: undefined }, timeoutMs: 60_000 }, 'b', {}).next(), { value: 'k', done: false })
   t.same(timeouts, [true, true, true])
   failures.push(fault('forbidden', 'no grant'))
-  await t.rejects(
+  await rejectsWith(
+    t,
     listedKeys({ admin, core: { view: undefined }, timeoutMs: 60_000 }, 'b', {}).next(),
     { code: 'forbidden' },
     'a refusal is final'

@@ -31,6 +31,7 @@ import { silentMetrics } from '../../runtime/metrics/metrics.ts'
 import { systemRandom } from '../../runtime/random.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 import { limitsOf } from './client-allowance.ts'
 import { ringOfHosts, SmallStore } from './small-store.ts'
 
@@ -227,7 +228,7 @@ t.test('I28: a message with any fields → a request with only valid fields, or 
     'x',
     []
   ]) {
-    t.match(checked({ ...put, context }), { code: 'bad_request' })
+    fits(t, checked({ ...put, context }), { code: 'bad_request' })
   }
   for (const options of [
     null,
@@ -239,7 +240,7 @@ t.test('I28: a message with any fields → a request with only valid fields, or 
     { sloppy: 'no' },
     { durability: 'maybe' }
   ]) {
-    t.match(checked({ ...get, options }), { code: 'bad_request' })
+    fits(t, checked({ ...get, options }), { code: 'bad_request' })
   }
   for (const fields of [
     { key: 7 },
@@ -253,17 +254,17 @@ t.test('I28: a message with any fields → a request with only valid fields, or 
     { contentType: {} },
     { countsAcks: 1 }
   ]) {
-    t.match(checked({ ...put, ...fields }), { code: 'bad_request' })
+    fits(t, checked({ ...put, ...fields }), { code: 'bad_request' })
   }
   t.same(checked({ ...put, more: 'fields', __proto__: null }), { ...put, replyTo })
   const peek = { kind: 'peek', key: put.key, options: put.options, slot: 1, isDigest: true, epoch: '00000001' }
   t.same(checked({ ...peek, hops: 3 }), { ...peek, replyTo })
   for (const fields of [{ slot: -1 }, { slot: 1.5 }, { slot: 99 }, { isDigest: 1 }, { epoch: 7 }, { epoch: 'e'.repeat(65) }]) {
-    t.match(checked({ ...peek, ...fields }), { code: 'bad_request' })
+    fits(t, checked({ ...peek, ...fields }), { code: 'bad_request' })
   }
   const hostCheck = { kind: 'host-check', put: 7 }
   t.same(checked({ ...hostCheck, key: 'b', to: 'client.other.store' }), { ...hostCheck, replyTo })
-  for (const number of [-1, 0.5, '7', undefined]) t.match(checked({ ...hostCheck, put: number }), { code: 'bad_request' })
+  for (const number of [-1, 0.5, '7', undefined]) fits(t, checked({ ...hostCheck, put: number }), { code: 'bad_request' })
   const names = fc.constantFrom(
     'key',
     'options',
@@ -337,7 +338,7 @@ t.test('client door: one connection exceeds its rate → rate_limited, with the 
   t.equal(answers.length, 10)
   t.equal(delivered.length, 2, 'a second’s worth')
   t.equal(refused.length, 8)
-  t.match(refused[0], { fault: { code: 'rate_limited', limit: 2, outcome: 'refused' } })
+  fits(t, refused[0], { fault: { code: 'rate_limited', limit: 2, outcome: 'refused' } })
   t.ok(refused.every(({ fault: { retryAfterMs = 0 } }) => retryAfterMs > 0 && retryAfterMs <= 500))
 })
 
@@ -350,7 +351,7 @@ t.test('client door: requests, values and refusals → counted for the client', 
   send({ ...get, key: 'without a bucket' })
   await settled()
   const { named } = clients.take()
-  t.match(named, [['client.secret.store', { requests: 2, errors: 1 }]])
+  fits(t, named, [['client.secret.store', { requests: 2, errors: 1 }]])
   const { siblings } = answers.map(({ message }) => message as StoreReply).find(({ kind }) => kind === 'got') as Got
   t.equal(named[0]![1].bytes, 3 + siblings.length)
 })
@@ -363,5 +364,5 @@ t.test('client door: a user is limited → its connections share one allowance, 
   t.equal(delivered.length, 2)
   send(get)
   await settled()
-  t.match(answers.at(-1)!.message, { kind: 'refused', fault: { detail: /^the user shop may have 2 requests per second/ } })
+  fits(t, answers.at(-1)!.message, { kind: 'refused', fault: { detail: /^the user shop may have 2 requests per second/ } })
 })

@@ -3,6 +3,7 @@ import { fault } from '../../model/fault.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { undeliveredMessage } from '../../runtime/scheduling/signal.ts'
+import { fits } from '../patterns.ts'
 import { natsRig } from './nats-rig.ts'
 import { code, header } from './raw-nats-client.ts'
 
@@ -19,7 +20,7 @@ t.test('NATS door: the coordinator refuses with a fault → its code and text in
     t.equal(code(answer), expected)
     t.equal(header(answer, 'Nats-Service-Error'), refusal.detail.replace('\r\n', ' '), 'line breaks are removed from headers')
     t.equal(header(answer, 'Carillon-Code'), refusal.code)
-    t.match(JSON.parse(answer.payload.toString()), { ...refusal, status: Number(expected) })
+    fits(t, JSON.parse(answer.payload.toString()), { ...refusal, status: Number(expected) })
   }
 })
 
@@ -27,7 +28,7 @@ t.test('NATS door: W=4 with N=3 → 400 from the coordinator', async t => {
   const { client } = await natsRig(t)
   const answer = await client.request('carillon.kv.put.b.k', { payload: '1', headers: { 'carillon-w': '4' } })
   t.equal(code(answer), '400')
-  t.match(JSON.parse(answer.payload.toString()), { code: 'bad_request', limit: 3, size: 4 })
+  fits(t, JSON.parse(answer.payload.toString()), { code: 'bad_request', limit: 3, size: 4 })
 })
 
 t.test(
@@ -61,7 +62,7 @@ t.test('NATS door: replies lack what the session has written → it is read agai
   }
   const put = await client.request('carillon.kv.put.b.k', { payload: 'x', headers: { 'Carillon-Session': 'alice' } })
   const headers = { 'Carillon-Session': header(put, 'Carillon-Session') }
-  t.match(headers, { 'Carillon-Session': /^seen\./ })
+  fits(t, headers, { 'Carillon-Session': /^seen\./ })
   for (const missing of [0, 1, 4]) {
     stale = missing
     reads = 0
@@ -72,7 +73,7 @@ t.test('NATS door: replies lack what the session has written → it is read agai
   t.equal(code(await client.request('carillon.kv.get.b.k')), '404', 'without a session, the stale reply is returned')
   const failed = await client.request('carillon.kv.get.b.k', { headers })
   t.equal(code(failed), '503')
-  t.match(JSON.parse(failed.payload.toString()), { code: 'quorum_unavailable', detail: /this session has written/ })
+  fits(t, JSON.parse(failed.payload.toString()), { code: 'quorum_unavailable', detail: /this session has written/ })
 })
 
 t.test('NATS door: a host is dead → reads go to another owner; writes do, too, or fail as indeterminate', async t => {
@@ -146,7 +147,7 @@ t.test('NATS door: the coordinator does not answer → 504, and for a write the 
   t.equal(code(read), '504')
   t.notMatch(JSON.parse(read.payload.toString()), { outcome: 'indeterminate' })
   t.equal(code(write), '504')
-  t.match(JSON.parse(write.payload.toString()), { code: 'timeout', outcome: 'indeterminate' })
+  fits(t, JSON.parse(write.payload.toString()), { code: 'timeout', outcome: 'indeterminate' })
 })
 
 t.test('I24: 9,000 requests at once, over the door’s limit → the excess is refused, and it still works afterwards', async t => {
@@ -185,7 +186,7 @@ t.test('services convention: three requests, one refused → STATS counts them',
   await client.request('carillon.kv.get.b.k')
   await client.request('carillon.kv.get.b.k', { headers: { 'Carillon-R': 'x' } })
   const { endpoints } = JSON.parse((await client.request('$SRV.STATS.carillon')).payload.toString())
-  t.match(endpoints[0], {
+  fits(t, endpoints[0], {
     name: 'get',
     subject: 'carillon.kv.get.>',
     queue_group: 'carillon-kv',
@@ -193,7 +194,7 @@ t.test('services convention: three requests, one refused → STATS counts them',
     num_errors: 1,
     last_error: /Carillon-R/
   })
-  t.match(endpoints[1], { name: 'put', num_requests: 1, num_errors: 0, last_error: '' })
+  fits(t, endpoints[1], { name: 'put', num_requests: 1, num_errors: 0, last_error: '' })
   t.ok(endpoints[1].processing_time > 0)
 })
 
@@ -203,19 +204,19 @@ t.test('admin door: requests of the command line → JSON; wrong requests → er
     client.request(`carillon.admin.${name}`, { payload: JSON.stringify(request) })
   const json = async (name: string, request?: unknown) => JSON.parse((await ask(name, request)).payload.toString())
   await client.request('carillon.kv.put.people.alice', { payload: '{"n":1}', headers: { 'Content-Type': 'application/json' } })
-  t.match(await json('cluster'), { cluster: 'carillon', hosts: [{ name: 'a' }, { name: 'b' }, { name: 'c' }] })
+  fits(t, await json('cluster'), { cluster: 'carillon', hosts: [{ name: 'a' }, { name: 'b' }, { name: 'c' }] })
   t.equal((await json('ring')).owners.length, 16)
-  t.match(await json('actors', { host: 'b' }), { host: 'b' })
-  t.match(await json('explain', { bucket: 'people', key: 'alice' }), { key: 'alice', agree: true })
-  t.match(await json('explain', { bucket: 'people', key_base64: '/wA=' }), { key_base64: '/wA=', agree: true })
-  t.match(await json('bucket-set', { bucket: 'people', properties: { w: 3 } }), { bucket: 'people', w: 3 })
-  t.match(await json('bucket-get', { bucket: 'people' }), { w: 3 })
-  t.match(await json('bucket-remove', { bucket: 'people' }), { bucket: 'people', n: 3, w: 0 })
+  fits(t, await json('actors', { host: 'b' }), { host: 'b' })
+  fits(t, await json('explain', { bucket: 'people', key: 'alice' }), { key: 'alice', agree: true })
+  fits(t, await json('explain', { bucket: 'people', key_base64: '/wA=' }), { key_base64: '/wA=', agree: true })
+  fits(t, await json('bucket-set', { bucket: 'people', properties: { w: 3 } }), { bucket: 'people', w: 3 })
+  fits(t, await json('bucket-get', { bucket: 'people' }), { w: 3 })
+  fits(t, await json('bucket-remove', { bucket: 'people' }), { bucket: 'people', n: 3, w: 0 })
   t.same(await json('buckets'), { buckets: [] })
   t.same(await json('keys', { bucket: 'people', limit: 10 }), { bucket: 'people', keys: ['alice'], cursor: null, coverage: 1 })
   t.same((await json('keys', { bucket: 'people', values: true })).pairs, [{ key: 'alice', value: { n: 1 } }])
   t.match((await ask('metrics')).payload.toString(), /carillon_up 1/)
-  t.match(await json('cluster', undefined), { cluster: 'carillon' })
+  fits(t, await json('cluster', undefined), { cluster: 'carillon' })
   const wrong: [string, unknown, string][] = [
     ['fly', {}, '404'],
     ['__proto__', {}, '404'],
@@ -263,7 +264,7 @@ t.test(
     const refused = answers.filter(answer => header(answer, 'Carillon-Code') === 'overloaded')
     t.ok(refused.length >= limits.intakeRequestsMin, `${refused.length} were refused`)
     t.ok(asked <= answers.length - refused.length, 'those reached no coordinator')
-    t.match(JSON.parse(refused[0]!.payload.toString()), {
+    fits(t, JSON.parse(refused[0]!.payload.toString()), {
       status: 503,
       outcome: 'refused',
       retry_after_ms: limits.overloadRetryMs

@@ -4,6 +4,7 @@ import t, { type Test } from 'tap'
 import { clientsAtServers } from '../../bus/links/connected-client.ts'
 import { limits } from '../../model/limits.ts'
 import { until } from '../runtime/until.ts'
+import { fits } from '../patterns.ts'
 import { kvDoorContract } from './kv-door-contract.ts'
 import { natsRig } from './nats-rig.ts'
 
@@ -114,9 +115,9 @@ t.test('clients: connected to a thread or to the nats-server, or gone → known 
     const client = await connect({ servers: url, ...(name === undefined ? {} : { name }) })
     await client.request('carillon.kv.get.b.k', '', { timeout: 5_000 })
     const [inbox, load] = clients.take().named[0]!
-    t.match(load, { requests: 1, errors: 0 })
+    fits(t, load, { requests: 1, errors: 0 })
     const place = url === server.url ? (await clientsAtServers(system, [inbox])).get(inbox) : endpoint.clientAt(inbox)
-    t.match(place, { name: name ?? '', address: '127.0.0.1' })
+    fits(t, place, { name: name ?? '', address: '127.0.0.1' })
     // The TypeScript client ends its subscriptions before the connection.
     await (url === server.url ? client.close() : client.drain())
     return inbox
@@ -125,8 +126,8 @@ t.test('clients: connected to a thread or to the nats-server, or gone → known 
   await inboxOf(server.url)
   const [atServer, atThread] = [await inboxOf(server.url, 'orders'), await inboxOf(direct, 'shop')]
   await until('the client is gone', () => endpoint.connections === 0)
-  t.match(endpoint.clientAt(atThread), { name: 'shop', address: '127.0.0.1' })
+  fits(t, endpoint.clientAt(atThread), { name: 'shop', address: '127.0.0.1' })
   const found = await clientsAtServers(system, ['_INBOX.nobody', atServer])
-  t.match([...found], [[atServer, { name: 'orders' }]])
+  fits(t, [...found], [[atServer, { name: 'orders' }]])
   t.equal(endpoint.clientAt(atServer), undefined)
 })

@@ -5,6 +5,7 @@ import { adminDocument } from '../../ops/admin-document.ts'
 import { adminAnswer } from '../../ops/admin-requests.ts'
 import { requests } from '../../ops/operations.ts'
 import { read } from '../project/checkout.ts'
+import { rejectsWith } from '../patterns.ts'
 import { SmallStore } from './small-store.ts'
 
 t.test('docs/admin.md: it is what the table of operations generates', async t => {
@@ -45,6 +46,6 @@ t.test('keys over NATS: the prefix that counts is the one that the request uses'
   const list = (members: object) =>
     adminAnswer(store.admin, 'keys', Buffer.from(JSON.stringify({ bucket: 'mine', ...members })), undefined, access)
   await t.resolves(list({ prefix_base64: base64('eu-7') }))
-  await t.rejects(list({ prefix: 'eu-7', prefix_base64: base64('us-7') }), { code: 'forbidden' })
-  await t.rejects(list({ prefix: ['eu-7'] }), { code: 'forbidden' })
+  await rejectsWith(t, list({ prefix: 'eu-7', prefix_base64: base64('us-7') }), { code: 'forbidden' })
+  await rejectsWith(t, list({ prefix: ['eu-7'] }), { code: 'forbidden' })
 })

@@ -3,6 +3,7 @@ import * as errors from '../../api/client/errors.ts'
 import { emptyContext } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
+import { fits } from '../patterns.ts'
 import { Coordinators, putOf, rejection, ringOf, written } from './client-coordinators.ts'
 import { httpRig } from './http-rig.ts'
 import { natsRig } from './nats-rig.ts'
@@ -21,7 +22,7 @@ for (const why of [limited(100), overloaded]) {
     const cluster = new Coordinators(hosts, () => ({ kind: 'refused', fault: why, epoch: view.epoch }))
     const core = cluster.core({ view })
     const error = await cluster.settle(rejection(core.put(putOf(key), {}, 2_000)))
-    t.match(error, { code: why.code, retryAfterMs: 100, outcome: 'refused' })
+    fits(t, error, { code: why.code, retryAfterMs: 100, outcome: 'refused' })
     const times = cluster.requests.map(each => each.nowMs)
     t.equal(times.length, 3)
     t.ok(times[1]! - times[0]! >= 100)
@@ -35,7 +36,7 @@ t.test('client: rate-limited, with a pause beyond its deadline → rejected at o
   const core = cluster.core({ view })
   const error = await cluster.settle(rejection(core.get(key, {}, 500)))
   t.ok(error instanceof errors.RateLimited)
-  t.match(error, { limit: 10, retryAfterMs: 900 })
+  fits(t, error, { limit: 10, retryAfterMs: 900 })
   t.equal(cluster.requests.length, 1)
   t.ok(cluster.clock.now() < 100)
   await core.close()
@@ -47,7 +48,7 @@ t.test('client: rate-limited once → the request is carried out after the pause
     ++calls === 1 ? { kind: 'refused', fault: limited(50), epoch: view.epoch } : { ...written, context: emptyContext }
   )
   const core = cluster.core({ view })
-  t.match(await cluster.settle(core.put(putOf(key), {}, 2_000)), { kind: 'written' })
+  fits(t, await cluster.settle(core.put(putOf(key), {}, 2_000)), { kind: 'written' })
   t.equal(core.figures().retries, 1)
   await core.close()
 })
@@ -59,7 +60,7 @@ t.test('HTTP door: one address exceeds its rate → 429 with the limit and Retry
   // After a pause of the machine, a few more are allowed.
   t.ok(refused.length > 0 && refused.length <= 5)
   const problem = refused[0]!.json()
-  t.match(problem, { code: 'rate_limited', status: 429, limit: 3, outcome: 'refused' })
+  fits(t, problem, { code: 'rate_limited', status: 429, limit: 3, outcome: 'refused' })
   t.ok(problem.retry_after_ms > 0 && problem.retry_after_ms <= 1_000)
   t.equal(refused[0]!.headers['retry-after'], '1')
 })
@@ -69,7 +70,7 @@ t.test('HTTP door: a bucket exceeds its rate → 429 with the figures, and Retry
   store.refusal = limited(2_500)
   const answer = await ask('PUT', '/api/v1/store/k', { value: 1 })
   t.equal(answer.statusCode, 429)
-  t.match(answer.json(), { code: 'rate_limited', limit: 10, retry_after_ms: 2_500, outcome: 'refused' })
+  fits(t, answer.json(), { code: 'rate_limited', limit: 10, retry_after_ms: 2_500, outcome: 'refused' })
   t.equal(answer.headers['retry-after'], '3')
 })
 
@@ -80,7 +81,7 @@ t.test('NATS door: one connection exceeds its rate → 429 with the figures; ano
   t.ok(refused.length > 0 && refused.length <= 4)
   t.equal(header(refused[0]!, 'Carillon-Code'), 'rate_limited')
   const problem = JSON.parse(refused[0]!.payload.toString())
-  t.match(problem, { code: 'rate_limited', limit: 2, outcome: 'refused' })
+  fits(t, problem, { code: 'rate_limited', limit: 2, outcome: 'refused' })
   t.equal(header(refused[0]!, 'Carillon-Retry-After-Ms'), String(problem.retry_after_ms))
   t.equal(header(await (await newClient()).request('carillon.kv.get.b.k'), 'Nats-Service-Error-Code'), '404')
 })

@@ -1,6 +1,7 @@
 import t from 'tap'
 import type { ReachShown } from '../../ops/reach/reach.ts'
 import { reachTroubles } from '../../ops/reach/reach-words.ts'
+import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 t.test(
@@ -9,8 +10,8 @@ t.test(
     const { ask, store } = await httpRig(t)
     store.cut = ['a', 'b']
     const shown = (await ask('GET', '/api/v1/reach')).json()
-    t.match(shown, { hosts: ['a', 'b', 'c'], silent: [], unreached: [] })
-    t.match(shown.pairs, [
+    fits(t, shown, { hosts: ['a', 'b', 'c'], silent: [], unreached: [] })
+    fits(t, shown.pairs, [
       { from: 'a', to: 'b', probes: { state: 'through_others' }, route: null, links: { state: 'open' } },
       { from: 'c', to: 'b', probes: { state: 'directly' }, links: { state: 'failing' } }
     ])
@@ -24,9 +25,9 @@ t.test(
       ]
     )
     const ofB = (await ask('GET', '/api/v1/reach?host=b')).json()
-    t.match(ofB, { hosts: ['b'], pairs: [{ from: 'b', to: 'a', probes: { state: 'directly' } }, { to: 'c' }] })
+    fits(t, ofB, { hosts: ['b'], pairs: [{ from: 'b', to: 'a', probes: { state: 'directly' } }, { to: 'c' }] })
     store.kill('c')
-    t.match((await ask('GET', '/api/v1/reach')).json(), { hosts: ['a', 'b'], silent: ['c'] })
+    fits(t, (await ask('GET', '/api/v1/reach')).json(), { hosts: ['a', 'b'], silent: ['c'] })
     t.equal((await ask('GET', '/api/v1/reach?host=zz')).statusCode, 404)
     t.match(problemOf(await ask('GET', '/api/v1/reach?host=zz'))['detail'], /a, b, c/)
   }
@@ -42,13 +43,13 @@ const cut = (from: string, to: string): ReachShown => ({
 
 t.test('reach in words: both directions → one sentence; a host with trouble with 40 others → one, which counts them', async t => {
   const hosts = ['a', 'bb', 'c']
-  t.match(reachTroubles({ hosts, pairs: [cut('a', 'bb'), cut('bb', 'a')] }), [
+  fits(t, reachTroubles({ hosts, pairs: [cut('a', 'bb'), cut('bb', 'a')] }), [
     { hosts: ['a', 'bb'], text: 'do not reach each other directly', since: '2026-01-01T00:00:01Z' }
   ])
   const others = Array.from({ length: 40 }, (_, at) => `h${at}`)
   const star = others.flatMap(name => [cut(name, 'a'), cut('a', name)])
   const troubles = reachTroubles({ hosts: [...hosts, ...others], pairs: [...star, cut('bb', 'c')] })
-  t.match(troubles, [
+  fits(t, troubles, [
     { hosts: ['a'], text: 'does not reach h0, h1, h2 and 37 others directly' },
     { hosts: ['bb'], text: 'does not reach c directly; c reaches bb' }
   ])

@@ -2,6 +2,7 @@ import t from 'tap'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
 import { readinessOf } from '../../ops/cluster/readiness.ts'
 import { withHostChanges } from '../actors/host-views.ts'
+import { fits } from '../patterns.ts'
 import { httpRig } from './http-rig.ts'
 import { ringOfHosts } from './small-store.ts'
 
@@ -56,15 +57,15 @@ const cases: readonly (readonly [
 for (const [setting, view, probed, ready, serves, missing] of cases) {
   t.test(`readiness: ${setting} → ready: ${ready}, serves: ${serves}`, async t => {
     const readiness = readinessOf(view, 'a', probed as typeof noFaults)
-    t.match(readiness, { ready, serves })
+    fits(t, readiness, { ready, serves })
     if (missing === undefined) t.same(readiness.missing, [])
-    else t.match(readiness.missing[0], missing)
+    else fits(t, readiness.missing[0], missing)
   })
 }
 
 t.test('readiness: founded by three hosts, alone so far → not ready until the second joins, but serves', async t => {
   const alone = { ...ringOfHosts(['a']), replicas: 3, foundingHosts: 3 }
-  t.match(readinessOf(alone, 'a', noFaults), {
+  fits(t, readinessOf(alone, 'a', noFaults), {
     ready: false,
     serves: true,
     missing: [/^1 of the 3 hosts that found this cluster has joined/]

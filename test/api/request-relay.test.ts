@@ -10,6 +10,7 @@ import { silentLog } from '../../runtime/log.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { natsServerFor } from '../bus/nats-fixture.ts'
 import { until } from '../cluster/cluster-rig.ts'
+import { fits } from '../patterns.ts'
 
 const served = 'b carillon.kv.get.users.alice'
 const place = { cluster: 'carillon', requestPrefix: 'carillon' }
@@ -72,7 +73,7 @@ t.test(
     const metrics = new MetricRegistry()
     const relay = new RequestRelay({ connection: doorA, ...place, host: 'a', kinds: ['kv', 'ring'], log: silentLog, metrics })
     t.teardown(() => relay.close())
-    t.match([...(await answersOf(client, 5)).keys()], [/no responders/], 'no host has any threads')
+    fits(t, [...(await answersOf(client, 5)).keys()], [/no responders/], 'no host has any threads')
 
     const second = await natsServerFor(t, { name: 'b', servesOwnClients: true, routes: [`127.0.0.1:${first.ports.route}`] })
     const doorB = await open(t, second)

@@ -3,6 +3,7 @@ import type { HostView } from '../../actors/ring/ring-view.ts'
 import { observeRing } from '../../ops/cluster/ring-metrics.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { withHostChanges } from '../actors/host-views.ts'
+import { fits } from '../patterns.ts'
 import { ringOfHosts } from './small-store.ts'
 
 t.test('ring metrics: 5 hosts, N=3, none to two down → hosts by state, and the partitions without reserve', async t => {
@@ -20,6 +21,6 @@ t.test('ring metrics: 5 hosts, N=3, none to two down → hosts by state, and the
     const values = metrics
       .snapshot()
       .flatMap(({ name, series }) => series.map(({ labels, value }) => [labels['state'] ?? name, value]))
-    t.match(Object.fromEntries(values), { up: 5 - count, down: count, joining: 0, partitions_at_risk: atRisk })
+    fits(t, Object.fromEntries(values), { up: 5 - count, down: count, joining: 0, partitions_at_risk: atRisk })
   }
 })

@@ -10,6 +10,7 @@ import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { vnodeIdOf } from '../../model/versions/version-vector.ts'
 import { withHostChanges } from '../actors/host-views.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 import { LooseStore } from './loose-store.ts'
 
 const keys = Array.from({ length: 24 }, (_, index) => keyOfText('b', `key-${index}`))
@@ -150,10 +151,10 @@ t.test(
     const [holder] = store.holdersOf(keys[0]!)
     store.away = [holder!]
     await client.get(keys[0]!)
-    t.match(client, { served: 0, refused: 1 })
+    fits(t, client, { served: 0, refused: 1 })
     store.away = []
     await client.get(keys[0]!)
-    t.match(client, { served: 1, refused: 1, stale: [] })
+    fits(t, client, { served: 1, refused: 1, stale: [] })
   }
 )
 
@@ -176,14 +177,14 @@ t.test(
     const read = new SessionRead(session, keys[1]!, {}, there, true)
     t.equal(read.take(got), undefined)
     t.equal(read.next(1_000), 0)
-    t.match(read.options, { level: 'each_quorum' })
-    t.match(read.take(got), { kind: 'got' })
+    fits(t, read.options, { level: 'each_quorum' })
+    fits(t, read.take(got), { kind: 'got' })
     session.wrote(markOf(keys[0]!), undefined, context, { host: 1, isAway: false }, datacenterOf(view))
     session.forgetOne(datacenterOf(view))
     const other = new SessionRead(session, keys[1]!, {}, there, true)
     t.equal(other.take(got), undefined)
     t.equal(other.next(1_000), undefined)
-    t.match(other.failure, { code: 'quorum_unavailable', detail: /begin a new session/ })
+    fits(t, other.failure, { code: 'quorum_unavailable', detail: /begin a new session/ })
   }
 )
 
@@ -201,7 +202,7 @@ t.test('session token: texts of earlier clients → a new session; a damaged tok
     'seen.',
     'seen.AAAA'
   ])
-    t.match(sessionOf(damaged), { code: 'bad_request', detail: /session token/ }, damaged)
+    fits(t, sessionOf(damaged), { code: 'bad_request', detail: /session token/ }, damaged)
 })
 
 t.test('session token: several tokens of requests that ran at once → together they cover both', async t => {

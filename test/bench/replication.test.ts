@@ -3,6 +3,7 @@ import t from 'tap'
 import { isSucceeded, replaceRequest } from '../../bench/replication/etcd-replace.ts'
 import { concurrentWrites } from '../../bench/replication/concurrent.ts'
 import { type Adder, bytesOf, linesOf } from '../../bench/replication/system.ts'
+import { fits } from '../patterns.ts'
 
 /** A register in memory, with one turn of the event loop between a read and the write that follows. */
 function registerOf(
@@ -44,7 +45,7 @@ t.test('concurrent writes: compare and swap with retries → nothing is lost, an
 
 t.test('concurrent writes: a system refuses them → they do not count as lost', async t => {
   const refusing: Adder = { name: 'refusing', add: () => Promise.reject(new Error('no')), read: async () => [] }
-  t.match(await concurrentWrites(refusing, 'key'), { acknowledged: 0, refused: 400, lost: 0 })
+  fits(t, await concurrentWrites(refusing, 'key'), { acknowledged: 0, refused: 400, lost: 0 })
 })
 
 t.test('a set, encoded as lines → is decoded again, also if it is empty', async t => {

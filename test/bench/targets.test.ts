@@ -10,14 +10,15 @@ import { diskBytes, memoryMb } from '../../bench/targets/processes.ts'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import { hasProc, processesWith } from '../cluster/processes.ts'
+import { fits } from '../patterns.ts'
 
 t.test('targets: a figure at its bound → met; beyond it → missed; no figure → not measured', async t => {
-  t.match(judged('x', 2, atMost(2, '×')), { wanted: '≤ 2 ×', measured: '2 ×', outcome: 'met' })
-  t.match(judged('x', 2.01, atMost(2, '×')), { outcome: 'missed' })
-  t.match(judged('x', 50, atLeast(50, 'MB/s')), { wanted: '≥ 50 MB/s', outcome: 'met' })
-  t.match(judged('x', 49, atLeast(50, 'MB/s')), { outcome: 'missed' })
+  fits(t, judged('x', 2, atMost(2, '×')), { wanted: '≤ 2 ×', measured: '2 ×', outcome: 'met' })
+  fits(t, judged('x', 2.01, atMost(2, '×')), { outcome: 'missed' })
+  fits(t, judged('x', 50, atLeast(50, 'MB/s')), { wanted: '≥ 50 MB/s', outcome: 'met' })
+  fits(t, judged('x', 49, atLeast(50, 'MB/s')), { outcome: 'missed' })
   for (const missing of [undefined, Number.NaN])
-    t.match(judged('x', missing, atMost(2, '×')), { measured: '–', outcome: 'not measured' })
+    fits(t, judged('x', missing, atMost(2, '×')), { measured: '–', outcome: 'not measured' })
 })
 
 t.test('targets: a paced load keeps its rate, and counts failures by error code', async t => {

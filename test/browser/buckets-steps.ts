@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import type { Page } from 'playwright-core'
+import { fits } from '../patterns.ts'
 import { type Steps, token, visit } from './browser-rig.ts'
 
 const markup = '<img src=x onerror=alert(1)>'
@@ -143,7 +144,7 @@ export const bucketsSteps: Steps = {
         await page.getByLabel('rate', { exact: true }).fill('500')
         await confirm(page, 'Save')
         await page.getByRole('link', { name: 'post' }).waitFor()
-        t.has(await read('tags'), { type: 'set', ttl: 0, rate: 500 })
+        fits(t, await read('tags'), { type: 'set', ttl: 0, rate: 500 })
         await confirm(page, 'Clear the bucket', 'other')
         await page.getByText('To confirm, type tags.').waitFor()
         t.same(await read('tags/keys/post'), [markup, 7])
@@ -159,7 +160,7 @@ export const bucketsSteps: Steps = {
         await confirm(page, 'Drop the bucket', 'tags')
         await page.getByRole('link', { name: 'prices' }).waitFor()
         await page.getByRole('link', { name: 'tags' }).waitFor({ state: 'detached' })
-        t.has(await read('tags'), { rate: 0 })
+        fits(t, await read('tags'), { rate: 0 })
       }
     )
 

@@ -1,5 +1,6 @@
 import type { Locator, Page } from 'playwright-core'
 import { inject } from '../cluster/cluster-rig.ts'
+import { fits } from '../patterns.ts'
 import { logIn, type Steps, token, visit } from './browser-rig.ts'
 
 /** Opens the dialog of an action in a user's row. */
@@ -67,7 +68,7 @@ export const usersSteps: Steps = {
       await confirm(await begin(own, 'till', 'Rotate'), 'Rotate')
       const second = await own.getByLabel('Token of till').inputValue()
       t.equal(await accessOf(url, first), 401)
-      t.match(await accessOf(url, second), { role: 'admin' })
+      fits(t, await accessOf(url, second), { role: 'admin' })
       await own.getByText('till, admin').waitFor()
 
       await (await begin(page, 'till', 'Remove')).locator('button:focus', { hasText: 'Cancel' }).waitFor()

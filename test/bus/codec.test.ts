@@ -8,6 +8,7 @@ import { readPlain, writePlain } from '../../bus/encoding/plain-value.ts'
 import { limits } from '../../model/limits.ts'
 import { bodyOf, contractCodec, envelopeTo, frameOf, numberedMessage } from '../contract/bus-harness.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 
 const self = threadAddressOf('a', 'data-0')
 const other = threadAddressOf('b', 'data-0')
@@ -305,7 +306,7 @@ t.test(
     const got: Envelope[] = []
     inbox.open(frame, one => got.push(one))
     t.equal(got.length, 1)
-    t.match(errors, [{ name: 'MalformedFrame', message: /undefined is not a function/ }])
+    fits(t, errors, [{ name: 'MalformedFrame', message: /undefined is not a function/ }])
     t.throws(
       () =>
         inbox.open(frame, () => {

@@ -2,6 +2,7 @@ import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { writeConfigFile } from '../../bus/server/nats-server.ts'
+import { rejectsWith } from '../patterns.ts'
 import { folderFor } from './nats-fixture.ts'
 
 t.test('config file: no new file can be made → overwritten within its size; a longer text changes nothing', async t => {
@@ -13,6 +14,6 @@ t.test('config file: no new file can be made → overwritten within its size; a 
     await writeConfigFile(path, text)
     t.equal(await content(), text)
   }
-  await t.rejects(writeConfigFile(path, 'ë'.repeat(10_000)), { code: 'EISDIR' })
+  await rejectsWith(t, writeConfigFile(path, 'ë'.repeat(10_000)), { code: 'EISDIR' })
   t.equal(await content(), 'users: []')
 })

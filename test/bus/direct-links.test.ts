@@ -12,6 +12,7 @@ import { limits } from '../../model/limits.ts'
 import { clientThread, subjectScheme } from '../../bus/subjects/subject.ts'
 import { contractCodec, envelopeTo, type Numbered, numberedMessage, Recorder } from '../contract/bus-harness.ts'
 import { until } from '../runtime/until.ts'
+import { fits } from '../patterns.ts'
 import { natsServerFor } from './nats-fixture.ts'
 import { freezableProxyTo } from './proxies.ts'
 
@@ -72,7 +73,7 @@ t.test('direct links: one thread has an endpoint → one connection carries mess
   const beforeReplies = atA.messages.length
   await sendUntil('messages back', busB, a, () => atA.messages.length > beforeReplies + 20)
   t.equal(busB.figures().directLinks, 0, 'b needs no connection of its own')
-  t.match([busA.connections(), busB.connections()], [[{ peer: 'b', isOpen: true }], []])
+  fits(t, [busA.connections(), busB.connections()], [[{ peer: 'b', isOpen: true }], []])
   t.same(atA.unreachableThreads, [])
 })
 
@@ -164,7 +165,7 @@ t.test(
       if (reach({ url: '' }) === undefined) t.same(bus.connections(), [], 'a thread without an address is no failure')
       else {
         await sendUntil('the failure is reported', bus, b, () => bus.connections().length === 1)
-        t.match(bus.connections(), [{ peer: 'b', isOpen: false }])
+        fits(t, bus.connections(), [{ peer: 'b', isOpen: false }])
       }
       await bus.close()
     }

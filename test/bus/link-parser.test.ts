@@ -3,6 +3,7 @@ import t from 'tap'
 import { type LinkCommands, LinkParser, LinkProtocolError } from '../../bus/links/link-parser.ts'
 import { limits } from '../../model/limits.ts'
 import fc from '../properties.ts'
+import { throwsWith } from '../patterns.ts'
 
 class RecordedCommands implements LinkCommands {
   readonly commands: unknown[] = []
@@ -100,7 +101,7 @@ t.test('link parser: a line or payload over its limit, a wrong length or an unkn
     ['CONNECT 7\r\n', /takes a JSON object/],
     ['GET / HTTP/1.1\r\n', /Unknown Protocol Operation/]
   ] as const)
-    t.throws(() => parser().parser.take(Buffer.from(bytes)), { name: 'LinkProtocolError', message: why }, bytes.slice(0, 20))
+    throwsWith(t, () => parser().parser.take(Buffer.from(bytes)), { name: 'LinkProtocolError', message: why }, bytes.slice(0, 20))
   const unauthenticated = new LinkParser(new RecordedCommands())
   t.throws(() => unauthenticated.take(Buffer.from('PUB a 1\r\n')), /no number up to 0/, 'no payload before a login')
 })

@@ -19,6 +19,7 @@ import {
   Recorder
 } from '../contract/bus-harness.ts'
 import { until } from '../runtime/until.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { natsServerFor, ownPorts } from './nats-fixture.ts'
 
 const server = await natsServerFor(t)
@@ -114,7 +115,7 @@ t.test('nats bus: the server is killed before it has answered → ready once it 
   process.kill(pid!, 'SIGSTOP')
   while (await greetingOf(ownServer.url, AbortSignal.timeout(100)).catch(() => false)) await nextTurn()
   const ready = lasting.ready()
-  const ended = t.rejects(closed.ready(), { message: 'the connection was closed' })
+  const ended = rejectsWith(t, closed.ready(), { message: 'the connection was closed' })
   process.kill(pid!, 'SIGKILL')
   await until('the loss is noticed', () => !lasting.connected && ownServer.pid === undefined)
   await closed.close()
@@ -175,7 +176,7 @@ t.test(
     if (replyTo !== undefined) host.send(envelopeTo(replyTo, numberedMessage(0, 2)))
     host.flush()
     await until('the reply', () => atClient.envelopes.length === 1)
-    t.match(atClient.envelopes[0]?.to, { address: `${clientAddress}.requests`, correlation: 9 })
+    fits(t, atClient.envelopes[0]?.to, { address: `${clientAddress}.requests`, correlation: 9 })
 
     client.send(envelopeTo({ address: addressOf(b, 'coordinator') }, numberedMessage(0, 3)))
     client.flush()

@@ -6,6 +6,7 @@ import { connectToNats } from '../../bus/nats/nats-connect.ts'
 import { WireMessage } from '../../bus/nats/nats-wire.ts'
 import fc from '../properties.ts'
 import { until } from '../runtime/until.ts'
+import { fits } from '../patterns.ts'
 import { natsServerFor } from './nats-fixture.ts'
 import { type Treatment, unsteadyFront } from './unsteady-front.ts'
 
@@ -137,7 +138,7 @@ t.test('wire: the login ends within a message, and nonsense follows → the mess
   await until('the first message', () => heard.length > 0)
   await new Promise(resolve => setImmediate(resolve))
   peer!.write('MSG a 1 6\r\nsecond\r\nNONSENSE\r\nMSG a 1 5\r\nthird\r\n')
-  t.match(await connection.closed(), { message: 'Unknown Protocol Operation' })
+  fits(t, await connection.closed(), { message: 'Unknown Protocol Operation' })
   t.same(heard, ['first', 'second'])
 })
 

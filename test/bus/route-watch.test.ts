@@ -7,6 +7,7 @@ import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { type RouteMember, RouteWatch } from '../../bus/server/route-watch.ts'
 import type { PeerConnection } from '../../model/membership/peer-connection.ts'
 import { freeBasePort, until } from '../cluster/cluster-rig.ts'
+import { fits } from '../patterns.ts'
 import { proxyTo } from './proxies.ts'
 import { anyPorts, folderFor, natsBinary, natsServerFor, routesOf } from './nats-fixture.ts'
 
@@ -106,9 +107,10 @@ t.test(
     const other = await watch(t, first, [], () => [{ name: 'b', route: `127.0.0.1:${second.ports.route}` }])
     members = [...members, { name: 'gone', route: '127.0.0.1:1' }]
     await until('a route to the missing member', () => watched.changes.length === 1)
-    t.match(watched, { changes: [['gone']], routes: [...seeds, '127.0.0.1:1'] })
+    fits(t, watched, { changes: [['gone']], routes: [...seeds, '127.0.0.1:1'] })
     const [toFirst, toMissing] = await watched.connections()
-    t.match(
+    fits(
+      t,
       [toFirst, toMissing],
       [
         { peer: 'a', isOpen: true },
@@ -118,7 +120,7 @@ t.test(
     t.ok(toFirst!.forMs! > 0 && toMissing!.forMs! >= 2 * lookMs, JSON.stringify([toFirst, toMissing]))
     members = members.slice(0, 1)
     await until('the removal of that route', () => watched.changes.length === 2)
-    t.match(watched, { changes: [['gone'], []], routes: seeds })
+    fits(t, watched, { changes: [['gone'], []], routes: seeds })
     t.equal(watched.routes.length, 1)
     t.strictSame(other.changes, [])
     t.equal(await routesOf(first), 1)

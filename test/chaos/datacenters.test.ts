@@ -5,6 +5,7 @@ import { faultsOf, linksBetween } from '../../chaos/datacenters.ts'
 import { linksOf, placesOf } from '../../chaos/host-places.ts'
 import { readOptions } from '../../chaos/options.ts'
 import { areSame, type Explained } from '../../chaos/replicas.ts'
+import { fits } from '../patterns.ts'
 
 const places = placesOf({
   flags: {},
@@ -76,15 +77,15 @@ t.test('I13: chaos: undelivered writes after a run, a ledger that does not add u
   }
   const pair: ReplicationPair = { from: 'dc1', to: 'dc2', keys: 0, oldest_seconds: null }
   t.same(faultsOf({ pairs: [pair], hosts: [host] }, 1), [])
-  t.match(faultsOf({ pairs: [{ ...pair, keys: 7 }], hosts: [host] }, 1), [/^dc1 owes dc2 7 keys$/])
-  t.match(faultsOf({ pairs: [pair], hosts: [{ ...host, delivered: 2 }] }, 1), [/^what host-1 owes does not add up/])
-  t.match(faultsOf({ pairs: [pair], hosts: [{ ...host, reached: false }] }, 1), [/^host-1 does not say/])
-  t.match(faultsOf({ pairs: [pair], hosts: [host] }, 2), [/^1 of 2 hosts/])
+  fits(t, faultsOf({ pairs: [{ ...pair, keys: 7 }], hosts: [host] }, 1), [/^dc1 owes dc2 7 keys$/])
+  fits(t, faultsOf({ pairs: [pair], hosts: [{ ...host, delivered: 2 }] }, 1), [/^what host-1 owes does not add up/])
+  fits(t, faultsOf({ pairs: [pair], hosts: [{ ...host, reached: false }] }, 1), [/^host-1 does not say/])
+  fits(t, faultsOf({ pairs: [pair], hosts: [host] }, 2), [/^1 of 2 hosts/])
 })
 
 t.test('chaos options: a scenario of two datacenters → six hosts by default, an odd number refused', async t => {
-  t.match(readOptions(['--scenario', 'datacenter-cut']), { hosts: 6, datacenters: 2, minutes: 1 })
-  t.match(readOptions(['--scenario', 'datacenter-lost', '--hosts', '4']), { hosts: 4, datacenters: 2, rounds: 2 })
-  t.match(readOptions(['--scenario', 'one-down']), { hosts: 5, datacenters: 1, minutes: 10 })
+  fits(t, readOptions(['--scenario', 'datacenter-cut']), { hosts: 6, datacenters: 2, minutes: 1 })
+  fits(t, readOptions(['--scenario', 'datacenter-lost', '--hosts', '4']), { hosts: 4, datacenters: 2, rounds: 2 })
+  fits(t, readOptions(['--scenario', 'one-down']), { hosts: 5, datacenters: 1, minutes: 10 })
   t.throws(() => readOptions(['--scenario', 'datacenter-cut', '--hosts', '5']), /is odd/)
 })

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { Ledger } from '../../chaos/ledger.ts'
+import { fits } from '../patterns.ts'
 
 function ledgerOf(t: Test): Ledger {
   const directory = mkdtempSync(join(tmpdir(), 'carillon-ledger-'))
@@ -40,16 +41,16 @@ t.test('I5: chaos ledger: an acknowledged value is neither present nor replaced 
   acknowledged(ledger, 'a')
   acknowledged(ledger, 'b', ['a'])
   acknowledged(ledger, 'c')
-  t.match(ledger.check(finals('b')), [/^I5: the last read does not see c of b\/k/])
-  t.match(ledger.check(finals('c')), [/^I5: .* see a of/, /^I5: .* see b of/])
+  fits(t, ledger.check(finals('b')), [/^I5: the last read does not see c of b\/k/])
+  fits(t, ledger.check(finals('c')), [/^I5: .* see a of/, /^I5: .* see b of/])
 })
 
 t.test('I7: chaos ledger: a value is still present beside one that had seen it → reported', async t => {
   const ledger = ledgerOf(t)
   acknowledged(ledger, 'a')
   acknowledged(ledger, 'b', ['a'])
-  t.match(ledger.check(finals('a', 'b')), [/^I7: .* sees a of b\/k beside b/, /^I8: .* sees a of/])
-  t.match(ledger.check(finals('a')), [/^I5: .* see b of/, /^I8: .* sees a of/], 'or in its place')
+  fits(t, ledger.check(finals('a', 'b')), [/^I7: .* sees a of b\/k beside b/, /^I8: .* sees a of/])
+  fits(t, ledger.check(finals('a')), [/^I5: .* see b of/, /^I8: .* sees a of/], 'or in its place')
 })
 
 t.test('I12: chaos ledger: a value that an acknowledged delete had seen is back → reported; a later value → allowed', async t => {
@@ -57,10 +58,10 @@ t.test('I12: chaos ledger: a value that an acknowledged delete had seen is back 
   acknowledged(ledger, 'a')
   acknowledged(ledger, 'gone', ['a'], true)
   t.same(ledger.check(finals()), [])
-  t.match(ledger.check(finals('a')), [/^I12: .* sees a of b\/k in the end, though delete gone/])
+  fits(t, ledger.check(finals('a')), [/^I12: .* sees a of b\/k in the end, though delete gone/])
   acknowledged(ledger, 'b')
   t.same(ledger.check(finals('b')), [])
-  t.match(ledger.check(finals()), [/^I5: .* see b of/])
+  fits(t, ledger.check(finals()), [/^I5: .* see b of/])
 })
 
 t.test('I12: chaos ledger: a delete without a context → earlier values may be missing, later ones may not', async t => {
@@ -69,7 +70,7 @@ t.test('I12: chaos ledger: a delete without a context → earlier values may be 
   acknowledged(ledger, 'gone', 'whatever', true)
   acknowledged(ledger, 'b')
   t.same(ledger.check(finals('b')), [])
-  t.match(ledger.check(finals()), [/^I5: .* see b of/])
+  fits(t, ledger.check(finals()), [/^I5: .* see b of/])
   ledger.begin('perhaps', 'b/k', 'whatever', true)
   ledger.end('perhaps', 'indeterminate')
   t.same(ledger.check(finals()), [], 'an indeterminate delete may take effect at any time')
@@ -79,10 +80,10 @@ t.test('I8: I6: chaos ledger: a refused write appears, or a value under a key th
   const ledger = ledgerOf(t)
   ledger.begin('a', 'b/k', [])
   ledger.end('a', 'refused')
-  t.match(ledger.check(finals('a')), [/^I8: .* sees a of b\/k, which was refused/])
+  fits(t, ledger.check(finals('a')), [/^I8: .* sees a of b\/k, which was refused/])
   ledger.begin('z', 'b/other', [])
   ledger.end('z', 'acknowledged')
-  t.match(ledger.check(finals('z')), [/^I6: .* sees "z" under b\/k/])
+  fits(t, ledger.check(finals('z')), [/^I6: .* sees "z" under b\/k/])
 })
 
 t.test('I1: chaos ledger: a value on too few disks → reported; a disk with a successor that had seen it counts', async t => {
@@ -90,5 +91,5 @@ t.test('I1: chaos ledger: a value on too few disks → reported; a disk with a s
   acknowledged(ledger, 'a')
   acknowledged(ledger, 'b', ['a'])
   t.same(ledger.underReplicated([finals('b'), finals('b'), finals()], 2), [])
-  t.match(ledger.underReplicated([finals('b'), finals('a'), finals()], 2), [/^I1: b of .* is on 1 disks/])
+  fits(t, ledger.underReplicated([finals('b'), finals('a'), finals()], 2), [/^I1: b of .* is on 1 disks/])
 })

@@ -4,6 +4,7 @@ import t from 'tap'
 import { quantityOf } from '../../cli/quantity.ts'
 import { capacityFormulae } from '../../model/capacity/capacity.ts'
 import { capacityConstants } from '../../model/capacity/capacity-constants.ts'
+import { fits } from '../patterns.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const load = [
@@ -82,7 +83,7 @@ t.test(
     for (const [words, wanted, status] of cases) {
       const terminal = new TestTerminal()
       t.equal(await run(terminal, 'capacity', ...words), status, words.slice(-2).join(' '))
-      t.match(terminal.err, wanted)
+      fits(t, terminal.err, wanted)
     }
   }
 )

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { sinkOf } from '../../cli/process-terminal.ts'
 import { painted } from '../../cli/terminal.ts'
+import { fits } from '../patterns.ts'
 import { MemoryCluster, putBlind, valuesOf } from './memory-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
 
@@ -28,7 +29,8 @@ t.test(
     t.match(receipts.err, /^receipt of b: \{.*"coordinator":"h1".*\}\nreceipt of a: \{.*\}\n$/)
     const json = new TestTerminal(cluster)
     t.equal(await run(json, 'get', 'a', 'never', 'b', '--json'), 1)
-    t.match(
+    fits(
+      t,
       json.out
         .trim()
         .split('\n')
@@ -64,7 +66,7 @@ t.test(
     writeFileSync(broken, 'export default () => { throw new Error("no idea") }')
     const bad = new TestTerminal(cluster)
     t.equal(await run(bad, 'resolvers', 'try', broken, '--json'), 1)
-    t.match(JSON.parse(bad.out), { key: 'cart', values: { length: 2 }, problem: /no idea/ })
+    fits(t, JSON.parse(bad.out), { key: 'cart', values: { length: 2 }, problem: /no idea/ })
     t.match(bad.err, /concurrent values: 1; the function is not ready for 1/)
     t.equal(await run(new TestTerminal(cluster), 'resolvers', 'try', join(directory, 'missing.mjs')), 2)
     t.equal(cluster.pairs.get('default\0cart')?.versions.length, 2)
@@ -101,7 +103,7 @@ t.test('carillon: an unknown command → a hint only for a slip of one letter, a
     t.equal(await run(terminal, ...line.split(' ')), 2, line)
     const [error, ...hints] = terminal.err.trimEnd().split('\n')
     t.match(error, /unknown command/)
-    t.match(hints.join(), hint, line)
+    fits(t, hints.join(), hint, line)
   }
 })
 
@@ -174,7 +176,7 @@ t.test('carillon: an invalid command line → the reason with a suggestion or th
   for (const [words, wanted] of cases) {
     const terminal = new TestTerminal(new MemoryCluster())
     t.equal(await run(terminal, ...words), 2, words.join(' ').slice(0, 60))
-    t.match(terminal.err, wanted)
+    fits(t, terminal.err, wanted)
     t.equal(terminal.out, '')
     t.notMatch(terminal.err, /pw/)
   }
@@ -188,7 +190,7 @@ t.test('put, get, delete, get → the first get prints the same bytes, the secon
   t.equal(got.out, '{"x": 1}', 'no newline is added if the output is not a screen')
   const deleted = new TestTerminal(cluster)
   t.equal(await run(deleted, 'delete', 'a', '--json'), 0)
-  t.match(JSON.parse(deleted.out), { message: 'key deleted', key: 'a' })
+  fits(t, JSON.parse(deleted.out), { message: 'key deleted', key: 'a' })
   const after = new TestTerminal(cluster)
   t.equal(await run(after, 'get', 'a', '--json'), 1)
   t.strictSame(JSON.parse(after.out), { message: 'not found', key: 'a', value: null })
@@ -250,7 +252,7 @@ t.test(
     t.equal(all.out, '2\n1\n')
     const json = new TestTerminal(cluster)
     await run(json, 'get', 'a', '--json')
-    t.match(JSON.parse(json.out), { message: 'found', key: 'a', value: 2, siblings: [{ value: 2 }, { value: 1 }], context })
+    fits(t, JSON.parse(json.out), { message: 'found', key: 'a', value: 2, siblings: [{ value: 2 }, { value: 1 }], context })
     t.equal(await run(new TestTerminal(cluster), 'put', 'a', '3', '--context', context), 0)
     t.strictSame(valuesOf(cluster, 'a'), ['3'])
   }
@@ -261,7 +263,7 @@ t.test('get --json: key and value that are not text → base64', async t => {
   await run(new TestTerminal(cluster, chunksOf(Buffer.from([0xff, 1]))), 'put', '_w', '-', '--key-base64')
   const terminal = new TestTerminal(cluster)
   t.equal(await run(terminal, 'get', '/w==', '--key-base64', '--json'), 0)
-  t.match(JSON.parse(terminal.out), {
+  fits(t, JSON.parse(terminal.out), {
     key_base64: '/w==',
     value: '/wE=',
     encoding: 'base64',
@@ -290,7 +292,7 @@ t.test('keys: a prefix, a limit and a key that is not text → the right keys, w
   t.equal(rest.out, 'a3\n')
   const asked = t.capture(cluster, 'admin', cluster.admin.bind(cluster))
   await run(new TestTerminal(cluster), 'keys', '--reverse', '--consistency', 'quorum')
-  t.match(asked()[0]!.args, ['keys', { reverse: true, consistency: 'quorum' }])
+  fits(t, asked()[0]!.args, ['keys', { reverse: true, consistency: 'quorum' }])
 })
 
 t.test('watch: a prefix and a limit of 2 → two events with this prefix, one a line', async t => {
@@ -338,7 +340,7 @@ t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t =
   t.notMatch(status.out, /\u001b/, 'no colours if the output is not a screen')
   const json = new TestTerminal(cluster)
   await run(json, 'status', '--json')
-  t.match(JSON.parse(json.out), {
+  fits(t, JSON.parse(json.out), {
     cluster: 'carillon',
     healthy: false,
     reasons: [{ code: 'host_away', host: 'b', detail: 'b is down' }],
@@ -350,7 +352,7 @@ t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t =
   })
   const hosts = new TestTerminal(cluster)
   await run(hosts, 'hosts', '--json')
-  t.match(JSON.parse(hosts.out), { hosts: [{ name: 'a', state: 'up' }, { name: 'b' }] })
+  fits(t, JSON.parse(hosts.out), { hosts: [{ name: 'a', state: 'up' }, { name: 'b' }] })
   const ring = new TestTerminal(cluster)
   await run(ring, 'ring')
   t.match(ring.out, /8 partitions, 1 replicas each[^]*a +8 +100.0 %/)
@@ -379,7 +381,7 @@ t.test('status: a healthy cluster and one with a reason → text and JSON show t
     t.equal(text.out.includes(reason.detail), reasons.length > 0)
     const json = new TestTerminal(cluster)
     await run(json, 'status', '--json')
-    t.match(JSON.parse(json.out), { healthy: reasons.length === 0, reasons })
+    fits(t, JSON.parse(json.out), { healthy: reasons.length === 0, reasons })
   }
 })
 
@@ -428,14 +430,14 @@ t.test('a silent host → named on standard error, and as an additional member i
   const exported = new TestTerminal(cluster)
   exported.silentAtFirst = silent
   await run(exported, 'export', '--json')
-  t.match(JSON.parse(exported.err), { exported: 0, silent }, 'standard error stays one JSON document')
+  fits(t, JSON.parse(exported.err), { exported: 0, silent }, 'standard error stays one JSON document')
 })
 
 t.test('servers, token and cluster: flags, environment and defaults → flags take precedence, then the environment', async t => {
   const cluster = new MemoryCluster()
   const plain = new TestTerminal(cluster)
   await run(plain, 'hosts')
-  t.match(plain.connections, [
+  fits(t, plain.connections, [
     {
       servers: ['nats://127.0.0.1:7420', 'nats://127.0.0.1:7421', 'nats://127.0.0.1:7422', 'nats://127.0.0.1:7423'],
       token: '',
@@ -445,10 +447,10 @@ t.test('servers, token and cluster: flags, environment and defaults → flags ta
   const environment = { servers: 'nats://e:1', token: 'from-environment', cluster: 'e' }
   const configured = new TestTerminal(cluster, undefined, environment)
   await run(configured, 'hosts')
-  t.match(configured.connections, [{ servers: ['nats://e:1'], token: 'from-environment', cluster: 'e' }])
+  fits(t, configured.connections, [{ servers: ['nats://e:1'], token: 'from-environment', cluster: 'e' }])
   const flagged = new TestTerminal(cluster, undefined, environment)
   await run(flagged, 'hosts', '--servers', 'nats://f:1', '--token', 'from-flag')
-  t.match(flagged.connections, [{ servers: ['nats://f:1'], token: 'from-flag', cluster: 'e' }])
+  fits(t, flagged.connections, [{ servers: ['nats://f:1'], token: 'from-flag', cluster: 'e' }])
   const wrong = new TestTerminal(cluster, undefined, { servers: 'http://h' })
   t.equal(await run(wrong, 'hosts'), 2)
   t.match(wrong.err, /CARILLON_SERVERS is not valid: "http:\/\/h" is not a NATS address/)
@@ -514,6 +516,6 @@ t.test('an option that would have no effect → exit 2 with its name, before any
   for (const [line, text] of Object.entries(lines)) {
     const terminal = new TestTerminal(new MemoryCluster())
     const status = await run(terminal, ...line.split(' '))
-    t.match([status, terminal.err, terminal.connections.length], [2, `carillon: ${text}`, 0], line)
+    fits(t, [status, terminal.err, terminal.connections.length], [2, `carillon: ${text}`, 0], line)
   }
 })

@@ -22,6 +22,7 @@ import { SmallStore } from '../api/small-store.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { shortenAuthority } from '../deploy/certificate-files.ts'
 import { settingsOf } from '../deploy/deployment-files.ts'
+import { fits } from '../patterns.ts'
 import { AskedCluster } from './asked-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
@@ -51,22 +52,22 @@ t.test(
       /--token-file names .*absent, which cannot be read: ENOENT/
     )
     t.equal(tlsOf({}, empty), undefined)
-    t.match(tlsOf({ tlsCa: authority }, empty), { ca: pem })
-    t.match(tlsOf({}, { ...empty, tlsCa: authority }), { ca: pem })
-    t.match(tlsOf({ tlsCert: authority, tlsKey: authority }, empty), { cert: pem, key: pem })
+    fits(t, tlsOf({ tlsCa: authority }, empty), { ca: pem })
+    fits(t, tlsOf({}, { ...empty, tlsCa: authority }), { ca: pem })
+    fits(t, tlsOf({ tlsCert: authority, tlsKey: authority }, empty), { cert: pem, key: pem })
     t.throws(() => tlsOf({ tlsCert: authority }, empty), /go together/)
     t.throws(() => tlsOf({}, { ...empty, tlsCa: one }), /CARILLON_TLS_CA names .*one, which is not a PEM file/)
 
     const terminal = new TestTerminal()
     await run(terminal, 'get', 'k', '--servers', 'tls://h:1', '--token-file', one, '--tls-ca', authority)
-    t.match(terminal.connections[0], { servers: ['tls://h:1'], token: 'first-token', tls: { ca: pem } })
+    fits(t, terminal.connections[0], { servers: ['tls://h:1'], token: 'first-token', tls: { ca: pem } })
   }
 )
 
 t.test(
   'TLS options of `connect`: PEM texts, certificate and key together → accepted; a path or half a pair → refused',
   async t => {
-    t.match(clientSettings({ servers: 'tls://h:1', tls: { ca: pem } }).tls, { ca: pem })
+    fits(t, clientSettings({ servers: 'tls://h:1', tls: { ca: pem } }).tls, { ca: pem })
     t.same(clientSettings({ servers: 'tls://h:1' }).tls, {})
     t.equal(clientSettings({ servers: 'nats://h:1' }).tls, undefined)
     t.throws(
@@ -122,13 +123,13 @@ t.test('carillon certificates: renewals → a new authority outlasts them; one t
   t.ok(endOf('ca.pem') > endOf('second.pem'))
   shortenAuthority(folder, 5)
   t.strictSame(await issued('third', 4), { status: 0, err: '' })
-  t.match(await issued('fourth', 6), {
+  fits(t, await issued('fourth', 6), {
     status: 0,
     err: /^warning: the authority in .*ca\.pem expires on .*: replace the authority/
   })
   const later = Date.now() + 6 * 86_400_000
   t.capture(Date, 'now', () => later)
-  t.match(await issued('fifth', 1), { status: 1, err: /the authority in .* expired on/ })
+  fits(t, await issued('fifth', 1), { status: 1, err: /the authority in .* expired on/ })
   t.notOk(existsSync(join(folder, 'fifth.pem')))
 })
 
@@ -164,7 +165,7 @@ t.test('carillon init: zones and ports → each host’s settings have them, and
   ] as const) {
     const refused = new TestTerminal()
     t.equal(await run(refused, ...init, ...words.split(' ')), 2)
-    t.match(refused.err, why)
+    fits(t, refused.err, why)
   }
   t.notOk(existsSync(folder))
   const terminal = new TestTerminal()
@@ -173,8 +174,8 @@ t.test('carillon init: zones and ports → each host’s settings have them, and
   const text = (name: string): string => readFileSync(join(folder, name), 'utf8')
   const ports = { httpPort: 8000, natsPort: 8100, linksPort: 8200, routePort: 8300, monitorPort: 0, foundingHosts: 2 }
   const [a, b] = ['a', 'b'].map(name => settingsOf({}, text(`${name}/carillon.yaml`)))
-  t.hasStrict(a, { ...ports, zone: '1' })
-  t.hasStrict(b, { ...ports, zone: 'r2' })
+  fits(t, a, { ...ports, zone: '1' })
+  fits(t, b, { ...ports, zone: 'r2' })
   t.same([a!.join, b!.join], [[], ['a.example:8300']])
   for (const name of ['client.env', 'b/client.env'])
     t.equal(text(name), 'CARILLON_SERVERS=tls://a.example:8100,tls://b.example:8100\nCARILLON_CLUSTER=shop\n')
@@ -216,7 +217,8 @@ t.test('carillon user add, rotate --out → a private file has the token; a refu
     mkdirSync(file)
     return admin(name, request)
   }
-  t.match(
+  fits(
+    t,
     await user('rotate', 'shop', '--out', file),
     { status: 1, out: /^\S{32,}\n$/ },
     'a token that cannot be saved is printed'

@@ -6,6 +6,7 @@ import { localFacts } from '../../cli/doctor/local-machine.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
 import type { HostShown } from '../../ops/cluster/cluster.ts'
+import { fits } from '../patterns.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
@@ -179,7 +180,7 @@ t.test('doctor: a disk fills → it says how long it has observed, and advises m
     const cluster = clusterWith({
       checkups: { a: { machine: { ...machine, disk: { ...machine.disk, full_in_seconds: 9_000, growth } } } }
     })
-    t.match(findingsOf({ nowMs, cluster, silent: [], local: undefined }), [{ detail: /the last 11 minutes/, remedy }])
+    fits(t, findingsOf({ nowMs, cluster, silent: [], local: undefined }), [{ detail: /the last 11 minutes/, remedy }])
   }
 })
 
@@ -210,7 +211,7 @@ t.test(
   'doctor: a host does not answer the command → slow if the others consider it up, and named once if it is down',
   async t => {
     const silent = [{ server: 'nats://b:7420', why: 'it accepts connections but does not answer' }]
-    t.match(findingsOf({ nowMs, cluster: clusterWith({}), silent, local: undefined }), [
+    fits(t, findingsOf({ nowMs, cluster: clusterWith({}), silent, local: undefined }), [
       { severity: 'warning', code: 'host_slow', hosts: ['b'], detail: /accepts connections/, remedy: /carillon top/ }
     ])
     t.same(shortOf({ silent, cluster: clusterWith({ hosts: { b: { state: 'down' } } }) }), [
@@ -248,7 +249,7 @@ t.test(
     t.match(terminal.err, /^carillon: \d problems?, \d warnings?\n$/)
     const json = new TestTerminal(new MemoryCluster())
     t.equal(await run(json, 'doctor', '--json'), 1)
-    t.match(JSON.parse(json.out), { ok: false, findings: [{ severity: 'problem', code: 'host_away', hosts: ['b'] }] })
+    fits(t, JSON.parse(json.out), { ok: false, findings: [{ severity: 'problem', code: 'host_away', hosts: ['b'] }] })
   }
 )
 

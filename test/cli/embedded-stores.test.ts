@@ -20,6 +20,7 @@ import { AbortError, BadRequest, openStore, Unavailable } from '../../index.ts'
 import { withState } from '../../model/membership/membership.ts'
 import { browserPath, openBrowser, visit } from '../browser/browser-rig.ts'
 import { temporaryDirectory, until } from '../cluster/cluster-rig.ts'
+import { fits } from '../patterns.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const newKey = (): string => randomBytes(32).toString('base64')
@@ -38,17 +39,17 @@ t.test('--data: no store there, or options for a cluster → refused, and nothin
   const root = temporaryDirectory(t)
   const typo = join(root, 'typo')
   for (const words of [['get', 'a'], ['delete', 'a'], ['export'], ['status'], ['console'], ['backup', join(root, 'cuts')]])
-    t.match(await carillon(typo, words), { status: 1, err: /typo does not exist/ }, words[0]!)
+    fits(t, await carillon(typo, words), { status: 1, err: /typo does not exist/ }, words[0]!)
   for (const flag of ['--servers', '--token', '--cluster'])
-    t.match(await carillon(typo, ['set', 'a', '1', flag, 'localhost']), { status: 2, err: /cannot be used with/ })
-  t.match(await carillon('', ['set', 'a', '1']), { status: 2, err: /--data is empty/ })
-  t.match(await carillon(typo, ['leave', 'a']), { status: 2, err: /unknown option/ })
-  t.match(await carillon(typo, ['set', 'a', '1'], 'short'), { status: 1, err: /key 1 .* is invalid.*\n$/ })
+    fits(t, await carillon(typo, ['set', 'a', '1', flag, 'localhost']), { status: 2, err: /cannot be used with/ })
+  fits(t, await carillon('', ['set', 'a', '1']), { status: 2, err: /--data is empty/ })
+  fits(t, await carillon(typo, ['leave', 'a']), { status: 2, err: /unknown option/ })
+  fits(t, await carillon(typo, ['set', 'a', '1'], 'short'), { status: 1, err: /key 1 .* is invalid.*\n$/ })
   t.equal(await run(new TestTerminal(), 'get', 'a', '--pair-bytes-max', '5'), 2)
   t.equal(await run(new TestTerminal(), 'console'), 2)
   writeFileSync(join(root, 'notes'), '')
-  t.match(await carillon(root, ['set', 'a', '1']), { status: 1, err: /other files, but no store/ })
-  t.match(await carillon(join(root, 'notes'), ['set', 'a', '1']), { status: 1, err: /is a file/ })
+  fits(t, await carillon(root, ['set', 'a', '1']), { status: 1, err: /other files, but no store/ })
+  fits(t, await carillon(join(root, 'notes'), ['set', 'a', '1']), { status: 1, err: /is a file/ })
   t.same(readdirSync(root), ['notes'])
 })
 
@@ -63,7 +64,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
     // A restore writes such values as a client would, so the size limit applies.
     await store.bucket('default').configure({ type: 'consistent' })
     await store.bucket('default').set('large', large)
-    t.match(await carillon(data, ['delete', 'large']), { status: 1, err: /in use .* shared: true.*--servers/ })
+    fits(t, await carillon(data, ['delete', 'large']), { status: 1, err: /in use .* shared: true.*--servers/ })
     await t.rejects(store.backup(''), BadRequest)
     await t.rejects(store.backup(join(data, 'host-name')), BadRequest)
     await t.rejects(store.backup(cuts, { signal: AbortSignal.abort() }), AbortError)
@@ -77,16 +78,16 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
   })
 
   await t.test('restore → creates a store, but not in a dry run', async t => {
-    t.match(await carillon(copy, ['restore', cuts, '--dry-run']), { status: 1 })
+    fits(t, await carillon(copy, ['restore', cuts, '--dry-run']), { status: 1 })
     t.notOk(existsSync(copy))
-    t.match(await carillon(copy, ['restore', cuts]), { status: 0, err: /created a new store/ })
+    fits(t, await carillon(copy, ['restore', cuts]), { status: 0, err: /created a new store/ })
   })
 
   await t.test('a plain store of an earlier release, and keys in the environment → its program can still open it', async t => {
     const renamed = () => readdirSync(copy).filter(name => name.endsWith('.state'))
     t.not(renamed().length, 0)
     for (const name of renamed()) renameSync(join(copy, name), join(copy, name.replace('.state', '.json')))
-    t.match(await carillon(copy, ['get', 'large'], newKey()), { status: 0, out: large, err: /is not encrypted/ })
+    fits(t, await carillon(copy, ['get', 'large'], newKey()), { status: 0, out: large, err: /is not encrypted/ })
     t.same(new NeededKeys(copy).newestFirst, [])
     t.same(renamed(), [])
   })
@@ -102,7 +103,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
     ]) {
       prepare()
       const before = filesIn(copy)
-      t.match(await carillon(copy, ['set', 'a', '1']), { status: 1, err: /host of a cluster.*--servers/ })
+      fits(t, await carillon(copy, ['set', 'a', '1']), { status: 1, err: /host of a cluster.*--servers/ })
       t.same(filesIn(copy), before)
     }
   })
@@ -113,14 +114,14 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
     cpSync(join(data, 'identity.state'), join(volume, 'identity.state'))
     chmodSync(volume, 0o777)
     for (const path of [own, join(volume, 'identity.state')]) chownSync(path, 4_242, 4_242)
-    for (const path of [own, volume]) t.match(await carillon(path, ['set', 'a', '1']), { status: 1, err: /belongs to user 4242/ })
+    for (const path of [own, volume]) fits(t, await carillon(path, ['set', 'a', '1']), { status: 1, err: /belongs to user 4242/ })
     t.same([readdirSync(own), readdirSync(volume)], [[], ['identity.state']])
   })
 
   await t.test('closed → a command needs the key, ignores other keys, and has the program’s limit', async t => {
-    t.match(await carillon(data, ['get', 'large'], newKey()), { status: 1, err: /is encrypted.*--storage-keys-file/ })
+    fits(t, await carillon(data, ['get', 'large'], newKey()), { status: 1, err: /is encrypted.*--storage-keys-file/ })
     const keys = `${newKey()},${options.storageKeys}`
-    t.match(await carillon(data, ['set', 'second', `"${large}"`], keys), { status: 0 })
+    fits(t, await carillon(data, ['set', 'second', `"${large}"`], keys), { status: 0 })
     t.equal(new NeededKeys(data).newestFirst.length, 1)
   })
 
@@ -131,12 +132,12 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
 
     await t.test('commands → need no key, and see what the program sees', async t => {
       t.equal(await valueOf('second'), large)
-      t.match(await carillon(data, ['set', 'third', '3']), { status: 0 })
+      fits(t, await carillon(data, ['set', 'third', '3']), { status: 0 })
       t.equal(await valueOf('third'), 3)
-      t.match(await carillon(data, ['set', 'third', large + large]), { status: 1, err: /limit 40000/ })
-      t.match(await carillon(data, ['status']), { status: 0, out: /1 of 1 up/ })
+      fits(t, await carillon(data, ['set', 'third', large + large]), { status: 1, err: /limit 40000/ })
+      fits(t, await carillon(data, ['status']), { status: 0, out: /1 of 1 up/ })
       t.notMatch((await carillon(data, ['doctor'])).out, /add .*hosts/)
-      t.match(await carillon(data, ['backup', cuts, '--incremental']), { status: 0, out: /3 records.*; 2 read/ })
+      fits(t, await carillon(data, ['backup', cuts, '--incremental']), { status: 0, out: /3 records.*; 2 read/ })
     })
 
     await t.test('groups and locks → show the program’s; a reset or removal needs a yes', async t => {
@@ -147,17 +148,17 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
       const feed = jobs.changes({ group: 'mail' })
       await feed.ready()
       void feed.next()
-      t.match(await groups('remove', 'mail', '-y'), { status: 1, err: /consumer/ })
+      fits(t, await groups('remove', 'mail', '-y'), { status: 1, err: /consumer/ })
       await feed.return()
       for (const key of ['a', 'b', 'c']) await jobs.set(key, 1)
-      t.match(await groups('reset', 'mail', '--to', 'now'), { status: 1, err: /never get.*was not reset/s })
-      t.match(await groups('reset', 'mail', '--to', 'soon', '-y'), { status: 1, err: /position/ })
+      fits(t, await groups('reset', 'mail', '--to', 'now'), { status: 1, err: /never get.*was not reset/s })
+      fits(t, await groups('reset', 'mail', '--to', 'soon', '-y'), { status: 1, err: /position/ })
       t.match((await groups()).out, /mail +jobs +no consumers +0 +3 /)
       const series = 'carillon_group_behind_changes{bucket="jobs",group="mail"} 3\n'
       await until('the metrics show it', async () => String(await store.admin('metrics')).includes(series))
-      t.match(await groups('reset', 'mail', '--to', 'now', '-y'), { status: 0 })
-      t.has(JSON.parse((await groups('--json')).out), { groups: [{ group: 'mail', behind: 0 }] })
-      t.match(await groups('remove', 'mail', '-y'), { status: 0, out: 'the group mail of jobs was removed' })
+      fits(t, await groups('reset', 'mail', '--to', 'now', '-y'), { status: 0 })
+      fits(t, JSON.parse((await groups('--json')).out), { groups: [{ group: 'mail', behind: 0 }] })
+      fits(t, await groups('remove', 'mail', '-y'), { status: 0, out: 'the group mail of jobs was removed' })
       t.equal((await groups()).out, 'no groups\n')
     })
 
@@ -173,8 +174,8 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
           for await (const change of feed) if (typeof change.key === typeof key) break
           const shown = typeof key === 'string' ? key : 'base64:/w=='
           t.match((await groups()).out, new RegExp(`mail +letters +failing [^]*\\nmail +letters +${shown} +1 `))
-          t.match(await groups('skip', 'mail', shown), { status: 1, err: /never get that change.*was not skipped/s })
-          t.match(await groups('skip', 'mail', 'other', '-y'), { status: 1, err: /fail/ })
+          fits(t, await groups('skip', 'mail', shown), { status: 1, err: /never get that change.*was not skipped/s })
+          fits(t, await groups('skip', 'mail', 'other', '-y'), { status: 1, err: /fail/ })
           const { status, out } = await groups('skip', 'mail', shown, '-y')
           t.same([status, out], [0, `the failing change of ${shown} in the group mail of letters was skipped\n`])
         }
@@ -201,7 +202,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
       t.equal((await put('wrong')).status, 401)
       t.ok((await put(token)).ok)
       t.equal(await valueOf('web'), large)
-      t.match(await carillon(data, ['console', '--port', new URL(http).port]), { status: 1, err: /cannot listen/ })
+      fits(t, await carillon(data, ['console', '--port', new URL(http).port]), { status: 1, err: /cannot listen/ })
       const browser = browserPath()
       await t.test('its link → logs in; no pages for clusters', { skip: !browser && 'no chromium is installed' }, async t => {
         const page = await (await openBrowser(t, browser!))(url)

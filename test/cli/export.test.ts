@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { MemoryCluster, putBlind, valuesOf } from './memory-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
 
@@ -95,7 +96,7 @@ t.test('export: interrupted → only complete lines, exit 1', async t => {
   t.equal(await run(terminal, 'export'), 1)
   const lines = terminal.out.trimEnd().split('\n')
   t.ok(lines.length < 50)
-  for (const line of lines) t.match(JSON.parse(line), { value: 1 })
+  for (const line of lines) fits(t, JSON.parse(line), { value: 1 })
   t.match(terminal.err, /interrupted: the export is incomplete/)
   t.strictSame(valuesOf(cluster, 'k0'), ['1'])
 })

@@ -1,5 +1,6 @@
 import t from 'tap'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 import { MemoryCluster, valuesOf } from './memory-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
 
@@ -59,7 +60,7 @@ t.test(
     const taken = await imported(text, '--lease-ttl', '0')
     t.strictSame([taken.status, taken.out], [0, '2 stored, 0 refused\n'])
     const expired = await imported(leaseReply(lease, -1) + text)
-    t.match(expired, { status: 0, out: '1 stored, 0 refused\n', err: /1 key had expired/ })
+    fits(t, expired, { status: 0, out: '1 stored, 0 refused\n', err: /1 key had expired/ })
   }
 )
 
@@ -68,7 +69,7 @@ t.test('import from etcd: sorted by “jq -S”, leases with a decimal point or 
   const { cluster, status, out, err } = await imported(leaseReply(lease, 97) + sorted)
   t.strictSame([status, out], [0, '2 stored, 0 refused\n'], err)
   for (const key of ['a', 'b']) t.ok(cluster.pairs.get(`default\0${key}`)!.versions[0]!.expiresMs > 0)
-  t.match(await imported(reply(pair('a', '1', 'true'))), { status: 1, err: /expires with the lease true/ })
+  fits(t, await imported(reply(pair('a', '1', 'true'))), { status: 1, err: /expires with the lease true/ })
   t.equal((await imported(sorted, '--lease-ttl', '9')).out, '2 stored, 0 refused\n')
 })
 
@@ -84,7 +85,7 @@ t.test('import from etcd: other output, a snapshot, a part of the keys → says 
   for (const [text, expected] of cases) {
     const { status, err } = await imported(text)
     t.equal(status, 1)
-    t.match(err, expected)
+    fits(t, err, expected)
   }
 })
 

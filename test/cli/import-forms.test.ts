@@ -1,5 +1,6 @@
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { MemoryCluster, valuesOf } from './memory-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
 
@@ -102,7 +103,7 @@ t.test('import: an unsupported format → one sentence with the reason and what 
   for (const [bytes, text] of refused) {
     const { status, err } = await imported(chunksOf(bytes))
     t.equal(status, 1)
-    t.match(err, text)
+    fits(t, err, text)
     t.match(err, /^carillon: standard input cannot be imported: [^\n]*\n$/)
   }
 })
@@ -119,16 +120,16 @@ t.test('import: a table with commas, semicolons or tabs, short or long → named
 
 t.test('import: no pairs in the file, or none with the prefix → a warning, exit 0', async t => {
   for (const text of ['', `${mark}\r\n \n`, '[]'])
-    t.match(await imported(chunksOf(text)), {
+    fits(t, await imported(chunksOf(text)), {
       status: 0,
       err: /^warning: standard input has no pairs, so nothing was imported\n$/
     })
   const { err } = await imported(chunksOf(lines[0]!), '--prefix', 'x', '--json')
-  t.match(JSON.parse(err), { remark: /no pairs whose key begins with "x"/ })
+  fits(t, JSON.parse(err), { remark: /no pairs whose key begins with "x"/ })
 })
 
 t.test('import: lines with an unknown member → stored, with one warning for each name', async t => {
-  t.match(await imported(chunksOf(`${lines[0]}\n${'{"key":"a","value":1,"TTL":60}\n'.repeat(3)}`)), {
+  fits(t, await imported(chunksOf(`${lines[0]}\n${'{"key":"a","value":1,"TTL":60}\n'.repeat(3)}`)), {
     status: 0,
     out: '4 stored, 0 refused\n',
     err: /^warning: the member "TTL" is not imported, first in line 2\n$/

@@ -9,6 +9,7 @@ import { messageTtlMs, SequenceSet } from '../../cli/dumps/nats/nats-items.ts'
 import { unpackedBlock } from '../../cli/dumps/nats/s2-block.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 import { MemoryCluster, valuesOf } from './memory-cluster.ts'
 import { archive, archived, index, message, s2, tar } from './nats-backup-file.ts'
 import { run, TestTerminal } from './test-terminal.ts'
@@ -112,17 +113,17 @@ t.test(
     rmSync(join(folder, 'stream.arc.s2'))
     t.equal(renamed.out, out, 'under the name that newer tools give it')
 
-    t.match(await imported(s2(content.subarray(0, -5)), about), { status: 1, out: /^0 stored/, err: /the file is incomplete/ })
-    t.match(await imported(s2(content)), { status: 1, out: /^0 stored/, err: /the settings of its bucket are in backup\.json/ })
+    fits(t, await imported(s2(content.subarray(0, -5)), about), { status: 1, out: /^0 stored/, err: /the file is incomplete/ })
+    fits(t, await imported(s2(content)), { status: 1, out: /^0 stored/, err: /the settings of its bucket are in backup\.json/ })
   }
 )
 
 t.test('import from NATS: damaged, from standard input, a directory without a backup → says so, exit 1', async t => {
   const changed = Buffer.from(whole)
   changed[changed.indexOf('{"new"')]! ^= 1
-  t.match(await imported(changed), { status: 1, err: /the checksum of a compressed block does not match/ })
-  t.match(await imported(whole.subarray(0, 2_000)), { status: 1, err: /it ends in the middle of a value/ })
-  t.match(await imported(s2(tar({ 'errors.txt': 'disk gone' }))), {
+  fits(t, await imported(changed), { status: 1, err: /the checksum of a compressed block does not match/ })
+  fits(t, await imported(whole.subarray(0, 2_000)), { status: 1, err: /it ends in the middle of a value/ })
+  fits(t, await imported(s2(tar({ 'errors.txt': 'disk gone' }))), {
     status: 1,
     err: /nats-server could not back it up: disk gone/
   })

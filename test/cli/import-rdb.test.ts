@@ -4,6 +4,7 @@ import { Crc64 } from '../../cli/dumps/redis/rdb-entries.ts'
 import { unpackedLzf } from '../../cli/dumps/redis/rdb-reader.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 import { MemoryCluster, valuesOf } from './memory-cluster.ts'
 import { entry, length, listpack, rdbFile, string, ziplist } from './rdb-file.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
@@ -220,7 +221,8 @@ t.test('import of a Redis dump: what has no place here → refused with key and 
   t.strictSame(valuesOf(cluster, 'json'), ['{"a":1}'])
   const lines = err.split('\n')
   for (const [key, [, why]] of Object.entries(refusals))
-    t.match(
+    fits(
+      t,
       lines.find(line => line.startsWith(`refused: key ${key.slice(0, 200)}: `)),
       why,
       key.slice(0, 20)
@@ -267,7 +269,7 @@ t.test(
       const { cluster, status, err } = await imported(rdbFile(header, value, entry(0, 'next', string('1'))))
       t.strictSame(valuesOf(cluster, 'next'), ['1'])
       if (typeof stored === 'string') t.strictSame([status, valuesOf(cluster, 'jobs')], [0, [stored]])
-      else t.match({ status, err }, { status: 1, err: stored })
+      else fits(t, { status, err }, { status: 1, err: stored })
     }
   }
 )
@@ -292,11 +294,11 @@ t.test('import of a Redis dump: damaged, cut short, or another file of Redis →
   for (const [dump, expected] of cases) {
     const { status, err } = await imported(dump)
     t.equal(status, 1)
-    t.match(err, expected)
+    fits(t, err, expected)
   }
   const wrong = await imported(Buffer.from('{"key":"a","value":1}\n'), '--database', '1')
-  t.match(wrong, { status: 2, err: /only for dumps of Redis/ })
-  t.match(await imported(wholeDump, '--lease-ttl', '9'), { status: 2, err: /only for exports of etcd/ })
+  fits(t, wrong, { status: 2, err: /only for dumps of Redis/ })
+  fits(t, await imported(wholeDump, '--lease-ttl', '9'), { status: 2, err: /only for exports of etcd/ })
 })
 
 t.test('import of a Redis dump: any bytes changed or cut off → ends by itself, with an error or with all keys', async () => {

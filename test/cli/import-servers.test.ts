@@ -9,6 +9,7 @@ import { type PeerProgram, programPath } from '../../bench/peers/program.ts'
 import { redisProgram } from '../../bench/peers/redis.ts'
 import { type RunningPeer, startPeer } from '../../bench/peers/replicas.ts'
 import { RespConnection } from '../../bench/peers/resp-connection.ts'
+import { fits } from '../patterns.ts'
 import { MemoryCluster, valuesOf } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
@@ -268,12 +269,12 @@ t.test('import of a stream backup of a NATS bucket → the last values, without 
   t.equal(json('a', 'users'), 3)
   t.strictSame(valuesOf(cluster, 'back', 'users'), ['again'])
   for (const key of ['deleted', 'purged', 'removed', 'many.0']) t.strictSame(valuesOf(cluster, key, 'users'), [], key)
-  t.match(json('many.499', 'users'), { key: 'many.499' })
+  fits(t, json('many.499', 'users'), { key: 'many.499' })
   const expiresMs = cluster.pairs.get('users\0a')!.versions[0]!.expiresMs
   t.ok(expiresMs > Date.now() + 3_000_000 && expiresMs < Date.now() + 3_700_000, 'the age limit of the bucket')
 
   await stream('ORDERS', 'orders.>', 1)
-  t.match(await imported(await backup('ORDERS')), {
+  fits(t, await imported(await backup('ORDERS')), {
     status: 1,
     err: /a backup of the stream "ORDERS": only those of key-value buckets/
   })

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { ifBucketIsUsed, type ImportItem } from '../../cli/pairs/import-item.ts'
 import { fault } from '../../model/fault.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { MemoryCluster, putBlind, valuesOf } from './memory-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
 
@@ -140,8 +141,8 @@ t.test('import --json: two refused lines → each refusal and the counts as one 
     .split('\n')
     .slice(0, 2)
     .map(each => JSON.parse(each) as Record<string, unknown>)
-  t.match(first, { line: 2, code: 'bad_line' })
-  t.match(second, { line: 3, key: 'big', code: 'too_large' })
+  fits(t, first, { line: 2, code: 'bad_line' })
+  fits(t, second, { line: 3, key: 'big', code: 'too_large' })
 })
 
 t.test('import: the cluster is overloaded for two attempts → stored by the third', async t => {
@@ -224,7 +225,7 @@ t.test('import: flags for connection, bucket and quorum → the connection and t
     ),
     0
   )
-  t.match(terminal.connections, [{ servers: ['nats://h:1', 'h:2'], token: 'secret', cluster: 'x', connectTimeoutMs: 2_000 }])
+  fits(t, terminal.connections, [{ servers: ['nats://h:1', 'h:2'], token: 'secret', cluster: 'x', connectTimeoutMs: 2_000 }])
   t.strictSame([valuesOf(cluster, 'a', 'b'), valuesOf(cluster, 'a', 'c')], [['1'], ['2']])
 })
 
@@ -240,14 +241,14 @@ const inLive = (key: string) => `{"bucket":"live","key":"${key}","value":"old"}\
 t.test('import --bucket: all lines name another bucket → refused, and nothing is written; --into stores them', async t => {
   const cluster = new MemoryCluster()
   const text = `${inLive('a')}broken\n${inLive('b')}`
-  t.match(await imported(cluster, text, '-b', 'copy'), { status: 2, err: /such as live.*give --into copy/ })
+  fits(t, await imported(cluster, text, '-b', 'copy'), { status: 2, err: /such as live.*give --into copy/ })
   t.equal(cluster.pairs.size, 0)
-  t.match(await imported(cluster, text + line('c', 1), '--into', 'copy'), { out: '3 stored, 1 refused\n' })
+  fits(t, await imported(cluster, text + line('c', 1), '--into', 'copy'), { out: '3 stored, 1 refused\n' })
   t.strictSame(
     [cluster.pairs.size, ...['a', 'b', 'c'].flatMap(key => valuesOf(cluster, key, 'copy'))],
     [3, '"old"', '"old"', '1']
   )
-  t.match(await imported(cluster, text, '-b', 'copy', '--into', 'copy'), { status: 2, err: /cannot be used with/ })
+  fits(t, await imported(cluster, text, '-b', 'copy', '--into', 'copy'), { status: 2, err: /cannot be used with/ })
 })
 
 t.test('import --bucket: only the last line uses it, or the lines name the same bucket → all are stored', async t => {
@@ -271,5 +272,5 @@ t.test('import --bucket: its first use comes after 100 MB → a file is read aga
     seen,
     Array.from({ length: 102 }, (_, at) => at + 1)
   )
-  await t.rejects(ifBucketIsUsed(read, 'copy', false).next(), { message: /all pairs up to line 64 name another/ })
+  await rejectsWith(t, ifBucketIsUsed(read, 'copy', false).next(), { message: /all pairs up to line 64 name another/ })
 })

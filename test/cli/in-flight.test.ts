@@ -2,6 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
 import { InFlight, inFlightAtFirst, inFlightBytesMax, slowMs } from '../../cli/pairs/in-flight.ts'
 import { LineQueue, linesHeldMax } from '../../cli/pairs/line-queue.ts'
+import { rejectsWith } from '../patterns.ts'
 
 /** Adds work that lasts until the test completes it, on a clock of its own. */
 class ControlledWork {
@@ -93,12 +94,13 @@ t.test('in flight: work fails → adding more, waiting for one and waiting for a
     await turn()
     return inFlight
   }
-  await t.rejects(
+  await rejectsWith(
+    t,
     (await failing()).add(async () => {}),
     { message: 'broken' }
   )
-  await t.rejects((await failing()).oneEnded(), { message: 'broken' })
-  await t.rejects((await failing()).drained(), { message: 'broken' })
+  await rejectsWith(t, (await failing()).oneEnded(), { message: 'broken' })
+  await rejectsWith(t, (await failing()).drained(), { message: 'broken' })
 })
 
 t.test(

@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { LogLineShown, LogShown } from '../../ops/log/log.ts'
+import { fits } from '../patterns.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
@@ -52,14 +53,15 @@ t.test('carillon log --follow --json: → each line once, until it is interrupte
   await until(() => terminal.out.includes('two'))
   terminal.interrupt()
   t.equal(await running, 0)
-  t.match(
+  fits(
+    t,
     terminal.out
       .trimEnd()
       .split('\n')
       .map(line => JSON.parse(line)),
     [{ text: 'one' }, { text: 'two' }]
   )
-  t.match(cluster.asked[1], { since: /^\d+s$/ })
+  fits(t, cluster.asked[1], { since: /^\d+s$/ })
 })
 
 t.test('carillon log: a wrong time, level or part → refused before the cluster is asked', async t => {
@@ -100,7 +102,7 @@ t.test('carillon log level: → one row for hosts with the same level; PART=LEVE
   const other = new TestTerminal(cluster)
   t.equal(await run(other, 'log', 'level'), 1)
   t.match(other.err, 'no answer from c')
-  t.match(cluster.asked[1], { name: 'log-levels-get' })
+  fits(t, cluster.asked[1], { name: 'log-levels-get' })
   for (const words of [['engine=debug'], ['bus'], ['bus=loud'], ['bus=info', 'bus=warn'], ['--for', '10m']])
     t.equal(await run(new TestTerminal(cluster), 'log', 'level', ...words), 2, words.join(' '))
   t.equal(cluster.asked.length, 2)

@@ -2,6 +2,7 @@ import t from 'tap'
 import { lineOf, MalformedRecord, packagesOf } from '../../examples/packages/dumpavail.ts'
 import { pairOfLine } from '../../cli/pairs/pair-line.ts'
 import { limits } from '../../model/limits.ts'
+import { fits } from '../patterns.ts'
 
 const sample = `Package: zlib1g
 Version: 1:1.2.13.dfsg-1
@@ -56,9 +57,9 @@ t.test('dumpavail: four records, two with the same name → unique keys, all fie
       Tag: 'role::shared-lib,\nworks-with::file'
     }
   })
-  t.match(second, { key: 'zlib1g=1:1.2.13.dfsg-1:i386', value: { Empty: '' } })
+  fits(t, second, { key: 'zlib1g=1:1.2.13.dfsg-1:i386', value: { Empty: '' } })
   t.equal(third?.key, 'zlib1g=1:1.2.13.dfsg-1:amd64#2')
-  t.match(fourth, { key: 'müsli=:', value: { Description: '😀 " \\ quotes' } })
+  fits(t, fourth, { key: 'müsli=:', value: { Description: '😀 " \\ quotes' } })
   t.strictSame(none, [])
 })
 

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { fits } from '../patterns.ts'
 
 const entry = fileURLToPath(new URL('../../deploy/carillon.js', import.meta.url))
 const folder = mkdtempSync(join(tmpdir(), 'carillon-cli-process-'))
@@ -38,13 +39,13 @@ function carillon(words: readonly string[], environment: Record<string, string> 
 
 t.test('carillon process: help, version, an unknown command, an unreachable cluster → exit status 0, 0, 2, 1', async t => {
   const help = await carillon(['--help'])
-  t.match(help, { status: 0, err: '' })
+  fits(t, help, { status: 0, err: '' })
   t.match(help.out, /Data:[^]*\n  get /)
   const version = await carillon(['--version'])
   t.match(version.out, /^\d+\.\d+\.\d+\n$/)
-  t.match(await carillon(['gett']), { status: 2, out: '', err: /Did you mean get\?/ })
+  fits(t, await carillon(['gett']), { status: 2, out: '', err: /Did you mean get\?/ })
   // Port 1 has no listener.
-  t.match(await carillon(['get', 'a', '--servers', 'nats://127.0.0.1:1']), {
+  fits(t, await carillon(['get', 'a', '--servers', 'nats://127.0.0.1:1']), {
     status: 1,
     out: '',
     err: /^carillon: no server answers at nats:\/\/127\.0\.0\.1:1.*\(unavailable\)\n$/
@@ -61,12 +62,12 @@ t.test(
     t.notMatch(printed.out, /a-secret/)
     const { settings } = JSON.parse(printed.out) as { settings: { key: string; value: unknown; source: string }[] }
     const of = (key: string) => settings.find(setting => setting.key === key)
-    t.match(of('name'), { value: 'from-file', source: 'carillon.yaml' })
-    t.match(of('http.port'), { value: 7171, source: 'carillon.yaml' })
-    t.match(of('zone'), { value: 'z3', source: '--zone' })
-    t.match(of('token'), { value: '********', source: 'CARILLON_TOKEN' })
-    t.match(of('replicas'), { value: 3, source: 'default' })
-    t.match(await carillon(['config', 'check'], environment), {
+    fits(t, of('name'), { value: 'from-file', source: 'carillon.yaml' })
+    fits(t, of('http.port'), { value: 7171, source: 'carillon.yaml' })
+    fits(t, of('zone'), { value: 'z3', source: '--zone' })
+    fits(t, of('token'), { value: '********', source: 'CARILLON_TOKEN' })
+    fits(t, of('replicas'), { value: 3, source: 'default' })
+    fits(t, await carillon(['config', 'check'], environment), {
       status: 0,
       out: 'the configuration of host from-file is valid\n',
       err: ''
@@ -74,10 +75,10 @@ t.test(
 
     const bad = await carillon(['config', 'check', '--http-port', 'x', '--json'], { CARILLON_CONFIG: 'other.yaml' })
     t.equal(bad.status, 1)
-    t.match(JSON.parse(bad.out), { ok: false, problems: [{ source: 'other.yaml' }] })
+    fits(t, JSON.parse(bad.out), { ok: false, problems: [{ source: 'other.yaml' }] })
     writeFileSync(join(folder, 'other.yaml'), 'zoen: a\n')
     const both = await carillon(['config', 'check', '--http-port', 'x', '--config', 'other.yaml'])
-    t.match(both, { status: 1, out: '' })
+    fits(t, both, { status: 1, out: '' })
     t.match(both.err, /zoen is not a setting \(other\.yaml\): did you mean zone\?/)
     t.match(both.err, /--http-port is "x": expected a port from 1 to 65535/)
   }
@@ -87,7 +88,7 @@ t.test('host: bound to all addresses without TLS → refused with the reason, ex
   const { status, err } = await carillon(['host', '--bind', '0.0.0.0', '--data', join(folder, 'data')])
   t.equal(status, 1)
   t.match(err, /^carillon: bind is "0\.0\.0\.0" \(--bind\): beyond loopback every port needs TLS and credentials/)
-  t.match(await carillon(['host', '--http-prot', '1']), { status: 2, err: /Did you mean --http-port\?/ })
+  fits(t, await carillon(['host', '--http-prot', '1']), { status: 2, err: /Did you mean --http-port\?/ })
 })
 
 t.test('token: redirected to an empty file → only its owner can read it; appended to a log → the log keeps its mode', async t => {

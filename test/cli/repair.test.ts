@@ -1,6 +1,7 @@
 import t from 'tap'
 import type { WorkItem } from '../../actors/repair/work-protocol.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
+import { fits } from '../patterns.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
@@ -105,5 +106,5 @@ t.test('repair --wait: a host restarts and its counts start over → its run cou
   const cluster = new RepairedCluster(workOf(idle), workOf({ ...idle, runs: 1, totals: { repaired: 5 } }))
   const terminal = new TestTerminal(cluster)
   t.equal(await run(terminal, 'repair', '--wait', '--json'), 0)
-  t.match(JSON.parse(terminal.out), { through: 1, repaired: 5 })
+  fits(t, JSON.parse(terminal.out), { through: 1, repaired: 5 })
 })

@@ -10,6 +10,7 @@ import type { SilentHost } from '../../cli/text/silent-host.ts'
 import { mayRepeat } from '../../ops/operations.ts'
 import { ringOfHosts } from '../api/small-store.ts'
 import { natsServerFor, ownPorts } from '../bus/nats-fixture.ts'
+import { fits } from '../patterns.ts'
 
 const options = { token: '', cluster: 'carillon', connectTimeoutMs: 1_500 }
 
@@ -61,7 +62,7 @@ t.test(
     t.teardown(() => cluster.close())
     t.same(await cluster.admin('buckets', {}, 1_000), { buckets: ['x'] })
     const byServer = silent.toSorted((a, b) => a.why.localeCompare(b.why))
-    t.match(byServer, [
+    fits(t, byServer, [
       { server: absent, why: /ECONNREFUSED/ },
       { server: frozen, why: 'it accepts connections but does not answer' }
     ])
@@ -89,7 +90,7 @@ t.test(
     const cluster = await connectCluster({ ...options, servers: [silentHost.address] })
     t.teardown(() => cluster.close())
     const why = await cluster.admin('plan.commit', {}, 800).catch((error: unknown) => error)
-    t.match(why, { code: 'timeout', outcome: 'indeterminate' })
+    fits(t, why, { code: 'timeout', outcome: 'indeterminate' })
     t.equal(silentHost.requests.filter(name => name === 'plan.commit').length, 1)
 
     const healthy = await hostWith(t, 'healthy', { cluster: { hosts: [] }, 'bucket-get': {} })

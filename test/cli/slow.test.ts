@@ -1,6 +1,7 @@
 import t from 'tap'
 import type { SlowRequestShown, SlowShown } from '../../ops/slow/slow.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
+import { fits } from '../patterns.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
@@ -65,7 +66,7 @@ t.test(
     const cluster = new SlowCluster([request, bytes], false)
     const terminal = new TestTerminal(cluster)
     t.equal(await run(terminal, 'slow', '--slowest', '--host', 'a', '--limit', '7'), 0)
-    t.match(cluster.asked, [{ host: 'a', order: 'slowest', limit: 7 }])
+    fits(t, cluster.asked, [{ host: 'a', order: 'slowest', limit: 7 }])
     t.ok(
       terminal.out.split('\n').every(line => line.length <= 80),
       terminal.out

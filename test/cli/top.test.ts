@@ -8,6 +8,7 @@ import { FigureHistory } from '../../model/history/figure-history.ts'
 import { figuresBetween, type HostTotals, noTotals } from '../../model/history/host-totals.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
+import { fits } from '../patterns.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
@@ -138,7 +139,7 @@ t.test('top: 40 hosts with 30 reasons on a small screen → everything fits, tro
     t.equal(frame.length, rows)
     t.ok(frame.every(line => line.length <= 80))
     t.match(frame[frame.findIndex(line => line.startsWith('HOST')) + 1], /silent/)
-    t.match(frame.slice(-2), [/^and \d+ more hosts and \d+ more lines$/, /^b: busiest .* q: quit$/])
+    fits(t, frame.slice(-2), [/^and \d+ more hosts and \d+ more lines$/, /^b: busiest .* q: quit$/])
   }
 })
 
@@ -150,7 +151,7 @@ t.test('top --json: → one line every refresh until it is interrupted, and a si
   terminal.interrupt()
   t.equal(await finished(cluster.clock, running), 0)
   const shown = JSON.parse(terminal.out.split('\n')[0]!)
-  t.match(shown, { cluster: 'carillon', healthy: true, attention: [], hosts: [{ name: 'a', state: 'up', silent: false }] })
+  fits(t, shown, { cluster: 'carillon', healthy: true, attention: [], hosts: [{ name: 'a', state: 'up', silent: false }] })
   t.equal(shown.hosts[0].figures.disk_used_bytes, 40)
   t.same(terminal.frames, [])
   const once = new ScreenTerminal(cluster, undefined)

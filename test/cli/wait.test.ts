@@ -6,6 +6,7 @@ import type { BucketNeeds, PendingHints } from '../../ops/cluster/checkup.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
+import { fits } from '../patterns.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
@@ -83,7 +84,7 @@ const cases: readonly (readonly [string, readonly Moment[]])[] = [
 
 for (const [what, moments] of cases) {
   t.test(`wait: ${what} → exit 0 once the replicas have caught up, and no sooner`, async t => {
-    t.match(await waited(moments), { status: 0, second: moments.length - 1, out: 'it is safe to stop one host\n' })
+    fits(t, await waited(moments), { status: 0, second: moments.length - 1, out: 'it is safe to stop one host\n' })
   })
 }
 
@@ -97,8 +98,8 @@ t.test('wait: a host stays down → exit 1 when the time is over, with the reaso
 })
 
 t.test('wait: a wrong token, or a cluster with n=2 → exit 1 without waiting on; a bucket with w=3 → a warning', async t => {
-  t.match(await waited([{ refusal: 'unauthorized' }]), { status: 1, second: 0 })
+  fits(t, await waited([{ refusal: 'unauthorized' }]), { status: 1, second: 0 })
   const two = await waited([after(4), after(5, { defaults: { n: 2, r: 0, w: 0 } })])
-  t.match(two, { status: 1, second: 1, err: /not safe to stop a host: requests need 2 of the 2 replicas/ })
-  t.match(await waited([after(4), after(5, { bucket: { n: 3, r: 0, w: 3 } })]), { status: 0, err: /bucket cache cannot spare/ })
+  fits(t, two, { status: 1, second: 1, err: /not safe to stop a host: requests need 2 of the 2 replicas/ })
+  fits(t, await waited([after(4), after(5, { bucket: { n: 3, r: 0, w: 3 } })]), { status: 0, err: /bucket cache cannot spare/ })
 })

@@ -3,6 +3,7 @@ import t from 'tap'
 import { connect as connectNats } from 'nats'
 import { connect } from '../../api/client/client.ts'
 import { scaleSubject } from '../../deploy/scale/actuators.ts'
+import { fits } from '../patterns.ts'
 import { ask, startCluster, until } from './cluster-rig.ts'
 
 /** @returns '' if the host has ended */
@@ -102,7 +103,7 @@ t.test(
     stop.abort()
     await Promise.all(load)
     t.same(failures, [])
-    t.match(published[0], { hosts: 4, present: 3, left: '', why: /^request rate at \d+ % of its target on 3 hosts$/ })
+    fits(t, published[0], { hosts: 4, present: 3, left: '', why: /^request rate at \d+ % of its target on 3 hosts$/ })
     t.equal(cluster.hosts.length, 3)
   }
 )

@@ -1,6 +1,7 @@
 // test: seconds 90
 import t from 'tap'
 import { connect, startHost } from '../../index.ts'
+import { rejectsWith } from '../patterns.ts'
 import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 
 t.test('a host embedded in a program → it stores values, stops, and has them after a restart', async t => {
@@ -29,5 +30,5 @@ t.test('a host embedded in a program → it stores values, stops, and has them a
     }
     t.equal(await host.ended, undefined)
   }
-  await t.rejects(startHost({ ...options, httpPort: 70_000 }), { name: 'ConfigurationError', message: /httpPort is 70000/ })
+  await rejectsWith(t, startHost({ ...options, httpPort: 70_000 }), { name: 'ConfigurationError', message: /httpPort is 70000/ })
 })

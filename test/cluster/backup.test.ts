@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import t, { type Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
+import { fits, including } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { ask, startCluster, temporaryDirectory } from './cluster-rig.ts'
 
@@ -58,7 +59,7 @@ t.test('3 hosts, a full backup, then an incremental one → it reads only change
 
   const first = await carillon(t, servers, 'backup', directory, '--json')
   t.equal(first.status, 0, first.err)
-  t.match(JSON.parse(first.out), { parent: null, unread: [], is_partial: false })
+  fits(t, JSON.parse(first.out), { parent: null, unread: [], is_partial: false })
   // The tombstone may already be gone.
   t.ok([keys, keys + 1].includes((JSON.parse(first.out) as { records: number }).records))
   await bucket.put('k3', 'changed', { context: (await bucket.get('k3'))!.context, timeoutMs: 20_000 })
@@ -67,7 +68,7 @@ t.test('3 hosts, a full backup, then an incremental one → it reads only change
   const cut = JSON.parse(second.out) as { id: string; records: number; records_read: number }
   t.ok(cut.records_read < 20, `${cut.records_read} records were read for one that changed`)
   const listed = await carillon(t, undefined, 'backup', 'list', directory)
-  t.match(listed.out, cut.id)
+  fits(t, listed.out, including(cut.id))
   t.match(listed.out, /complete/)
   t.notMatch(listed.out, /partial/)
   const verified = await carillon(t, undefined, 'backup', 'verify', directory)
@@ -89,12 +90,12 @@ async function checkMirror(t: Test, servers: readonly string[], before: readonly
   const feed = pairs.changes()
   await feed.ready()
   const unconfirmed = await carillon(t, servers, 'restore', directory, '--mirror')
-  t.match(unconfirmed, { status: 1, err: /would be removed: pairs surplus.*deletes 1 key and overwrites 1\?.*add --yes/s })
+  fits(t, unconfirmed, { status: 1, err: /would be removed: pairs surplus.*deletes 1 key and overwrites 1\?.*add --yes/s })
   t.ok(await pairs.has('surplus'))
   const words = ['restore', directory, '--mirror', '--json', '--servers', servers[0]!]
   const confirmed = new CarillonProcess(t, words, {}, Readable.from(['y\n']))
   t.equal((await confirmed.ended).status, 0, confirmed.err)
-  t.match(JSON.parse(confirmed.out), { dry_run: false, replaced: 1, removed: 1 })
+  fits(t, JSON.parse(confirmed.out), { dry_run: false, replaced: 1, removed: 1 })
   const awaited = new Set(['k1', 'surplus'])
   for await (const { key } of feed) if (awaited.delete(String(key)) && awaited.size === 0) break
   t.equal((await pairs.get('k1'))?.siblings.length, 3)
@@ -112,9 +113,9 @@ for (const hosts of [1, 4])
     const target = await startCluster(t, { hosts })
     const restored = await carillon(t, target.servers, 'restore', directory, '--json')
     t.equal(restored.status, 0, restored.err)
-    t.match(JSON.parse(restored.out), { new: records, failed: 0, obsolete: 0, buckets_set: 1, unreached: [] })
+    fits(t, JSON.parse(restored.out), { new: records, failed: 0, obsolete: 0, buckets_set: 1, unreached: [] })
     t.same(await exported(t, target.servers, 'pairs'), before, `${hosts} hosts`)
-    t.match(JSON.parse((await carillon(t, target.servers, 'bucket', 'get', 'pairs', '--json')).out), { n: 2 })
+    fits(t, JSON.parse((await carillon(t, target.servers, 'bucket', 'get', 'pairs', '--json')).out), { n: 2 })
     const dryRun = await carillon(t, target.servers, 'restore', directory, '--dry-run')
     t.match(
       dryRun.out,

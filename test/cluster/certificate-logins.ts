@@ -5,6 +5,7 @@ import { connect } from '../../api/client/client.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { makeCertificates } from '../../deploy/security/certificates.ts'
 import type { Host } from '../../deploy/host.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { askTls, type Secured } from './secured-rig.ts'
 
 interface Place {
@@ -33,23 +34,23 @@ export async function certificateLogins(t: Test, { host, secured, admin }: Place
   }
   const [own, others] = [tlsOf('shop'), tlsOf('nobody')]
   const statusOf = async (path: string, tls = own): Promise<number> => (await askTls(host.http + path, tls)).status
-  t.match(JSON.parse((await askTls(`${host.http}/api/v1/access`, own)).body), { user: 'shop', role: 'writer', writes: ['mine'] })
+  fits(t, JSON.parse((await askTls(`${host.http}/api/v1/access`, own)).body), { user: 'shop', role: 'writer', writes: ['mine'] })
   t.equal(await statusOf('/api/v1/buckets/mine/keys/k'), 404)
   t.equal(await statusOf('/api/v1/buckets/b/keys/k'), 403)
   t.equal(await statusOf('/api/v1/access', others), 401, 'a certificate for nobody')
-  t.match(JSON.parse((await askTls(`${host.http}/api/v1/access`, { ...own, token: admin.token })).body), { user: null })
+  fits(t, JSON.parse((await askTls(`${host.http}/api/v1/access`, { ...own, token: admin.token })).body), { user: null })
 
   const options = { servers: host.nats, connectTimeoutMs: timeoutMs, timeoutMs }
-  await t.rejects(connect({ ...options, tls: others }), { code: 'unauthorized', message: /there is no user nobody/ })
+  await rejectsWith(t, connect({ ...options, tls: others }), { code: 'unauthorized', message: /there is no user nobody/ })
   const store = await connect({ ...options, tls: own })
   t.teardown(() => store.close())
   const mine = store.bucket<number>('mine')
   // The first requests go through the nats-server, later ones directly to the threads.
   for (let turn = 0; turn < 40; turn++) await mine.put(`k${turn}`, turn)
-  await t.rejects(store.bucket('b').get('k'), { code: 'forbidden' })
+  await rejectsWith(t, store.bucket('b').get('k'), { code: 'forbidden' })
   const command = await connectCluster({ ...options, servers: [host.nats], token: '', tls: own, cluster: 'carillon' })
-  t.match(await command.admin('cluster', {}, timeoutMs), { cluster: 'carillon' })
-  await t.rejects(command.admin('plan.commit', {}, timeoutMs), { code: 'forbidden' })
+  fits(t, await command.admin('cluster', {}, timeoutMs), { cluster: 'carillon' })
+  await rejectsWith(t, command.admin('plan.commit', {}, timeoutMs), { code: 'forbidden' })
   await command.close()
 
   // The nats-server takes over each change, and may end connections that have just begun.
@@ -62,7 +63,7 @@ export async function certificateLogins(t: Test, { host, secured, admin }: Place
   await send('DELETE', '/api/v1/users/shop')
   t.equal(await statusOf('/api/v1/access'), 401)
   const tookMs = performance.now() - startedMs
-  await t.rejects(connect({ ...options, tls: own }), { code: 'unauthorized' })
+  await rejectsWith(t, connect({ ...options, tls: own }), { code: 'unauthorized' })
   await t.rejects(mine.get('k7', { timeoutMs: 500 }))
   t.ok(tookMs < revokedMsMax, `the certificate of a removed user was useless after ${Math.round(tookMs)} ms`)
 }

@@ -5,6 +5,7 @@ import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { tableFiles } from '../../storage/table/table.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
+import { fits } from '../patterns.ts'
 
 export async function compactedHost(t: Test, cluster: DevCluster): Promise<void> {
   const { name, httpPort, natsPort, data } = cluster.hosts[0]!
@@ -16,7 +17,7 @@ export async function compactedHost(t: Test, cluster: DevCluster): Promise<void>
     return { status: await run(terminal, ...words), out: terminal.out, err: terminal.err }
   }
   t.equal((await fetch(`${at}/api/v1/compact`)).status, 404, 'there was none yet')
-  t.match(await carillon('compact', '--host', 'nope'), { status: 1, err: /there is no host "nope"/ })
+  fits(t, await carillon('compact', '--host', 'nope'), { status: 1, err: /there is no host "nope"/ })
 
   const store = await connect({ servers })
   t.teardown(() => store.close())
@@ -29,14 +30,14 @@ export async function compactedHost(t: Test, cluster: DevCluster): Promise<void>
     await bucket.set('key', number)
     if ((await bucket.get('key'))?.value !== number) t.fail(`write ${number} is not read`)
   }
-  t.match(await compacted, { status: 0, out: new RegExp(`^${name}: [\\d.]+ .iB before, [\\d.]+ .iB after\n$`) })
+  fits(t, await compacted, { status: 0, out: new RegExp(`^${name}: [\\d.]+ .iB before, [\\d.]+ .iB after\n$`) })
   t.not(statSync(tableFiles(data).data).ino, before)
-  t.match(await store.admin('compaction'), { host: name, state: 'done', done_share: 1 })
+  fits(t, await store.admin('compaction'), { host: name, state: 'done', done_share: 1 })
   t.match(JSON.stringify(await store.admin('audit')), '"act":"compact"')
 
   const metrics = await (await fetch(`${at}/metrics`)).text()
   t.ok(Number(/^carillon_data_bytes\S* (\d+)/m.exec(metrics)?.[1]) > statSync(tableFiles(data).data).size / 2)
   t.match(metrics, /^carillon_data_free_bytes/m)
-  t.match(JSON.parse((await carillon('status', '--json')).out), { hosts: [{ data_bytes: Number, data_free_bytes: Number }] })
+  fits(t, JSON.parse((await carillon('status', '--json')).out), { hosts: [{ data_bytes: Number, data_free_bytes: Number }] })
   t.match((await carillon('status')).out, /UPTIME +DATA +RECLAIMABLE.*\n.* \d+ (second|minute)s? +[\d.]+ .iB /)
 }

@@ -1,6 +1,7 @@
 // test: soak, seconds 240
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
+import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { ask, startCluster, until } from './cluster-rig.ts'
 
@@ -23,9 +24,9 @@ t.test(
       const reply = await fetch(`http://127.0.0.1:${first!.httpPort}/api/v1/datacenters/${dc}/removal`, { method: 'POST' })
       return { status: reply.status, text: await reply.text() }
     }
-    t.match(await remove('dc1'), { status: 400, text: /is in datacenter dc1 itself/ })
-    t.match(await remove('dc3'), { status: 404, text: /there is no datacenter/ })
-    t.match(await remove('dc2'), { status: 400, text: /stop all its hosts first/ })
+    fits(t, await remove('dc1'), { status: 400, text: /is in datacenter dc1 itself/ })
+    fits(t, await remove('dc3'), { status: 404, text: /there is no datacenter/ })
+    fits(t, await remove('dc2'), { status: 400, text: /stop all its hosts first/ })
 
     const lost = cluster.hosts.filter(({ dc }) => dc === 'dc2').map(({ name }) => name)
     const frozen = lost.map(name => cluster.processOf(name)!)

@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
 import { limits } from '../../model/limits.ts'
 import { base64url, code, header } from '../api/raw-nats-client.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { type DoorRig, keysOf } from './door-rig.ts'
 import { actorFailures } from './door-shapes.ts'
 
@@ -85,7 +86,7 @@ export async function badInput(t: Test, rig: DoorRig): Promise<void> {
       const answer = await http(index % 3, method, path, body, headers)
       t.equal(answer.status, status, `${what}: ${answer.text}`)
       t.match(answer.headers.get('content-type'), /^application\/problem\+json/)
-      t.match(answer.json, { status, code: String, detail }, what)
+      fits(t, answer.json, { status, code: String, detail }, what)
     }
   })
 
@@ -107,18 +108,20 @@ export async function badInput(t: Test, rig: DoorRig): Promise<void> {
 
       for (const [index, name] of ['exact', key].entries()) {
         t.equal((await http(index, 'PUT', `/api/v1/buckets/limit/keys/${name}`, pairFor(name, 0), type)).status, 201)
-        t.match(
+        fits(
+          t,
           (await http(index, 'PUT', `/api/v1/buckets/${bucket}/keys/${name}`, pairFor(name, 1), type)).json,
           tooLarge(size + 1, size)
         )
         const over = { 'Carillon-Key': base64url(name) }
         t.equal(code(await kv(index, 'put.limit', { payload: pairFor(name, 0), headers: over })), '')
-        t.match(
+        fits(
+          t,
           JSON.parse((await kv(index, `put.${bucket}`, { payload: pairFor(name, 1), headers: over })).payload.toString()),
           tooLarge(size + 1, size)
         )
         await stores[index]!.bucket('limit').put(name, pairFor(name, 0))
-        await t.rejects(stores[index]!.bucket(bucket).put(name, pairFor(name, 1)), {
+        await rejectsWith(t, stores[index]!.bucket(bucket).put(name, pairFor(name, 1)), {
           code: 'too_large',
           limit: size,
           size: size + 1
@@ -128,10 +131,11 @@ export async function badInput(t: Test, rig: DoorRig): Promise<void> {
       // The size of a JSON value is that of its text: here the letters and two quotes.
       const text = 'x'.repeat(size - 'json'.length - 2)
       t.equal((await http(2, 'PUT', '/api/v1/store?bucket=limit', { key: 'json', value: text })).status, 201)
-      t.match((await http(2, 'PUT', store, { key: 'json', value: `${text}x` })).json, tooLarge(size + 1, size))
-      t.match((await http(0, 'PUT', store, { key: long, value: 1 })).json, { ...tooLarge(513, 512), outcome: undefined })
-      t.match((await http(1, 'GET', `/api/v1/store/${long}`)).json, { status: 413, size: 513, limit: 512 })
-      t.match(
+      fits(t, (await http(2, 'PUT', store, { key: 'json', value: `${text}x` })).json, tooLarge(size + 1, size))
+      fits(t, (await http(0, 'PUT', store, { key: long, value: 1 })).json, { ...tooLarge(513, 512), outcome: undefined })
+      fits(t, (await http(1, 'GET', `/api/v1/store/${long}`)).json, { status: 413, size: 513, limit: 512 })
+      fits(
+        t,
         JSON.parse(
           (await kv(2, `put.${bucket}`, { payload: 'x', headers: { 'Carillon-Key': base64url(long) } })).payload.toString()
         ),
@@ -141,8 +145,8 @@ export async function badInput(t: Test, rig: DoorRig): Promise<void> {
           limit: 512
         }
       )
-      await t.rejects(stores[0]!.bucket(bucket).put(long, 1), { code: 'too_large', limit: 512, size: 513 })
-      t.match((await http(0, 'PUT', store, { key: 'k', value: 'x'.repeat(900_000) })).json, { status: 413, code: 'too_large' })
+      await rejectsWith(t, stores[0]!.bucket(bucket).put(long, 1), { code: 'too_large', limit: 512, size: 513 })
+      fits(t, (await http(0, 'PUT', store, { key: 'k', value: 'x'.repeat(900_000) })).json, { status: 413, code: 'too_large' })
     }
   )
 
@@ -161,8 +165,8 @@ export async function badInput(t: Test, rig: DoorRig): Promise<void> {
     for (const [index, [what, headers, expected, named]] of invalid.entries()) {
       const answer = await kv(index % 3, what, { payload: '1', headers })
       t.equal(code(answer), expected, `${what} ${JSON.stringify(headers)}: ${header(answer, 'Nats-Service-Error')}`)
-      t.match(header(answer, 'Nats-Service-Error'), named)
-      t.match(JSON.parse(answer.payload.toString()), { status: Number(expected), code: 'bad_request' })
+      fits(t, header(answer, 'Nats-Service-Error'), named)
+      fits(t, JSON.parse(answer.payload.toString()), { status: Number(expected), code: 'bad_request' })
     }
     for (const payload of ['', '{', '[]', 'null', '{"bucket":1}', '{"__proto__":{"bucket":"x"}}']) {
       const answer = await raw[0]!.request('carillon.admin.bucket-set', { payload })
@@ -173,12 +177,12 @@ export async function badInput(t: Test, rig: DoorRig): Promise<void> {
   await t.test('TypeScript, invalid arguments → typed errors before anything is sent', async t => {
     const own = stores[1]!.bucket(bucket)
     for (const value of [undefined, () => 1, 1n, Number.NaN, new Map()])
-      await t.rejects(own.put('k', value as never), { code: 'bad_request' })
-    await t.rejects(own.put('', 1), { code: 'bad_request' })
-    await t.rejects(own.put('\ud800', 1), { code: 'bad_request' })
-    await t.rejects(own.put('k', 1, { w: 4 }), { code: 'bad_request' })
-    await t.rejects(own.put('k', 1, { context: 'nonsense' }), { code: 'bad_request' })
-    await t.rejects(own.put('k', 1, { invalid: 1 } as never), { code: 'bad_request' })
+      await rejectsWith(t, own.put('k', value as never), { code: 'bad_request' })
+    await rejectsWith(t, own.put('', 1), { code: 'bad_request' })
+    await rejectsWith(t, own.put('\ud800', 1), { code: 'bad_request' })
+    await rejectsWith(t, own.put('k', 1, { w: 4 }), { code: 'bad_request' })
+    await rejectsWith(t, own.put('k', 1, { context: 'nonsense' }), { code: 'bad_request' })
+    await rejectsWith(t, own.put('k', 1, { invalid: 1 } as never), { code: 'bad_request' })
   })
 
   await t.test('I27: hostile keys → each names exactly one value, through every door', async t => {

@@ -1,4 +1,5 @@
 import type { Test } from 'tap'
+import { fits } from '../patterns.ts'
 import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
@@ -28,10 +29,10 @@ export async function bucketProperties(t: Test, { http, kv, stores, raw }: DoorR
     )
     t.same(read, keys)
     t.same((await http(2, 'GET', '/api/v1/buckets/grown/keys')).json.keys, keys)
-    t.match(await raised, { status: 200, json: { n: 3 } }, 'progress that is sent back is no property')
+    fits(t, await raised, { status: 200, json: { n: 3 } }, 'progress that is sent back is no property')
     await until('the change is complete', isDone)
     for (const key of keys.slice(0, 5))
-      t.match((await http(0, 'GET', `/api/v1/explain/grown/${key}`)).json.preference, [
+      fits(t, (await http(0, 'GET', `/api/v1/explain/grown/${key}`)).json.preference, [
         { found: true },
         { found: true },
         { found: true }
@@ -40,16 +41,16 @@ export async function bucketProperties(t: Test, { http, kv, stores, raw }: DoorR
   })
 
   await t.test('bucket properties: n, r and w are set at one host → they hold at the others', async t => {
-    t.match((await http(2, 'GET', '/api/v1/buckets/plain')).json, { n: 3, resolver: 'siblings', ttl: 0, durability: 'flushed' })
-    t.match(await set(0, 'tuned', { r: 3, w: 1 }), { status: 200, json: { n: 3, r: 3, w: 1 } })
+    fits(t, (await http(2, 'GET', '/api/v1/buckets/plain')).json, { n: 3, resolver: 'siblings', ttl: 0, durability: 'flushed' })
+    fits(t, await set(0, 'tuned', { r: 3, w: 1 }), { status: 200, json: { n: 3, r: 3, w: 1 } })
     await untilEverywhere('tuned', { r: 3, w: 1 })
     for (const host of [0, 1, 2]) {
-      t.match(await receiptOf(host, 'PUT', `/api/v1/store/k${host}?bucket=tuned`, { value: 1 }), { needed: 1 })
-      t.match(await receiptOf(host, 'GET', `/api/v1/store/k${host}?bucket=tuned`), { needed: 3 })
+      fits(t, await receiptOf(host, 'PUT', `/api/v1/store/k${host}?bucket=tuned`, { value: 1 }), { needed: 1 })
+      fits(t, await receiptOf(host, 'GET', `/api/v1/store/k${host}?bucket=tuned`), { needed: 3 })
     }
     await set(1, 'tuned', { preset: 'read-fast' })
     await untilEverywhere('tuned', { r: 1, w: 3 })
-    t.match(await receiptOf(2, 'PUT', '/api/v1/store/k?bucket=tuned', { value: 1 }), { needed: 3 })
+    fits(t, await receiptOf(2, 'PUT', '/api/v1/store/k?bucket=tuned', { value: 1 }), { needed: 3 })
     await set(2, 'tuned', { preset: 'balanced' })
     await untilEverywhere('tuned', { r: 0, w: 0 })
 
@@ -62,13 +63,14 @@ export async function bucketProperties(t: Test, { http, kv, stores, raw }: DoorR
       t.ok(preference[0].found)
       t.equal((await http(host, 'GET', '/api/v1/store/k?bucket=single')).json.value, 'one copy')
     }
-    t.match(await http(1, 'PUT', '/api/v1/store/k?bucket=single&w=2', { value: 1 }), {
+    fits(t, await http(1, 'PUT', '/api/v1/store/k?bucket=single&w=2', { value: 1 }), {
       status: 400,
       json: { code: 'bad_request' }
     })
     const { buckets, sizes, coverage } = (await http(2, 'GET', '/api/v1/buckets')).json
     t.same([buckets, coverage], [['single', 'tuned'], 1])
-    t.match(
+    fits(
+      t,
       sizes.filter(({ bucket }: { bucket: string }) => buckets.includes(bucket)),
       [
         { bucket: 'single', keys: 1 },
@@ -162,7 +164,8 @@ export async function bucketProperties(t: Test, { http, kv, stores, raw }: DoorR
       [{ replicas: 3 }, /"replicas" is unknown/]
     ]
     for (const [properties, named] of invalid) {
-      t.match(
+      fits(
+        t,
         await set(0, 'wrong', properties),
         { status: 400, json: { code: 'bad_request', detail: named } },
         JSON.stringify(properties)
@@ -170,7 +173,7 @@ export async function bucketProperties(t: Test, { http, kv, stores, raw }: DoorR
       const overNats = await raw[1]!.request('carillon.admin.bucket-set', {
         payload: JSON.stringify({ bucket: 'wrong', properties })
       })
-      t.match(JSON.parse(overNats.payload.toString()), { code: 'bad_request', detail: named })
+      fits(t, JSON.parse(overNats.payload.toString()), { code: 'bad_request', detail: named })
     }
     t.notOk((await http(1, 'GET', '/api/v1/buckets')).json.buckets.includes('wrong'))
   })

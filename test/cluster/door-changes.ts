@@ -1,6 +1,7 @@
 import { get } from 'node:http'
 import type { Test } from 'tap'
 import type { StoreChange } from '../../api/client/change-feed.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
@@ -43,12 +44,12 @@ export async function changes(t: Test, { cluster, http, kv, stores }: DoorRig): 
     // On a machine that stalls, the value may expire before it comes.
     if (before.length > 0) t.same(before, [['put', 'a2', 2]])
     t.notOk(got.some(({ repeated }) => repeated))
-    t.match(got[0], { siblings: [{ value: { n: 1 }, contentType: 'application/json' }], context: /./, position: /./ })
+    fits(t, got[0], { siblings: [{ value: { n: 1 }, contentType: 'application/json' }], context: /./, position: /./ })
     await stores[1]!.bucket('fed').put('a1', 2, { context: got.findLast(({ key }) => key === 'a1')!.context })
     const { position } = got[0]!
     const resumed = stores[2]!.bucket<unknown>('fed').changes({ since: position, prefix: 'a' })
     for await (const change of resumed) if (change.key === 'a1' && change.value === 2) break
-    await t.rejects(stores[0]!.bucket('other').changes({ since: position }).next(), { code: 'bad_request' })
+    await rejectsWith(t, stores[0]!.bucket('other').changes({ since: position }).next(), { code: 'bad_request' })
   })
 
   await t.test('GET …/changes → server-sent events; Last-Event-ID at another host → the rest', async t => {
@@ -56,17 +57,17 @@ export async function changes(t: Test, { cluster, http, kv, stores }: DoorRig): 
     await first.begun
     for (const n of [1, 2]) await http(n, 'PUT', `/api/v1/store/s${n}?bucket=fed`, { value: n })
     const [start, one, two] = await first.frames
-    t.match(start, { id: /./, data: undefined })
+    fits(t, start, { id: /./, data: undefined })
     t.same([one!.data, two!.data].map(({ op, key, value }) => `${op} ${key} ${value}`).sort(), ['put s1 1', 'put s2 2'])
     await http(0, 'PUT', '/api/v1/store/s3?bucket=fed', { value: 3 })
     const rest = await frames(cluster.hosts[1]!.httpPort, `${path}?prefix=s3`, 1, two!.id).frames
-    t.match(rest, [{ id: /./, event: undefined, data: { op: 'put', key: 's3', value: 3, context: /./ } }])
+    fits(t, rest, [{ id: /./, event: undefined, data: { op: 'put', key: 's3', value: 3, context: /./ } }])
     const all = await frames(cluster.hosts[2]!.httpPort, `${path}?since=first&prefix=s`, 4).frames
     t.same(all.flatMap(({ data }) => data?.key ?? []).sort(), ['s1', 's2', 's3'])
     t.equal(all.at(-1)!.event, 'current')
     for (const query of ['?since=nothing', `?since=${two!.id!.slice(0, -2)}`, '?after=1', '?prefix=a&prefix=b'])
-      t.match(await http(0, 'GET', path + query), { status: 400, json: { code: 'bad_request' } }, query)
-    t.match(await http(0, 'GET', `/api/v1/buckets/other/changes?since=${two!.id}`), {
+      fits(t, await http(0, 'GET', path + query), { status: 400, json: { code: 'bad_request' } }, query)
+    fits(t, await http(0, 'GET', `/api/v1/buckets/other/changes?since=${two!.id}`), {
       status: 400,
       json: { detail: /another bucket/ }
     })
@@ -80,18 +81,18 @@ export async function changes(t: Test, { cluster, http, kv, stores }: DoorRig): 
     const { position } = await ask(0, { prefix: 'n' })
     await http(1, 'PUT', '/api/v1/store/n1?bucket=fed', { value: 'x' })
     const next = await ask(0, { prefix: 'n', since: position, wait_ms: 5_000 })
-    t.match(next, { changes: [{ op: 'put', key: 'n1', value: 'x', position: next.position }], position: /./ })
-    t.match(await ask(0, { prefix: 'n', since: next.position, wait_ms: 0 }), { changes: [] })
-    t.match(await ask(0, { since: 'nothing' }), { status: 400 })
-    t.match(await ask(0, { sinse: position }), { status: 400 })
+    fits(t, next, { changes: [{ op: 'put', key: 'n1', value: 'x', position: next.position }], position: /./ })
+    fits(t, await ask(0, { prefix: 'n', since: next.position, wait_ms: 0 }), { changes: [] })
+    fits(t, await ask(0, { since: 'nothing' }), { status: 400 })
+    fits(t, await ask(0, { sinse: position }), { status: 400 })
 
     const one = { prefix: 'n', group: 'g', member: 'one', wait_ms: 5_000 }
     const begun = await ask(0, one)
     await http(1, 'PUT', '/api/v1/store/n2?bucket=fed', { value: 'x' })
     const { number: seen, changes } = await ask(1, { ...one, seen: begun.number })
-    t.match(await ask(0, { ...one, seen, handled: 0 }), { status: 400 })
+    fits(t, await ask(0, { ...one, seen, handled: 0 }), { status: 400 })
     t.same((await ask(0, { ...one, seen, leave: true, handled: 0 })).changes, [])
-    t.match(await ask(1, { ...one, member: 'other' }), { changes: [{ key: changes[0].key, repeated: true }] }, 'handed over')
+    fits(t, await ask(1, { ...one, member: 'other' }), { changes: [{ key: changes[0].key, repeated: true }] }, 'handed over')
   })
 
   await t.test('a group over NATS: start, renewal, failure and a handler that runs out of time → attempts count', async t => {
@@ -108,7 +109,7 @@ export async function changes(t: Test, { cluster, http, kv, stores }: DoorRig): 
     await http(1, 'PUT', '/api/v1/store/j1?bucket=fed', { value: 'x' })
     t.same(await next(), ['j1 1'])
     const renewal = { seen: last.number, renew: true, keys: ['j1'] }
-    t.match(await ask(renewal), { changes: [], number: last.number, held: true })
+    fits(t, await ask(renewal), { changes: [], number: last.number, held: true })
     const wrong = [
       { start: 'last' },
       { keep: -1 },
@@ -117,7 +118,7 @@ export async function changes(t: Test, { cluster, http, kv, stores }: DoorRig): 
       { keys: ['other'] },
       { handler_timeout_ms: 0 }
     ]
-    for (const more of wrong) t.match(await ask({ ...renewal, ...more }), { status: 400 }, JSON.stringify(more))
+    for (const more of wrong) fits(t, await ask({ ...renewal, ...more }), { status: 400 }, JSON.stringify(more))
     t.same(await next({ failed: true }), ['j1 2'])
     await until('the time is over', async () => !(await ask({ seen: last.number, renew: true, handler_timeout_ms: 1 })).held)
     t.same(await next(), ['j1 3'])
@@ -133,7 +134,7 @@ export async function changes(t: Test, { cluster, http, kv, stores }: DoorRig): 
       const { position } = await ask({ wait_ms: 0 })
       t.same(await ask({ since: position, leave: true }), { changes: [], position })
     }
-    t.match(await ask({ leave: true }), { status: 400 })
+    fits(t, await ask({ leave: true }), { status: 400 })
     for (let round = 0; round < 4; round++) {
       const feed = bucket.changes()
       await feed.ready()

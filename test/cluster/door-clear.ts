@@ -1,4 +1,5 @@
 import type { Test } from 'tap'
+import { fits, rejectsWith } from '../patterns.ts'
 import { type DoorRig, keysOf } from './door-rig.ts'
 
 /** Keys are deleted by their prefix, and buckets are dropped, at every door. */
@@ -26,7 +27,7 @@ export async function clearing(t: Test, rig: DoorRig): Promise<void> {
       deleted: 200,
       cursor: null
     })
-    t.match(await admin('clear', { bucket: 'cleared', prefix: 'c:' }), { deleted: 200, cursor: null })
+    fits(t, await admin('clear', { bucket: 'cleared', prefix: 'c:' }), { deleted: 200, cursor: null })
     t.same(await bucket.clear({ prefix: bytes.subarray(0, 2) }), { deleted: 1 })
     for (const left of await listed('cleared')) t.same(left, ['a', 'a;'])
     t.equal(await bucket.get('a:0'), undefined)
@@ -34,7 +35,7 @@ export async function clearing(t: Test, rig: DoorRig): Promise<void> {
     const deleted = new Set<unknown>()
     for await (const change of feed) if (change.op === 'delete' && deleted.add(change.key).size === 200) break
     await bucket.put('a:0', 2)
-    t.match(await bucket.get('a:0'), { value: 2, siblings: { length: 1 } })
+    fits(t, await bucket.get('a:0'), { value: 2, siblings: { length: 1 } })
   })
 
   await t.test('clear: no prefix, or a cursor of other work → refused, and nothing is deleted', async t => {
@@ -42,9 +43,9 @@ export async function clearing(t: Test, rig: DoorRig): Promise<void> {
     t.type(cursor, 'string')
     for (const query of ['', '?prefx=a', '?prefix=a&prefix=b', `?prefix=a&cursor=${cursor}`, '?prefix=!&encoding=base64url'])
       t.equal((await http(0, 'DELETE', `/api/v1/buckets/cleared/keys${query}`)).status, 400, query)
-    t.match(await admin('clear', { bucket: 'cleared' }), { code: 'bad_request' })
-    t.match(await admin('bucket-drop', { bucket: 'cleared', cursor }), { code: 'bad_request' })
-    await t.rejects(store.bucket('cleared').clear({ prefix: undefined as never }), { code: 'bad_request' })
+    fits(t, await admin('clear', { bucket: 'cleared' }), { code: 'bad_request' })
+    fits(t, await admin('bucket-drop', { bucket: 'cleared', cursor }), { code: 'bad_request' })
+    await rejectsWith(t, store.bucket('cleared').clear({ prefix: undefined as never }), { code: 'bad_request' })
     t.equal((await http(0, 'DELETE', '/api/v1/buckets/cleared')).status, 204)
     t.same(await keysOf(rig, 0, 'cleared'), ['a', 'a:0', 'a;'])
   })
@@ -54,7 +55,7 @@ export async function clearing(t: Test, rig: DoorRig): Promise<void> {
     const drops = [
       async () => t.same(await store.dropBucket('dropped'), { deleted: 1 }),
       async () => t.equal((await http(1, 'DELETE', '/api/v1/buckets/dropped?drop=true')).status, 204),
-      async () => t.match(await admin('bucket-drop', { bucket: 'dropped' }), { deleted: 1 })
+      async () => fits(t, await admin('bucket-drop', { bucket: 'dropped' }), { deleted: 1 })
     ]
     const [counter, consistent] = [{ type: 'counter' }, { type: 'consistent' }]
     const lives = [consistent, { ttl: 600 }, counter, counter, consistent, counter, { resolver: 'last-write-wins' }, consistent]

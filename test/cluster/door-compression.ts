@@ -1,5 +1,6 @@
 import type { Test } from 'tap'
 import { header } from '../api/raw-nats-client.ts'
+import { fits } from '../patterns.ts'
 import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
@@ -12,11 +13,11 @@ export async function compressedBucket(t: Test, { http, kv, stores }: DoorRig): 
     (await http(0, 'GET', '/api/v1/explain/compressed/k')).json.preference.map((each: { bytes: number }) => each.bytes)
 
   await t.test('bucket property compression: an invalid value → refused by name; deflate → it holds at all hosts', async t => {
-    t.match(await http(0, 'PUT', '/api/v1/buckets/compressed', { compression: 'zip' }), {
+    fits(t, await http(0, 'PUT', '/api/v1/buckets/compressed', { compression: 'zip' }), {
       status: 400,
       json: { detail: /compression is "zip": expected none or deflate/ }
     })
-    t.match((await http(0, 'GET', '/api/v1/buckets/compressed')).json, { compression: 'none' })
+    fits(t, (await http(0, 'GET', '/api/v1/buckets/compressed')).json, { compression: 'none' })
     t.equal((await http(0, 'PUT', '/api/v1/buckets/compressed', { compression: 'deflate' })).status, 200)
     for (const host of [0, 1, 2]) {
       await until(

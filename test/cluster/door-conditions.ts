@@ -2,6 +2,7 @@ import type { Test } from 'tap'
 import { StoreError } from '../../api/client/errors.ts'
 import { faultStatus } from '../../model/fault.ts'
 import { header } from '../api/raw-nats-client.ts'
+import { fits } from '../patterns.ts'
 import type { DoorRig } from './door-rig.ts'
 
 /** Result of one of several writes: its status, and the ETag that a refusal names. */
@@ -106,7 +107,7 @@ async function writtenEtags(t: Test, { http, kv, stores }: DoorRig): Promise<voi
     const name = `etags-${kind}`
     const keys = `/api/v1/buckets/${name}/keys`
     await t.test(`ETag of a write: a ${kind} bucket, every door → that of the next read, and If-Match takes it`, async t => {
-      t.match(await http(0, 'PUT', `/api/v1/buckets/${name}`, properties), { status: 200 })
+      fits(t, await http(0, 'PUT', `/api/v1/buckets/${name}`, properties), { status: 200 })
       const value = kind === 'counted' ? 7 : 'long '.repeat(200)
       const payload = JSON.stringify(value)
       const batch = async (operation: object) =>
@@ -137,6 +138,6 @@ async function writtenEtags(t: Test, { http, kv, stores }: DoorRig): Promise<voi
     const { context } = await values.put('left', 'seen', { w: 3 })
     await values.put('left', 'unseen', { w: 3 })
     const { etag } = await values.delete('left', { context, w: 3 })
-    t.match(await values.get('left'), { value: 'unseen', etag: etag ?? 'none' })
+    fits(t, await values.get('left'), { value: 'unseen', etag: etag ?? 'none' })
   })
 }

@@ -3,13 +3,14 @@ import { KeyExists, PreconditionFailed } from '../../api/client/errors.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { header } from '../api/raw-nats-client.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
+import { fits } from '../patterns.ts'
 import type { DoorRig } from './door-rig.ts'
 
 const path = '/api/v1/buckets/locks/keys'
 
 /** Keys that behave like single copies, through every door. */
 export async function consistentBucket(t: Test, { http, kv, stores, cluster }: DoorRig): Promise<void> {
-  t.match(await http(0, 'PUT', '/api/v1/buckets/locks', { type: 'consistent' }), { status: 200, json: { type: 'consistent' } })
+  fits(t, await http(0, 'PUT', '/api/v1/buckets/locks', { type: 'consistent' }), { status: 200, json: { type: 'consistent' } })
   const locks = stores.map(store => store.bucket<string>('locks'))
 
   await t.test('consistent bucket: creates at every door at once → one succeeds, and all hosts show it at once', async t => {
@@ -31,7 +32,7 @@ export async function consistentBucket(t: Test, { http, kv, stores, cluster }: D
       t.equal(outcomes.filter(Boolean).length, 1, `of ${outcomes.length} creates`)
       const values = await Promise.all(locks.map(bucket => bucket.get(key)))
       t.equal(new Set(values.map(found => String(found?.value))).size, 1)
-      t.match(values[0], { siblings: { length: 1 }, consistency: 'strong' })
+      fits(t, values[0], { siblings: { length: 1 }, consistency: 'strong' })
     }
   })
 
@@ -49,10 +50,10 @@ export async function consistentBucket(t: Test, { http, kv, stores, cluster }: D
   await t.test('consistent bucket: compare and set, over HTTP and with the client → 412 with the present ETag', async t => {
     await http(0, 'PUT', `${path}/leader`, '"one"')
     const etag = (await http(1, 'GET', `${path}/leader`)).headers.get('etag')!
-    t.match(await http(2, 'PUT', `${path}/leader`, '"two"', { 'If-Match': etag }), { status: 201 })
+    fits(t, await http(2, 'PUT', `${path}/leader`, '"two"', { 'If-Match': etag }), { status: 201 })
     const refused = await http(0, 'PUT', `${path}/leader`, '"three"', { 'If-Match': etag })
     const present = (await http(1, 'GET', `${path}/leader`)).headers.get('etag')!
-    t.match(refused, { status: 412, json: { code: 'precondition_failed', etag: present } })
+    fits(t, refused, { status: 412, json: { code: 'precondition_failed', etag: present } })
     await t.rejects(locks[0]!.put('leader', 'four', { ifMatch: etag.replaceAll('"', '') }), PreconditionFailed)
     t.equal((await http(2, 'DELETE', `${path}/leader`, undefined, { 'If-Match': present })).status, 204)
     t.equal(await locks[1]!.get('leader'), undefined)
@@ -64,14 +65,14 @@ export async function consistentBucket(t: Test, { http, kv, stores, cluster }: D
     const { etag } = await locks[1]!.create('held', 'second')
     const headers = { 'Carillon-Context': context }
     const refused = { status: 412, json: { etag: `"${etag}"` } }
-    t.match(await http(0, 'DELETE', `${path}/held`, undefined, headers), refused)
-    t.match(await http(1, 'PUT', `${path}/held`, '"first"', { ...headers, 'If-Match': '*' }), refused)
-    t.match(await http(2, 'PUT', '/api/v1/store/held?bucket=locks', { value: 'first', context }), refused)
+    fits(t, await http(0, 'DELETE', `${path}/held`, undefined, headers), refused)
+    fits(t, await http(1, 'PUT', `${path}/held`, '"first"', { ...headers, 'If-Match': '*' }), refused)
+    fits(t, await http(2, 'PUT', '/api/v1/store/held?bucket=locks', { value: 'first', context }), refused)
     const batch = await http(0, 'POST', '/api/v1/buckets/locks/batch', { operations: [{ op: 'delete', key: 'held', context }] })
-    t.match(batch.json.results, [{ status: 412 }])
+    fits(t, batch.json.results, [{ status: 412 }])
     t.equal(header(await kv(1, 'delete.locks.held', { headers }), 'Nats-Service-Error-Code'), '412')
     await t.rejects(locks[2]!.put('held', 'first', { context }), PreconditionFailed)
-    t.match(await locks[0]!.get('held'), { value: 'second', etag })
+    fits(t, await locks[0]!.get('held'), { value: 'second', etag })
   })
 
   await t.test(
@@ -85,7 +86,7 @@ export async function consistentBucket(t: Test, { http, kv, stores, cluster }: D
       }
       const taken = await carillon('put', 'by-hand', 'me', '--create')
       const renewed = await carillon('put', 'by-hand', 'me', '--if-match', taken.etag)
-      t.match([taken, renewed], [{ status: 0, etag: /^"\w+"$/ }, await carillon('get', 'by-hand')])
+      fits(t, [taken, renewed], [{ status: 0, etag: /^"\w+"$/ }, await carillon('get', 'by-hand')])
       t.equal((await carillon('put', 'by-hand', 'late', '--if-match', taken.etag)).status, 1)
       t.equal((await carillon('delete', 'by-hand', '--if-match', taken.etag)).status, 1)
       t.equal((await carillon('delete', 'by-hand', '--if-match', renewed.etag)).status, 0)
@@ -109,8 +110,8 @@ export async function consistentBucket(t: Test, { http, kv, stores, cluster }: D
       [{ resolver: 'last-write-wins' }, /property resolver/]
     ]
     for (const [change, detail] of wrong)
-      t.match(await http(0, 'PUT', '/api/v1/buckets/locks', change), { status: 400, json: { detail } })
-    t.match(await http(0, 'DELETE', '/api/v1/buckets/locks'), { status: 400 })
-    t.match(await http(0, 'POST', `${path}/a`, { increment: 1 }), { status: 400, json: { detail: /have no operations/ } })
+      fits(t, await http(0, 'PUT', '/api/v1/buckets/locks', change), { status: 400, json: { detail } })
+    fits(t, await http(0, 'DELETE', '/api/v1/buckets/locks'), { status: 400 })
+    fits(t, await http(0, 'POST', `${path}/a`, { increment: 1 }), { status: 400, json: { detail: /have no operations/ } })
   })
 }

@@ -1,5 +1,6 @@
 import type { Test } from 'tap'
 import type { StoreEvent } from '../../api/client/watch.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
@@ -34,7 +35,7 @@ export async function events(t: Test, { http, kv, raw, stores }: DoorRig): Promi
     t.equal((await http(0, 'PUT', '/api/v1/store/k0?bucket=received&context=AAAA', { value: 1 })).status, 400)
     t.equal((await http(1, 'PUT', '/api/v1/buckets/received/keys/k0', 'x', { 'if-match': '"0"' })).status, 412)
     await kv(2, 'create.received.k1', { payload: '2' })
-    await t.rejects(stores[0]!.bucket('received').create('k2', 2), { code: 'key_exists' })
+    await rejectsWith(t, stores[0]!.bucket('received').create('k2', 2), { code: 'key_exists' })
     await http(1, 'POST', '/api/v1/store?bucket=received', { key: 'created', value: 1 })
     accepted('put', 'created')
     await http(2, 'DELETE', '/api/v1/store/k0?bucket=received')
@@ -62,7 +63,7 @@ export async function events(t: Test, { http, kv, raw, stores }: DoorRig): Promi
         )
       )
     }
-    t.match(received[0]!.find(({ event }) => event.key === 'k2')?.event, {
+    fits(t, received[0]!.find(({ event }) => event.key === 'k2')?.event, {
       content_type: 'application/json',
       context: /^[A-Za-z0-9_-]+$/
     })
@@ -90,9 +91,9 @@ export async function events(t: Test, { http, kv, raw, stores }: DoorRig): Promi
     await watching
     const found = (op: string, key: unknown) =>
       seen.find(event => event.op === op && Buffer.from(event.key as string).equals(Buffer.from(key as string)))
-    t.match(found('put', 'a b'), { bucket: 'watched', contentType: 'application/json' })
-    t.match(found('put', 'c'), { contentType: 'text/plain' })
+    fits(t, found('put', 'a b'), { bucket: 'watched', contentType: 'application/json' })
+    fits(t, found('put', 'c'), { contentType: 'text/plain' })
     t.ok(found('put', new Uint8Array([255, 0])))
-    t.match(found('delete', 'c'), { contentType: undefined })
+    fits(t, found('delete', 'c'), { contentType: undefined })
   })
 }

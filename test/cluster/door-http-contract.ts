@@ -1,5 +1,6 @@
 import type { Test } from 'tap'
 import { header } from '../api/raw-nats-client.ts'
+import { fits, including, rejectsWith } from '../patterns.ts'
 import type { DoorRig } from './door-rig.ts'
 
 const problemType = 'application/problem+json'
@@ -15,21 +16,21 @@ export async function httpContract(t: Test, rig: DoorRig): Promise<void> {
     const posted = await http(0, 'POST', '/api/v1/store', { key: 'alice', value: { name: 'Alice' } })
     t.equal(posted.status, 201)
     t.same(Object.keys(posted.json), ['message', 'key', 'value', 'context', 'etag'])
-    t.match(posted.json, { message: 'key stored', key: 'alice', value: { name: 'Alice' }, context: /^[A-Za-z0-9_-]+$/ })
+    fits(t, posted.json, { message: 'key stored', key: 'alice', value: { name: 'Alice' }, context: /^[A-Za-z0-9_-]+$/ })
 
     const again = await http(1, 'POST', '/api/v1/store', { key: 'alice', value: 2 })
     t.equal(again.status, 409)
-    t.match(again.headers.get('content-type'), problemType)
-    t.match(again.json, { status: 409, code: 'key_exists', detail: String })
+    fits(t, again.headers.get('content-type'), including(problemType))
+    fits(t, again.json, { status: 409, code: 'key_exists', detail: String })
 
     const got = await http(2, 'GET', '/api/v1/store/alice')
     t.equal(got.status, 200)
     t.same(Object.keys(got.json), ['message', 'key', 'value', 'context'])
-    t.match(got.json, { message: 'found', key: 'alice', value: { name: 'Alice' } })
+    fits(t, got.json, { message: 'found', key: 'alice', value: { name: 'Alice' } })
 
     const byPath = await http(1, 'PUT', '/api/v1/store/alice', { value: 2, context: got.json.context })
     t.equal(byPath.status, 201)
-    t.match(byPath.json, { message: 'key stored', key: 'alice', value: 2, context: String })
+    fits(t, byPath.json, { message: 'key stored', key: 'alice', value: 2, context: String })
     const byBody = await http(2, 'PUT', '/api/v1/store', { key: 'alice', value: 3, context: byPath.json.context })
     t.equal(byBody.status, 201)
     const third = await http(0, 'GET', '/api/v1/store/alice')
@@ -143,7 +144,7 @@ export async function httpContract(t: Test, rig: DoorRig): Promise<void> {
       t.equal((await put(0, '1', { 'if-none-match': '*' })).status, 201)
       const refused = await put(1, '2', { 'if-none-match': '*' })
       t.equal(refused.status, 412)
-      t.match(refused.json, { code: 'precondition_failed', status: 412 })
+      fits(t, refused.json, { code: 'precondition_failed', status: 412 })
       const etag = (await http(2, 'GET', raw)).headers.get('etag')!
       t.match(etag, /^"[0-9a-f]+"$/)
       t.equal((await http(1, 'GET', raw, undefined, { 'if-none-match': etag })).status, 304)
@@ -158,7 +159,7 @@ export async function httpContract(t: Test, rig: DoorRig): Promise<void> {
           .includes('precondition_failed'),
         true
       )
-      await t.rejects(stores[0]!.bucket('cond').put('k', '3', { ifMatch: etag }), { code: 'precondition_failed' })
+      await rejectsWith(t, stores[0]!.bucket('cond').put('k', '3', { ifMatch: etag }), { code: 'precondition_failed' })
     }
   )
 
@@ -186,17 +187,17 @@ export async function httpContract(t: Test, rig: DoorRig): Promise<void> {
     }
     const { receipt } = (await http(0, 'GET', '/api/v1/store/numbers?r=3&receipt=true')).json
     t.same(Object.keys(receipt).sort(), ['acks', 'consistency', 'coordinator', 'epoch', 'needed'])
-    t.match(receipt, { consistency: 'strong', needed: 3, coordinator: /^host-[123]$/, epoch: /^[0-9a-f]{8}$/ })
+    fits(t, receipt, { consistency: 'strong', needed: 3, coordinator: /^host-[123]$/, epoch: /^[0-9a-f]{8}$/ })
     t.same(receipt.acks.map((ack: { host: string }) => ack.host).sort(), ['host-1', 'host-2', 'host-3'])
     for (const ack of receipt.acks)
-      t.match(ack, { zone: 'zone1', dc: 'dc1', role: 'primary', durability: /^(flushed|committed)$/ })
+      fits(t, ack, { zone: 'zone1', dc: 'dc1', role: 'primary', durability: /^(flushed|committed)$/ })
     t.equal((await http(0, 'PUT', '/api/v1/store/numbers?w=1', { value: 1 })).headers.get('carillon-consistency'), 'weak')
     t.equal((await http(0, 'PUT', '/api/v1/store/numbers', { value: 1 })).headers.get('carillon-consistency'), 'strong')
     const overNats = await kv(1, 'put.default.numbers', {
       payload: '1',
       headers: { 'Carillon-W': '3', 'Carillon-Receipt': 'true' }
     })
-    t.match(JSON.parse(header(overNats, 'Carillon-Receipt')), { needed: 3 })
-    t.match((await stores[2]!.bucket('default').put('numbers', 1, { w: 3, receipt: true })).receipt, { needed: 3 })
+    fits(t, JSON.parse(header(overNats, 'Carillon-Receipt')), { needed: 3 })
+    fits(t, (await stores[2]!.bucket('default').put('numbers', 1, { w: 3, receipt: true })).receipt, { needed: 3 })
   })
 }

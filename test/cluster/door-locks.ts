@@ -5,6 +5,7 @@ import type { Test } from 'tap'
 import { Timeout } from '../../api/client/errors.ts'
 import { header } from '../api/raw-nats-client.ts'
 import { root } from '../project/checkout.ts'
+import { fits } from '../patterns.ts'
 import { until } from './cluster-rig.ts'
 import { examplesOf, ofThisBuild, run } from './document-examples.ts'
 import type { DoorRig } from './door-rig.ts'
@@ -116,9 +117,9 @@ export async function locks(t: Test, { http, raw, stores, cluster }: DoorRig): P
       ['DELETE', '/keys?prefix=k', {}, /reserved for locks/]
     ]
     for (const [method, rest, headers, detail] of wrong)
-      t.match(await http(1, method, path + rest, method === 'PUT' ? {} : undefined, headers), { status: 400, json: { detail } })
-    t.match(await http(2, 'PUT', `${path}/keys/kept?ttl=5`, {}, create), { status: 412, json: { retry_after_ms: Number } })
-    t.match(await http(2, 'GET', path), { json: { type: 'consistent' } })
+      fits(t, await http(1, method, path + rest, method === 'PUT' ? {} : undefined, headers), { status: 400, json: { detail } })
+    fits(t, await http(2, 'PUT', `${path}/keys/kept?ttl=5`, {}, create), { status: 412, json: { retry_after_ms: Number } })
+    fits(t, await http(2, 'GET', path), { json: { type: 'consistent' } })
     t.notMatch((await http(2, 'GET', '/api/v1/buckets')).text, /_locks/)
     await lock.release()
   })

@@ -1,5 +1,6 @@
 import type { Test } from 'tap'
 import { header } from '../api/raw-nats-client.ts'
+import { fits } from '../patterns.ts'
 import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
@@ -13,14 +14,14 @@ export async function manyKeys(t: Test, { http, kv, stores }: DoorRig): Promise<
       { op: 'update', key: 'c', increment: 3 }
     ]
     const results = [{ status: 200, op: 'update', key: 'a', value: 1 }, { status: 400 }, { status: 200, value: 3 }]
-    t.match((await http(0, 'POST', '/api/v1/buckets/tallies/batch', { operations })).json, { results })
+    fits(t, (await http(0, 'POST', '/api/v1/buckets/tallies/batch', { operations })).json, { results })
     const again = await kv(1, 'batch.tallies', { payload: JSON.stringify({ operations }) })
-    t.match(JSON.parse(again.payload.toString()).results, [{ value: 1 }, { status: 400 }, { value: 6 }])
+    fits(t, JSON.parse(again.payload.toString()).results, [{ value: 1 }, { status: 400 }, { value: 6 }])
     const outcomes = await stores[2]!.bucket<number>('tallies').batch([
       { op: 'apply', key: 'a', operation: { increment: 5 } },
       { op: 'get', key: 'c' }
     ])
-    t.match(outcomes, [
+    fits(t, outcomes, [
       { op: 'apply', ok: true, value: 6 },
       { op: 'get', ok: true, found: { value: 6 } }
     ])
@@ -32,14 +33,14 @@ export async function manyKeys(t: Test, { http, kv, stores }: DoorRig): Promise<
     await http(0, 'POST', '/api/v1/buckets/ordered/batch', { operations })
     const wanted = ['b2', 'c1', 'c2', 'd1', 'd2', 'e1']
     const overHttp = await http(1, 'GET', '/api/v1/buckets/ordered/keys?from=b2&to=e2&strict=true')
-    t.match(overHttp.json, { keys: wanted, cursor: null })
+    fits(t, overHttp.json, { keys: wanted, cursor: null })
     const listed: unknown[] = []
     const range = { from: 'b2', to: Buffer.from('e2'), pageSize: 4 }
     for await (const key of stores[2]!.bucket('ordered').keys(range)) listed.push(key)
     t.same(listed, wanted)
-    t.match(await stores[0]!.admin('keys', { bucket: 'ordered', prefix: 'c', from: 'a', strict: true }), { keys: ['c1', 'c2'] })
+    fits(t, await stores[0]!.admin('keys', { bucket: 'ordered', prefix: 'c', from: 'a', strict: true }), { keys: ['c1', 'c2'] })
     const values = { bucket: 'ordered', values: true, from: 'b2', to: 'e2', reverse: true, consistency: 'quorum' } as const
-    t.match(await stores[0]!.admin('keys', values), { pairs: wanted.toReversed().map(key => ({ key, value: 1 })), cursor: null })
+    fits(t, await stores[0]!.admin('keys', values), { pairs: wanted.toReversed().map(key => ({ key, value: 1 })), cursor: null })
   })
 
   await t.test('session: R = W = 1, each request at another door → it sees what it has written', async t => {
@@ -72,16 +73,16 @@ export async function manyKeys(t: Test, { http, kv, stores }: DoorRig): Promise<
     }
     t.same(wrong, [])
     t.equal(header(await kv(0, 'put.loose.x', { payload: '1', headers: json }), 'Carillon-Session'), '', 'only on request')
-    t.match(await http(1, 'GET', '/api/v1/store/x', undefined, { 'carillon-session': `${token}x` }), { status: 400 })
+    fits(t, await http(1, 'GET', '/api/v1/store/x', undefined, { 'carillon-session': `${token}x` }), { status: 400 })
   })
 
   await t.test('merge function: named by the bucket → one client merges the siblings, and all doors see the result', async t => {
-    t.match(await http(0, 'PUT', '/api/v1/buckets/carts', { merge: 'cart' }), { status: 200, json: { merge: 'cart' } })
+    fits(t, await http(0, 'PUT', '/api/v1/buckets/carts', { merge: 'cart' }), { status: 200, json: { merge: 'cart' } })
     for (const host of [0, 1, 2]) {
       const merge = async (): Promise<unknown> => (await http(host, 'GET', '/api/v1/buckets/carts')).json.merge
       await until(`host ${host} knows the merge function`, async () => (await merge()) === 'cart')
     }
-    t.match(await http(0, 'PUT', '/api/v1/buckets/tallies', { merge: 'cart' }), {
+    fits(t, await http(0, 'PUT', '/api/v1/buckets/tallies', { merge: 'cart' }), {
       status: 400,
       json: { detail: /no concurrent/ }
     })
@@ -90,10 +91,10 @@ export async function manyKeys(t: Test, { http, kv, stores }: DoorRig): Promise<
     const carts = stores[2]!.bucket<readonly string[]>('carts')
     const trials = []
     for await (const trial of carts.tryMerge(merge)) trials.push(trial)
-    t.match(trials, [{ key: 'k', values: { length: 2 }, merged: ['bread', 'milk'] }])
-    t.match((await http(0, 'GET', '/api/v1/store/k?bucket=carts')).json, { siblings: { length: 2 } })
+    fits(t, trials, [{ key: 'k', values: { length: 2 }, merged: ['bread', 'milk'] }])
+    fits(t, (await http(0, 'GET', '/api/v1/store/k?bucket=carts')).json, { siblings: { length: 2 } })
     stores[2]!.resolver('cart', merge)
-    t.match(await carts.get('k'), { value: ['bread', 'milk'], siblings: { length: 1 } })
+    fits(t, await carts.get('k'), { value: ['bread', 'milk'], siblings: { length: 1 } })
     const { json } = await http(0, 'GET', '/api/v1/store/k?bucket=carts')
     t.same([json.value, json.siblings], [['bread', 'milk'], undefined])
   })

@@ -1,5 +1,6 @@
 import type { Test } from 'tap'
 import { header } from '../api/raw-nats-client.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
@@ -60,7 +61,7 @@ export async function setAndTouch(t: Test, { http, kv, stores }: DoorRig): Promi
     }
     const read = await http(0, 'GET', path('t'))
     t.same([read.text, read.headers.get('content-type')], ['text', 'text/x-mine'])
-    await t.rejects(pairs[0]!.touch('t', 5, { ifMatch: etag }), { code: 'precondition_failed' })
+    await rejectsWith(t, pairs[0]!.touch('t', 5, { ifMatch: etag }), { code: 'precondition_failed' })
     const touched = await http(2, 'PATCH', `${path('t')}?ttl=0`, undefined, { 'if-match': read.headers.get('etag')! })
     const after = await http(0, 'GET', path('t'))
     t.same([after.headers.get('etag'), after.headers.get('carillon-ttl')], [touched.headers.get('etag'), null])
@@ -98,6 +99,6 @@ export async function setAndTouch(t: Test, { http, kv, stores }: DoorRig): Promi
     await session.put('k', 1)
     await stores[1]!.bucket('replacing').put('k', 2)
     await session.put('k', 3)
-    t.match(await stores[2]!.bucket('replacing').get('k'), { value: 3, siblings: { length: 1 } })
+    fits(t, await stores[2]!.bucket('replacing').get('k'), { value: 3, siblings: { length: 1 } })
   })
 }

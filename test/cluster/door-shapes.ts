@@ -1,5 +1,6 @@
 import type { Test } from 'tap'
 import type { ActorDescription } from '../../runtime/actor.ts'
+import { fits } from '../patterns.ts'
 import { ask, type DoorRig } from './door-rig.ts'
 
 const hostStates = /^(joining|up|leaving|left|suspect|down|removed)$/
@@ -10,10 +11,10 @@ const names = ['host-1', 'host-2', 'host-3']
 export async function shapes(t: Test, { http, cluster, raw, stores }: DoorRig): Promise<void> {
   await t.test('/healthz, /readyz, /openapi.json, /docs → alive, ready and documented at every host', async t => {
     for (const host of [0, 1, 2]) {
-      t.match(await http(host, 'GET', '/healthz'), { status: 200, json: { status: 'alive' } })
-      t.match(await http(host, 'GET', '/readyz'), { status: 200, json: { status: 'ready' } })
+      fits(t, await http(host, 'GET', '/healthz'), { status: 200, json: { status: 'alive' } })
+      fits(t, await http(host, 'GET', '/readyz'), { status: 200, json: { status: 'ready' } })
       const openapi = await http(host, 'GET', '/openapi.json')
-      t.match(openapi.json, { openapi: /^3\./, info: { title: String, version: /^\d+\.\d+\.\d+/ } })
+      fits(t, openapi.json, { openapi: /^3\./, info: { title: String, version: /^\d+\.\d+\.\d+/ } })
       for (const path of [
         '/api/v1/store/{key}',
         '/api/v1/store',
@@ -22,21 +23,21 @@ export async function shapes(t: Test, { http, cluster, raw, stores }: DoorRig): 
       ]) {
         t.ok(path in openapi.json.paths, `${path} is described`)
       }
-      t.match(await http(host, 'GET', '/docs/'), { status: 200, text: /<html/i })
+      fits(t, await http(host, 'GET', '/docs/'), { status: 200, text: /<html/i })
     }
-    t.match(await http(0, 'GET', '/api/v1/nothing'), { status: 404, json: { code: 'not_found', status: 404 } })
-    t.match(await http(0, 'PATCH', '/api/v1/store'), { status: 405, json: { code: 'not_allowed' } })
+    fits(t, await http(0, 'GET', '/api/v1/nothing'), { status: 404, json: { code: 'not_found', status: 404 } })
+    fits(t, await http(0, 'PATCH', '/api/v1/store'), { status: 405, json: { code: 'not_allowed' } })
   })
 
   await t.test('/api/v1/cluster → every host shows the same three hosts, with their processes', async t => {
     const shown = await Promise.all([0, 1, 2].map(async host => (await http(host, 'GET', '/api/v1/cluster')).json))
     for (const one of shown) {
       for (const member of ['cluster', 'epoch', 'datacenters', 'hosts', 'plan']) t.ok(member in one, member)
-      t.match(one, { cluster: 'carillon', epoch: epochPattern, datacenters: ['dc1'], plan: null })
+      fits(t, one, { cluster: 'carillon', epoch: epochPattern, datacenters: ['dc1'], plan: null })
       t.same(one.hosts.map((host: { name: string }) => host.name).sort(), names)
       for (const host of one.hosts) {
         const given = cluster.hosts.find(each => each.name === host.name)!
-        t.match(host, {
+        fits(t, host, {
           uid: Number,
           incarnation: Number,
           state: hostStates,
@@ -58,7 +59,7 @@ export async function shapes(t: Test, { http, cluster, raw, stores }: DoorRig): 
     const shown = await Promise.all([0, 1, 2].map(async host => (await http(host, 'GET', '/api/v1/ring')).json))
     const [first] = shown
     t.same(Object.keys(first), ['epoch', 'partitions', 'replicas', 'owners'])
-    t.match(first, { epoch: epochPattern, partitions: 256, replicas: 3 })
+    fits(t, first, { epoch: epochPattern, partitions: 256, replicas: 3 })
     t.equal(first.owners.length, 256)
     t.ok(first.owners.every((owners: string[]) => [...owners].sort().join() === names.join()))
     for (const one of shown) t.same(one, first)
@@ -74,7 +75,7 @@ export async function shapes(t: Test, { http, cluster, raw, stores }: DoorRig): 
     const explain = async (host: number) => (await http(host, 'GET', '/api/v1/explain/x-ray/a%20key')).json
     const before = await explain(0)
     for (const member of ['bucket', 'key', 'partition', 'preference', 'hints', 'agree']) t.ok(member in before, member)
-    t.match(before, { bucket: 'x-ray', key: 'a key', partition: Number, hints: [], agree: true })
+    fits(t, before, { bucket: 'x-ray', key: 'a key', partition: Number, hints: [], agree: true })
     t.ok(before.preference.every((replica: { found: boolean }) => !replica.found))
 
     await http(1, 'PUT', '/api/v1/store/a%20key?bucket=x-ray&w=3', { value: 1 })
@@ -85,19 +86,19 @@ export async function shapes(t: Test, { http, cluster, raw, stores }: DoorRig): 
     for (const replica of stored.preference) {
       for (const member of ['host', 'role', 'state', 'found', 'dots', 'siblings', 'tombstone', 'digest', 'bytes'])
         t.ok(member in replica, member)
-      t.match(replica, { role: 'primary', state: 'up', found: true, siblings: 2, tombstone: false, digest: /^[0-9a-f]+$/ })
+      fits(t, replica, { role: 'primary', state: 'up', found: true, siblings: 2, tombstone: false, digest: /^[0-9a-f]+$/ })
       t.ok(replica.bytes > 0)
       t.equal(replica.dots.length, 2)
-      for (const dot of replica.dots) t.match(dot, [String, Number])
+      for (const dot of replica.dots) fits(t, dot, [String, Number])
     }
     t.equal(new Set(stored.preference.map((replica: { digest: string }) => replica.digest)).size, 1)
 
     await http(0, 'DELETE', '/api/v1/store/a%20key?bucket=x-ray&w=3')
-    for (const replica of (await explain(1)).preference) t.match(replica, { found: true, tombstone: true })
-    t.match(await http(0, 'GET', `/api/v1/explain/x-ray/${Buffer.from([0xff]).toString('base64url')}?encoding=base64url`), {
+    for (const replica of (await explain(1)).preference) fits(t, replica, { found: true, tombstone: true })
+    fits(t, await http(0, 'GET', `/api/v1/explain/x-ray/${Buffer.from([0xff]).toString('base64url')}?encoding=base64url`), {
       status: 200
     })
-    t.match(await http(0, 'GET', '/api/v1/explain/no$bucket/k'), { status: 400, json: { code: 'bad_request' } })
+    fits(t, await http(0, 'GET', '/api/v1/explain/no$bucket/k'), { status: 400, json: { code: 'bad_request' } })
   })
 
   await t.test('/api/v1/actors → the supervision tree of this host, or of the host that is named', async t => {
@@ -118,7 +119,7 @@ export async function shapes(t: Test, { http, cluster, raw, stores }: DoorRig): 
       }
     }
     t.equal((await http(0, 'GET', '/api/v1/actors')).json.host, 'host-1')
-    t.match(await http(0, 'GET', '/api/v1/actors?host=nobody'), {
+    fits(t, await http(0, 'GET', '/api/v1/actors?host=nobody'), {
       status: 404,
       json: { code: 'not_found', detail: /host-1, host-2, host-3/ }
     })

@@ -1,4 +1,5 @@
 import type { Test } from 'tap'
+import { fits } from '../patterns.ts'
 import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
@@ -25,7 +26,8 @@ export async function traces(t: Test, { http, kv, stores, receiver }: DoorRig): 
       await arrived(1, new RegExp(`^PUT /api/v1/store/:key > put default > write ${host} > replica write > disk write$`))
       t.ok(receiver.spans.some(span => span.traceId === traceOf(1) && span.host === host && span.name === 'disk write'))
     }
-    t.match(
+    fits(
+      t,
       receiver.spans.find(({ name }) => name === 'PUT /api/v1/store/:key'),
       { traceState: 'vendor=abc', kind: 2, attributes: { 'http.response.status_code': '201' } }
     )
@@ -36,7 +38,7 @@ export async function traces(t: Test, { http, kv, stores, receiver }: DoorRig): 
     t.equal(found.payload.toString(), '1')
     t.same(found.headers.get('carillon-request-id'), [traceOf(2)])
     await arrived(2, /^nats get default > get default > read host-\d > replica read > disk read$/)
-    t.match(await stores[2]!.bucket('default').get('traced', { traceparent: contextOf(3) }), { value: 1 })
+    fits(t, await stores[2]!.bucket('default').get('traced', { traceparent: contextOf(3) }), { value: 1 })
     await arrived(3, /replica read > disk read$/)
   })
 

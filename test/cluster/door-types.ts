@@ -1,11 +1,12 @@
 import type { Test } from 'tap'
+import { fits, rejectsWith } from '../patterns.ts'
 import type { DoorRig } from './door-rig.ts'
 
 /** Counters, sets, maps, registers and flags through every door. */
 export async function mergeableTypes(t: Test, { http, kv, stores }: DoorRig): Promise<void> {
   const types = { visits: 'counter', tags: 'set', profiles: 'map', notes: 'register', switches: 'flag' }
   for (const [bucket, type] of Object.entries(types)) {
-    t.match(await http(0, 'PUT', `/api/v1/buckets/${bucket}`, { type }), { status: 200, json: { type } })
+    fits(t, await http(0, 'PUT', `/api/v1/buckets/${bucket}`, { type }), { status: 200, json: { type } })
   }
   const apply = (host: number, bucket: string, operation: unknown) =>
     http(host, 'POST', `/api/v1/buckets/${bucket}/keys/k`, operation)
@@ -21,14 +22,14 @@ export async function mergeableTypes(t: Test, { http, kv, stores }: DoorRig): Pr
       })
     )
     const again = await apply(2, 'visits', { increment: 2, id: '0-0' })
-    t.match(again, { status: 200, text: '60' })
+    fits(t, again, { status: 200, text: '60' })
     t.match(again.headers.get('content-type'), 'application/json')
     for (const host of [0, 1, 2]) {
       t.match((await http(host, 'GET', '/api/v1/buckets/visits/keys/k')).text, '60')
-      t.match((await http(host, 'GET', '/api/v1/store/k?bucket=visits')).json, { value: 60 })
+      fits(t, (await http(host, 'GET', '/api/v1/store/k?bucket=visits')).json, { value: 60 })
       t.equal((await kv(host, 'get.visits.k')).payload.toString(), '60')
       const found = await stores[host]!.bucket<number>('visits').get('k')
-      t.match(found, { value: 60, siblings: { length: 1 } })
+      fits(t, found, { value: 60, siblings: { length: 1 } })
     }
   })
 
@@ -59,13 +60,13 @@ export async function mergeableTypes(t: Test, { http, kv, stores }: DoorRig): Pr
     await stores[1]!.bucket('tags').delete('retried', { context })
     t.equal((await kv(2, 'update.tags.retried', { payload: JSON.stringify(first) })).payload.toString(), '[]')
     t.equal((await http(0, 'GET', path)).status, 404)
-    t.match(await http(1, 'POST', path, { ...first, add: ['z'] }), { status: 400, json: { detail: /already used/ } })
+    fits(t, await http(1, 'POST', path, { ...first, add: ['z'] }), { status: 400, json: { detail: /already used/ } })
   })
 
   await t.test('a removal from a key without a value → no key, and its retry spares what was added since', async t => {
     const path = '/api/v1/buckets/profiles/keys/nobody'
     for (const removal of [{ remove: ['a'] }, { remove: ['a'], id: 'r' }]) {
-      t.match(await http(0, 'POST', path, removal), { status: 200, text: '{}' })
+      fits(t, await http(0, 'POST', path, removal), { status: 200, text: '{}' })
       t.equal((await http(1, 'GET', path)).status, 404)
     }
     await http(1, 'POST', path, { set: { a: [2, 1, 2] } })
@@ -76,9 +77,9 @@ export async function mergeableTypes(t: Test, { http, kv, stores }: DoorRig): Pr
     const operations = [{ op: 'update', key: 'parts', set: { n: 7 }, increment: { n: 1 } }]
     await http(0, 'POST', '/api/v1/buckets/profiles/batch', { operations })
     t.equal((await http(1, 'GET', '/api/v1/buckets/profiles/keys/parts')).text, '{"n":8}')
-    await t.rejects(stores[0]!.bucket('tags').apply('k', { add: [2n ** 60n + 1n] }), { message: /would lose digits/ })
+    await rejectsWith(t, stores[0]!.bucket('tags').apply('k', { add: [2n ** 60n + 1n] }), { message: /would lose digits/ })
     await stores[0]!.bucket('visits').create('new', 4)
-    await t.rejects(stores[1]!.bucket('visits').create('new', 5), { code: 'key_exists' })
+    await rejectsWith(t, stores[1]!.bucket('visits').create('new', 5), { code: 'key_exists' })
     t.equal(await stores[2]!.bucket('visits').apply('new', { increment: 1 }), 5)
   })
 
@@ -91,9 +92,9 @@ export async function mergeableTypes(t: Test, { http, kv, stores }: DoorRig): Pr
       ['visits', { increment: 2 ** 50 }, /the counter would exceed its limit/]
     ]
     for (const [bucket, operation, expected] of wrong)
-      t.match(await apply(0, bucket, operation), { status: 400, json: { code: 'bad_request', detail: expected } })
-    t.match(await http(0, 'PUT', '/api/v1/store/k?bucket=visits', { value: 'x' }), { status: 400 })
-    t.match(await http(0, 'PUT', '/api/v1/buckets/visits', { type: 'set' }), {
+      fits(t, await apply(0, bucket, operation), { status: 400, json: { code: 'bad_request', detail: expected } })
+    fits(t, await http(0, 'PUT', '/api/v1/store/k?bucket=visits', { value: 'x' }), { status: 400 })
+    fits(t, await http(0, 'PUT', '/api/v1/buckets/visits', { type: 'set' }), {
       status: 400,
       json: { detail: /has keys of type counter/ }
     })

@@ -6,6 +6,7 @@ import { connect } from '../../api/client/client.ts'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import type { BucketSizes } from '../../ops/buckets/bucket-sizes.ts'
+import { fits } from '../patterns.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 import { buildOf, lastRelease, unlessInHistory } from './earlier-build.ts'
 
@@ -61,6 +62,6 @@ for (const { commit, storageKeys, hasSummaries = false } of formats) {
     })
     t.same(wrong, [])
     await until('all partitions answer in time', async () => (await sizes()).coverage === 1)
-    t.match((await sizes()).sizes, [{ bucket: 'b', keys: keys.filter(key => !isDeleted(key)).length }])
+    fits(t, (await sizes()).sizes, [{ bucket: 'b', keys: keys.filter(key => !isDeleted(key)).length }])
   })
 }

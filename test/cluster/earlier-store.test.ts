@@ -6,6 +6,7 @@ import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { connect, KeyExists, openStore, type Store } from '../../index.ts'
 import { runScript } from '../project/checkout.ts'
+import { fits } from '../patterns.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
 import { buildOf, lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
 
@@ -46,10 +47,10 @@ async function check(t: Test, store: Store, context: string): Promise<void> {
   t.same((await get('set'))?.value, ['a', 'b', 'c'])
   await t.rejects(store.bucket('consistent').create('k', 'again', patient), KeyExists)
   t.equal((await get('consistent'))?.value, 'taken')
-  t.match(await get('brief'), { value: 'for a day', siblings: [{ expiresMs: Number }] })
+  fits(t, await get('brief'), { value: 'for a day', siblings: [{ expiresMs: Number }] })
   t.equal((await get('forks'))?.siblings.length, 2)
   await store.bucket('forks').put('k', 'both', { context, ...patient })
-  t.match(await get('forks'), { value: 'both', siblings: { length: 1 } }, 'a context of the earlier release replaces them')
+  fits(t, await get('forks'), { value: 'both', siblings: { length: 1 } }, 'a context of the earlier release replaces them')
 }
 
 /** The last release whose files of state had the ending `.json`. */
@@ -107,7 +108,7 @@ await t.test(
     await check(t, restored, context)
 
     await written.bucket('plain').set('later', 1, patient)
-    t.match(JSON.parse(await run(carillonPath, 'backup', backup, '--incremental', '--json', '--servers', source)), {
+    fits(t, JSON.parse(await run(carillonPath, 'backup', backup, '--incremental', '--json', '--servers', source)), {
       parent: String
     })
     for (const program of [carillonPath, earlier]) t.match(await run(program, 'backup', 'verify', backup), /3 cuts, .*no damage/)

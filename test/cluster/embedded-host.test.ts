@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { type Host, type HostLogger, type HostOptions, startHost } from '../../index.ts'
 import type { LogFields } from '../../runtime/log.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 import { securedFiles } from './secured-rig.ts'
 
@@ -58,7 +59,8 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
   })
 
   await t.test('logger: lines of the host and its threads → it receives them; one that throws does no harm', async t => {
-    t.match(
+    fits(
+      t,
       lines.find(({ text }) => text === 'the host runs'),
       { fields: { host: 'one', generation: 1 } }
     )
@@ -98,16 +100,17 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
       [{ ...other, name: 'another', data: join(data, 'x') }, 'data_refused', /holds the data of host other/],
       [{ ...other, data: join(data, 'x'), busServers: ['nats://127.0.0.1:1'] }, 'nats_unusable', /busServers .* do not answer/]
     ]
-    for (const [options, code, message] of cases) await t.rejects(startHost(options), { name: 'HostStartError', code, message })
+    for (const [options, code, message] of cases)
+      await rejectsWith(t, startHost(options), { name: 'HostStartError', code, message })
     const log = {} as HostLogger
-    await t.rejects(startHost({ ...other, log }), { name: 'ConfigurationError', message: /^log is not a logger: give/ })
+    await rejectsWith(t, startHost({ ...other, log }), { name: 'ConfigurationError', message: /^log is not a logger: give/ })
   })
 
   await t.test('host.stop() → its stores are closed, and host.store() rejects', async t => {
     const store = await two.store()
     await two.stop()
     t.equal(await two.ended, undefined)
-    await t.rejects(store.bucket('b').get('k'), { code: 'unavailable' })
-    await t.rejects(two.store(), { code: 'unavailable', message: /host two has ended/ })
+    await rejectsWith(t, store.bucket('b').get('k'), { code: 'unavailable' })
+    await rejectsWith(t, two.store(), { code: 'unavailable', message: /host two has ended/ })
   })
 })

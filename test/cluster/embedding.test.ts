@@ -8,6 +8,7 @@ import { build } from 'esbuild'
 import t from 'tap'
 import { startHost } from '../../index.ts'
 import { root } from '../project/checkout.ts'
+import { fits } from '../patterns.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 import { examplesOf, ofThisBuild, patternOf, run } from './document-examples.ts'
 
@@ -25,14 +26,14 @@ t.test('docs/embedding.md: a store inside a program → it prints the documented
   const { code, printed } = codeOf('openStore({')
   const file = join(t.testdir(), 'store.mjs')
   writeFileSync(file, ofThisBuild(code).replace('./data/app', join(t.testdirName, 'app')))
-  t.match((await run(process.execPath, [file])).trim(), patternOf(printed))
+  fits(t, (await run(process.execPath, [file])).trim(), patternOf(printed))
 })
 
 t.test('docs/typescript.md: a store for tests → it prints the documented output and exits', async t => {
   const { code, printed } = codeOf('testStore()')
   const file = join(t.testdir(), 'test-store.mjs')
   writeFileSync(file, code.replace('carillon/testing', new URL('../../deploy/testing/test-store.js', import.meta.url).href))
-  t.match((await run(process.execPath, [file])).trim(), patternOf(printed))
+  fits(t, (await run(process.execPath, [file])).trim(), patternOf(printed))
 })
 
 t.test('docs/typescript.md: the first program → it prints the documented output and exits', async t => {
@@ -40,7 +41,7 @@ t.test('docs/typescript.md: the first program → it prints the documented outpu
   const file = join(t.testdir(), 'first.mjs')
   const data = join(t.testdirName, 'a')
   writeFileSync(file, ofThisBuild(code).replace("data: './data/a'", `data: '${data}', logLevel: 'error', ${anyPorts}`))
-  t.match((await run(process.execPath, [file])).trim(), patternOf(printed))
+  fits(t, (await run(process.execPath, [file])).trim(), patternOf(printed))
 })
 
 t.test(
@@ -60,7 +61,7 @@ t.test(
     await until('the host runs', () => first.out.includes('the host runs'), 40_000)
     const second = start()
     t.same(await second.ended, [1, null])
-    t.match(JSON.parse(second.out), { code: 'data_in_use', msg: /is in use by process \d+: stop that host first/ })
+    fits(t, JSON.parse(second.out), { code: 'data_in_use', msg: /is in use by process \d+: stop that host first/ })
     first.child.kill('SIGTERM')
     t.same(await first.ended, [0, null])
     t.match(first.out, /"host":"a".*the host has stopped/)

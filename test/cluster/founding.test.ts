@@ -2,6 +2,7 @@
 import t, { type Test } from 'tap'
 import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { type Host, type HostOptions, startHost } from '../../deploy/host.ts'
+import { fits } from '../patterns.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 import { ask } from './door-rig.ts'
 
@@ -23,7 +24,7 @@ t.test('founding: two hosts are expected, one is there → quorum writes are ref
   await until('the founder has a ring', async () => (await put(first, 'one', '?w=1')).status === 201)
   const refused = await put(first, 'quorum')
   t.equal(refused.status, 503)
-  t.match(refused.json, { code: 'quorum_unavailable', outcome: 'refused', needed: 2 })
+  fits(t, refused.json, { code: 'quorum_unavailable', outcome: 'refused', needed: 2 })
   t.match(refused.json?.detail, /only 1 of the 2 founding hosts/)
   t.equal((await put(first, 'level', '?consistency=one')).status, 201, 'a request for one copy is accepted')
   t.equal((await put(first, 'all', '?consistency=all')).status, 503)

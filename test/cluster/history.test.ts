@@ -2,6 +2,7 @@ import t from 'tap'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { BusiestOfHosts } from '../../ops/busiest/busiest.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
+import { fits } from '../patterns.ts'
 import { ask, startCluster, until } from './cluster-rig.ts'
 
 /** Two intervals, on a machine that is busy with other tests. */
@@ -46,8 +47,8 @@ t.test('history: a host serves requests → the sums of its history are the coun
   t.ok(readsBefore <= sum && sum <= (await reads()), `${readsBefore} ≤ ${sum}`)
   // The client sent 30 puts, 30 gets and 11 deletes. The hosts' own tests do not count.
   const busiest = await ask<BusiestOfHosts>(httpPort, '/api/v1/busiest')
-  t.match(busiest.clients, [{ client: '127.0.0.1', hour: { requests: 71, errors: 0, share: 1 } }])
-  t.match(busiest.buckets, [{ bucket: 'default', hour: { requests: 71, share: 1 } }])
+  fits(t, busiest.clients, [{ client: '127.0.0.1', hour: { requests: 71, errors: 0, share: 1 } }])
+  fits(t, busiest.buckets, [{ bucket: 'default', hour: { requests: 71, share: 1 } }])
   t.equal(busiest.keys.find(({ key }) => key === 'key-0')?.hour.requests, 3, 'a put, a get and a delete')
   const last = (figure: HistoryFigure): number => shown.figures[figure].at(-1) ?? -1
   t.ok(last('cpu_cores') > 0)

@@ -3,6 +3,7 @@ import type { Test } from 'tap'
 import t from 'tap'
 import { limits } from '../../model/limits.ts'
 import { header } from '../api/raw-nats-client.ts'
+import { fits } from '../patterns.ts'
 import { until } from './cluster-rig.ts'
 import { type DoorRig, doorRig } from './door-rig.ts'
 
@@ -31,7 +32,7 @@ async function burst(t: Test, { http }: DoorRig, key: string, count: number, val
     refused.every(({ json }) => json.outcome === 'refused'),
     refused.find(({ json }) => json.outcome !== 'refused')?.text ?? 'each refusal says that nothing was stored'
   )
-  t.match(refused.find(({ status }) => status === 409)?.json, { code: 'too_many_siblings', detail: /read it and write/ })
+  fits(t, refused.find(({ status }) => status === 409)?.json, { code: 'too_many_siblings', detail: /read it and write/ })
   return count - refused.length
 }
 
@@ -74,7 +75,7 @@ t.test(
     t.ok(large >= 1 && large <= hosts.length, `${large} of 9 puts were accepted: at most one for each owner`)
     await readEverywhere(t, rig, 'large', large)
     const refusal = await kv(1, 'get.largest.large', { headers: { 'Carillon-Accept': 'siblings' } })
-    if (large > 1) t.match(JSON.parse(refusal.payload.toString()), { code: 'too_large', detail: /sibling=0/ })
+    if (large > 1) fits(t, JSON.parse(refusal.payload.toString()), { code: 'too_large', detail: /sibling=0/ })
 
     const found = await stores[2]!.bucket<string>('largest').getBytes('small')
     await stores[2]!.bucket('largest').put('small', 'settled', { context: found!.context })

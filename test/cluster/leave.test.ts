@@ -2,6 +2,7 @@
 import t, { type Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
+import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { ask, pauseLoad, startCluster, until } from './cluster-rig.ts'
 import { incompleteKeys } from './replicas-of.ts'
@@ -131,7 +132,7 @@ async function shrunk(t: Test, cluster: DevCluster): Promise<void> {
   await lose(cluster, ['host-3', 'host-4'])
   const remove = (query: string) => fetch(`http://127.0.0.1:${httpPort}/api/v1/hosts/host-3/removal${query}`, { method: 'POST' })
   t.match(await (await remove('')).text(), 'run carillon remove host-3 --accept-loss')
-  t.match(await (await remove('?accept_loss=true')).json(), { stands: 'removing', warning: /on host-3, host-4/ })
+  fits(t, await (await remove('?accept_loss=true')).json(), { stands: 'removing', warning: /on host-3, host-4/ })
   const command = new CarillonProcess(t, ['remove', 'host-4', '--accept-loss', '--wait', '--servers', cluster.servers[0]!])
   t.equal((await command.ended).status, 0, command.err)
   t.match(command.out, /^warning: .*host-4 was removed from the cluster/s)

@@ -5,6 +5,7 @@ import { connect } from '../../api/client/client.ts'
 import { portProblem } from '../../deploy/machine/port-check.ts'
 import { devHosts } from '../../deploy/dev.ts'
 import { RawNatsClient } from '../api/raw-nats-client.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { hasProc, processesWith } from './processes.ts'
 import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
@@ -220,7 +221,7 @@ t.test('CARILLON_DEV_TOKEN is set → no request is served without it', async t 
       '/api/v1/events',
       '/nothing'
     ]) {
-      t.match(await ask(host.httpPort, 'GET', path), { status: 401, json: { code: 'unauthorized', status: 401 } }, path)
+      fits(t, await ask(host.httpPort, 'GET', path), { status: 401, json: { code: 'unauthorized', status: 401 } }, path)
     }
     t.equal((await ask(host.httpPort, 'GET', '/healthz')).status, 200)
     t.equal((await ask(host.httpPort, 'GET', '/readyz', undefined, { authorization: 'Bearer another-token' })).status, 401)
@@ -236,7 +237,7 @@ t.test('CARILLON_DEV_TOKEN is set → no request is served without it', async t 
       await t.rejects(RawNatsClient.connect(host.natsPort, credentials), /Authorization Violation/i)
     }
     const servers = `nats://127.0.0.1:${host.natsPort}`
-    await t.rejects(connect({ servers, connectTimeoutMs: 3_000 }), { code: 'unauthorized' })
+    await rejectsWith(t, connect({ servers, connectTimeoutMs: 3_000 }), { code: 'unauthorized' })
     const store = await connect({ servers, token })
     t.equal((await store.bucket('default').get('k'))?.value, 1)
     await store.close()

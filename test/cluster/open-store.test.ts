@@ -3,6 +3,7 @@ import { readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { connect, KeyExists, openStore, type Store, startHost } from '../../index.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { ask, freeBasePort, hostsUpIn, temporaryDirectory, until } from './cluster-rig.ts'
 import { openPortsOf } from './open-ports.ts'
@@ -23,7 +24,7 @@ t.test(
     const data = join(folder, 'one')
     const [store, other] = await Promise.all([openStore({ data }), openStore({ data: join(folder, 'two'), name: 'second' })])
     t.teardown(() => Promise.all([store.close(), other.close()]))
-    t.match([store.ring?.hosts, other.ring?.hosts], [[{ name: 'carillon' }], [{ name: 'second' }]])
+    fits(t, [store.ring?.hosts, other.ring?.hosts], [[{ name: 'carillon' }], [{ name: 'second' }]])
 
     const users = store.bucket('users')
     const isReady = new Promise<AsyncIterator<unknown>>(resolve => {
@@ -32,7 +33,7 @@ t.test(
     const events = await isReady
     await users.set('ada', { born: 1815 })
     await users.set('bytes', Buffer.from([0, 255]))
-    t.match((await events.next()).value, { bucket: 'users', key: 'ada', op: 'put' })
+    fits(t, (await events.next()).value, { bucket: 'users', key: 'ada', op: 'put' })
     t.same((await users.get('ada'))?.value, { born: 1815 })
     t.same([...((await users.get('bytes'))!.value as Uint8Array)], [0, 255])
     t.same([await keysOf(store, 'users'), await keysOf(other, 'users')], [['ada', 'bytes'], []])
@@ -61,23 +62,23 @@ t.test(
     await feed.return()
     await users.set('eve', 2)
 
-    await t.rejects(openStore({ data, shared: true }), {
+    await rejectsWith(t, openStore({ data, shared: true }), {
       name: 'HostStartError',
       code: 'data_in_use',
       message: /this very process.*shared: true/
     })
-    await t.rejects(openStore({ data, shared: 'yes' } as never), { code: 'bad_request', message: /shared/ })
-    await t.rejects(openStore({ data, name: 'a b' }), { name: 'ConfigurationError', message: /name is "a b"/ })
-    await t.rejects(openStore({ data, port: 1 } as never), { code: 'bad_request', message: /port/ })
-    await t.rejects(openStore({} as never), { code: 'bad_request', message: /data/ })
+    await rejectsWith(t, openStore({ data, shared: 'yes' } as never), { code: 'bad_request', message: /shared/ })
+    await rejectsWith(t, openStore({ data, name: 'a b' }), { name: 'ConfigurationError', message: /name is "a b"/ })
+    await rejectsWith(t, openStore({ data, port: 1 } as never), { code: 'bad_request', message: /port/ })
+    await rejectsWith(t, openStore({} as never), { code: 'bad_request', message: /data/ })
     await store.close()
-    await t.rejects(users.get('ada'), { code: 'unavailable' })
-    await t.rejects(openStore({ data, name: 'b' }), { code: 'data_refused', message: /holds the data of host carillon/ })
+    await rejectsWith(t, users.get('ada'), { code: 'unavailable' })
+    await rejectsWith(t, openStore({ data, name: 'b' }), { code: 'data_refused', message: /holds the data of host carillon/ })
 
     const again = await openStore({ data })
     t.teardown(() => again.close())
     const resumed = again.bucket('users').changes({ since: position, onGap: gap => t.fail(gap.why) })
-    t.match((await resumed.next()).value, { key: 'eve', value: 2 }, 'a feed resumes after a close')
+    fits(t, (await resumed.next()).value, { key: 'eve', value: 2 }, 'a feed resumes after a close')
     await again.close()
   }
 )
@@ -114,7 +115,7 @@ t.test(
 
     const exiting = program(t, data, `await store.bucket('b').put('last', 1)\nprocess.exit(3)`)
     t.same([await exiting.ended, exiting.err], [[3, null], ''])
-    t.match(JSON.parse(readFileSync(join(data, 'identity.state'), 'utf8')), { clean: true })
+    fits(t, JSON.parse(readFileSync(join(data, 'identity.state'), 'utf8')), { clean: true })
   }
 )
 
@@ -144,11 +145,11 @@ t.test(
       t.same(await first.signal('SIGTERM'), { status: 0, signal: null })
       const store = await connect({ servers: hosts[0]!.nats, timeoutMs: 20_000 })
       t.teardown(() => store.close())
-      t.match(store.ring?.hosts.map(({ name }) => name).sort(), ['b', 'c', 'shop'])
+      fits(t, store.ring?.hosts.map(({ name }) => name).sort(), ['b', 'c', 'shop'])
       t.same(await Promise.all(keys.map(async key => (await store.bucket('b').get(key))?.value)), keys)
       t.equal((await store.bucket('visits').get('home'))?.value, 7)
       await store.close()
-      await t.rejects(openStore({ data }), { code: 'data_refused', message: /belongs to a cluster of 3 hosts/ })
+      await rejectsWith(t, openStore({ data }), { code: 'data_refused', message: /belongs to a cluster of 3 hosts/ })
     } finally {
       await Promise.all(hosts.map(host => host.stop()))
     }
@@ -166,7 +167,7 @@ t.test(
     t.teardown(() => store.close())
     await until('the ttl is over', () => Date.now() > killedMs + 1_100)
     await t.resolves(store.lock('short', { waitMs: 0 }))
-    await t.rejects(store.lock('long', { waitMs: 0 }), { code: 'timeout' })
+    await rejectsWith(t, store.lock('long', { waitMs: 0 }), { code: 'timeout' })
     await store.close()
   }
 )
@@ -178,14 +179,17 @@ t.test('openStore: one directory twice in a process, also by a link → one host
   const stores = await Promise.all([openStore({ data }), openStore({ data: join(folder, 'link', 'data') })])
   const [first, second] = stores
   t.teardown(() => Promise.all(stores.map(store => store.close())))
-  await t.rejects(openStore({ data, pairBytesMax: 20_000 }), { name: 'ConfigurationError', message: /is 20000, .* with 10240/ })
+  await rejectsWith(t, openStore({ data, pairBytesMax: 20_000 }), {
+    name: 'ConfigurationError',
+    message: /is 20000, .* with 10240/
+  })
   let ready = 0
   const watches = stores.map(store => store.bucket('b').watch({ onReady: () => ready++ }))
   await until('both stores watch', () => ready === 2)
   await first.bucket('b').set('k', 1)
-  for (const events of watches) t.match((await events[Symbol.asyncIterator]().next()).value, { key: 'k' })
+  for (const events of watches) fits(t, (await events[Symbol.asyncIterator]().next()).value, { key: 'k' })
   await Promise.all([first.close(), first.close()])
-  await t.rejects(first.bucket('b').get('k'), { code: 'unavailable' })
+  await rejectsWith(t, first.bucket('b').get('k'), { code: 'unavailable' })
   t.ok(await second.bucket('b').has('k'))
   const closing = second.close()
   await new Promise(setImmediate)

@@ -3,6 +3,7 @@ import type { DevCluster } from '../../deploy/dev.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { connect } from '../../api/client/client.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
+import { fits } from '../patterns.ts'
 import { until } from './cluster-rig.ts'
 
 export async function operatedActors(t: Test, cluster: DevCluster): Promise<void> {
@@ -24,31 +25,31 @@ export async function operatedActors(t: Test, cluster: DevCluster): Promise<void
       ['main.host', 'host-inspector']
     ] as const) {
       const reply = await fetch(`${at}/api/v1/actors/${actor}`)
-      t.match(await reply.json(), { host: host!.name, kind, state: 'running', crashes: [] }, actor)
+      fits(t, await reply.json(), { host: host!.name, kind, state: 'running', crashes: [] }, actor)
     }
     const unknown = await fetch(`${at}/api/v1/actors/vnode-999`)
     t.equal(unknown.status, 404)
-    t.match(await unknown.json(), { detail: /carillon actors --all/ })
-    t.match(await carillon('show', 'api.http-door'), { status: 1, err: /expected one of main, system, data-0/ })
+    fits(t, await unknown.json(), { detail: /carillon actors --all/ })
+    fits(t, await carillon('show', 'api.http-door'), { status: 1, err: /expected one of main, system, data-0/ })
   })
 
   await t.test('an actor is restarted by hand → it runs again; the one that carries this out is not restarted', async t => {
     const place = ['--host', host!.name]
     const restarted = await carillon('restart', 'vnode-1', ...place)
-    t.match(restarted, { status: 0, out: /^data-0\.vnode-1 of \S+ was restarted\n$/ })
+    fits(t, restarted, { status: 0, out: /^data-0\.vnode-1 of \S+ was restarted\n$/ })
     await until('it runs', async () => {
       const shown = (await (await fetch(`${at}/api/v1/actors/vnode-1`)).json()) as { state: string; restarts: number }
       return shown.state === 'running' && shown.restarts === 1
     })
-    t.match(await carillon('restart', 'main.host', ...place), { status: 1, err: /restart the host instead/ })
-    t.match(await carillon('suspend', 'gossip-agent', '--force', ...place), { status: 1, err: /never suspended/ })
+    fits(t, await carillon('restart', 'main.host', ...place), { status: 1, err: /restart the host instead/ })
+    fits(t, await carillon('suspend', 'gossip-agent', '--force', ...place), { status: 1, err: /never suspended/ })
   })
 
   await t.test('suspensions → of a vnode only by force, of others also without, and until they are resumed', async t => {
     const path = `${at}/api/v1/actors/record-repairer/suspension`
-    t.match(await carillon('suspend', 'vnode-1', '--host', host!.name), { status: 1, err: /vnode-1 is suspended, writes/ })
-    t.match(await (await fetch(`${path}?seconds=60`, { method: 'POST' })).json(), { state: 'suspended', restarted: [] })
-    t.match(await (await fetch(path, { method: 'DELETE' })).json(), { state: 'running', suspended_ms: 0 })
+    fits(t, await carillon('suspend', 'vnode-1', '--host', host!.name), { status: 1, err: /vnode-1 is suspended, writes/ })
+    fits(t, await (await fetch(`${path}?seconds=60`, { method: 'POST' })).json(), { state: 'suspended', restarted: [] })
+    fits(t, await (await fetch(path, { method: 'DELETE' })).json(), { state: 'running', suspended_ms: 0 })
     t.equal((await fetch(`${path}?seconds=301`, { method: 'POST' })).status, 400)
   })
 

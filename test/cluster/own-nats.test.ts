@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import * as nats from 'nats'
 import t, { type Test } from 'tap'
 import { connect, type ConnectOptions, startHost, type Store } from '../../index.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 import { documented, Operator, startServer } from './company-nats.ts'
 import { ofThisBuild, patternOf, run } from './document-examples.ts'
@@ -39,7 +40,7 @@ async function exercise(t: Test, store: Store, name: string): Promise<void> {
   await until('the watch is ready', () => isWatching)
   await Promise.all(keys.map(key => bucket.set(key, key.repeat(2_000))))
   t.ok((await Promise.all(keys.map(key => bucket.get(key)))).every((found, at) => found?.value === keys[at]!.repeat(2_000)))
-  t.match(await event, { value: { op: 'put' } })
+  fits(t, await event, { value: { op: 'put' } })
   await watch.return?.()
   const listed = []
   for await (const { key } of bucket.entries({ prefix: 'k2' })) listed.push(key)
@@ -122,7 +123,7 @@ t.test('an operator, two accounts, and one of two hosts behind a leaf node', asy
       await connection.reconnect()
       await until('the watch has resumed', () => heard.includes('connection-lost'))
       await exercise(t, store, `nats-${version}`)
-      t.match(await event, { value: { op: 'put' } })
+      fits(t, await event, { value: { op: 'put' } })
       t.ok(connection.stats().outBytes > 240_000, 'the values went through it')
       await store.close()
       t.same(state(), before)
@@ -130,8 +131,8 @@ t.test('an operator, two accounts, and one of two hosts behind a leaf node', asy
       const second = (await storeOf(t, { connection })).bucket('quiet')
       const last = second.watch()[Symbol.asyncIterator]().next()
       await connection.drain()
-      t.match(await last, { done: true }, 'a store closes with its connection')
-      await t.rejects(second.get('k'), { code: 'unavailable' })
+      fits(t, await last, { done: true }, 'a store closes with its connection')
+      await rejectsWith(t, second.get('k'), { code: 'unavailable' })
       await t.rejects(connect({ connection }), /connection is closed/)
     })
   }
@@ -202,7 +203,8 @@ t.test('an operator, two accounts, and one of two hosts behind a leaf node', asy
       const attempts = refusals.map(async ([options]) =>
         storeOf(t, library ? { connection: await connectionOf(t, options, library) } : options)
       )
-      t.match(
+      fits(
+        t,
         await Promise.allSettled(attempts),
         refusals.map(([, code, message]) => ({ reason: { code, message } }))
       )
@@ -242,7 +244,7 @@ t.test('the configuration of docs/own-nats.md, with more users', async t => {
   const options = { ...small, name: 'alone', data: join(folder, 'alone'), busServers: [servers] }
 
   await t.test('the example with two hosts → prints what is documented', async t => {
-    t.match((await runExample('busUser')).trim(), patternOf(documented('busUser').printed))
+    fits(t, (await runExample('busUser')).trim(), patternOf(documented('busUser').printed))
     t.notMatch(server.log(), /Violation/)
   })
 
@@ -257,8 +259,8 @@ t.test('the configuration of docs/own-nats.md, with more users', async t => {
       const till = await storeOf(t, { servers, user: 'till', password: 'p' })
       for (let number = 0; number < 100; number++) await till.bucket('bells').put(`${number}`, 'ding')
       const operator = await storeOf(t, { servers, user: 'operator', password: 'p' })
-      t.match(await operator.admin('audit', {}), { entries: { length: 0 } }, 'their logins are not tried at a direct link')
-      await t.rejects(operator.bucket('bells').get('1'), { code: 'forbidden', message: 'carillon.c.*.*.~' })
+      fits(t, await operator.admin('audit', {}), { entries: { length: 0 } }, 'their logins are not tried at a direct link')
+      await rejectsWith(t, operator.bucket('bells').get('1'), { code: 'forbidden', message: 'carillon.c.*.*.~' })
       if (token === '') return
       await runExample('connectToNats')
       t.match(await command('get', '7', '-b', 'bills', '--servers', servers, '--nkey', join(folder, 'user.nk')), '450')

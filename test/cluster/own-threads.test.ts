@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { openStore } from '../../index.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
 
 const index = new URL('../../index.js', import.meta.url).href
@@ -31,19 +32,19 @@ t.test('openStore: a limit, keys and a logger → all apply; opened again → no
   const lines: string[] = []
   const note = (_: unknown, text: string) => lines.push(text)
   const options = { data, pairBytesMax: 40_000, storageKeys: randomBytes(32).toString('base64'), timeoutMs: 30_000 }
-  await t.rejects(openStore({ data, pairBytesMax: 0 }), { name: 'ConfigurationError', message: /pairBytesMax is 0/ })
-  await t.rejects(openStore({ data, timeoutMs: -1 }), { code: 'bad_request', message: /timeoutMs/ })
+  await rejectsWith(t, openStore({ data, pairBytesMax: 0 }), { name: 'ConfigurationError', message: /pairBytesMax is 0/ })
+  await rejectsWith(t, openStore({ data, timeoutMs: -1 }), { code: 'bad_request', message: /timeoutMs/ })
   const diary = 'dear diary '.repeat(3_000)
   {
     await using store = await openStore({ ...options, storageCompression: 'none', log: { info: note, warn: note, error: note } })
     await store.bucket('books').set('diary', diary)
-    await t.rejects(store.bucket('books').set('two', diary + diary), { code: 'too_large', message: /limit of 40000/ })
+    await rejectsWith(t, store.bucket('books').set('two', diary + diary), { code: 'too_large', message: /limit of 40000/ })
   }
   t.equal(lines.at(-1), 'the host has stopped')
   t.notOk(filesIn(data).some(file => readFileSync(join(data, file)).includes('dear diary')))
   const times = () => watchedIn(data).map(file => [file, statSync(join(data, file)).ctimeMs])
   const before = times()
-  await t.rejects(openStore({ data }), { code: 'data_refused', message: /encrypted/ })
+  await rejectsWith(t, openStore({ data }), { code: 'data_refused', message: /encrypted/ })
   await using store = await openStore(options)
   t.equal((await store.bucket('books').get('diary'))?.value, diary)
   t.same(times(), before)
@@ -114,7 +115,7 @@ t.test(
     const run = (code: string) =>
       linesOf(folder, '.pnp.cjs', `const store = await openStore({ data: 'store', timeoutMs: 30000 })\n${code}`)
     const killed = run(`await store.bucket('bells').set('big', 'dong'); process.kill(process.pid, 'SIGKILL')`)
-    t.has(await killed.catch((error: object) => ({ ...error })), { signal: 'SIGKILL', stdout: '' })
+    fits(t, await killed.catch((error: object) => ({ ...error })), { signal: 'SIGKILL', stdout: '' })
     const lines = await run(`
     console.log((await store.bucket('bells').get('big')).value)
     await store.admin('compact', { host: 'carillon' }).catch(error => console.log(error.message))

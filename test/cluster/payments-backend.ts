@@ -10,6 +10,7 @@ import { Ledger, type Payment } from '../../examples/backend/ledger.ts'
 import { connect as connectStore } from '../../index.ts'
 import { loggedMax } from '../../model/mergeable/mutation-log.ts'
 import { natsBinary } from '../bus/nats-fixture.ts'
+import { fits } from '../patterns.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 
 interface Total {
@@ -98,7 +99,8 @@ export async function paymentsBackend(t: Test, cluster: DevCluster): Promise<voi
     await untilLeft(0)
     await send([...sent.slice(0, 10), ...sent.slice(-3)])
     await untilLeft(0)
-    for (const [customer, total] of Object.entries(expected)) t.has((await ledger.accounts.get(customer))?.value, total, customer)
+    for (const [customer, total] of Object.entries(expected))
+      fits(t, (await ledger.accounts.get(customer))?.value, total, customer)
     await until('all totals are published', () => isDeepStrictEqual(published, expected), waitMs)
     t.same(await third.end('SIGTERM'), [0, null])
   })

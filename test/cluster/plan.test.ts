@@ -1,6 +1,7 @@
 // test: seconds 180
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
+import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { ask, freeBasePort, startCluster, temporaryDirectory, until } from './cluster-rig.ts'
 import { incompleteKeys } from './replicas-of.ts'
@@ -58,7 +59,7 @@ t.test(
       [['commit'], /nothing is staged: stage a change first/]
     ] as const) {
       const refused = await run(...words)
-      t.match(refused.err, why)
+      fits(t, refused.err, why)
       t.equal((await refused.ended).status, 1)
     }
     t.equal((await shown()).plan, null)

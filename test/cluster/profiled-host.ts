@@ -7,6 +7,7 @@ import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { connect } from '../../api/client/client.ts'
 import type { CpuProfile } from '../../runtime/inspection/cpu-profile.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
+import { fits } from '../patterns.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 
 export async function profiledHost(t: Test, cluster: DevCluster): Promise<void> {
@@ -29,14 +30,14 @@ export async function profiledHost(t: Test, cluster: DevCluster): Promise<void> 
     t.equal(started.status, 202)
     const refused = await fetch(`${at}?thread=main&seconds=1`, { method: 'POST' })
     t.equal(refused.status, 409)
-    t.match(await refused.json(), { code: 'already_running', detail: /data-0/ })
+    fits(t, await refused.json(), { code: 'already_running', detail: /data-0/ })
     let profile = await shown()
     for (let number = 0; profile.state === 'running'; number++) {
       await store.bucket('b').put(`key-${number}`, { number })
       if (number % 32 === 0) profile = await shown()
     }
     await store.close()
-    t.match(profile, { host: host!.name, thread: 'data-0', state: 'done', error: '' })
+    fits(t, profile, { host: host!.name, thread: 'data-0', state: 'done', error: '' })
     const { table, id, file_bytes: size } = profile
     t.ok(table!.functions.length > 5)
     t.ok(table!.functions.length <= 30)

@@ -1,6 +1,7 @@
 import { connect } from 'nats'
 import type { Test } from 'tap'
 import type { DevCluster } from '../../deploy/dev.ts'
+import { fits } from '../patterns.ts'
 import { ask, inject, until } from './cluster-rig.ts'
 
 interface Cluster {
@@ -34,7 +35,8 @@ export async function readiness(t: Test, cluster: DevCluster): Promise<void> {
       t.match(missing[0], /^(get|put)s fail on data-0: /)
       const { hosts, health } = await shown()
       t.equal(hosts.find(({ name }) => name === second.name)?.ready, false)
-      t.match(
+      fits(
+        t,
         health.reasons.find(({ code }) => code === 'host_unready'),
         { host: second.name }
       )

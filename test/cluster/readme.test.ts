@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { root } from '../project/checkout.ts'
+import { fits } from '../patterns.ts'
 import { startCluster } from './cluster-rig.ts'
 import { exampleMsMax, examplesOf, ofThisBuild, patternOf, run } from './document-examples.ts'
 
@@ -29,14 +30,14 @@ t.test('README.md, docs/http.md: their examples run in order on three hosts → 
     const runnable = moved(code)
     if (language === 'wire') {
       const { sent, received } = sidesOf(code)
-      t.match(await overSocket(first.natsPort, sent, received.length), patternOf(received.join('\n')), name)
+      fits(t, await overSocket(first.natsPort, sent, received.length), patternOf(received.join('\n')), name)
     } else if (language === 'sh') {
       // Replies do not end with a newline, but the README shows each on a line of its own.
-      t.match((await run('sh', ['-c', runnable.replaceAll('curl ', "curl -sS -w '\\n' ")])).trim(), patternOf(printed), name)
+      fits(t, (await run('sh', ['-c', runnable.replaceAll('curl ', "curl -sS -w '\\n' ")])).trim(), patternOf(printed), name)
     } else {
       const file = join(directory, `example-${index}.mjs`)
       writeFileSync(file, ofThisBuild(runnable.replace('./data/', `${directory}/`)))
-      t.match((await run(process.execPath, [file])).trim(), patternOf(printed), name)
+      fits(t, (await run(process.execPath, [file])).trim(), patternOf(printed), name)
     }
   }
   const counter = join(directory, `example-${examples.length - 1}.mjs`)

@@ -5,6 +5,7 @@ import type { DevCluster } from '../../deploy/dev.ts'
 import { connect } from '../../api/client/client.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
+import { fits } from '../patterns.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 
 export async function recordedHost(t: Test, cluster: DevCluster): Promise<void> {
@@ -32,7 +33,7 @@ export async function recordedHost(t: Test, cluster: DevCluster): Promise<void> 
       if (number % 3 === 0) await store.bucket('b').get(`key-${number % 50}`)
     }
     await store.close()
-    t.match(await recording, { status: 0, out: /the\s+time\s+was\s+over\.\s+Replay\s+it\s+with/ })
+    fits(t, await recording, { status: 0, out: /the\s+time\s+was\s+over\.\s+Replay\s+it\s+with/ })
     t.equal(statSync(output).mode & 0o777, 0o600)
     const replay = new TestTerminal()
     t.equal(await run(replay, 'simulate', '--replay', output, '--json'), 0, replay.out)
@@ -45,9 +46,9 @@ export async function recordedHost(t: Test, cluster: DevCluster): Promise<void> 
 
   await t.test('recording what is not there, or acts by itself → refused, and nothing restarts', async t => {
     const refused = async (query: string) => (await fetch(`${at}/api/v1/recording?${query}`, { method: 'POST' })).json()
-    t.match(await refused('actors=vnode-999'), { code: 'not_found', detail: /no actor vnode-999/ })
-    t.match(await refused('actors=data-0.nats-door'), { code: 'bad_request', detail: /data-0\.nats-door cannot be recorded/ })
-    t.match(await refused('seconds=0'), { code: 'bad_request' })
-    t.match(await refused('megabytes=513'), { code: 'bad_request' })
+    fits(t, await refused('actors=vnode-999'), { code: 'not_found', detail: /no actor vnode-999/ })
+    fits(t, await refused('actors=data-0.nats-door'), { code: 'bad_request', detail: /data-0\.nats-door cannot be recorded/ })
+    fits(t, await refused('seconds=0'), { code: 'bad_request' })
+    fits(t, await refused('megabytes=513'), { code: 'bad_request' })
   })
 }

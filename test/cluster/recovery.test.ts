@@ -1,6 +1,7 @@
 // test: own process, seconds 600
 import t, { type Test } from 'tap'
 import { read } from '../project/checkout.ts'
+import { fits, including } from '../patterns.ts'
 import { examplesOf } from './document-examples.ts'
 import { type Contents, noContents, Shop } from './recovery-shop.ts'
 import { RecoverySite } from './recovery-site.ts'
@@ -40,7 +41,7 @@ const lostHosts: Chain = {
     await shop.untilPurged(firstBackup, 'sessions')
     const refusal = await site.endsWith(1, 'carillon restore backups/shop')
     for (const text of ['doubtful: orders', 'doubtful: sessions', /cannot tell.*recovery\.md#decide-for-a-restore/])
-      t.match(refusal, text)
+      fits(t, refusal, typeof text === 'string' ? including(text) : text)
     await shop.compare(t)
     await follow(0)
     shop.model.orders = { ...firstBackup.orders, ...shop.model.orders }

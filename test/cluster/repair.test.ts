@@ -6,6 +6,7 @@ import type { WorkShown } from '../../ops/repair/work.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { openTableForWriting, tablePrefix } from '../../storage/table/table.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
+import { fits } from '../patterns.ts'
 import { ask, freeBasePort, startCluster, temporaryDirectory, until } from './cluster-rig.ts'
 import { replicasOf } from './replicas-of.ts'
 
@@ -79,7 +80,7 @@ t.test(
 
     const second = await repair(cluster.servers)
     t.equal(second.status, 0, second.err)
-    t.match(JSON.parse(second.out), { repaired: 0, failed: 0, away: [] })
+    fits(t, JSON.parse(second.out), { repaired: 0, failed: 0, away: [] })
     const started = await fetch(`http://127.0.0.1:${first!.httpPort}/api/v1/repair`, { method: 'POST' })
     t.equal(started.status, 202)
     t.equal(((await started.json()) as WorkShown).hosts.length, 3)

@@ -1,6 +1,7 @@
 // test: soak, own process, seconds 400
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
+import { fits, including } from '../patterns.ts'
 import { until } from './cluster-rig.ts'
 import { RecoverySite } from './recovery-site.ts'
 
@@ -37,8 +38,8 @@ t.test('no healing: a newcomer is joining while a host is dead → log, readyz a
   await site.launch(4)
   const command = 'carillon replace host-2 host-4 --commit'
   await site.untilLogged(4, command)
-  t.match(await site.run('carillon status --json'), command)
-  t.match(await (await fetch(`http://127.0.0.1:${site.httpPorts.at(-1)}/readyz`)).text(), command)
+  fits(t, await site.run('carillon status --json'), including(command))
+  fits(t, await (await fetch(`http://127.0.0.1:${site.httpPorts.at(-1)}/readyz`)).text(), including(command))
   await site.run(command)
   await site.allUp()
 

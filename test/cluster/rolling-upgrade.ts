@@ -5,6 +5,7 @@ import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import type { TargetHost } from '../../bench/targets/target-host.ts'
 import { wireOfParcels, wireOfResizes, wireOfUsers, wireRange } from '../../model/wire-version.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
+import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
 import { buildOf, lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
@@ -55,7 +56,7 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
           const headers = { authorization: 'Bearer guess' }
           t.equal((await host.ask('/api/v1/cluster', { headers })).status, 401, `${host.name}, another token`)
           t.equal((await host.ask('/api/v1/buckets/mixed')).status, 200, `${host.name}, the token`)
-          if (host.program === carillonPath) t.match(await ask(host, '/api/v1/access'), { user: null, role: 'admin' })
+          if (host.program === carillonPath) fits(t, await ask(host, '/api/v1/access'), { user: null, role: 'admin' })
         }
       }
       const addUser = async (): Promise<readonly [status: number, text: string]> => {
@@ -151,9 +152,9 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
         const both = new RegExp(
           `host-1 .* 1 to ${wireRange.most} .*\\n[^]*host-3 .* 1 +\\d+ .*\\n[^]*The hosts use version 1 of the wire protocol`
         )
-        t.match(command.out, both)
+        fits(t, command.out, both)
       }
-      if (token !== '' && wire < wireOfUsers) t.match(await addUser(), [400, /upgrade all hosts first/])
+      if (token !== '' && wire < wireOfUsers) fits(t, await addUser(), [400, /upgrade all hosts first/])
       const resize = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{"n":2}' }
       if (wire < wireOfResizes)
         t.match(await (await first.ask('/api/v1/buckets/mixed', resize)).text(), /cannot change its n: upgrade all hosts first/)

@@ -5,6 +5,7 @@ import type { AuditShown } from '../../ops/audit/audit.ts'
 import { connect } from '../../api/client/client.ts'
 import type { Host, HostOptions } from '../../deploy/host.ts'
 import { natsTls } from '../../bus/nats/nats-tls.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { freeBasePort, hostsUpIn, temporaryDirectory, until } from './cluster-rig.ts'
 import { type OpenPort, openPortsOf, ownChildren, saidTo } from './open-ports.ts'
 import { hasProc } from './processes.ts'
@@ -60,7 +61,7 @@ t.test('three hosts on separate addresses with TLS and credentials → one clust
   t.equal((await bucket.get('k42', { r: 3 }))?.value, 42)
   for (const host of hosts) {
     const { status, body } = await askTls(`${host.http}/api/v1/store/k7?bucket=secured&r=3&timeout=${timeoutMs}`, { ca, token })
-    t.match([status, JSON.parse(body)], [200, { value: 7 }], host.name)
+    fits(t, [status, JSON.parse(body)], [200, { value: 7 }], host.name)
   }
   await until(
     'hosts have direct TLS links to each other’s threads',
@@ -92,7 +93,7 @@ t.test('three hosts on separate addresses with TLS and credentials → one clust
     const body = JSON.stringify({ user: 'thread', role: 'writer', grants: ['secured:k'] })
     const user = { ca, token: JSON.parse((await askTls(users, { ca, token, method: 'POST', body })).body).token as string }
     t.equal((await askTls(url('k42'), { ca })).status, 401)
-    t.match(await askTls(url('k42'), user), { status: 200, body: /^42$/ })
+    fits(t, await askTls(url('k42'), user), { status: 200, body: /^42$/ })
     t.equal((await askTls(url('near-1'), user)).status, 403)
     t.equal((await askTls(`${url('k-new')}&w=3`, { method: 'PUT', body: '5', ...user })).status, 201)
     t.equal((await bucket.get('k-new'))?.value, 5)
@@ -186,7 +187,7 @@ t.test('I25: a host with TLS and a token → its ports tell callers without cred
     t.equal(answer.status, 200, `the monitor with the token, /${page}`)
     t.type(await answer.json(), 'object')
   }
-  t.match(await (await fetch(`${monitor}/varz`, { headers })).json(), { server_name: 'h1' })
+  fits(t, await (await fetch(`${monitor}/varz`, { headers })).json(), { server_name: 'h1' })
   t.equal((await fetch(`${monitor}/jsz`, { headers })).status, 404)
 
   // Whatever else the host listens on: found by the system, so that no new port is forgotten.
@@ -213,7 +214,7 @@ t.test('I25: a host with TLS and a token → its ports tell callers without cred
     )
   t.equal(audit.entries.length, refused.length, 'nothing was changed')
   const kept = await askTls(`${host.http}/api/v1/log?limit=1000`, { ca, token })
-  t.match(JSON.parse(kept.body), { lines: [{ host: 'h1' }] })
+  fits(t, JSON.parse(kept.body), { lines: [{ host: 'h1' }] })
   for (const secret of [token, secured.clusterSecret, strangers.token])
     t.same(
       [...logged, kept.body, JSON.stringify(audit)].filter(text => text.includes(secret)),
@@ -234,7 +235,7 @@ t.test('a host that requires client certificates → HTTP and NATS refuse client
   t.equal((await askTls(`${host!.http}/healthz`, { ca, cert, key })).status, 200)
   t.equal((await askTls(`${host!.http}/readyz`, { ca, cert, key })).status, 401, 'the token is still required')
   const login = { servers: host!.nats, token, connectTimeoutMs: timeoutMs, timeoutMs }
-  await t.rejects(connect({ ...login, tls: { ca } }), { code: 'unavailable' })
+  await rejectsWith(t, connect({ ...login, tls: { ca } }), { code: 'unavailable' })
   const store = await connect({ ...login, tls: { ca, cert, key } })
   await store.bucket('b').put('k', 1)
   await store.close()

@@ -15,6 +15,7 @@ import { version } from '../../deploy/version.ts'
 import { type OpenOptions, openStore, type Store, type StoreError } from '../../index.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { PortExchange } from '../../runtime/threads/port-bus.ts'
+import { rejectsWith } from '../patterns.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 
 const index = new URL('../../index.js', import.meta.url).href
@@ -137,7 +138,7 @@ for (const end of ['is killed', 'exits']) {
     await one.bucket('b').set('after', 1)
     await until('the watch continues', () => watch.keys.has('after'))
 
-    await t.rejects(other.lock('job', { waitMs: 0 }), { code: 'timeout' })
+    await rejectsWith(t, other.lock('job', { waitMs: 0 }), { code: 'timeout' })
     t.notOk(lock.signal.aborted)
     await lock.release()
     t.ok((await other.lock('job')).fence > lock.fence)
@@ -156,7 +157,7 @@ t.test(
     const options = { pairBytesMax: 400_000, storageKeys: Buffer.alloc(32, 1).toString('base64') }
     const [one, other] = await Promise.all([open(t, data, options), open(t, data, options)])
     t.equal(statSync(join(data, 'shared')).mode & 0o777, 0o700)
-    await t.rejects(open(t, data), {
+    await rejectsWith(t, open(t, data), {
       name: 'ConfigurationError',
       message: /pairBytesMax is 10240.*400000.*\nstorageKeys is not set/
     })
@@ -230,8 +231,8 @@ t.test('shared store: its data thread crashes → it serves again; no holder →
   t.ok(await bucket.has('kept'))
 
   await host.stop()
-  await t.rejects(bucket.set('late', 1, { timeoutMs: 50 }), { code: 'timeout', outcome: 'refused' })
-  await t.rejects(store.admin('buckets', {}, 50), { code: 'timeout', message: /no process holds the store/ })
+  await rejectsWith(t, bucket.set('late', 1, { timeoutMs: 50 }), { code: 'timeout', outcome: 'refused' })
+  await rejectsWith(t, store.admin('buckets', {}, 50), { code: 'timeout', message: /no process holds the store/ })
   closeSync(election)
   t.same([await bucket.has('kept'), await bucket.has('late')], [true, false])
   await store.close()

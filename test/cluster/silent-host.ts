@@ -3,6 +3,7 @@ import type { LogShown } from '../../ops/log/log.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import type { SlowShown } from '../../ops/slow/slow.ts'
 import { RawNatsClient } from '../api/raw-nats-client.ts'
+import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { hasProc, processesWith } from './processes.ts'
 import { ask, until } from './cluster-rig.ts'
@@ -32,7 +33,7 @@ export async function silentHost(t: Test, cluster: DevCluster): Promise<void> {
         t.ok(tookMs < boundMs, `${words.join(' ')}: ${Math.round(tookMs)} ms`)
         return { status, out: command.out, err: command.err }
       }
-      t.match(await run('put', 'bell', 'ding'), { status: 0, err: '' })
+      fits(t, await run('put', 'bell', 'ding'), { status: 0, err: '' })
       await until('a healthy cluster', async () => JSON.parse((await run('status', '--json')).out).healthy === true)
 
       const frozen = processesWith(cluster.hosts[1]!.data).map(({ pid }) => pid)
@@ -78,13 +79,15 @@ export async function silentHost(t: Test, cluster: DevCluster): Promise<void> {
           hosts = shown.hosts
           const [request] = shown.requests
           // Until the others consider the frozen host down, it is asked.
-          t.match(request, { id, operation: 'put', key: 'bell', code: /^(timeout|quorum_unavailable)$/ })
-          t.match(
+          fits(t, request, { id, operation: 'put', key: 'bell', code: /^(timeout|quorum_unavailable)$/ })
+          fits(
+            t,
             request?.spans.filter(({ ms, trouble }) => ms === null || trouble !== ''),
             [{ step: 'write', host: 'host-2', role: 'primary' }]
           )
         }
-        t.match(
+        fits(
+          t,
           hosts.filter(({ reached }) => !reached),
           [{ host: 'host-2' }]
         )
@@ -93,19 +96,20 @@ export async function silentHost(t: Test, cluster: DevCluster): Promise<void> {
           return hosts.some(({ name, state }) => name === 'host-2' && state === 'down')
         })
         const shown = JSON.parse((await run('status', '--json')).out) as Shown
-        t.match(shown, { healthy: false, reasons: [{ code: 'host_away', host: 'host-2' }] })
+        fits(t, shown, { healthy: false, reasons: [{ code: 'host_away', host: 'host-2' }] })
         t.ok(shown.silent?.some(({ server }) => server === second))
         t.notMatch((await run('status')).out, /healthy/, 'the text says the same')
 
         const log = await ask<LogShown>(port, '/api/v1/log?part=membership&text=down')
-        t.match(log.hosts, [{ reached: true }, { host: 'host-2', reached: false }, { reached: true }])
-        t.match(log.lines[0], { level: 'warn', text: 'a host is down', fields: { member: 'host-2', thread: 'system' } })
+        fits(t, log.hosts, [{ reached: true }, { host: 'host-2', reached: false }, { reached: true }])
+        fits(t, log.lines[0], { level: 'warn', text: 'a host is down', fields: { member: 'host-2', thread: 'system' } })
 
-        t.match(await run('wait', '--within', '1'), { status: 1, out: '', err: /not yet safe to stop a host/ })
+        fits(t, await run('wait', '--within', '1'), { status: 1, out: '', err: /not yet safe to stop a host/ })
         const doctor = await run('doctor', '--json')
         t.equal(doctor.status, 1)
         const { findings } = JSON.parse(doctor.out) as { readonly findings: readonly { code: string; hosts: string[] }[] }
-        t.match(
+        fits(
+          t,
           findings.filter(({ code }) => code === 'host_away'),
           [{ hosts: ['host-2'], detail: 'it accepts connections but does not answer' }]
         )

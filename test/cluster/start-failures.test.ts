@@ -9,6 +9,7 @@ import { readConfiguration } from '../../deploy/configuration/configuration.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { openIdentity } from '../../storage/directory/host-identity.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
+import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
 import { fillDisk, mounted, needsRoot } from './full-disk.ts'
@@ -77,7 +78,7 @@ t.test('carillon host and dev: data on a read-only disk, or below a file → one
     for (const each of [words, ['dev', '--hosts', '1', '--data', data, '--base-port', `${await freeBasePort()}`]]) {
       const started = new CarillonProcess(t, each)
       t.same(await started.ended, { status: 1, signal: null })
-      t.match(started.err, cause)
+      fits(t, started.err, cause)
       t.match(started.err, new RegExp(`^carillon: [^\\n]*${data}[^\\n]*\\n$`))
     }
   }
@@ -155,7 +156,7 @@ t.test('directories that are foreign, copied or put back → the first two stop 
   const refused = async (words: readonly string[], why: RegExp): Promise<void> => {
     const host = new CarillonProcess(t, joining(words))
     t.same(await host.ended, { status: 1, signal: null })
-    t.match(host.err, why)
+    fits(t, host.err, why)
   }
   const copy = (from: string, to: string): string => {
     rmSync(join(folder, to), { recursive: true, force: true })

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { fits } from '../patterns.ts'
 import { fillDisk, needsRoot } from './full-disk.ts'
 import { startCluster, temporaryDirectory, until } from './cluster-rig.ts'
 
@@ -80,7 +81,7 @@ t.test(
       t.equal(answer.problem.value, value)
     }
     const compaction = await fetch(`http://127.0.0.1:${first!.httpPort}/api/v1/compact`, { method: 'POST' })
-    t.match([compaction.status, await compaction.json()], [507, { detail: /needs .* for a copy .* has only .* free: free / }])
+    fits(t, [compaction.status, await compaction.json()], [507, { detail: /needs .* for a copy .* has only .* free: free / }])
     for (const path of ballast) rmSync(path)
     await until('writes resume', async () => (await request(first!.httpPort, 'PUT', 'after', value)).status === 201, 30_000)
     t.same(

@@ -15,6 +15,7 @@ import type { Host } from '../../deploy/host.ts'
 import { usersFileIn } from '../../deploy/security/users-file.ts'
 import { stateFile } from '../../storage/directory/state-files.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 import { askTls } from './secured-rig.ts'
 
@@ -37,7 +38,7 @@ export async function usersAtEveryDoor(t: Test, { hosts, ca, token }: Place): Pr
   }
   const shop = await send('POST', '/api/v1/users', { user: 'shop', role: 'writer', grants: ['mine', 'secured:k4'] })
   const other = await send('POST', '/api/v1/users', { user: 'other', role: 'operator', grants: [] })
-  t.match([shop.unconfirmed, other.unconfirmed], [[], []], 'all hosts know the users')
+  fits(t, [shop.unconfirmed, other.unconfirmed], [[], []], 'all hosts know the users')
   const own = { ca, token: shop.token! }
 
   for (const { http, name } of hosts) {
@@ -74,17 +75,17 @@ export async function usersAtEveryDoor(t: Test, { hosts, ca, token }: Place): Pr
   t.equal((await mine.get('k7', { r: 3 }))?.value, 7)
   t.equal((await store.bucket('secured').get('k42'))?.value, 42)
   const secured = store.bucket('secured')
-  await t.rejects(secured.get('k7'), { code: 'forbidden' })
-  await t.rejects(secured.put('k7', 1), { code: 'forbidden' })
-  await t.rejects(store.bucket('x').delete('k'), { code: 'forbidden' })
-  await t.rejects(store.lock('a'), { code: 'forbidden', message: /carillon grant shop _locks/ })
+  await rejectsWith(t, secured.get('k7'), { code: 'forbidden' })
+  await rejectsWith(t, secured.put('k7', 1), { code: 'forbidden' })
+  await rejectsWith(t, store.bucket('x').delete('k'), { code: 'forbidden' })
+  await rejectsWith(t, store.lock('a'), { code: 'forbidden', message: /carillon grant shop _locks/ })
   for (const grant of ['_locks', '_locks:shop-']) {
     const { token } = await send('POST', '/api/v1/users', { user: `locker${grant.length}`, role: 'writer', grants: [grant] })
     const locker = await connect({ servers, token, tls: { ca }, timeoutMs, connectTimeoutMs: timeoutMs })
     t.teardown(() => locker.close())
     const first = await locker.lock('shop-1', { ttl: 600 })
     const second = locker.lock('shop-1')
-    await t.rejects(locker.lock('shop-1', { waitMs: 200 }), { code: 'timeout' })
+    await rejectsWith(t, locker.lock('shop-1', { waitMs: 200 }), { code: 'timeout' })
     await first.release()
     t.ok((await second).fence > first.fence, `a user with the grant ${grant} waits for a lock, and gets it`)
     await locker.close()
@@ -103,7 +104,7 @@ export async function usersAtEveryDoor(t: Test, { hosts, ca, token }: Place): Pr
   const endings = [feed, mine.watch()].map(async events => {
     for await (const _ of events);
   })
-  const ended = Promise.all(endings.map(ending => t.rejects(ending, { code: 'unauthorized' })))
+  const ended = Promise.all(endings.map(ending => rejectsWith(t, ending, { code: 'unauthorized' })))
   const connections = await Promise.all(hosts.map(({ nats }) => login(t, nats, ca, 'shop', shop.token!)))
   const startedMs = performance.now()
   t.same((await send('DELETE', '/api/v1/users/shop')).unconfirmed, [])
@@ -111,9 +112,9 @@ export async function usersAtEveryDoor(t: Test, { hosts, ca, token }: Place): Pr
   for (const { http } of hosts) t.equal((await askTls(`${http}/api/v1/store/k42?bucket=secured`, own)).status, 401)
   const tookMs = performance.now() - startedMs
   for (const { nats } of hosts) await t.rejects(login(t, nats, ca, 'shop', shop.token!), /authorization/i)
-  await t.rejects(mine.get('k7'), { code: 'unauthorized' })
+  await rejectsWith(t, mine.get('k7'), { code: 'unauthorized' })
   await ended
-  await t.rejects(store.admin('cluster'), { code: 'unauthorized', message: /expired or were revoked/ })
+  await rejectsWith(t, store.admin('cluster'), { code: 'unauthorized', message: /expired or were revoked/ })
   t.ok(tookMs < revokedMsMax, `a removed user was out everywhere after ${Math.round(tookMs)} ms`)
 }
 
@@ -136,7 +137,7 @@ export async function adminsChangeThemselves(t: Test, { hosts, ca, token }: Plac
 
   const connection = await login(t, nats, ca, 'boss', second!)
   const reply = await connection.request('carillon.admin.@boss.user-rotate', '{"user":"boss"}', { timeout: timeoutMs })
-  t.match(reply.json(), { code: 'bad_request', detail: /cannot replace its own token over NATS/ })
+  fits(t, reply.json(), { code: 'bad_request', detail: /cannot replace its own token over NATS/ })
   t.same(await statusesWith(second!), accepted, 'the refusal changes nothing')
   connection.publish('carillon.admin.@boss.user-remove', '{"user":"boss"}', { reply: '_INBOX.boss.1' })
   await until('it has removed itself', async () => (await statusesWith(second!)).every(status => status === 401), timeoutMs)

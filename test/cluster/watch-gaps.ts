@@ -2,6 +2,7 @@ import type { Test } from 'tap'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { connect } from '../../api/client/client.ts'
 import type { WatchGap } from '../../api/client/watch.ts'
+import { fits } from '../patterns.ts'
 import { pauseLoad, inject, until } from './cluster-rig.ts'
 
 export async function watchGaps(t: Test, cluster: DevCluster): Promise<void> {
@@ -66,7 +67,7 @@ export async function watchGaps(t: Test, cluster: DevCluster): Promise<void> {
         } finally {
           process.kill(pid!, 'SIGCONT')
         }
-        t.match(gaps, [{ bucket: 'follow', why: 'host-silent', hosts: [third!.name] }])
+        fits(t, gaps, [{ bucket: 'follow', why: 'host-silent', hosts: [third!.name] }])
         await untilMoreArrive()
       })
 

@@ -3,6 +3,7 @@ import type { WorkItem, WorkLoss } from '../../actors/repair/work-protocol.ts'
 import { actorRows, fullnessOf, groupsOf, idOf, ratesOf, totalsOf } from '../../console/model/actor-rows.ts'
 import { crashesOf, crashSentence } from '../../console/model/crashes.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
+import { fits } from '../patterns.ts'
 
 const mailbox = { length: 0, limit: 9, handled: 0, refused: 0 }
 
@@ -46,8 +47,8 @@ t.test('a crash in the list of its thread, and on the actor → one entry, with 
   const listed = [{ ...crashAt(5), actor: 'vnode-1', kind: 'vnode', restarted_by: 'data' }]
   const crashes = crashesOf('a', actor('system', 'thread', { children: [vnodes], actor_crashes: listed }))
   t.equal(crashes.length, 1)
-  t.match(crashes[0], { name: 'vnode-1', reason: /^no room$/, restartedBy: 'data', actor: { restarts: 1 } })
-  t.match(crashesOf('a', vnodes), [{ restartedBy: 'vnodes' }], 'an earlier release has no list')
+  fits(t, crashes[0], { name: 'vnode-1', reason: /^no room$/, restartedBy: 'data', actor: { restarts: 1 } })
+  fits(t, crashesOf('a', vnodes), [{ restartedBy: 'vnodes' }], 'an earlier release has no list')
 })
 
 t.test('a nats-server has died → the headline names it; nothing has → it says so', async t => {
@@ -63,11 +64,11 @@ t.test('a handoff worker was lost, and has left the tree → its entry says who 
   const entries = (loss: Partial<WorkLoss>) =>
     crashesOf('a', thread, [handoff({ at_ms: 6, cause: 'crash', successor: 'new', completed: true, ...loss })])
   const text = 'Job: deliver writes kept for b (completed)'
-  t.match(entries({}), [{ reason: 'no room', restartedBy: 'work', work: { title: 'a new worker took over', text } }])
-  t.match(entries({ successor: null, completed: false }), [{ work: { isTaken: false, text: /waits for its turn/ } }])
-  t.match(entries({ cause: 'silence' }), [{ event: 'fell silent', restartedBy: null, work: { isTaken: true } }])
+  fits(t, entries({}), [{ reason: 'no room', restartedBy: 'work', work: { title: 'a new worker took over', text } }])
+  fits(t, entries({ successor: null, completed: false }), [{ work: { isTaken: false, text: /waits for its turn/ } }])
+  fits(t, entries({ cause: 'silence' }), [{ event: 'fell silent', restartedBy: null, work: { isTaken: true } }])
   t.equal(entries({ cause: 'silence' }).length, 1)
   t.equal(entries({ at_ms: 4 })[0]!.work, undefined, 'an earlier loss says nothing about this crash')
   const died = actor('system', 'thread', { last_crash: crashAt(5) })
-  t.match(crashesOf('a', died, [handoff()]), [{ work: { text: 'Handoff to 1 of 1 host has run since.' } }])
+  fits(t, crashesOf('a', died, [handoff()]), [{ work: { text: 'Handoff to 1 of 1 host has run since.' } }])
 })

@@ -2,6 +2,7 @@ import t from 'tap'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
 import { healthOf } from '../../console/model/attention.ts'
+import { fits } from '../patterns.ts'
 
 function clusterOf(states: readonly string[], reasons: readonly HealthReason[], plan: unknown = null): ClusterShown {
   const hosts = states.map((state, index) => ({ name: `host-${index + 1}`, state }))
@@ -30,7 +31,7 @@ t.test('the first sentence: each state of a cluster → what it means for reques
       'All 2 hosts are up, and every key can be read and written. One thing needs attention.'
     ]
   ]
-  for (const [cluster, level, sentence] of sentences) t.match(healthOf(cluster, []), { level, sentence })
+  for (const [cluster, level, sentence] of sentences) fits(t, healthOf(cluster, []), { level, sentence })
 })
 
 t.test('a host is down → the list says since when, why, and what to do', async t => {
@@ -38,7 +39,7 @@ t.test('a host is down → the list says since when, why, and what to do', async
   const changes = [{ atMs: 5, host: 'host-2', before: 'up', state: 'down' }]
   const [concern, ...others] = healthOf(cluster, changes).concerns
   t.strictSame(others, [])
-  t.match(concern, { title: 'host-2 is down', since: { atMs: 5 }, cause: /no answer/, next: /Start it again/ })
+  fits(t, concern, { title: 'host-2 is down', since: { atMs: 5 }, cause: /no answer/, next: /Start it again/ })
   t.equal(concern!.link![0], '#/moves?change=replace&host=host-2')
 })
 
@@ -52,12 +53,12 @@ t.test('a host is down → its removal is advised only if enough hosts remain', 
 
 t.test('a host waits for a plan → the next step is its join', async t => {
   const reason: HealthReason = { code: 'host_moving', host: 'host-2', detail: 'host-2 is waiting for a plan that lets it join' }
-  t.match(healthOf(clusterOf(['up', 'joining'], [reason]), []).concerns, [{ next: /^Stage its join/ }])
+  fits(t, healthOf(clusterOf(['up', 'joining'], [reason]), []).concerns, [{ next: /^Stage its join/ }])
 })
 
 t.test('a reason that this release does not know → still shown', async t => {
   const reason = { code: 'new', host: null, detail: 'something new' } as unknown as HealthReason
-  t.match(healthOf(clusterOf(['up'], [reason]), []).concerns, [{ title: 'something new' }])
+  fits(t, healthOf(clusterOf(['up'], [reason]), []).concerns, [{ title: 'something new' }])
 })
 
 t.test('a zone is away → one concern, which names the zone and since when, instead of one for each host', async t => {
@@ -70,7 +71,7 @@ t.test('a zone is away → one concern, which names the zone and since when, ins
   const hosts = cluster.hosts.map((host, at) => ({ ...host, zone: at < 10 ? 'a' : 'b' }))
   const changes = [7, 5].map((atMs, at) => ({ atMs, host: `host-${at + 1}`, before: 'up', state: 'down' }))
   const { concerns } = healthOf({ ...cluster, hosts }, changes)
-  t.match(concerns, [
+  fits(t, concerns, [
     {
       title: '10 hosts of zone a do not answer',
       since: { atMs: 5 },
@@ -85,7 +86,7 @@ t.test('concerns: the cluster is about to heal → what it will do, and when', a
   const detail = 'host-2 is down, and will be removed'
   const healing = { state: 'waiting', host: 'host-2', seconds_left: 600, seconds_postponed: 0, detail } as const
   const { concerns } = healthOf({ ...clusterOf(['up', 'down'], []), healing }, [])
-  t.match(concerns, [{ title: 'The cluster will heal itself', cause: /will be removed in 10/ }])
+  fits(t, concerns, [{ title: 'The cluster will heal itself', cause: /will be removed in 10/ }])
 })
 
 t.test('concerns: hosts join → one concern for all, and none says that a blocked host moves', async t => {

@@ -16,6 +16,7 @@ import {
   rangeTimes
 } from '../../console/model/host-figures.ts'
 import { backgroundSentence } from '../../console/model/work-words.ts'
+import { fits } from '../patterns.ts'
 
 interface Given {
   readonly host: string
@@ -66,7 +67,7 @@ t.test('disks → whether they last the night, and which host needs space', asyn
   ]
   for (const [given, sentence, titles] of cases) {
     const histories = given.map(historyOf)
-    t.match(diskSentence(histories), sentence)
+    fits(t, diskSentence(histories), sentence)
     t.strictSame(
       diskConcerns(histories).map(({ title }) => title),
       titles
@@ -74,7 +75,7 @@ t.test('disks → whether they last the night, and which host needs space', asyn
   }
   t.match(diskSentence([historyOf({ host: 'a' }), historyOf({ host: 'b', observed: 10 })]), /known after ten minutes/)
   const refusing = diskConcerns([{ ...historyOf({ host: 'a', share: 0.9 }), disk_refuses_writes: true }])
-  t.match(refusing, [{ level: 'bad', title: 'The disk of a takes no new values', cause: /^It is 90 % full/ }])
+  fits(t, refusing, [{ level: 'bad', title: 'The disk of a takes no new values', cause: /^It is 90 % full/ }])
 })
 
 t.test('limits: requests of a client are refused → the host is named as long as that lasts', async t => {
@@ -82,11 +83,11 @@ t.test('limits: requests of a client are refused → the host is named as long a
     const history = historyOf({ host: 'a' })
     return limitConcerns([{ ...history, figures: { ...history.figures, limited_per_second: rates } }])
   }
-  t.match(limited([0, 12.4]), [
+  fits(t, limited([0, 12.4]), [
     { level: 'warn', title: 'a refuses requests over a limit', cause: /: 12 requests a second are refused/ }
   ])
-  t.match(limited([1.2]), [{ cause: /: 1 request a second is refused/ }])
-  t.match(limited([0.1]), [{ cause: /: less than one request a second is refused/ }])
+  fits(t, limited([1.2]), [{ cause: /: 1 request a second is refused/ }])
+  fits(t, limited([0.1]), [{ cause: /: less than one request a second is refused/ }])
   t.same(limited([12, 0]), [])
 })
 
@@ -106,15 +107,15 @@ t.test('figures of hosts whose intervals end at different moments → one line, 
 })
 
 t.test('forecast: a disk fills → whose files grow, for how long that was observed, and the remedy that fits', async t => {
-  t.match(diskConcerns([historyOf({ host: 'a', fullHours: 5, observed: 840, ownGrowth: 1 })]), [
+  fits(t, diskConcerns([historyOf({ host: 'a', fullHours: 5, observed: 840, ownGrowth: 1 })]), [
     {
       cause: /, 100 B of them by this host\. Full in 5 h, at the pace of the last 14 min\. Other files grow most/,
       next: /^Find what else writes/,
       link: ['#/host?name=a']
     }
   ])
-  t.match(diskConcerns([historyOf({ host: 'a', fullHours: 5 })]), [{ cause: /last hour\. Its own files/, next: /add a host/ }])
-  t.match(diskConcerns([historyOf({ host: 'a', share: 0.9 })]), [{ next: 'Delete other files on that disk, or enlarge it.' }])
+  fits(t, diskConcerns([historyOf({ host: 'a', fullHours: 5 })]), [{ cause: /last hour\. Its own files/, next: /add a host/ }])
+  fits(t, diskConcerns([historyOf({ host: 'a', share: 0.9 })]), [{ next: 'Delete other files on that disk, or enlarge it.' }])
   t.match(forecastWords(diskOf(historyOf({ host: 'a', observed: 130 }))!), /^No forecast yet: observed for 2 min /)
   t.equal(forecastWords(diskOf(historyOf({ host: 'a', observed: 600 }))!), 'Not filling, at the pace of the last 10 min.')
   t.same([0, 0.1, -0.1].map(growthText), ['steady', '+360 B an hour', '−360 B an hour'])
@@ -124,7 +125,7 @@ t.test('forecast: a host of an earlier release → nothing is claimed about its 
   const { disk_growth: _, figures, ...rest } = historyOf({ host: 'a', fullHours: 5 })
   const { data_bytes: __, ...known } = figures
   const earlier = { ...rest, figures: known } as HostHistoryShown
-  t.match(diskConcerns([earlier]), [{ cause: /are in use\. Full in 5 h, at its recent pace\. A full disk/ }])
+  fits(t, diskConcerns([earlier]), [{ cause: /are in use\. Full in 5 h, at its recent pace\. A full disk/ }])
   t.equal(latestText(earlier, measures.data), '–')
 })
 

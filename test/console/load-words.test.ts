@@ -4,6 +4,7 @@ import type { ReachOfHosts, ReachShown } from '../../ops/reach/reach.ts'
 import { clientsSentence, minuteRateText, shareText } from '../../console/model/busiest-words.ts'
 import { shortText } from '../../console/model/figure-text.ts'
 import { reachCells, reachConcerns, reachSentence } from '../../console/model/reach-table.ts'
+import { fits } from '../patterns.ts'
 
 t.test('figures: from none to millions → short enough for an axis, and never a false zero', async t => {
   t.same([0, 0.25, 9.9, 812, 9_999, 94_800, 3_104_000, 25_000_000].map(shortText), [
@@ -49,12 +50,12 @@ t.test(
     })
     t.same(words, ['bad by others', 'good yes', 'warn detour', 'bad no', 'none ?'])
     t.equal(reachSentence(reach), '2 pairs of hosts have a broken connection.')
-    t.match(reachConcerns(reach), [
+    fits(t, reachConcerns(reach), [
       { title: 'a does not reach b directly; b reaches a', since: { atMs: Date.parse(since) }, next: /^Check the network/ },
       { title: /^b cannot connect to the threads of c/, next: /^Open the ports/ }
     ])
     const many = Array.from({ length: 10 }, (_, at) => ({ ...cut, from: `x${at}`, to: `y${at}` }))
-    t.match(reachConcerns({ ...reach, pairs: many }), [{ title: '10 connections between hosts are broken' }])
+    fits(t, reachConcerns({ ...reach, pairs: many }), [{ title: '10 connections between hosts are broken' }])
     t.same(reachConcerns({ ...reach, pairs: [] }), [])
   }
 )

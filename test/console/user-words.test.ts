@@ -1,6 +1,7 @@
 import t from 'tap'
 import { caveatsOf, grantsIn, usersSentence } from '../../console/model/user-words.ts'
 import type { UserShown } from '../../ops/users/users.ts'
+import { fits } from '../patterns.ts'
 
 const user = (role: UserShown['role'], expires: string | null = null): UserShown => ({ user: 'u', role, grants: [], expires })
 
@@ -25,7 +26,7 @@ t.test('grants: empty lines, spaces, colons in a prefix, no bucket → one grant
 
 t.test('a change of a user: a host has not confirmed it, and there is a warning → both are said', async t => {
   t.same(caveatsOf({ unconfirmed: [] }), [])
-  t.match(caveatsOf({ unconfirmed: ['host-3'], warnings: ['the user u already had this access'] }), [
+  fits(t, caveatsOf({ unconfirmed: ['host-3'], warnings: ['the user u already had this access'] }), [
     /^host-3 did not confirm/,
     'The user u already had this access.'
   ])

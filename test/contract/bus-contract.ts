@@ -3,6 +3,7 @@ import { refTo, addressOf, type Bus, type Envelope, everyHost, type Message, typ
 import { limits } from '../../model/limits.ts'
 import { bodyOf, type BusHarness, envelopeTo, frameOf, type Numbered, numberedMessage, Recorder } from './bus-harness.ts'
 import { until } from '../runtime/until.ts'
+import { fits } from '../patterns.ts'
 
 /** What the port promises of every bus. */
 export function busContract(t: Test, name: string, harness: () => Promise<BusHarness>): void {
@@ -49,8 +50,8 @@ export function busContract(t: Test, name: string, harness: () => Promise<BusHar
         t.ok(got.every(message => Buffer.from(message.bytes).equals(Buffer.alloc(message.number % 100, message.number))))
       }
       t.equal(atB.envelopes[3]?.to.address.startsWith('b.data-1.actor-'), true)
-      t.match(busB.figures(), { messagesIn: 4_000, malformed: 0 })
-      t.match(busA.figures(), { messagesOut: 2_000, refused: 0 })
+      fits(t, busB.figures(), { messagesIn: 4_000, malformed: 0 })
+      fits(t, busA.figures(), { messagesOut: 2_000, refused: 0 })
     }
   )
 
@@ -62,8 +63,8 @@ export function busContract(t: Test, name: string, harness: () => Promise<BusHar
     busA.flush()
     await until('the batch', () => atB.batches.length > 0)
     t.strictSame(atB.batches, [10])
-    t.match(busA.figures(), { batchesOut: 1, messagesOut: 10 })
-    t.match(busB.figures(), { batchesIn: 1, messagesIn: 10 })
+    fits(t, busA.figures(), { batchesOut: 1, messagesOut: 10 })
+    fits(t, busB.figures(), { batchesIn: 1, messagesIn: 10 })
   })
 
   t.test(

@@ -3,6 +3,7 @@ import { type Fault, isFault } from '../../model/fault.ts'
 import { keyOf, keyOfText, type Key } from '../../model/key.ts'
 import { CorruptRecord, type RecordStore } from '../../storage/record-store.ts'
 import fc from '../properties.ts'
+import { throwsWith } from '../patterns.ts'
 import { drop, Outcome, put, scanAll, type StoreHarness } from './store-harness.ts'
 
 function bytes(text: string): Buffer {
@@ -266,7 +267,7 @@ export function storeContract(t: Test, newHarness: () => Promise<StoreHarness>):
     for (const key of keys) await put(store, 1, key, bytes(`value of ${key}`))
     await harness.settled(store)
     await harness.corrupt(1, keys[1]!)
-    t.throws(() => store.read(1, keys[1]!), { name: 'CorruptRecord' })
+    throwsWith(t, () => store.read(1, keys[1]!), { name: 'CorruptRecord' })
     try {
       store.read(1, keys[1]!)
     } catch (error) {

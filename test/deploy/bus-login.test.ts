@@ -8,6 +8,7 @@ import type { HostSettings } from '../../deploy/configuration/configuration-sche
 import { busLoginOf } from '../../deploy/nats/bus-login.ts'
 import { startHost } from '../../index.ts'
 import { Operator } from '../cluster/company-nats.ts'
+import { fits } from '../patterns.ts'
 
 const operator = new Operator({})
 const busServers = ['nats://127.0.0.1:1']
@@ -17,9 +18,9 @@ t.test('bus.credsFile: half written, then renewed with CRLF → each login has t
   const busCredsFile = join(t.testdir({ creds: first }), 'creds')
   const logIn = busLoginOf({ busCredsFile } as HostSettings).authenticator as Authenticator
   writeFileSync(busCredsFile, second.slice(0, 100))
-  t.match(logIn('nonce'), { jwt: first.split('\n')[1] })
+  fits(t, logIn('nonce'), { jwt: first.split('\n')[1] })
   writeFileSync(busCredsFile, second.trim().replaceAll('\n', '\r\n'))
-  t.match(logIn('nonce'), { jwt: second.split('\n')[1] })
+  fits(t, logIn('nonce'), { jwt: second.split('\n')[1] })
 })
 
 t.test('a host with a damaged file, two logins, or no servers → refused, without the secret', async t => {
@@ -32,7 +33,7 @@ t.test('a host with a damaged file, two logins, or no servers → refused, witho
     [{ busToken: 'SUSECRET' }, /has no effect without/]
   ] as const) {
     const said = await startHost({ name: 'a', data, ...given }).then(host => host.stop(), String)
-    t.match(said, message)
+    fits(t, said, message)
     t.notMatch(said, 'SUSECRET')
   }
 })

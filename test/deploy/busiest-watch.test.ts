@@ -6,6 +6,7 @@ import { noLoad } from '../../model/busiest/load-history.ts'
 import { limits } from '../../model/limits.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
+import { fits } from '../patterns.ts'
 
 function rig(clientAt: (inbox: string) => ConnectedClient) {
   const clock = new VirtualClock()
@@ -45,10 +46,10 @@ t.test('clients: some by name, some by address, one only by its inbox → the se
   const shown = new Map(
     watch.shown().clients.names.map(({ name, places, minute }) => [name, { places, requests: minute.requests }])
   )
-  t.match(shown.get('orders'), { requests: 14, places: ['10.0.0.1', '10.0.0.2'] })
+  fits(t, shown.get('orders'), { requests: 14, places: ['10.0.0.1', '10.0.0.2'] })
   t.equal(share(), 14 / 36)
-  t.match(shown.get('10.0.0.3'), { requests: 10, places: [] })
-  t.match(shown.get('name of _INBOX.c'), { requests: 12, places: ['10.0.0.9'] })
+  fits(t, shown.get('10.0.0.3'), { requests: 10, places: [] })
+  fits(t, shown.get('name of _INBOX.c'), { requests: 12, places: ['10.0.0.9'] })
   watch.close()
 })
 
@@ -59,6 +60,6 @@ t.test('clients: a server that answers nothing, and many clients → few questio
   await interval(...Array.from({ length: 100 }, (_, at) => ({ ...load(at), inbox: `_INBOX.${at}`, client: undefined })))
   t.equal(asked.length, limits.clientsAskedMax)
   t.equal(asked[0], '_INBOX.99')
-  t.match(watch.shown().clients, { names: [], minute: { requests: 4_950 } })
+  fits(t, watch.shown().clients, { names: [], minute: { requests: 4_950 } })
   watch.close()
 })

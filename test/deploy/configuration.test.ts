@@ -10,6 +10,7 @@ import { configurationDocument, masked, printedSettings } from '../../deploy/con
 import { settings, type HostSettings } from '../../deploy/configuration/configuration-schema.ts'
 import { isLoopback } from '../../deploy/configuration/configuration-security.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 
 const read = (from: Partial<ConfigurationSources> = {}) =>
   readConfiguration({ hostname: 'machine', workingDirectory: '/work', ...from })
@@ -27,7 +28,7 @@ function problemsOf(from: Partial<ConfigurationSources>): string[] {
 
 t.test('configuration: no settings → every setting has its default for a single host, frozen', async t => {
   const { settings: host, sources } = read()
-  t.match(host, {
+  fits(t, host, {
     name: 'machine',
     cluster: 'carillon',
     data: '/work/data/machine',
@@ -37,7 +38,7 @@ t.test('configuration: no settings → every setting has its default for a singl
     routePort: 7620,
     monitorPort: 7820
   })
-  t.match(host, {
+  fits(t, host, {
     partitions: 256,
     replicas: 3,
     readQuorum: 0,
@@ -61,7 +62,7 @@ t.test(
       flags: { name: 'flag' }
     }
     const { settings: host, sources } = read(from)
-    t.match(host, {
+    fits(t, host, {
       name: 'flag',
       zone: 'environment-zone',
       dc: 'file-dc',
@@ -70,7 +71,7 @@ t.test(
       routePort: 7620,
       data: '/work/data/flag'
     })
-    t.match(sources, {
+    fits(t, sources, {
       name: '--name',
       zone: 'CARILLON_ZONE',
       dc: 'carillon.yaml',
@@ -78,7 +79,7 @@ t.test(
       routePort: 'default'
     })
     const given = read({ ...from, given: { name: 'given', data: 'somewhere', zone: undefined } })
-    t.match(given.settings, { name: 'given', zone: 'environment-zone', data: '/work/somewhere' })
+    fits(t, given.settings, { name: 'given', zone: 'environment-zone', data: '/work/somewhere' })
     t.equal(given.sources.name, 'given')
   }
 )
@@ -122,14 +123,14 @@ t.test(
 )
 
 t.test('configuration: values that contradict each other → refused', async t => {
-  t.match(problemsOf({ flags: { partitions: '100' } }), [/--partitions is 100: expected a power of two from 8 to 65536/])
-  t.match(problemsOf({ flags: { replicas: '2', readQuorum: '3' } }), [
+  fits(t, problemsOf({ flags: { partitions: '100' } }), [/--partitions is 100: expected a power of two from 8 to 65536/])
+  fits(t, problemsOf({ flags: { replicas: '2', readQuorum: '3' } }), [
     /--read-quorum is 3: expected a whole number from 1 to `replicas` \(2\)/
   ])
-  t.match(problemsOf({ flags: { natsPort: '7070' } }), [
+  fits(t, problemsOf({ flags: { natsPort: '7070' } }), [
     /--nats-port is 7070: expected a port of its own: http.port has this one/
   ])
-  t.match(problemsOf({ flags: { join: 'h:70000' } }), [/--join is "h:70000"/])
+  fits(t, problemsOf({ flags: { join: 'h:70000' } }), [/--join is "h:70000"/])
   t.strictSame(
     problemsOf({ flags: { httpPort: '0', natsPort: '0', routePort: '0', monitorPort: '0' } }),
     [],
@@ -190,12 +191,12 @@ t.test(
           ...Object.fromEntries(Object.entries(complete).filter(([name]) => !names.includes(name as never)))
         }
       })
-    t.match(without('tlsCa', 'tlsCert', 'tlsKey'), [/lacks TLS \([^;]*\)\. Add/])
-    t.match(without('tokenFile'), [/lacks a token \([^;]*\)\. Add/])
-    t.match(without('clusterSecretFile'), [/lacks a cluster secret \([^;]*\)\. Add/])
-    t.match(without('advertise'), [/lacks an address at which others reach this host/])
-    t.match(problemsOf({ flags: { bind: '0.0.0.0', ...complete, advertise: '127.0.0.1' } }), [/set advertise/])
-    t.match(problemsOf({ flags: { ...complete, advertise: '0.0.0.0' } }), [/--advertise is "0\.0\.0\.0"/])
+    fits(t, without('tlsCa', 'tlsCert', 'tlsKey'), [/lacks TLS \([^;]*\)\. Add/])
+    fits(t, without('tokenFile'), [/lacks a token \([^;]*\)\. Add/])
+    fits(t, without('clusterSecretFile'), [/lacks a cluster secret \([^;]*\)\. Add/])
+    fits(t, without('advertise'), [/lacks an address at which others reach this host/])
+    fits(t, problemsOf({ flags: { bind: '0.0.0.0', ...complete, advertise: '127.0.0.1' } }), [/set advertise/])
+    fits(t, problemsOf({ flags: { ...complete, advertise: '0.0.0.0' } }), [/--advertise is "0\.0\.0\.0"/])
     for (const bind of ['127.0.0.1', '127.1.2.3', '::1', 'localhost']) {
       t.ok(isLoopback(bind))
       t.strictSame(problemsOf({ flags: { bind } }), [], bind)
@@ -204,14 +205,14 @@ t.test(
 )
 
 t.test('configuration: incomplete or contradictory settings for TLS and credentials → refused', async t => {
-  t.match(problemsOf({ flags: { tlsCert: 'a.pem' } }), [/go together: set tls\.ca and tls\.key as well/])
-  t.match(problemsOf({ flags: { tlsClients: 'certificate' } }), [/but TLS is off/])
-  t.match(problemsOf({ flags: { tokenFile: 'x' }, environment: { CARILLON_TOKEN: 'long-enough' } }), [
+  fits(t, problemsOf({ flags: { tlsCert: 'a.pem' } }), [/go together: set tls\.ca and tls\.key as well/])
+  fits(t, problemsOf({ flags: { tlsClients: 'certificate' } }), [/but TLS is off/])
+  fits(t, problemsOf({ flags: { tokenFile: 'x' }, environment: { CARILLON_TOKEN: 'long-enough' } }), [
     /token \(CARILLON_TOKEN\) and tokenFile \(--token-file\) are both set/
   ])
-  t.match(problemsOf({ environment: { CARILLON_CLUSTER_SECRET: 'too-short' } }), [/CARILLON_CLUSTER_SECRET is not valid/])
+  fits(t, problemsOf({ environment: { CARILLON_CLUSTER_SECRET: 'too-short' } }), [/CARILLON_CLUSTER_SECRET is not valid/])
   const { settings: host } = read({ file: file('tls: {ca: ca.pem, cert: a.pem, key: /k/a-key.pem}\n') })
-  t.match(host, { tlsCa: '/work/ca.pem', tlsCert: '/work/a.pem', tlsKey: '/k/a-key.pem', tlsClients: 'token' })
+  fits(t, host, { tlsCa: '/work/ca.pem', tlsCert: '/work/a.pem', tlsKey: '/k/a-key.pem', tlsClients: 'token' })
   t.strictSame(read({ flags: { join: 'tls://h:1,nats-route://i:2' } }).settings.join, ['h:1', 'i:2'])
 })
 
@@ -230,9 +231,9 @@ t.test('configuration: a token or cluster secret, valid or not → never printed
 })
 
 t.test('configuration file: not a map of settings, not YAML, absent or too large → refused with its name', async t => {
-  t.match(problemsOf({ file: file('- a\n- b\n') }), [/^carillon\.yaml is not a map of settings/])
-  t.match(problemsOf({ file: file('name: [a\n') }), [/^carillon\.yaml is not valid YAML: .* at line /])
-  t.match(problemsOf({ file: file('name: a\nname: b\n') }), [/^carillon\.yaml is not valid YAML: Map keys must be unique/])
+  fits(t, problemsOf({ file: file('- a\n- b\n') }), [/^carillon\.yaml is not a map of settings/])
+  fits(t, problemsOf({ file: file('name: [a\n') }), [/^carillon\.yaml is not valid YAML: .* at line /])
+  fits(t, problemsOf({ file: file('name: a\nname: b\n') }), [/^carillon\.yaml is not valid YAML: Map keys must be unique/])
   t.strictSame(problemsOf({ file: file('# nothing\n') }), [])
   const folder = mkdtempSync(join(tmpdir(), 'carillon-configuration-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
@@ -314,9 +315,9 @@ t.test('configuration: a value that only looks right → one error that names th
   }
   for (const [text, cause] of Object.entries(causes)) {
     const problems = problemsOf({ file: file(text), environment: { EMPTY: '' } })
-    t.match([problems.length, problems[0]], [1, cause], text)
+    fits(t, [problems.length, problems[0]], [1, cause], text)
   }
-  t.match(problemsOf({ environment: { CARILLON_TOKEN: '${SOME_TOKEN}' } }), [/^CARILLON_TOKEN looks like a variable/])
+  fits(t, problemsOf({ environment: { CARILLON_TOKEN: '${SOME_TOKEN}' } }), [/^CARILLON_TOKEN looks like a variable/])
 })
 
 t.test('spelling: a setting name with one letter missing → a suggestion; unrelated text → none', async () => {

@@ -7,6 +7,7 @@ import { settings } from '../../deploy/configuration/configuration-schema.ts'
 import { releaseFor } from '../../deploy/nats/nats-setup.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { root } from '../project/checkout.ts'
+import { fits } from '../patterns.ts'
 import { ajv, checkCommand, checked, folder, read, settingsOf, type Tree } from './deployment-files.ts'
 import { composeSchema } from './schemas/compose-schema.ts'
 import { unitOf } from './systemd-unit.ts'
@@ -23,7 +24,7 @@ t.test('Compose files → valid, and their settings, secrets, volumes and ports 
     const own = settingsOf(
       Object.fromEntries(Object.entries<string>(service['environment']).filter(([key]) => key.startsWith('CARILLON_')))
     )
-    t.match(own, { name, advertise: name, bind: '0.0.0.0' }, `${name} announces its own name`)
+    fits(t, own, { name, advertise: name, bind: '0.0.0.0' }, `${name} announces its own name`)
     t.ok(own.join.includes(`${name}:${own.routePort}`) && own.join.length === 3)
     t.equal(own.foundingHosts, 3)
     const targets = service['secrets'].map((each: string | Tree) => (typeof each === 'string' ? each : each['target']))

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { keepReserve, replaceWithReserve } from '../../deploy/disk/disk-reserve.ts'
 import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
+import { throwsWith } from '../patterns.ts'
 
 const mebibyte = 1024 * 1024
 
@@ -19,7 +20,7 @@ t.test('reserve: a file is replaced again and again on a disk that stays full â†
   t.ok(readFileSync(file, 'utf8') === '9'.repeat(mebibyte))
   t.equal(statSync(reserve).size, 7 * mebibyte, 'it has lent only the space of the file itself')
 
-  t.throws(() => replaceWithReserve(file, 'x'.repeat(3 * mebibyte)), { code: 'ENOSPC' }, 'half of it is kept for a start')
+  throwsWith(t, () => replaceWithReserve(file, 'x'.repeat(3 * mebibyte)), { code: 'ENOSPC' }, 'half of it is kept for a start')
   t.same([statSync(file).size, statSync(reserve).size], [mebibyte, 7 * mebibyte])
 
   for (const path of [others, file]) rmSync(path)

@@ -8,6 +8,7 @@ import { limits } from '../../model/limits.ts'
 import { loopDelayBounds } from '../../runtime/metrics/event-loop-delay.ts'
 import { durationBounds, MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
+import { fits } from '../patterns.ts'
 
 const intervalMs = limits.historyIntervalMs
 
@@ -56,7 +57,7 @@ t.test('history: requests in three intervals → rates and latencies of each, an
   await pass(2 * intervalMs)
   const shown = history.shown(limits.historySamplesMax)
   t.same(shown.seconds, [10, 10, 10])
-  t.match(shown.figures, {
+  fits(t, shown.figures, {
     gets_per_second: [7, 0.1, 0],
     puts_per_second: [2.3, 0, 0],
     deletes_per_second: [0.7, 0, 0],
@@ -162,7 +163,7 @@ t.test('history: the disk cannot be read for a moment → no value there, and th
   await pass(intervalMs)
   isRead = true
   await pass(intervalMs)
-  t.match(history.shown(3).figures, { disk_bytes: [1e11, null, 1e11], disk_used_bytes: [/./, null, /./] })
+  fits(t, history.shown(3).figures, { disk_bytes: [1e11, null, 1e11], disk_used_bytes: [/./, null, /./] })
   t.ok(Math.abs(history.diskFullSeconds / before - 1) < 0.01, `${before} s, then ${history.diskFullSeconds} s`)
 })
 
@@ -176,6 +177,6 @@ t.test('history: the disk grows by 1 MB a second, its own files by 1 kB → both
   t.same(history.shown(1).disk_growth, { observed_seconds: 590, used_bytes_per_second: null, data_bytes_per_second: null })
   await pass(intervalMs)
   const growth = { observed_seconds: 600, used_bytes_per_second: 1e6, data_bytes_per_second: 1e3 }
-  t.match(history.shown(1), { disk_growth: growth, figures: { data_bytes: [1_610_000] } })
+  fits(t, history.shown(1), { disk_growth: growth, figures: { data_bytes: [1_610_000] } })
   t.same((await history.live()).disk_growth, growth)
 })

@@ -8,6 +8,7 @@ import { profileTableOf } from '../../runtime/inspection/cpu-profile.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
+import { fits } from '../patterns.ts'
 
 const table = profileTableOf({ nodes: [], startTime: 0, endTime: 0 }, 1)
 
@@ -31,24 +32,24 @@ function profilerRig() {
 
 t.test('host profiler: an unknown thread, or a duration beyond the limit → refused', async t => {
   const { profiler, profiles } = profilerRig()
-  t.match(profiler.begin('data-7', 1), { code: 'not_found', detail: /expected one of main, data-0/ })
-  for (const seconds of [0, 61, Number.NaN]) t.match(profiler.begin('main', seconds), { code: 'bad_request' })
-  t.match(profiler.state(1), { code: 'not_found' })
+  fits(t, profiler.begin('data-7', 1), { code: 'not_found', detail: /expected one of main, data-0/ })
+  for (const seconds of [0, 61, Number.NaN]) fits(t, profiler.begin('main', seconds), { code: 'bad_request' })
+  fits(t, profiler.state(1), { code: 'not_found' })
   t.equal(profiles.length, 0)
 })
 
 t.test('host profiler: a profile is running → another is refused, with the thread and the remaining time', async t => {
   const { clock, profiler, profiles, settled, counted } = profilerRig()
   const started = profiler.begin('data-0', 10)
-  t.match(started, { thread: 'data-0', state: 'running', left_ms: 10_000, table: null })
+  fits(t, started, { thread: 'data-0', state: 'running', left_ms: 10_000, table: null })
   clock.advance(4_000)
-  t.match(profiler.begin('main', 1), { code: 'already_running', detail: /data-0.*in 6 s/ })
-  t.match(profiler.piece(isFault(started) ? '' : started.id, 0), { code: 'unavailable' })
+  fits(t, profiler.begin('main', 1), { code: 'already_running', detail: /data-0.*in 6 s/ })
+  fits(t, profiler.piece(isFault(started) ? '' : started.id, 0), { code: 'unavailable' })
   profiles[0]!.resolve({ table, file: new Uint8Array(3), fileBytes: 3 })
   await settled()
-  t.match(profiler.state(1), { state: 'done', file_bytes: 3, left_ms: 0 })
+  fits(t, profiler.state(1), { state: 'done', file_bytes: 3, left_ms: 0 })
   t.equal(counted('done'), 1)
-  t.match(profiler.begin('main', 1), { state: 'running' })
+  fits(t, profiler.begin('main', 1), { state: 'running' })
 })
 
 t.test('host profiler: a file of three pieces → downloaded completely, and deleted after a while', async t => {
@@ -67,9 +68,9 @@ t.test('host profiler: a file of three pieces → downloaded completely, and del
   }
   t.ok(Buffer.concat(pieces).equals(file))
   t.equal(pieces.length, 3)
-  t.match(profiler.piece('another', 0), { code: 'not_found' })
+  fits(t, profiler.piece('another', 0), { code: 'not_found' })
   clock.advance(limits.profileKeptMs)
-  t.match(profiler.state(1), { code: 'not_found' })
+  fits(t, profiler.state(1), { code: 'not_found' })
 })
 
 t.test('host profiler: a file over the limit → refused with its size, but the table is available', async t => {
@@ -77,8 +78,8 @@ t.test('host profiler: a file over the limit → refused with its size, but the 
   const started = profiler.begin('data-0', 1)
   profiles[0]!.resolve({ table, file: undefined, fileBytes: limits.profileBytesMax + 1 })
   await settled()
-  t.match(profiler.state(1), { state: 'done', table: { duration_ms: 0 } })
-  t.match(profiler.piece(isFault(started) ? '' : started.id, 0), { code: 'too_large', size: limits.profileBytesMax + 1 })
+  fits(t, profiler.state(1), { state: 'done', table: { duration_ms: 0 } })
+  fits(t, profiler.piece(isFault(started) ? '' : started.id, 0), { code: 'too_large', size: limits.profileBytesMax + 1 })
 })
 
 t.test('host profiler: the thread ends during its profile → failed with the reason, and the next profile can start', async t => {
@@ -86,14 +87,14 @@ t.test('host profiler: the thread ends during its profile → failed with the re
   const started = profiler.begin('data-0', 1)
   profiles[0]!.reject(new Error('the thread data-0 has ended'))
   await settled()
-  t.match(profiler.state(1), { state: 'failed', error: /has ended/, table: null })
-  t.match(profiler.piece(isFault(started) ? '' : started.id, 0), { code: 'unavailable', detail: /has ended/ })
+  fits(t, profiler.state(1), { state: 'failed', error: /has ended/, table: null })
+  fits(t, profiler.piece(isFault(started) ? '' : started.id, 0), { code: 'unavailable', detail: /has ended/ })
   t.equal(counted('failed'), 1)
-  t.match(profiler.begin('data-0', 1), { state: 'running' })
+  fits(t, profiler.begin('data-0', 1), { state: 'running' })
   profiler.close()
   profiles[1]!.resolve({ table, file: undefined, fileBytes: 0 })
   await settled()
-  t.match(profiler.state(1), { code: 'not_found' }, 'a closed profiler keeps nothing')
+  fits(t, profiler.state(1), { code: 'not_found' }, 'a closed profiler keeps nothing')
 })
 
 t.test('thread profile: a busy function → named in the table, and the file unchanged', async t => {

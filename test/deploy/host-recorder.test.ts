@@ -8,6 +8,7 @@ import { silentLog } from '../../runtime/log.ts'
 import { silentMetrics } from '../../runtime/metrics/metrics.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { readRecording } from '../../simulation/recording/recording-file.ts'
+import { fits } from '../patterns.ts'
 
 const bytesMax = limits.recordingBytesMin
 
@@ -66,19 +67,19 @@ function recorderRig() {
 
 t.test('host recorder: the time is over → the steps of all threads in one file, kept for ten minutes', async t => {
   const { recorder, orders, memories, later, file } = recorderRig()
-  t.match(await recorder.begin({ seconds: 5, actors: [], bytesMax }), {
+  fits(t, await recorder.begin({ seconds: 5, actors: [], bytesMax }), {
     state: 'running',
     actors: ['system.gossip-agent', 'data-0.coordinator']
   })
-  t.match(await recorder.begin({ seconds: 5, actors: [], bytesMax }), { code: 'already_running' })
+  fits(t, await recorder.begin({ seconds: 5, actors: [], bytesMax }), { code: 'already_running' })
   const steps = Buffer.from(Uint8Array.from({ length: limits.profilePieceBytes + 7 }, (_, at) => at * 7))
   t.equal(memoryOf(memories.get('data-0')!).append(steps, steps.length), true)
   await later(5)
-  t.match(recorder.state(), { state: 'done', ended: 'the time was over', left_ms: 0 })
+  fits(t, recorder.state(), { state: 'done', ended: 'the time was over', left_ms: 0 })
   t.strictSame(orders.slice(-2), ['system end', 'data-0 end'])
   t.equal(memoryOf(memories.get('data-0')!).append(steps, steps.length), false)
   const { info, threads } = readRecording(file())
-  t.match(info, { host: 'a', release: '1.2.3', seconds: 5 })
+  fits(t, info, { host: 'a', release: '1.2.3', seconds: 5 })
   t.strictSame(
     threads.map(({ name, reader }) => [name, reader.remaining]),
     [
@@ -87,22 +88,22 @@ t.test('host recorder: the time is over → the steps of all threads in one file
     ]
   )
   await later(limits.recordingKeptMs / 1_000)
-  t.match(recorder.state(), { code: 'not_found' })
+  fits(t, recorder.state(), { code: 'not_found' })
 })
 
 t.test(
   'host recorder: only some actors → other threads are left alone; an unknown one → refused, and nothing restarts',
   async t => {
     const { recorder, orders } = recorderRig()
-    t.match(await recorder.begin({ seconds: 5, actors: ['nobody'], bytesMax }), { code: 'not_found', detail: /no actor nobody/ })
+    fits(t, await recorder.begin({ seconds: 5, actors: ['nobody'], bytesMax }), { code: 'not_found', detail: /no actor nobody/ })
     t.notOk(orders.some(order => order.endsWith('begin')))
-    t.match(await recorder.begin({ seconds: 5, actors: ['data-0.coordinator'], bytesMax }), { actors: ['data-0.coordinator'] })
+    fits(t, await recorder.begin({ seconds: 5, actors: ['data-0.coordinator'], bytesMax }), { actors: ['data-0.coordinator'] })
     t.strictSame(
       orders.filter(order => order.startsWith('system')),
       ['system find']
     )
-    t.match(await recorder.end(true), { state: 'done', ended: 'an operator ended it' })
-    t.match(recorder.state(), { code: 'not_found' })
+    fits(t, await recorder.end(true), { state: 'done', ended: 'an operator ended it' })
+    fits(t, recorder.state(), { code: 'not_found' })
   }
 )
 
@@ -115,25 +116,25 @@ t.test('host recorder: the memory is full, a thread is behind, dead or replaced 
   t.equal(other!.append(bytes, 20), false, 'the limit is for all threads together')
   t.equal(one!.append(bytes, 1), false)
   await full.later(2)
-  t.match(full.recorder.state(), { state: 'done', ended: /limit of its size/ })
+  fits(t, full.recorder.state(), { state: 'done', ended: /limit of its size/ })
 
   const late = recorderRig()
   late.answer(() => new Promise(resolve => void late.clock.after(700, () => resolve({ recorded: [], refused: [] }))))
   await late.recorder.begin({ seconds: 60, actors: [], bytesMax })
   await late.later(10)
-  t.match(late.recorder.state(), { state: 'done', ended: /did not keep up/ })
+  fits(t, late.recorder.state(), { state: 'done', ended: /did not keep up/ })
 
   const replaced = recorderRig()
   replaced.answer(async () => undefined)
   await replaced.recorder.begin({ seconds: 60, actors: [], bytesMax })
   await replaced.later(2)
-  t.match(replaced.recorder.state(), { state: 'done', ended: /was replaced/ })
+  fits(t, replaced.recorder.state(), { state: 'done', ended: /was replaced/ })
 
   const dead = recorderRig()
   dead.answer(() => Promise.reject(new Error('the thread data-0 has ended')))
   await dead.recorder.begin({ seconds: 60, actors: [], bytesMax })
   await dead.later(2)
-  t.match(dead.recorder.state(), { state: 'done', ended: /data-0 has ended/ })
+  fits(t, dead.recorder.state(), { state: 'done', ended: /data-0 has ended/ })
 })
 
 t.test('host recorder: threads are slow to end → no new recording and no empty file meanwhile, and `end` waits', async t => {
@@ -142,10 +143,10 @@ t.test('host recorder: threads are slow to end → no new recording and no empty
   if (isFault(first)) throw new Error(first.detail)
   const release = delayEnd()
   await later(1)
-  t.match(await recorder.begin({ seconds: 1, actors: [], bytesMax }), { code: 'already_running' })
-  t.match(recorder.piece(first.id, 0), { code: 'unavailable' })
+  fits(t, await recorder.begin({ seconds: 1, actors: [], bytesMax }), { code: 'already_running' })
+  fits(t, recorder.piece(first.id, 0), { code: 'unavailable' })
   const ended = recorder.end(false)
   release()
-  t.match(await ended, { id: first.id, state: 'done', ended: 'the time was over' })
-  t.match(await recorder.begin({ seconds: 1, actors: [], bytesMax }), { state: 'running' })
+  fits(t, await ended, { id: first.id, state: 'done', ended: 'the time was over' })
+  fits(t, await recorder.begin({ seconds: 1, actors: [], bytesMax }), { state: 'running' })
 })

@@ -9,6 +9,7 @@ import type { ScaleOrder } from '../../actors/moves/autoscaler-protocol.ts'
 import { scaled } from '../../deploy/scale/actuator.ts'
 import { kubernetesActuator, kubernetesOptions } from '../../deploy/scale/kubernetes-actuator.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
+import { fits } from '../patterns.ts'
 
 const token = 'eyJhbGciOiJSUzI1NiJ9.pod'
 const path = '/apis/apps/v1/namespaces/shop/statefulsets/carillon/scale'
@@ -166,7 +167,7 @@ t.test('kubernetes: gaps, pods that start, hosts with other names → only the p
     api.scale.spec.replicas = replicas
     const names = members.split(' ').map(named)
     const why = await scaled(actuator, order(names.length + (left === '' ? 1 : 0), names, named(left)))
-    t.match([api.scale.spec.replicas, why ?? 'done'], [then, refusal ?? /^done$/], `${members}, left: ${left}`)
+    fits(t, [api.scale.spec.replicas, why ?? 'done'], [then, refusal ?? /^done$/], `${members}, left: ${left}`)
   }
 })
 

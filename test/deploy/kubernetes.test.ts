@@ -8,6 +8,7 @@ import { parse, parseAllDocuments } from 'yaml'
 import { readConfigurationFile } from '../../deploy/configuration/configuration-file.ts'
 import { kubernetesOptions } from '../../deploy/scale/kubernetes-actuator.ts'
 import { httpRig } from '../api/http-rig.ts'
+import { fits } from '../patterns.ts'
 import { ajv, checkCommand, checked, folder, read, settingsOf, type Tree } from './deployment-files.ts'
 import { kubernetesSchemas, kustomizationSchema } from './schemas/kubernetes-schema.ts'
 import { tool, unless } from './tool.ts'
@@ -43,7 +44,7 @@ t.test('Kubernetes manifests → valid, and their names, ports, probes and setti
   ]
   for (const selector of selectors) t.same(selector, labels)
   const headless = ofKind('Service', set['spec'].serviceName)
-  t.match(headless['spec'], { clusterIP: 'None', publishNotReadyAddresses: true })
+  fits(t, headless['spec'], { clusterIP: 'None', publishNotReadyAddresses: true })
 
   const [host] = pod()['containers'] as [Tree]
   const variables: Record<string, string> = { CARILLON_NAME: 'carillon-1', POD_NAMESPACE: 'carillon' }

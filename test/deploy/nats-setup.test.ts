@@ -10,6 +10,7 @@ import { type InstallWay, readyNatsServer, installRelease, releaseFor } from '..
 import { until } from '../cluster/cluster-rig.ts'
 
 import t, { type Test } from 'tap'
+import { fits, rejectsWith } from '../patterns.ts'
 
 /** Creates a program that reports this version of nats-server. */
 function fakeServer(path: string, version: string): string {
@@ -74,7 +75,7 @@ t.test('nats-server setup: none found → installed by the first method that giv
 t.test('nats-server setup: no method works → an error with what was tried and what to do', async t => {
   const { ready } = machine(t)
   const failing: InstallWay = { name: 'apt-get', install: () => Promise.reject(new Error('no network')) }
-  await t.rejects(ready([failing]), {
+  await rejectsWith(t, ready([failing]), {
     message: /^apt-get failed: no network\nnats-server could not be installed\. Install version/
   })
 })
@@ -82,7 +83,7 @@ t.test('nats-server setup: no method works → an error with what was tried and 
 t.test('nats-server setup: CARILLON_NATS_SERVER names a missing program → refused, and nothing is installed', async t => {
   const { top, messages, ready } = machine(t)
   fakeServer(join(top, 'bin/nats-server'), '2.10.0')
-  await t.rejects(ready([unwanted], join(top, 'none')), {
+  await rejectsWith(t, ready([unwanted], join(top, 'none')), {
     message: /^CARILLON_NATS_SERVER cannot be used: .*none does not run as nats-server.* Correct it or unset it\.$/s
   })
   t.strictSame(messages, [])
@@ -90,11 +91,11 @@ t.test('nats-server setup: CARILLON_NATS_SERVER names a missing program → refu
 
 t.test('findNatsServer: none found, or too old → an error with the command that installs it', async t => {
   const top = t.testdir()
-  await t.rejects(findNatsServer('', top, []), {
+  await rejectsWith(t, findNatsServer('', top, []), {
     message: /^nats-server was not found on this machine: run "npx carillon setup" to install it, or set CARILLON_NATS_SERVER/
   })
   fakeServer(join(top, 'nats-server'), '2.1.0')
-  await t.rejects(findNatsServer('', top, []), {
+  await rejectsWith(t, findNatsServer('', top, []), {
     message: /is nats-server v2\.1\.0; 2\.9 or later is needed: run "npx carillon setup"/
   })
 })
@@ -125,21 +126,21 @@ t.test('nats-server release: the pinned checksum → installed; another checksum
   const install = (each: typeof release) => installRelease(each, folder, programRunner())
   const program = join(folder, 'nats-server')
 
-  await t.rejects(install({ ...release, sha256: '0'.repeat(64) }), {
+  await rejectsWith(t, install({ ...release, sha256: '0'.repeat(64) }), {
     message: /its SHA-256 is [0-9a-f]{64}, not 0{64}: it was not installed/
   })
   t.notOk(existsSync(program))
-  await t.rejects(install({ ...release, url: `${base}/other` }), { message: /answered 404/ })
+  await rejectsWith(t, install({ ...release, url: `${base}/other` }), { message: /answered 404/ })
   await install(release)
   t.match(execFileSync(program, { encoding: 'utf8' }), 'here')
 })
 
 t.test('nats-server release: Linux on x64 and arm64 → pinned with its checksum; Windows → none', async t => {
-  t.match(releaseFor('linux', 'x64'), {
+  fits(t, releaseFor('linux', 'x64'), {
     url: /^https:\/\/github\.com\/nats-io\/nats-server\/releases\/download\/v[\d.]+\/.*linux-amd64\.tar\.gz$/,
     sha256: /^[0-9a-f]{64}$/
   })
-  t.match(releaseFor('linux', 'arm64'), { url: /linux-arm64/, sha256: /^[0-9a-f]{64}$/ })
+  fits(t, releaseFor('linux', 'arm64'), { url: /linux-arm64/, sha256: /^[0-9a-f]{64}$/ })
   t.equal(releaseFor('win32', 'x64'), undefined)
 })
 
@@ -150,5 +151,5 @@ t.test('installation: interrupted → the processes that it started end, too', a
   await until('the start of the process', () => existsSync(marker) && readFileSync(marker, 'utf8') !== '')
   controller.abort()
   // The output closes once the last process that holds it is gone.
-  t.match(await ended, { output: /ended by SIGTERM/ })
+  fits(t, await ended, { output: /ended by SIGTERM/ })
 })

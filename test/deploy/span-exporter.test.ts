@@ -8,6 +8,7 @@ import type { FinishedSpan } from '../../runtime/tracing/finished-span.ts'
 import type { Log, LogFields } from '../../runtime/log.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
+import { fits } from '../patterns.ts'
 import { TraceReceiver } from './trace-receiver.ts'
 
 const span = (number: number): FinishedSpan => ({
@@ -79,10 +80,10 @@ t.test('trace receiver: a batch → OTLP as JSON at /v1/traces, with the configu
   t.equal(receiver.shown, `${collector.url}/base/v1/traces`)
   const failed = { ...span(2), parentId: span(1).span.spanId, trouble: 'no answer', tracestate: 'vendor=1' }
   await receiver.post(otlpBody([span(1), failed], { 'service.instance.id': 'a' }, 1_767_225_600_000))
-  t.match(collector.requests, [
+  fits(t, collector.requests, [
     { path: '/base/v1/traces', headers: { authorization: 'Basic abc', 'x-team': 'core', 'content-type': 'application/json' } }
   ])
-  t.match(collector.spans, [
+  fits(t, collector.spans, [
     {
       host: 'a',
       name: 'get users',

@@ -6,6 +6,7 @@ import { testStore } from '../../deploy/testing/test-store.ts'
 import { openStore } from '../../index.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
+import { fits, throwsWith } from '../patterns.ts'
 
 const group = 'mail'
 
@@ -24,11 +25,11 @@ t.test('group: a handler throws, and another confirms and breaks → only the ch
     for await (const { key } of first) if (key === 'y') throw new Error('no mail server')
   })
   const second = bucket.changes({ group })
-  t.match(await second.next(), { value: { key: 'y', repeated: true } })
+  fits(t, await second.next(), { value: { key: 'y', repeated: true } })
   second.confirm()
   await second.return()
   t.equal(await nextKey(store, () => t.fail('gap')), 'z')
-  t.throws(() => store.bucket('_groups'), { code: 'bad_request' })
+  throwsWith(t, () => store.bucket('_groups'), { code: 'bad_request' })
   t.notMatch(JSON.stringify(await store.admin('buckets')), '_groups')
 })
 
@@ -56,7 +57,7 @@ t.test('group: the store is opened again → it continues; restored into a new s
 
   t.equal(await run(new TestTerminal(), 'restore', cuts, '--data', copy), 0)
   const restored = await open(copy)
-  t.match([await nextKey(restored, () => gaps++), gaps], [/handled|later/, 1])
+  fits(t, [await nextKey(restored, () => gaps++), gaps], [/handled|later/, 1])
   await restored.close()
 })
 
@@ -66,13 +67,13 @@ t.test('group: the time of a test store advances during a call → the change is
   const bucket = store.bucket('b')
   await bucket.set('x', 1)
   const [slow, other] = [bucket.changes({ group, start: 'first' }), bucket.changes({ group })]
-  t.match(await slow.next(), { value: { key: 'x', attempt: 1 } })
+  fits(t, await slow.next(), { value: { key: 'x', attempt: 1 } })
   let isPassedOn = false
   const passedOn = other.next().finally(() => (isPassedOn = true))
   await store.advance(4 * 60_000)
   t.equal(isPassedOn, false)
   await store.advance(60_000)
-  t.match(await passedOn, { value: { key: 'x', attempt: 2, repeated: true } })
+  fits(t, await passedOn, { value: { key: 'x', attempt: 2, repeated: true } })
 })
 
 t.test('group: a feed is ended during a call, which finishes after a newer value → that value comes again', async t => {
@@ -86,16 +87,16 @@ t.test('group: a feed is ended during a call, which finishes after a newer value
   await bucket.set('x', 2)
   await store.advance(2_000)
   await ended.return()
-  t.match(await other.next(), { value: { value: 2 } })
-  t.match(await ended.next(), { done: true })
-  t.match(await other.next(), { value: { value: 2, repeated: true } })
+  fits(t, await other.next(), { value: { value: 2 } })
+  fits(t, await ended.next(), { done: true })
+  fits(t, await other.next(), { value: { value: 2, repeated: true } })
 })
 
 t.test('group: options that are not valid, or need a group → bad_request', async t => {
   const store = await testStore()
   t.teardown(() => store.close())
   const wrong = [{ group, start: 'last' }, { group, handlerTimeoutMs: 0 }, { start: 'first' }, { handlerTimeoutMs: 1_000 }]
-  for (const options of wrong) t.throws(() => store.bucket('b').changes(options as never), { code: 'bad_request' })
+  for (const options of wrong) throwsWith(t, () => store.bucket('b').changes(options as never), { code: 'bad_request' })
 })
 
 t.test('group: a feed is ended during a call, which then throws → the latest value comes again', async t => {
@@ -110,7 +111,7 @@ t.test('group: a feed is ended during a call, which then throws → the latest v
   while ((await other.next()).value?.value !== 2);
   const again = other.next()
   await late.return()
-  t.match(await again, { value: { key: 'x', value: 2, repeated: true } })
+  fits(t, await again, { value: { key: 'x', value: 2, repeated: true } })
 })
 
 t.test('group: a reset to now during a call, which then fails → that change does not come again', async t => {

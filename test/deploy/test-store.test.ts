@@ -6,6 +6,7 @@ import { promisify } from 'node:util'
 import t, { type Test } from 'tap'
 import { testStore, type TestStoreOptions } from '../../deploy/testing/test-store.ts'
 import { BadRequest, KeyExists, Store, TooLarge, Unavailable } from '../../index.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 
 const dayMs = 86_400_000
 
@@ -40,10 +41,10 @@ t.test('test store: buckets of other types, set by an admin request → behave a
   t.equal((await votes.get('k'))?.value, 3)
   await Promise.all([1, 2, 3].map(by => store.bucket('counter').apply('k', { increment: by })))
   t.equal((await store.bucket('counter').get('k'))?.value, 6)
-  t.match(await store.admin('cluster'), { hosts: [{ name: 'test' }] })
+  fits(t, await store.admin('cluster'), { hosts: [{ name: 'test' }] })
   t.match(await store.admin('metrics'), /carillon_actors /)
-  await t.rejects(store.admin('history'), { code: 'bad_request', message: /a test store has no process/ })
-  await t.rejects(store.admin('no-such-request'), { code: 'not_found' })
+  await rejectsWith(t, store.admin('history'), { code: 'bad_request', message: /a test store has no process/ })
+  await rejectsWith(t, store.admin('no-such-request'), { code: 'not_found' })
 })
 
 t.test('test store: a month passes, with requests in flight → values expire for reads, listings and feeds', async t => {
@@ -54,7 +55,7 @@ t.test('test store: a month passes, with requests in flight → values expire fo
   await feed.ready()
   await bucket.put('day', 1, { ttl: 86_400 })
   await bucket.put('year', 1, { ttl: 365 * 86_400 })
-  t.match([await feed.next(), await feed.next()], [{ value: { key: 'day' } }, { value: { key: 'year' } }])
+  fits(t, [await feed.next(), await feed.next()], [{ value: { key: 'day' } }, { value: { key: 'year' } }])
   const expiry = feed.next()
   await store.advance(dayMs - 3_600_000)
   t.same(await all(bucket.keys()), ['day', 'year'])
@@ -67,8 +68,8 @@ t.test('test store: a month passes, with requests in flight → values expire fo
   t.ok(store.wallMs() >= beforeMs + 30 * dayMs)
   t.equal(await bucket.get('day'), undefined)
   t.same(await all(bucket.keys()), ['year'])
-  t.match(await store.admin('keys', { bucket: 'b', values: true }), { pairs: [{ key: 'year' }] })
-  t.match(await expiry, { value: { op: 'expire', key: 'day' } })
+  fits(t, await store.admin('keys', { bucket: 'b', values: true }), { pairs: [{ key: 'year' }] })
+  fits(t, await expiry, { value: { op: 'expire', key: 'day' } })
   t.same(gaps, [])
 })
 
@@ -85,7 +86,7 @@ t.test('test store: a watch → gets the writes of its bucket, and ends with the
   await store.bucket('b').delete(Uint8Array.of(255))
   await store.advance(5_000)
   await store.close()
-  t.match(await events, [{ op: 'put', key: Uint8Array.of(255), contentType: 'application/json' }, { op: 'delete' }])
+  fits(t, await events, [{ op: 'put', key: Uint8Array.of(255), contentType: 'application/json' }, { op: 'delete' }])
   t.equal((await events).length, 2)
   t.same(gaps, [])
   await t.rejects(store.bucket('b').get('k'), Unavailable)
@@ -95,7 +96,7 @@ t.test('test store: a watch → gets the writes of its bucket, and ends with the
 t.test('test store: a lock over a month → stays held, and a wait for it times out', async t => {
   const store = await storeFor(t)
   const held = await store.lock('leader', { ttl: 60 })
-  const refused = t.rejects(store.lock('leader', { waitMs: 600_000 }), { code: 'timeout' })
+  const refused = rejectsWith(t, store.lock('leader', { waitMs: 600_000 }), { code: 'timeout' })
   await store.advance(30 * dayMs)
   await refused
   t.notOk(held.signal.aborted)

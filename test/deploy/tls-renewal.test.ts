@@ -9,6 +9,7 @@ import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { until } from '../runtime/until.ts'
+import { fits } from '../patterns.ts'
 import { issue, shortenAuthority, TlsFiles } from './certificate-files.ts'
 
 const dayMs = 86_400_000
@@ -129,7 +130,7 @@ t.test(
       change()
       await rig.readings(6)
       t.equal(rig.warnings.length, before + 1, `${name}: one warning`)
-      t.match(rig.warnings.at(-1), reason, name)
+      fits(t, rig.warnings.at(-1), reason, name)
       files.replaceAll(first)
       await rig.readings(3)
     }
@@ -241,7 +242,7 @@ t.test('TLS renewal: the authority expires before the certificate → the warnin
   const files = new TlsFiles(t, { ...issued, ca: shortenAuthority(issued.authority, 10) })
   const rig = await rigFor(t, files.settings)
   await rig.readings(1)
-  t.match(rig.warnings, [/authority expires soon.*"days":9,"file":".*ca\.pem"/])
+  fits(t, rig.warnings, [/authority expires soon.*"days":9,"file":".*ca\.pem"/])
 })
 
 t.test('TLS renewal: a thread does not accept the new certificate → one warning, and retries until it does', async t => {

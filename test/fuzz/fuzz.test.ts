@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { fault } from '../../model/fault.ts'
+import { fits } from '../patterns.ts'
 import { Draw } from './draw.ts'
 import { fuzzed, type FuzzedParser, inputOf } from './fuzzed-parser.ts'
 import { type Finding, fuzz, tryCase } from './fuzzer.ts'
@@ -71,7 +72,7 @@ t.test(
       const findings: Finding[] = []
       await fuzz({ parsers: [broken(call)], seed, inputsEach: 20, onFinding: finding => findings.push(finding) })
       const [found] = findings
-      t.match(found, { kind, input: 'fox', parser: 'broken' })
+      fits(t, found, { kind, input: 'fox', parser: 'broken' })
       t.same((await tryCase(broken(call), found!.number))?.kind, kind)
       t.equal(inputOf(broken(call), found!.number), inputOf(broken(call), found!.number))
     }

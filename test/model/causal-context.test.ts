@@ -18,6 +18,7 @@ import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { vnodeIdOf } from '../../model/versions/version-vector.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 
 const vnode = fc.oneof(
   { weight: 4, arbitrary: fc.integer({ min: 1, max: 4 }) },
@@ -165,14 +166,14 @@ t.test('token: arbitrary text → a fault, never a context or an exception', asy
 })
 
 t.test('token: empty, too long, or too many entries → bad_request with the limit', async t => {
-  t.match(decodeContext(''), { code: 'bad_request', detail: /context is empty/ })
-  t.match(decodeContext('A'.repeat(1_000_000)), { code: 'bad_request', detail: /1000000 characters, over the limit of/ })
+  fits(t, decodeContext(''), { code: 'bad_request', detail: /context is empty/ })
+  fits(t, decodeContext('A'.repeat(1_000_000)), { code: 'bad_request', detail: /1000000 characters, over the limit of/ })
   let many = emptyContext
   for (let count = 1; count <= limits.contextEntriesMax; count++)
     many = withDot(many, vnodeIdOf(4_000_000_000, 1_000_000 - count), 2 ** 53 - count)
   t.notOk(isFault(decodeContext(encodeContext(many))), 'as many entries as allowed')
   many = withDot(many, 5, 5)
-  t.match(decodeContext(encodeContext(many)), {
+  fits(t, decodeContext(encodeContext(many)), {
     code: 'bad_request',
     limit: limits.contextEntriesMax,
     size: limits.contextEntriesMax + 1

@@ -4,6 +4,7 @@ import fc from '../properties.ts'
 import { decodePosition, encodePosition, fingerprintOf, withFingerprint } from '../../model/feed-position.ts'
 import { isFault } from '../../model/fault.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
+import { fits } from '../patterns.ts'
 
 const place = 'abc users'
 const position = { marks: [5 * 2 ** 20 + 1, 17, 20, 7 * 2 ** 20, 0, 3], snapshot: undefined }
@@ -33,9 +34,9 @@ t.test('feed position: any marks and snapshot → the token gives them back', as
 
 t.test('feed position: of another bucket, truncated, altered or no token → bad_request with the reason', async t => {
   const token = encodePosition(position, place)
-  t.match(decodePosition(token, 'abc orders'), { code: 'bad_request', detail: /another bucket or cluster/ })
+  fits(t, decodePosition(token, 'abc orders'), { code: 'bad_request', detail: /another bucket or cluster/ })
   for (const wrong of ['', 'x', '!', token.slice(0, -1), `${token}A`, 'A'.repeat(70_000)])
-    t.match(decodePosition(wrong, place), { code: 'bad_request' }, wrong.slice(0, 20))
+    fits(t, decodePosition(wrong, place), { code: 'bad_request' }, wrong.slice(0, 20))
   for (let at = 0; at < token.length; at++) {
     const altered = token.slice(0, at) + (token[at] === 'A' ? 'B' : 'A') + token.slice(at + 1)
     t.ok(isFault(decodePosition(altered, place)), `character ${at}`)

@@ -16,6 +16,7 @@ import {
   schedule
 } from '../../model/repair/lease.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 
 const terms: LeaseTerms = { leaseMs: 5_000, crashesMax: 2, backoff: { baseMs: 1_000, maxMs: 8_000 }, runningMax: 2 }
 
@@ -76,7 +77,7 @@ t.test('lease: lost several times in a row → longer and longer delays up to ma
   t.equal(item.dueMs, 8_010, 'hasten never postpones')
   lose(item, 9_000, 0.5, terms)
   schedule(item, 9_500)
-  t.match(item, { dueMs: 9_500, misses: 0 }, 'schedule forgets the losses')
+  fits(t, item, { dueMs: 9_500, misses: 0 }, 'schedule forgets the losses')
 })
 
 t.test('lease: requested while it runs → starts over when it ends; revoked → due again without a loss', async t => {
@@ -87,7 +88,7 @@ t.test('lease: requested while it runs → starts over when it ends; revoked →
   t.equal(item.dueMs, 10)
   grant(item, 2, 10, terms)
   revoke(item, 20)
-  t.match(item, { dueMs: 20, misses: 0, untilMs: undefined })
+  fits(t, item, { dueMs: 20, misses: 0, untilMs: undefined })
 })
 
 t.test('lease: several items are due → those with a longer yield time wait, but not for ever', async t => {

@@ -2,6 +2,7 @@ import t from 'tap'
 import { compareMembers, type Member, ringMembers, withState } from '../../model/membership/membership.ts'
 import { membershipEpoch } from '../../model/moves/ring-change.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 import { anyMember, newHost } from './members.ts'
 
 const some = newHost('a', 1, { heartbeat: 5 })
@@ -39,12 +40,12 @@ t.test('I16 merge: a suspicion → outlasts any heartbeat of its incarnation; a 
   const refuted = { ...some, incarnation: 2, heartbeat: 0 }
   t.equal(mergeMember(suspected, refuted), refuted)
   t.equal(mergeMember(refuted, withState(some, 'down')), refuted)
-  t.match(mergeMember(some, { ...some, heartbeat: 6 }), { heartbeat: 6 })
+  fits(t, mergeMember(some, { ...some, heartbeat: 6 }), { heartbeat: 6 })
 })
 
 t.test('withState: suspect or down → the standing is kept; joining, up or leaving → the standing follows', async t => {
-  t.match(withState(some, 'down'), { state: 'down', standing: 'up' })
-  t.match(withState(withState(some, 'leaving'), 'suspect'), { state: 'suspect', standing: 'leaving' })
+  fits(t, withState(some, 'down'), { state: 'down', standing: 'up' })
+  fits(t, withState(withState(some, 'leaving'), 'suspect'), { state: 'suspect', standing: 'leaving' })
   t.equal(withState(some, 'up'), some)
 })
 

@@ -12,6 +12,7 @@ import { hash32, hash53 } from '../../model/hash.ts'
 import { isFault } from '../../model/fault.ts'
 import { vnodeIdOf } from '../../model/versions/version-vector.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 
 const nowMs = 1_000_000
 
@@ -488,6 +489,6 @@ t.test('an invalid operation → a fault that says what is expected', async t =>
 
 t.test('numbers: a put → refused if an integer would lose digits; texts and fractions pass', async t => {
   const put = (text: string) => assignmentOf(Buffer.from(text), 'map')
-  t.match(put('{"id": 1234567890123456789}'), { code: 'bad_request' })
+  fits(t, put('{"id": 1234567890123456789}'), { code: 'bad_request' })
   t.notOk(isFault(put('{"a\\"1234567890123456789": "1234567890123456789", "pi": 3.14159265358979323846, "n": 9007199254740992}')))
 })

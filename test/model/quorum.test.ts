@@ -2,6 +2,7 @@ import t from 'tap'
 import { isFault } from '../../model/fault.ts'
 import { consistencyLevels, Quorum, resolveQuorum, strength, type Verdict } from '../../model/quorum.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 
 t.test('quorum: N=3 W=2, two failures → unmet before the deadline', async t => {
   const quorum = new Quorum({ n: 3, needed: 2, primariesNeeded: 0, durableNeeded: 0, asked: 3 })
@@ -140,9 +141,9 @@ t.test(
         [4, 3],
         [5, 3]
       ] as const)
-        t.match(resolveQuorum({ level }, n, 'write'), { needed })
+        fits(t, resolveQuorum({ level }, n, 'write'), { needed })
     }
-    t.match(resolveQuorum({ level: 'all', replicas: 1 }, 3, 'read'), { needed: 1 })
+    fits(t, resolveQuorum({ level: 'all', replicas: 1 }, 3, 'read'), { needed: 1 })
     t.same(
       resolveQuorum({ replicas: 1, primaries: 2, durable: 3 }, 3, 'write'),
       { needed: 3, primaries: 2, durable: 3 },
@@ -152,16 +153,16 @@ t.test(
 )
 
 t.test('resolveQuorum: not a whole number from 1 to n → bad_request with the parameter, its value and n', async t => {
-  t.match(resolveQuorum({ replicas: 4 }, 3, 'read'), {
+  fits(t, resolveQuorum({ replicas: 4 }, 3, 'read'), {
     code: 'bad_request',
     detail: 'r is 4: use a whole number from 1 to n = 3'
   })
-  t.match(resolveQuorum({ replicas: 4 }, 3, 'write'), { code: 'bad_request', detail: /^w is 4/ })
-  t.match(resolveQuorum({ primaries: 9 }, 3, 'read'), { detail: /^pr is 9/ })
-  t.match(resolveQuorum({ primaries: -1 }, 3, 'write'), { detail: /^pw is -1/ })
-  t.match(resolveQuorum({ durable: 1.5 }, 3, 'write'), { detail: /^dw is 1.5/ })
-  t.match(resolveQuorum({ durable: 1 }, 3, 'read'), { code: 'bad_request', detail: /dw/ })
-  t.match(resolveQuorum({ level: 'most' as 'one' }, 3, 'read'), {
+  fits(t, resolveQuorum({ replicas: 4 }, 3, 'write'), { code: 'bad_request', detail: /^w is 4/ })
+  fits(t, resolveQuorum({ primaries: 9 }, 3, 'read'), { detail: /^pr is 9/ })
+  fits(t, resolveQuorum({ primaries: -1 }, 3, 'write'), { detail: /^pw is -1/ })
+  fits(t, resolveQuorum({ durable: 1.5 }, 3, 'write'), { detail: /^dw is 1.5/ })
+  fits(t, resolveQuorum({ durable: 1 }, 3, 'read'), { code: 'bad_request', detail: /dw/ })
+  fits(t, resolveQuorum({ level: 'most' as 'one' }, 3, 'read'), {
     detail: `consistency is "most": expected one of ${consistencyLevels.join(', ')}`
   })
   fc.assert(

@@ -20,6 +20,7 @@ import {
   ticketOf
 } from '../../model/moves/ring-change.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 import { newHost } from './members.ts'
 
 const host = (uid: number, more: Partial<Member> = {}): Member => newHost(`h${uid}`, uid, more)
@@ -122,7 +123,7 @@ t.test(
     const again = joining(9, 8, { name: 'h3', incarnation: silent.incarnation + 1 })
     t.equal(movingNow([host(1), silent, again], undefined, true)?.subject.uid, 9)
     const promised = promiseOf(moving, members, true)
-    t.match(promised, { subject: 3, announced: [[3, silent.incarnation]] })
+    fits(t, promised, { subject: 3, announced: [[3, silent.incarnation]] })
     const earlier = joining(5, 1)
     t.equal(movingNow([...members, earlier], undefined, true)?.subject.uid, 5)
     t.equal(movingNow([...members, earlier], promised, true)?.subject.uid, 3, 'promised before')

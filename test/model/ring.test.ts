@@ -3,6 +3,7 @@ import { withState, type Member } from '../../model/membership/membership.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
 import { fallbacksOf, ringOf, type Ring } from '../../model/ring/ring.ts'
 import fc from '../properties.ts'
+import { throwsWith } from '../patterns.ts'
 import { newHost } from './members.ts'
 import {
   type Dice,
@@ -251,7 +252,7 @@ t.test('fallbacksOf: 12 hosts → all that are not owners, once, and each host c
 })
 
 t.test('ring: invalid partitions, replicas or weight → RangeError that names the value', async t => {
-  t.throws(() => ringOf([member('a')], { partitions: 0, replicas }), { message: /partitions is 0/ })
-  t.throws(() => ringOf([member('a')], { partitions: 8, replicas: 1.5 }), { message: /replicas is 1.5/ })
-  t.throws(() => ringOf([member('a', { weight: 0 })], { partitions: 8, replicas }), { message: /host a has weight 0/ })
+  throwsWith(t, () => ringOf([member('a')], { partitions: 0, replicas }), { message: /partitions is 0/ })
+  throwsWith(t, () => ringOf([member('a')], { partitions: 8, replicas: 1.5 }), { message: /replicas is 1.5/ })
+  throwsWith(t, () => ringOf([member('a', { weight: 0 })], { partitions: 8, replicas }), { message: /host a has weight 0/ })
 })

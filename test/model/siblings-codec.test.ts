@@ -5,6 +5,7 @@ import { emptySiblings, relation, type Sibling, type Siblings } from '../../mode
 import { decodeSiblings, digestOf, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { vnodeIdOf } from '../../model/versions/version-vector.ts'
 import fc from '../properties.ts'
+import { throwsWith } from '../patterns.ts'
 
 const vnode = fc.oneof(
   { weight: 3, arbitrary: fc.integer({ min: 0, max: 3 }) },
@@ -108,7 +109,7 @@ t.test('siblings: truncated, or with an extra byte → MalformedBytes with the o
     }),
     { numRuns: 2000 }
   )
-  t.throws(() => decodeSiblings(new Uint8Array([9, 0])), {
+  throwsWith(t, () => decodeSiblings(new Uint8Array([9, 0])), {
     name: 'MalformedBytes',
     message: 'siblings have format 9, but this host supports 1 at byte 0',
     offset: 0
@@ -136,7 +137,7 @@ t.test('siblings: damaged or arbitrary bytes → MalformedBytes, or siblings tha
 })
 
 t.test('siblings: an impossible count → refused before anything is allocated', async t => {
-  t.throws(() => decodeSiblings(new Uint8Array([1, 9, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f, 0])), {
+  throwsWith(t, () => decodeSiblings(new Uint8Array([1, 9, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f, 0])), {
     message: /entries are more than fit/
   })
 })

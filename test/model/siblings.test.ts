@@ -16,6 +16,7 @@ import {
   type Siblings
 } from '../../model/versions/siblings.ts'
 import fc from '../properties.ts'
+import { fits, throwsWith } from '../patterns.ts'
 
 const sibling = (vnode: number, counter: number, more: Partial<Sibling> = {}): Sibling => ({
   vnode,
@@ -104,7 +105,7 @@ t.test('I6 write: a dot that the replica or the client has already seen → DotR
   const local = write(emptySiblings, emptyContext, sibling(1, 5))
   t.throws(() => write(local, emptyContext, sibling(1, 5)), DotReused)
   t.throws(() => write(local, emptyContext, sibling(1, 4)), DotReused)
-  t.throws(() => write(local, withDot(emptyContext, 1, 6), sibling(1, 6)), {
+  throwsWith(t, () => write(local, withDot(emptyContext, 1, 6), sibling(1, 6)), {
     name: 'DotReused',
     message: /dot 1:6 was already used/
   })
@@ -150,8 +151,8 @@ t.test('live, isDeleted: an expired version → left out if a time is given', as
 t.test('newest: several versions → the latest by time, then vnode, then counter', async t => {
   const of = (...versions: Sibling[]): Siblings => ({ context: emptyContext, versions })
   t.equal(newest(emptySiblings), undefined)
-  t.match(newest(of(sibling(1, 1, { modifiedMs: 9 }), sibling(2, 1, { modifiedMs: 8 }))), { vnode: 1 })
-  t.match(newest(of(sibling(1, 1, { modifiedMs: 9 }), sibling(2, 1, { modifiedMs: 9 }), sibling(2, 2, { modifiedMs: 9 }))), {
+  fits(t, newest(of(sibling(1, 1, { modifiedMs: 9 }), sibling(2, 1, { modifiedMs: 8 }))), { vnode: 1 })
+  fits(t, newest(of(sibling(1, 1, { modifiedMs: 9 }), sibling(2, 1, { modifiedMs: 9 }), sibling(2, 2, { modifiedMs: 9 }))), {
     vnode: 2,
     counter: 2
   })

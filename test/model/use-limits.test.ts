@@ -1,6 +1,7 @@
 import t from 'tap'
 import { type Excess, UseLimits } from '../../model/load/use-limits.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 
 const request = (id: string, bytes = 10, deadlineMs = 1_000) => ({ id, bytes, deadlineMs })
 
@@ -9,12 +10,12 @@ t.test('use limits: 2 in flight → the third is refused until one is answered o
   const begin = (name: string, id: string, nowMs = 0) => use.begin(name, { requestsInFlight: 2 }, 1, request(id), nowMs)
   t.equal(begin('a', '1'), undefined)
   t.equal(begin('a', '2'), undefined)
-  t.match(begin('a', '3'), { kind: 'in_flight', limit: 2, retryAfterMs: 100 })
+  fits(t, begin('a', '3'), { kind: 'in_flight', limit: 2, retryAfterMs: 100 })
   t.equal(begin('b', '4'), undefined)
   use.end('1', 0)
   use.end('1', 0)
   t.equal(begin('a', '5'), undefined)
-  t.match(begin('a', '6', 999), { kind: 'in_flight' })
+  fits(t, begin('a', '6', 999), { kind: 'in_flight' })
   t.equal(begin('a', '7', 1_060), undefined, 'the others have passed their deadlines')
   t.ok(use.isHolding)
 })
@@ -26,7 +27,7 @@ t.test('use limits: 1,000 bytes a second → requests and answers count, and wha
   t.equal(begin('1', 600, 0), undefined)
   t.equal(begin('2', 100, 0), undefined)
   use.end('2', 2_300)
-  t.match(begin('3', 1, 0), { kind: 'bytes', limit: 1_000, retryAfterMs: 2_001 })
+  fits(t, begin('3', 1, 0), { kind: 'bytes', limit: 1_000, retryAfterMs: 2_001 })
   t.equal(begin('4', 1, 2_001), undefined)
 })
 

@@ -17,6 +17,7 @@ import {
   type TypedValue
 } from '../../model/versions/value-coding.ts'
 import fc from '../properties.ts'
+import { throwsWith } from '../patterns.ts'
 
 const version = (given: TypedValue, vnode = 1, counter = 1): Sibling => ({
   vnode,
@@ -145,7 +146,7 @@ t.test('a decompression bomb: 64 MB in 64 KB, any claimed length → refused bef
     const length = writeVarint(head, 0, claimed)
     const value = Buffer.concat([head.subarray(0, length), bomb])
     const before = process.memoryUsage().arrayBuffers
-    t.throws(() => plainVersion(version({ value, contentType: '\x01text/plain' }, 3, 9)), {
+    throwsWith(t, () => plainVersion(version({ value, contentType: '\x01text/plain' }, 3, 9)), {
       name: 'MalformedValue',
       message: why,
       vnode: 3,

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { build } from 'esbuild'
 import t, { type Test } from 'tap'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
+import { fits } from '../patterns.ts'
 import { type Outcome, read, root, writeTree } from './checkout.ts'
 
 const entryPoints = Object.keys((JSON.parse(read('package.json')) as { exports: object }).exports)
@@ -81,6 +82,6 @@ for (const start of [openStore, startHost]) start({ data: 'data' }).catch(error 
   for (const format of ['esm', 'cjs'] as const) {
     const outfile = join(folder, format === 'esm' ? 'out.mjs' : 'out.cjs')
     await build({ entryPoints: [join(folder, 'main.js')], outfile, format, bundle: true, platform: 'node', logLevel: 'error' })
-    t.match(await node(folder, outfile), { stdout: /^openStore .*--external:carillon.*\nstartHost .*--external:carillon/ })
+    fits(t, await node(folder, outfile), { stdout: /^openStore .*--external:carillon.*\nstartHost .*--external:carillon/ })
   }
 })

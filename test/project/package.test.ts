@@ -17,6 +17,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import type { positionInModule as positionInCheckout } from '../../ops/profile/bundle-positions.ts'
+import { fits, including } from '../patterns.ts'
 import { type Outcome, read, root, writeTree } from './checkout.ts'
 
 interface Packed {
@@ -99,8 +100,8 @@ async function checkApp(t: Test): Promise<void> {
     run(app, process.execPath, 'build/main.js'),
     run(app, 'npx', '--no-install', 'carillon', '--version')
   ])
-  t.match(ran, { status: 0, stdout: /^found dong one\.two function$/m }, ran.stderr)
-  t.match(version, { status: 0, stdout: /^\d+\.\d+\.\d+\n$/ })
+  fits(t, ran, { status: 0, stdout: /^found dong one\.two function$/m }, ran.stderr)
+  fits(t, version, { status: 0, stdout: /^\d+\.\d+\.\d+\n$/ })
 }
 
 copySource()
@@ -153,8 +154,8 @@ t.test('npm install of the tarball → the types compile, a host stores and read
     run(app, process.execPath, compiler, '--module', 'nodenext', '--outDir', 'build', ...options),
     run(app, process.execPath, compiler, '--module', 'esnext', '--moduleResolution', 'bundler', '--noEmit', ...options)
   ])
-  t.match(node, { status: 0, stdout: '' })
-  t.match(bundler, { status: 0, stdout: '' })
+  fits(t, node, { status: 0, stdout: '' })
+  fits(t, bundler, { status: 0, stdout: '' })
   await checkApp(t)
 })
 
@@ -180,7 +181,7 @@ t.test('the installed package → has the programs of its workers, and traces of
   const lines = readFileSync(join(build, bundle), 'utf8').split('\n')
   const line = lines.findIndex(each => each.includes(text))
   const found = positionInModule(pathToFileURL(join(build, bundle)).href, line, lines[line]!.indexOf(text))!
-  t.match(readFileSync(fileURLToPath(found.url), 'utf8').split('\n')[found.line], text)
+  fits(t, readFileSync(fileURLToPath(found.url), 'utf8').split('\n')[found.line], including(text))
 })
 
 const hasGit = spawnSync('git', ['--version']).status === 0
@@ -194,7 +195,7 @@ t.test(
     await run(source, 'git', 'init', '--quiet')
     await run(source, 'git', 'add', '--all')
     const author = ['-c', 'user.name=Test', '-c', 'user.email=test@localhost', '-c', 'commit.gpgSign=false']
-    t.match(await run(source, 'git', ...author, 'commit', '--quiet', '--message', 'All'), { status: 0 })
+    fits(t, await run(source, 'git', ...author, 'commit', '--quiet', '--message', 'All'), { status: 0 })
     if (!(await install(t, `git+${pathToFileURL(source).href}`))) return
     t.notOk(readdirSync(join(app, 'node_modules/carillon/build')).includes('test'))
     await checkApp(t)

@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, utimesSync, w
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { rejectsWith } from '../patterns.ts'
 import { loadScript, root, runScript, writeTree } from './checkout.ts'
 
 const { build, buildIsCurrent } = await loadScript<{ build(top: string): Promise<void>; buildIsCurrent(top: string): boolean }>(
@@ -59,7 +60,7 @@ t.test('build: a type error → reported with its place; nothing is written, and
   await build(top)
   writeFileSync(join(top, 'model/a.ts'), "export const a: number = 'one'\n")
   writeFileSync(join(top, 'model/c.ts'), 'export const c = 3\n')
-  await t.rejects(build(top), { message: /model\/a\.ts\(1,14\): error TS2322/ })
+  await rejectsWith(t, build(top), { message: /model\/a\.ts\(1,14\): error TS2322/ })
   t.notOk(existsSync(join(top, 'build/model/c.js')))
   t.notOk(buildIsCurrent(top))
 })
@@ -170,7 +171,8 @@ t.test('lock: its holder was killed → the next task takes it over', async t =>
 
 t.test('lock: the work fails → the lock is released', async t => {
   const path = join(t.testdir(), 'lock')
-  await t.rejects(
+  await rejectsWith(
+    t,
     exclusively(path, async () => {
       throw new Error('no')
     }),

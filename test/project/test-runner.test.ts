@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
+import { fits, including } from '../patterns.ts'
 import { root, runScript, writeTree } from './checkout.ts'
 
 const hasProc = existsSync('/proc/self/environ')
@@ -161,7 +162,7 @@ t.test('runner: a file without valid results → one failure that says why, exit
     const { status, last, stdout } = await runSuite(t.testdir(), { broken: source })
     t.equal(status, 1, setting)
     t.match(last, /^\d+ passed, 1 failed$/, setting)
-    t.match(stdout, expected, setting)
+    fits(t, stdout, typeof expected === 'string' ? including(expected) : expected, setting)
   }
 })
 

@@ -5,6 +5,7 @@ import { ActorControl } from '../../runtime/inspection/actor-control.ts'
 import type { ActorAnswer, ActorOrder, ActorShown } from '../../runtime/inspection/actor-order.ts'
 import type { WatchShown } from '../../runtime/inspection/message-watch.ts'
 import { stateView } from '../../runtime/inspection/state-view.ts'
+import { fits } from '../patterns.ts'
 import { actor, refOf, type Rig, rig, root, tell } from './rig.ts'
 
 /** A thread with two actors, and its control. */
@@ -25,8 +26,8 @@ t.test('actor control: an actor that has crashed → its state, mailbox and the 
   const { r, obey } = controlRig()
   tell(r, 'a', { kind: 'crash' }, 1)
   const shown = obey('a', { what: 'show' }) as ActorShown
-  t.match(shown, { name: 'a', kind: 'probe', state: 'running', restarts: 1, contents: { name: 'a' } })
-  t.match(shown.crashes, [{ message_kind: 'crash', error: /a crashes/ }])
+  fits(t, shown, { name: 'a', kind: 'probe', state: 'running', restarts: 1, contents: { name: 'a' } })
+  fits(t, shown.crashes, [{ message_kind: 'crash', error: /a crashes/ }])
   t.throws(() => obey('c', { what: 'show' }), /not_found: there is no actor c/)
 })
 
@@ -39,15 +40,16 @@ t.test('actor control: a watched actor → its messages with sender, size and ti
   tell(r, 'a', { kind: 'crash' }, 10)
   tell(r, 'a', { kind: 'ping' }, 10)
   const watched = obey('a', { what: 'read-watch', after: 0 }) as WatchShown
-  t.match(watched, { state: 'running', handled: 4 })
-  t.match(watched.messages, [
+  fits(t, watched, { state: 'running', handled: 4 })
+  fits(t, watched.messages, [
     { number: 1, kind: 'ping', from: 'h.t.b', crashed: false, waited_ms: 0 },
     { number: 2, kind: 'note', from: 'h.t.b', crashed: false },
     { number: 3, kind: 'crash', from: null, crashed: true }
   ])
   t.ok(watched.messages[1]!.bytes >= 500)
   t.equal(watched.messages.length, 3, 'no more than wanted')
-  t.match(
+  fits(
+    t,
     watched.kinds.find(({ kind }) => kind === 'ping'),
     { messages: 2 }
   )
@@ -64,10 +66,10 @@ t.test('actor control: the time of a watch is over → it counts no more, is kep
   t.throws(() => obey('a', { what: 'watch', seconds: 1, messages: 1 }), /already_running.*retry in 5 s/)
   tell(r, 'a', { kind: 'ping' }, 5_000)
   tell(r, 'a', { kind: 'ping' }, 10)
-  t.match(obey('a', { what: 'read-watch', after: 0 }), { state: 'done', left_ms: 0, handled: 1 })
+  fits(t, obey('a', { what: 'read-watch', after: 0 }), { state: 'done', left_ms: 0, handled: 1 })
   r.clock.advance(limits.watchKeptMs)
   t.throws(() => obey('a', { what: 'read-watch', after: 0 }), /not_found/)
-  t.match(obey('a', { what: 'watch', seconds: 1, messages: 1 }), { state: 'running', handled: 0 })
+  fits(t, obey('a', { what: 'watch', seconds: 1, messages: 1 }), { state: 'running', handled: 0 })
 })
 
 t.test('actor control: a suspended actor → its messages wait up to the limit of its mailbox, until the time is over', async t => {
@@ -76,12 +78,12 @@ t.test('actor control: a suspended actor → its messages wait up to the limit o
   r.system.start(root([actor('a', { history }, { mailboxMax: 3 }), actor('b', { history })]))
   const control = new ActorControl(r.system)
   const suspended = control.obey({ actor: 'a', order: { what: 'suspend', seconds: 5, isForced: false } })
-  t.match(suspended, { shown: { state: 'suspended', suspended_ms: 5_000 } })
+  fits(t, suspended, { shown: { state: 'suspended', suspended_ms: 5_000 } })
   const replyTo = { address: refOf(r, 'b').address, correlation: 7, incarnation: 0 }
   for (let count = 0; count < 4; count++) tell(r, 'a', { kind: 'ping', replyTo })
   tell(r, 'b', { kind: 'ping' }, 1_000)
   t.strictSame(history, ['+a', '+b', 'b?7 overloaded', 'b:ping'])
-  t.match(r.system.describe().children[0], { state: 'suspended', mailbox: { length: 3, refused: 1 } })
+  fits(t, r.system.describe().children[0], { state: 'suspended', mailbox: { length: 3, refused: 1 } })
   r.clock.advance(4_000)
   t.strictSame(history.slice(4, 7), ['a:ping', 'a:ping', 'a:ping'])
   tell(r, 'a', { kind: 'note', text: 'more' }, 1)
@@ -118,10 +120,10 @@ t.test('actor control: others depend on an actor → it is suspended only by for
   const control = new ActorControl(r.system)
   const suspend = (name: string, isForced: boolean) =>
     control.obey({ actor: name, order: { what: 'suspend', seconds: 1, isForced } })
-  t.match(suspend('a', false), { code: 'bad_request', detail: /requests fail.*force/ })
-  t.match(suspend('a', true), { shown: { state: 'suspended' } })
-  t.match(suspend('b', true), { code: 'bad_request', detail: /never suspended, because the host is lost/ })
-  t.match(control.obey({ actor: 'b', order: { what: 'show' } }), { shown: { suspension: { is_refused: true } } })
+  fits(t, suspend('a', false), { code: 'bad_request', detail: /requests fail.*force/ })
+  fits(t, suspend('a', true), { shown: { state: 'suspended' } })
+  fits(t, suspend('b', true), { code: 'bad_request', detail: /never suspended, because the host is lost/ })
+  fits(t, control.obey({ actor: 'b', order: { what: 'show' } }), { shown: { suspension: { is_refused: true } } })
 })
 
 t.test(
@@ -159,11 +161,11 @@ t.test('actor control: restarts by hand → the group of the supervisor restarts
   const control = new ActorControl(r.system)
   for (let count = 0; count < 5; count++) {
     history.length = 0
-    t.match(control.obey({ actor: 'b', order: { what: 'restart' } }), { shown: { restarted: ['b', 'c'] } })
+    fits(t, control.obey({ actor: 'b', order: { what: 'restart' } }), { shown: { restarted: ['b', 'c'] } })
     r.clock.advance(0)
     t.strictSame(history, ['-c drained', '-b drained', '+b', '+c'])
   }
-  t.match(r.system.describe().children[1], { state: 'running', restarts: 5, last_crash: null })
+  fits(t, r.system.describe().children[1], { state: 'running', restarts: 5, last_crash: null })
   tell(r, 'b', { kind: 'crash' }, 10)
   t.equal(r.system.describe().children[1]!.state, 'restarting')
   control.obey({ actor: 'b', order: { what: 'restart' } })
@@ -202,7 +204,7 @@ t.test('state view: bytes, secrets, objects of a library, deep and long collecti
   const text = JSON.stringify(view)
   t.notMatch(text, /hunter2/)
   t.ok(text.length < 5_000)
-  t.match(view, {
+  fits(t, view, {
     value: '7 bytes',
     token: 'hidden',
     connection: { class: 'Connection', sent: 3, isOpen: true },

@@ -15,6 +15,7 @@ import {
   VirtualClock
 } from '../../runtime/index.ts'
 import { Simulation } from '../../simulation/index.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { rig } from './rig.ts'
 
 type Request =
@@ -61,10 +62,10 @@ for (const place of ['its thread', 'another host']) {
     const { world, system, to } = setting()
     for (const kind of ['throw', 'reject', 'exit'] as const) {
       const retried = system.ask(to, { kind }).catch((error: unknown) => {
-        t.match(error, { reason: 'crashed', message: /^asking a.main.server for '\w+' failed: .*\(Error: broken\)$/ })
+        fits(t, error, { reason: 'crashed', message: /^asking a.main.server for '\w+' failed: .*\(Error: broken\)$/ })
         return system.ask(to, { kind: 'double', value: 1 })
       })
-      t.match(await world.clock.until(retried), { value: 2 })
+      fits(t, await world.clock.until(retried), { value: 2 })
     }
     t.equal(world.crashes.length, 3)
   })
@@ -109,7 +110,7 @@ t.test('ask: a reply to an earlier life of the thread → it does not answer a n
   void world.host('b').thread('main').ask(to, { kind: 'double', value: 1 })
   world.run(5)
   world.host('b').kill()
-  t.match(await world.clock.until(world.host('b').thread('main').ask(to, { kind: 'double', value: 21 })), { value: 42 })
+  fits(t, await world.clock.until(world.host('b').thread('main').ask(to, { kind: 'double', value: 21 })), { value: 42 })
 })
 
 t.test('ask: bad input, no bus, the limit, a stop → rejected, and no timer is left', async t => {
@@ -119,17 +120,17 @@ t.test('ask: bad input, no bus, the limit, a stop → rejected, and no timer is 
     await t.rejects(system.ask(to, { kind: 'ignore' }, timeoutMs), /the timeout of an ask is/)
   // @ts-expect-error ask sets replyTo
   await t.rejects(system.ask(to, { kind: 'ignore', replyTo: system.ref('server') }), /leave it out/)
-  await t.rejects(system.ask(system.ref<Request>('other.server'), { kind: 'ignore' }), {
+  await rejectsWith(t, system.ask(system.ref<Request>('other.server'), { kind: 'ignore' }), {
     name: 'AskError',
     reason: 'unreachable'
   })
   const waiting = Array.from({ length: limits.asksPerThreadMax }, () => outcomeOf(system.ask(to, { kind: 'ignore' })))
   // @ts-expect-error the value is missing
-  await t.rejects(system.ask(to, { kind: 'double' }), { name: 'AskError', reason: 'overloaded' })
+  await rejectsWith(t, system.ask(to, { kind: 'double' }), { name: 'AskError', reason: 'overloaded' })
   await clock.until(system.stop())
   t.same(new Set(await Promise.all(waiting)), new Set(['stopped']))
   // @ts-expect-error this message has no reply
-  await t.rejects(system.ask(to, { kind: 'note' }), { name: 'AskError', reason: 'stopped' })
+  await rejectsWith(t, system.ask(to, { kind: 'note' }), { name: 'AskError', reason: 'stopped' })
   t.equal(clock.advance(10_000), 0)
   await t.rejects(clock.until(new Promise(() => {})), /has not settled after 0 events/)
 })
@@ -180,8 +181,8 @@ for (const handler of ['start', 'receive', 'undelivered', 'unreachable'] as cons
     send('go')
     system.unreachable(system.thread)
     await clock.advanceAsync(10)
-    t.match(system.crashes(), [{ actor: 'a', error: 'Error: the database is down' }])
-    t.match(system.cell('a')?.describe(), { state: 'running', restarts: 1 })
+    fits(t, system.crashes(), [{ actor: 'a', error: 'Error: the database is down' }])
+    fits(t, system.cell('a')?.describe(), { state: 'running', restarts: 1 })
   })
 }
 
@@ -268,7 +269,7 @@ t.test('async idle and summary: they cannot be awaited → an error says so, and
   const reject = () => Promise.reject(new Error('broken')) as never
   const { clock, system } = awaiting(() => ({ idle: reject, summary: reject }))
   await clock.until(system.stop())
-  t.match(system.crashes(), [{ error: /idle returned a promise/, summary: { summary_failed: /summary returned a promise/ } }])
+  fits(t, system.crashes(), [{ error: /idle returned a promise/, summary: { summary_failed: /summary returned a promise/ } }])
 })
 
 t.test('spawn and ref: a bad name, a failed start, the wrong root → an error that says why', async t => {
@@ -292,7 +293,8 @@ t.test('spawn: three errors in each of ten actors → all restart; a fourth in o
   const all = Array.from({ length: 10 }, (_, at) => system.spawn(`server-${at}`, server))
   const crash = (to: Ref<Request>) => clock.until(outcomeOf(system.ask(to, { kind: 'throw' })))
   for (const to of [...all, ...all, ...all]) await crash(to)
-  t.match(
+  fits(
+    t,
     system.describe().children,
     all.map(() => ({ state: 'running', restarts: 3 }))
   )

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { type CpuProfile, profileTableOf } from '../../runtime/inspection/cpu-profile.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 
 const frame = (functionName: string, url = 'file:///home/build/a.js', lineNumber = 0) => ({
   functionName,
@@ -74,7 +75,7 @@ t.test('profile: a recursive function → its time counts once, and each sample 
   }
   const table = profileTableOf(profile, 10, 'file:///home/build/')
   // Own times: f 1 ms in node 2 and 1 ms in node 4, g 2 ms in node 3. Idle 4 ms, garbage collection 1.5 ms.
-  t.match(table, { duration_ms: 9.5, samples: 5, busy_ms: 5.5, functions_seen: 2 })
+  fits(t, table, { duration_ms: 9.5, samples: 5, busy_ms: 5.5, functions_seen: 2 })
   t.equal(table.idle_share, 4 / 9.5)
   t.equal(table.garbage_share, 1.5 / 5.5)
   t.same(
@@ -90,5 +91,5 @@ t.test('profile: a recursive function → its time counts once, and each sample 
 
 t.test('profile: no samples → an empty table, without a division by zero', async t => {
   const table = profileTableOf({ nodes: [], startTime: 5, endTime: 5 }, 10)
-  t.match(table, { duration_ms: 0, samples: 0, idle_share: 0, garbage_share: 0, native_share: 0, functions: [] })
+  fits(t, table, { duration_ms: 0, samples: 0, idle_share: 0, garbage_share: 0, native_share: 0, functions: [] })
 })

@@ -4,6 +4,7 @@ import { limits } from '../../model/limits.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { type VirtualClock, VirtualClock as Clock } from '../../runtime/time/virtual-clock.ts'
 import { type LogFields, silentLog } from '../../runtime/log.ts'
+import { fits } from '../patterns.ts'
 import { actor, type ProbeMessage, refOf, rig, root, tell } from './rig.ts'
 
 /** A lossless bus between the systems of one test. Messages arrive one millisecond after their flush. */
@@ -209,7 +210,7 @@ t.test(
     late!.exit('normal')
     r.clock.advance(1_000)
     t.equal(history.length, 6, 'nothing more happened')
-    t.match(r.crashes[0], {
+    fits(t, r.crashes[0], {
       actor: 'b',
       kind: 'probe',
       incarnation: 2,

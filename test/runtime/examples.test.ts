@@ -6,6 +6,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { folderFor, natsServerFor } from '../bus/nats-fixture.ts'
 import { read, root, writeTree } from '../project/checkout.ts'
+import { fits } from '../patterns.ts'
 
 const run = promisify(execFile)
 
@@ -27,7 +28,7 @@ t.test(
     symlinkSync(root, join(cwd, 'node_modules/carillon'))
     const compiler = [join(root, 'node_modules/typescript/bin/tsc'), '--strict', '--skipLibCheck', '--module', 'nodenext']
     const compiled = await run(process.execPath, [...compiler, ...Object.keys(files)], { cwd }).catch((error: Error) => error)
-    t.match(compiled, { stdout: /^$/ })
+    fits(t, compiled, { stdout: /^$/ })
 
     const { url, internal } = await natsServerFor(t)
     const env = { NATS_URL: url, NATS_USER: internal.user, NATS_PASSWORD: internal.password }

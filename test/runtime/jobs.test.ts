@@ -1,5 +1,6 @@
 import t from 'tap'
 import { JobPool } from '../../runtime/threads/jobs.ts'
+import { fits } from '../patterns.ts'
 
 const module = new URL('./fixtures/job.js', import.meta.url)
 
@@ -8,17 +9,19 @@ t.test('jobs: one thread, a queue of two → failures, time-outs and aborts are 
   t.teardown(() => pool.close())
 
   t.same(await pool.run(module, 'square', 7, { timeoutMs: 10_000 }), { ok: true, value: 49 })
-  t.match(await pool.run(module, 'fail', undefined, { timeoutMs: 10_000 }), {
+  fits(t, await pool.run(module, 'fail', undefined, { timeoutMs: 10_000 }), {
     ok: false,
     reason: 'failed',
     error: { message: 'the job fails' }
   })
-  t.match(
+  fits(
+    t,
     await pool.run(module, 'spin', undefined, { timeoutMs: 100 }),
     { ok: false, reason: 'time-out' },
     'a job that never ends'
   )
-  t.match(
+  fits(
+    t,
     await pool.run(module, 'exhaustMemory', undefined, { timeoutMs: 20_000 }),
     { ok: false, reason: 'failed' },
     'a job that runs out of memory'
@@ -28,24 +31,24 @@ t.test('jobs: one thread, a queue of two → failures, time-outs and aborts are 
   const abort = new AbortController()
   const aborted = pool.run(module, 'spin', undefined, { timeoutMs: 10_000, abort: abort.signal })
   const waiting = [1, 2].map(value => pool.run(module, 'square', value, { timeoutMs: 10_000 }))
-  t.match(await pool.run(module, 'square', 3, { timeoutMs: 10_000 }), {
+  fits(t, await pool.run(module, 'square', 3, { timeoutMs: 10_000 }), {
     ok: false,
     reason: 'refused',
     error: { message: '2 jobs are already waiting: try again later' }
   })
   abort.abort()
-  t.match(await aborted, { ok: false, reason: 'aborted' })
+  fits(t, await aborted, { ok: false, reason: 'aborted' })
   t.same(await Promise.all(waiting), [
     { ok: true, value: 1 },
     { ok: true, value: 4 }
   ])
-  t.match(await pool.run(module, 'square', 3, { timeoutMs: 10_000, abort: abort.signal }), { ok: false, reason: 'aborted' })
+  fits(t, await pool.run(module, 'square', 3, { timeoutMs: 10_000, abort: abort.signal }), { ok: false, reason: 'aborted' })
 })
 
 t.test('jobs: a closed pool refuses', async t => {
   const pool = new JobPool({ threadsMax: 1, queueMax: 1 })
   await pool.close()
-  t.match(await pool.run(module, 'square', 1, { timeoutMs: 10_000 }), { ok: false, reason: 'refused' })
+  fits(t, await pool.run(module, 'square', 1, { timeoutMs: 10_000 }), { ok: false, reason: 'refused' })
 })
 
 t.test('jobs: one for each argument, two at a time; a thread exits → only its job fails', async t => {

@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { AnyBehaviour, Context } from '../../runtime/actor.ts'
+import { fits } from '../patterns.ts'
 import { actor, refOf, rig, root, tell } from './rig.ts'
 
 t.test('lifecycle: a transient actor exits during its start → it ends normally', t => {
@@ -73,7 +74,7 @@ t.test('lifecycle: an actor throws a string, and its summary throws → the cras
   }
   r.system.start(root([{ type: 'actor', name: 'a', behaviour }]))
   tell(r, 'a', { kind: 'ping' })
-  t.match(r.crashes[0], { error: 'Error: thrown: a string', summary: { summary_failed: 'Error: no summary' } })
+  fits(t, r.crashes[0], { error: 'Error: thrown: a string', summary: { summary_failed: 'Error: no summary' } })
   t.end()
 })
 
@@ -90,6 +91,6 @@ t.test('lifecycle: a context used outside a message, as by a completion → it c
   kept!.exit(new Error('the disk is gone'))
   r.clock.advance(0)
   t.same(history, ['+a', '+b', 'b:completed', '-a Error', '+a'])
-  t.match(r.crashes[0], { error: 'Error: the disk is gone', message_kind: null })
+  fits(t, r.crashes[0], { error: 'Error: the disk is gone', message_kind: null })
   t.end()
 })

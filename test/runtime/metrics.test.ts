@@ -5,6 +5,7 @@ import { SeededRandom } from '../../runtime/random.ts'
 import { ThreadFigures } from '../../runtime/threads/worker-host.ts'
 import { newSpanContext, parseTraceparent, traceparentOf } from '../../runtime/tracing/trace-context.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 
 t.test('metrics: counters, gauges and histograms of two threads → one Prometheus page with their sums', async t => {
   const threads = [1, 2].map(n => {
@@ -54,10 +55,10 @@ t.test('metrics: an observed figure named …_total → a counter, which keeps c
   metrics.observe('events_lost_total', 'Lost', read)
   metrics.observe('events_lost_total', 'Lost', read)
   const figure = () => metrics.snapshot().find(({ name }) => name === 'events_lost_total')
-  t.match(figure(), { type: 'counter', series: [{ value: 4 }] })
+  fits(t, figure(), { type: 'counter', series: [{ value: 4 }] })
   lost = 5
   metrics.observe('events_lost_total', 'Lost', () => 1)
-  t.match(figure(), { type: 'counter', series: [{ value: 6 }] })
+  fits(t, figure(), { type: 'counter', series: [{ value: 6 }] })
   t.end()
 })
 
@@ -109,7 +110,7 @@ t.test('trace: a valid traceparent → unchanged after a round trip; an invalid 
   const child = newSpanContext(random, root)
   t.equal(child.traceId, root.traceId)
   t.not(child.spanId, root.spanId)
-  t.match(parseTraceparent(traceparentOf(child)), { traceId: child.traceId, spanId: child.spanId, traceFlags: 1 })
+  fits(t, parseTraceparent(traceparentOf(child)), { traceId: child.traceId, spanId: child.spanId, traceFlags: 1 })
   const id = '0af7651916cd43dd8448eb211c80319c'
   for (const bad of [
     '',

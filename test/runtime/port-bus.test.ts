@@ -9,6 +9,7 @@ import {
   threadAddressOf
 } from '../../bus/bus.ts'
 import { PortBus, PortExchange, portUnconfirmedMax } from '../../runtime/threads/port-bus.ts'
+import { fits } from '../patterns.ts'
 import { until } from './until.ts'
 
 const a = threadAddressOf('h', 'a')
@@ -63,7 +64,7 @@ t.test('port bus: several messages in one turn → they arrive as one batch, unc
   await until('the batch', () => atB.batches > 0)
   t.same(atB.envelopes, sent)
   t.equal(atB.batches, 1)
-  t.match(busA.figures(), { messagesOut: 3, batchesOut: 1, refused: 0 })
+  fits(t, busA.figures(), { messagesOut: 3, batchesOut: 1, refused: 0 })
 })
 
 t.test('port bus: both ends start to send at once → each receives everything, in order', async t => {

@@ -1,6 +1,7 @@
 import t from 'tap'
 import type { ActorDescription, ActorSpec, ChildSpec, RestartType, SupervisorSpec } from '../../runtime/actor.ts'
 import { Shutdown } from '../../runtime/supervision/child.ts'
+import { fits } from '../patterns.ts'
 import { actor, type ProbeMessage, refOf, type Rig, rig, tell } from './rig.ts'
 
 /**
@@ -126,7 +127,7 @@ export function supervisionCase({ otp, name, tree, events, history, alive, gaveU
     t.equal(caseState.history.slice(first).join(' '), history)
     t.equal(runningActors(r.system.describe()).join(' '), alive)
     t.equal(r.gaveUp.length, gaveUp ? 1 : 0)
-    if (before.length > 0) t.match(refusal, { message: /did not start: its child/ })
+    if (before.length > 0) fits(t, refusal, { message: /did not start: its child/ })
     else t.equal(refusal, undefined)
     const failures = caseState.history.filter(entry => entry.startsWith('!') || entry.endsWith(' Error')).length
     t.equal(r.crashes.length, crashes ?? failures, 'crash reports')

@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { ActorDescription } from '../../runtime/actor.ts'
+import { fits, throwsWith } from '../patterns.ts'
 import { actor, rig, root, tell } from './rig.ts'
 
 /** Backoff, reports of failures, and refused specifications. `supervision-table.test.ts` has all other cases. */
@@ -60,8 +61,9 @@ t.test('I21: a supervisor gives up → the one above restarts it with all its ch
     ['lower', 'root']
   )
   const description = find(r.system.describe(), 'lower')
-  t.match(description, { restarts: 1, state: 'running', last_crash: { error: /lower gave up.*because Error: b crashes/ } })
-  t.match(
+  fits(t, description, { restarts: 1, state: 'running', last_crash: { error: /lower gave up.*because Error: b crashes/ } })
+  fits(
+    t,
     find(r.system.describe(), 'a'),
     { restarts: 2, last_crash: { error: 'Error: a crashes' } },
     'crashes before the escalation are remembered'
@@ -90,7 +92,7 @@ t.test(
       actor('c', { history, failures: { start: 1 } }),
       actor('d', { history })
     ]
-    t.throws(() => r.system.start(root(children)), {
+    throwsWith(t, () => r.system.start(root(children)), {
       message: 'supervisor root did not start: its child c failed: c does not start',
       cause: { message: 'c does not start' }
     })

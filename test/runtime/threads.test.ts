@@ -10,6 +10,7 @@ import {
   type ThreadGroupSpec
 } from '../../runtime/threads/thread-group.ts'
 import type { ThreadEnd, ThreadSpec, WorkerHost } from '../../runtime/threads/worker-host.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import type { ThreadFixtureConfig } from './fixtures/thread.ts'
 import { until } from './until.ts'
 
@@ -88,7 +89,7 @@ for (const { how, command, error, spec } of failures) {
     await until('the replacement', () => replaced.length === 1)
     t.same(replaced, ['one'])
     t.equal(ends.length, 1)
-    t.match(ends[0]!.error?.message, error)
+    fits(t, ends[0]!.error?.message, error)
     t.equal(ends[0]!.life, 1)
     t.equal(await one.command('echo', 'here'), 'here')
     await one.command('tell', { kind: 'ping' })
@@ -96,7 +97,7 @@ for (const { how, command, error, spec } of failures) {
     const [after, other] = (await threads.describe(10_000)).children
     t.equal(after!.restarts, 1)
     t.equal(after!.state, 'running')
-    t.match(after!.last_crash?.error, error)
+    fits(t, after!.last_crash?.error, error)
     t.equal(other!.restarts, 0)
     t.equal(
       other!.children[0]!.children[0]!.incarnation,
@@ -120,7 +121,7 @@ t.test(
     const one = threads.thread('one')!
     await one.command('tell', { kind: 'crash' })
     await until('the crash report', () => one.crashes().length === 1)
-    t.match(one.crashes()[0], {
+    fits(t, one.crashes()[0], {
       actor: 'worker',
       kind: 'worker',
       message_kind: 'crash',
@@ -128,7 +129,7 @@ t.test(
       summary: { pings: 0 }
     })
     const worker = (await one.describe(10_000)).children[0]!.children[0]!
-    t.match(worker, { name: 'worker', state: 'running', restarts: 1, last_crash: { message_kind: 'crash' } })
+    fits(t, worker, { name: 'worker', state: 'running', restarts: 1, last_crash: { message_kind: 'crash' } })
     await one.command('tell', { kind: 'crash' })
     await until('the replacement', () => replaced.length === 1)
     t.match(ends[0]!.error?.message, /supervisor root gave up/)
@@ -146,7 +147,7 @@ t.test(
 
 t.test('threads: the second thread does not start → start() rejects with the cause, and the first is stopped', async t => {
   const { threads } = group([thread('one'), thread('two', { fixture: () => ({ failStart: true }) })])
-  await t.rejects(threads.start(), { message: /thread two did not start/, cause: { message: /the fixture fails to start/ } })
+  await rejectsWith(t, threads.start(), { message: /thread two did not start/, cause: { message: /the fixture fails to start/ } })
   t.equal(threads.thread('one')!.state, 'stopped')
 })
 
@@ -165,7 +166,7 @@ t.test(
       return outcome
     }
     const outcomes = [outcomeOf('crawls', 3_000), outcomeOf('spins', 300), outcomeOf('sleeps', 300), outcomeOf('waits', 3_000)]
-    t.match(await Promise.all(outcomes), [/^started$/, /silent for 300 ms/, /silent for 300 ms/, /'start' within 3500 ms/])
+    fits(t, await Promise.all(outcomes), [/^started$/, /silent for 300 ms/, /silent for 300 ms/, /'start' within 3500 ms/])
   }
 )
 
@@ -226,7 +227,7 @@ t.test('threads: a thread never finishes draining → it is stopped after drainM
   const { threads } = group([thread('one', { drainMs: 50, fixture: () => ({ neverDrains: true }) })])
   await threads.start()
   await threads.stop()
-  t.match((await threads.describe(10_000)).children[0], {
+  fits(t, (await threads.describe(10_000)).children[0], {
     state: 'stopped',
     last_crash: { error: /did not answer 'drain' within 50 ms/ }
   })
@@ -237,11 +238,11 @@ t.test('threads: an unknown command, or one to a stopped thread → it rejects w
   await threads.start()
   const one = threads.thread('one')!
   t.equal(threads.thread('three'), undefined)
-  await t.rejects(one.command('dance', undefined), { message: /no command dance/ })
+  await rejectsWith(t, one.command('dance', undefined), { message: /no command dance/ })
   const metrics = await one.metrics()
   t.ok(metrics.some(family => family.name === 'actors'))
   await threads.stop()
-  await t.rejects(one.command('echo', 1), { message: /is not running/ })
+  await rejectsWith(t, one.command('echo', 1), { message: /is not running/ })
 })
 
 t.test(
@@ -253,7 +254,7 @@ t.test(
     await threads.start()
     await kill(threads.thread('one')!, 'block')
     await until('the call of onStuck', () => stuck.length === 1)
-    t.match(stuck[0], { message: /could not be terminated within 200 ms/, cause: { message: /silent for 1000 ms/ } })
+    fits(t, stuck[0], { message: /could not be terminated within 200 ms/, cause: { message: /silent for 1000 ms/ } })
     await until('the replacement, once the native call has returned', () => replaced.length === 1)
     await threads.stop()
   }
@@ -269,8 +270,8 @@ t.test('threads: the program leaves something open when it stops → the log nam
   await threads.start()
   await threads.thread('one')!.command('leaveOpen', undefined)
   await threads.stop()
-  t.match(said, [{ open: ['Timeout'] }])
-  t.match((await threads.describe(10_000)).children[0], { state: 'stopped', last_crash: { error: /did not end within 5000 ms/ } })
+  fits(t, said, [{ open: ['Timeout'] }])
+  fits(t, (await threads.describe(10_000)).children[0], { state: 'stopped', last_crash: { error: /did not end within 5000 ms/ } })
   t.same(gaveUp, [])
 })
 
@@ -306,7 +307,7 @@ t.test('threads: prepared, then stopped → never configured; prepared, then sta
 t.test('threads: the module of a prepared thread does not load → start() rejects with the cause', async t => {
   const { threads } = group([thread('one', { module: new URL('./fixtures/no-such-thread.js', import.meta.url) })])
   threads.prepare()
-  await t.rejects(threads.start(), { message: 'the thread one did not start', cause: { message: /no-such-thread/ } })
+  await rejectsWith(t, threads.start(), { message: 'the thread one did not start', cause: { message: /no-such-thread/ } })
   await threads.stop()
 })
 

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { silentLog as log, startSystem, type SystemOptions } from '../../runtime/index.ts'
 import { natsServerFor } from '../bus/nats-fixture.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import type { Order } from './fixtures/system-thread.ts'
 import { until } from './until.ts'
 
@@ -17,10 +18,10 @@ t.test(
     })
     t.teardown(() => system.stop())
     const worker = system.ref<Order>('other.worker')
-    await t.rejects(system.ask(worker, { kind: 'exit' }, timeoutMs), { name: 'AskError', reason: 'unreachable' })
+    await rejectsWith(t, system.ask(worker, { kind: 'exit' }, timeoutMs), { name: 'AskError', reason: 'unreachable' })
     const thread = system.threads.thread('other')!
     await until('the replacement runs', () => errors.length > 0 && thread.state === 'running', timeoutMs)
-    t.match(await system.ask(worker, { kind: 'args' }, timeoutMs), { args: 'given' })
+    fits(t, await system.ask(worker, { kind: 'args' }, timeoutMs), { args: 'given' })
     system.send(system.ref('other.worker'), { kind: 'args', callback() {} })
     await until('the message is logged', () => errors.some(text => text.endsWith('send only plain values')), timeoutMs)
   }
@@ -33,11 +34,11 @@ t.test('startSystem over NATS: a crash, no actor, no host, a value that cannot b
   const a = await startSystem({ host: 'a', nats, log, threads: { other: module }, onCrash: ({ actor }) => crashes.push(actor) })
   const b = await startSystem({ host: 'b', nats, log })
   const ask = (path: string, kind: Order['kind'], more = {}) => b.ask(b.ref<Order>(path), { kind, ...more }, timeoutMs)
-  await t.rejects(ask('a.other.worker', 'throw'), { reason: 'crashed', message: /broken/ })
-  await t.rejects(ask('a.main.worker', 'args'), { name: 'AskError', reason: 'no-such-actor' })
-  await t.rejects(ask('c.main.worker', 'args'), { name: 'AskError', reason: 'unreachable' })
+  await rejectsWith(t, ask('a.other.worker', 'throw'), { reason: 'crashed', message: /broken/ })
+  await rejectsWith(t, ask('a.main.worker', 'args'), { name: 'AskError', reason: 'no-such-actor' })
+  await rejectsWith(t, ask('c.main.worker', 'args'), { name: 'AskError', reason: 'unreachable' })
   await t.rejects(ask('a.other.worker', 'args', { value: Symbol('x') }), /symbol/i)
-  t.match(await ask('a.other.worker', 'args'), { kind: 'args' })
+  fits(t, await ask('a.other.worker', 'args'), { kind: 'args' })
   await Promise.all([a.stop(), b.stop()])
   t.same(crashes, ['worker'])
 })
@@ -47,7 +48,7 @@ t.test('startSystem: the root supervisor gives up → the threads stop, then onG
   const system = await startSystem({ log, threads: { other: module }, onGiveUp: error => errors.push(error) })
   system.spawn('broken', { kind: 'broken', start: () => Promise.reject(new Error('down')), receive() {} })
   await until('it has given up', () => errors.length > 0, timeoutMs)
-  t.match(errors, [{ message: /supervisor root gave up/ }])
+  fits(t, errors, [{ message: /supervisor root gave up/ }])
   t.equal(system.threads.thread('other')?.state, 'stopped')
 })
 

@@ -2,6 +2,7 @@ import t from 'tap'
 import type { PlanOrder } from '../../actors/membership/gossip-protocol.ts'
 import { isGone } from '../../model/membership/membership.ts'
 import { type KeptPlan, planIn } from '../../model/moves/plan.ts'
+import { fits } from '../patterns.ts'
 import { AutoscalerRig, settings } from './autoscaler-rig.ts'
 import { crashesOf, rowOf } from './exchange-cluster.ts'
 import { Operator } from './operator.ts'
@@ -63,11 +64,11 @@ t.test(
     rig.load = 0.4
     t.ok(rig.until(() => rig.plan('h2') !== undefined, 60))
     const { keeper, plan } = rig.plan('h2')!
-    t.match(plan, { by: 'autoscaler', isCommitted: true, changes: [{ kind: 'leave' }] })
+    fits(t, plan, { by: 'autoscaler', isCommitted: true, changes: [{ kind: 'leave' }] })
     t.equal(keeper.name, 'h1', 'kept by the host that runs the autoscaler')
     t.ok(rig.until(() => rig.cluster.machine('h4').hasLeft, 60))
     t.ok(rig.until(() => rig.orders.length === 1 && rig.plan('h2') === undefined, 30))
-    t.match(rig.orders[0]?.order, { hosts: 3, left: 'h4' })
+    fits(t, rig.orders[0]?.order, { hosts: 3, left: 'h4' })
     t.equal(rig.submitted.length, 1)
     t.same(crashesOf(rig.cluster), [])
   }

@@ -3,6 +3,7 @@ import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { planIn } from '../../model/moves/plan.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
+import { fits } from '../patterns.ts'
 import { AutoscalerRig, settings } from './autoscaler-rig.ts'
 import { rootTree } from './root-tree.ts'
 
@@ -49,7 +50,7 @@ t.test('autoscaler: two requested hosts start some checks apart, and wait → on
   rig.load = 2.8
   const members = () => rig.cluster.machine('h1').saved?.members ?? []
   rig.cluster.simulation.runUntil(() => planIn(members()) !== undefined, 60_000, 20)
-  t.match(planIn(members())?.plan, { by: 'autoscaler', changes: [{ kind: 'join' }, { kind: 'join' }] })
+  fits(t, planIn(members())?.plan, { by: 'autoscaler', changes: [{ kind: 'join' }, { kind: 'join' }] })
   t.ok(rig.until(() => members().filter(({ state }) => state === 'up').length === 5, 60))
   t.equal(rig.orders.length, 1)
 })

@@ -9,6 +9,7 @@ import type { Manifest } from '../../ops/backup/manifest.ts'
 import { planPrune, prune } from '../../ops/backup/prune.ts'
 import { VerifyRun } from '../../ops/backup/verify-run.ts'
 import { SmallStore } from '../api/small-store.ts'
+import { fits } from '../patterns.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { backupDirectory, BackupOperator, keepsTombstones } from './backup-rig.ts'
 import { crashesOf, place, setBucket } from './exchange-cluster.ts'
@@ -272,7 +273,7 @@ t.test('prune: a chain of incremental cuts → the kept ones are whole, and the 
   t.same(await directory.cuts(), [latest.id])
   t.same(await contentsOf(directory, latest), contents)
   t.ok(await isSound(directory, latest))
-  t.match(await operator.backUpCounted(directory, { isIncremental: true }), { cut: { parent: latest.id }, figures: { read: 0 } })
+  fits(t, await operator.backUpCounted(directory, { isIncremental: true }), { cut: { parent: latest.id }, figures: { read: 0 } })
 
   let opened = 0
   operator.before = name => {

@@ -5,6 +5,7 @@ import type { Ref } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { limits } from '../../model/limits.ts'
 import { MembershipCluster } from '../../simulation/membership-cluster.ts'
+import { fits } from '../patterns.ts'
 
 type Cleared = Extract<GossipMessage, { kind: 'set-bucket' }>['cleared']
 
@@ -128,7 +129,7 @@ t.test('bucket: both sides of a partition change it → each property has its la
   t.strictSame(table['dropped']?.properties, { w: 1 })
   t.strictSame(table['reset']?.properties, { type: 'counter' })
   t.same(bucketsWithProperties(table).sort(), ['changed', 'dropped', 'reset', 'resized'])
-  t.match(table['resized'], { properties: { n: 1, ttl: 1 }, resize: { former: [{ n: 3 }] } })
+  fits(t, table['resized'], { properties: { n: 1, ttl: 1 }, resize: { former: [{ n: 3 }] } })
   cluster.run(10_000)
   for (const name of cluster.names) t.same(cluster.host(name).table, table, name)
   t.same(cluster.crashes, [])

@@ -2,6 +2,7 @@ import t from 'tap'
 import { keyOfText, type Key } from '../../model/key.ts'
 import { resizingBuckets } from '../../simulation/replica-check.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { fits } from '../patterns.ts'
 import { contentsOf, crashesOf, place, recordOf, sumOf } from './exchange-cluster.ts'
 import { servingCluster, type SimulatedClient } from './serving-cluster.ts'
 
@@ -47,7 +48,7 @@ t.test('I10: n is lowered at a host that has just restarted → the former owner
   // A host that starts waits for a verdict of each other host.
   cluster.kill('h2', false)
   cluster.start('h1')
-  t.match(client.setBucket('resized', { n: 1 }, 0), { kind: 'bucket-set' })
+  fits(t, client.setBucket('resized', { n: 1 }, 0), { kind: 'bucket-set' })
   cluster.clock.advance(15_000)
   t.same(resizingBuckets(cluster), ['resized'])
   cluster.start('h2')
@@ -61,7 +62,7 @@ t.test('I10: n is set at a host that has not been let in yet → refused, since 
   const { name } = cluster.add()
   cluster.start(name)
   for (const n of [1, 3])
-    t.match(client.setBucket('resized', { n }, 0, name), { kind: 'refused', fault: { code: 'unavailable' } })
+    fits(t, client.setBucket('resized', { n }, 0, name), { kind: 'refused', fault: { code: 'unavailable' } })
 })
 
 t.test('I10: n is raised while a host is down → the former owners are asked until it is back, and writes go on', async t => {
@@ -75,9 +76,9 @@ t.test('I10: n is raised while a host is down → the former owners are asked un
   cluster.clock.advance(60_000)
   t.same(resizingBuckets(cluster), ['resized'])
   t.same(missing(client, ['h1', 'h2'], 'x', here), [])
-  t.match(client.get('h1', away[0]!, strict), { kind: 'refused', fault: { detail: /while the bucket's n changes/ } })
-  t.match(client.get('h1', away[0]!), { kind: 'got', strength: 'sloppy' })
-  t.match(client.put('h2', away[0]!, 'y'), { kind: 'written', strength: 'sloppy' })
+  fits(t, client.get('h1', away[0]!, strict), { kind: 'refused', fault: { detail: /while the bucket's n changes/ } })
+  fits(t, client.get('h1', away[0]!), { kind: 'got', strength: 'sloppy' })
+  fits(t, client.put('h2', away[0]!, 'y'), { kind: 'written', strength: 'sloppy' })
   cluster.start('h3')
   t.ok(settles(cluster, 3))
   cluster.kill('h3', false)

@@ -12,6 +12,7 @@ import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import { MemoryStore } from '../../storage/simulated/memory-store.ts'
+import { fits } from '../patterns.ts'
 import { areEqual } from './exchange-cluster.ts'
 import { servingCluster, type SimulatedClient } from './serving-cluster.ts'
 
@@ -141,14 +142,14 @@ t.test('I34: values that only hints hold → they are cleared too', async t => {
   for (const owner of owners) cluster.network.isolate(owner)
   wait(cluster, 20_000)
   const hinted = client.put(other, key, 'hinted')
-  t.match(hinted, { kind: 'written', strength: 'sloppy' })
+  fits(t, hinted, { kind: 'written', strength: 'sloppy' })
   cluster.network.heal()
   wait(cluster, 20_000)
   t.same(client.values(owners[0]!, key, all), ['old'], 'no handoff runs')
   t.equal(clear(cluster, 'b'), 1)
   const reply = client.get(owners[0]!, key, all)
   const { context, versions } = decodeSiblingsOrEmpty(reply?.kind === 'got' ? reply.siblings : new Uint8Array(0))
-  t.match(versions, [{ tombstone: true }])
+  fits(t, versions, [{ tombstone: true }])
   t.ok(hinted?.kind === 'written' && descends(context, hinted.context), 'the hint cannot bring its value back')
 })
 
@@ -212,6 +213,6 @@ t.test('I34: orders that miss the prefix, or reach beyond it → the simulator r
         if (isArrival && message.kind === 'clear-step') Object.assign(message, { keys: wrong((message as ClearOrder).keys) })
       }
     })
-    t.match(violations[0], { invariant: 'I34', text: report })
+    fits(t, violations[0], { invariant: 'I34', text: report })
   }
 })

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
+import { fits } from '../patterns.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'carillon-simulate-'))
 t.teardown(() => rmSync(folder, { recursive: true, force: true }))
@@ -29,7 +30,7 @@ t.test('simulate --seed 5 --json → one object as documented, the same in each 
   t.equal(await run(second, 'simulate', '--seed', '5', ...calm, '--json'), 0)
   t.equal(await run(other, 'simulate', '--seed', '6', ...calm, '--json'), 0)
   const report = JSON.parse(first.out) as Record<string, unknown>
-  t.match(report, { seed: 5, events: Number, trace_hash: /^\d+:[0-9a-f]{16}$/, operations: Number, acknowledged: Number })
+  fits(t, report, { seed: 5, events: Number, trace_hash: /^\d+:[0-9a-f]{16}$/, operations: Number, acknowledged: Number })
   t.same(report['violations'], [])
   t.equal(second.out, first.out)
   t.not((JSON.parse(other.out) as Record<string, unknown>)['trace_hash'], report['trace_hash'])
@@ -57,7 +58,7 @@ t.test('simulate: a run loses data → the violations, and the command that repr
   const json = new TestTerminal()
   t.equal(await run(json, 'simulate', '--scenario', file, '--json'), 1)
   const { violations } = JSON.parse(json.out) as { violations: { invariant: string; at_ms: number; text: string }[] }
-  t.match(violations[0], { invariant: /^I\d+$|^no actor crashes$/, at_ms: Number, text: String })
+  fits(t, violations[0], { invariant: /^I\d+$|^no actor crashes$/, at_ms: Number, text: String })
 })
 
 t.test('simulate --trace FILE → every message and fault of the run, ordered by time', async t => {
@@ -83,6 +84,6 @@ t.test('simulate: an invalid flag → exit 2, with the allowed values', async t 
   for (const [words, expected] of cases) {
     const terminal = new TestTerminal()
     t.equal(await run(terminal, 'simulate', ...words), 2, words.join(' '))
-    t.match(terminal.err, expected)
+    fits(t, terminal.err, expected)
   }
 })

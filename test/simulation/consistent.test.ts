@@ -8,6 +8,7 @@ import { type Key, keyOfText } from '../../model/key.ts'
 import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { ConsistentCrew } from '../../simulation/consistent-crew.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { fits } from '../patterns.ts'
 import { backupDirectory, BackupOperator } from './backup-rig.ts'
 import { datacenters } from './datacenters-cluster.ts'
 import { startPull } from './feed-rig.ts'
@@ -38,7 +39,7 @@ t.test('consistent bucket: 3 hosts, creates and replacements at any host → one
   t.equal(codeOf(client.put('h2', key, 'c', undefined, {}, { ifMatch })), 'written')
   const outdated = client.put('h3', key, 'd', undefined, {}, { ifMatch })
   t.equal(codeOf(outdated), 'precondition_failed')
-  t.match(outdated, { fault: { etag: /^"[0-9a-f]+"$/, outcome: 'refused' } })
+  fits(t, outdated, { fault: { etag: /^"[0-9a-f]+"$/, outcome: 'refused' } })
   t.equal(codeOf(client.put('h3', key, 'e')), 'written', 'a put without a condition replaces the value')
   t.same(client.values('h1', key), ['e'])
   t.equal(codeOf(client.delete('h2', key)), 'written')
@@ -85,8 +86,8 @@ t.test('consistent bucket: 3 hosts, one is cut off → it refuses, the others go
     cluster.simulation.run(cluster.clock.now() + 20_000)
     const [other = ''] = ['h1', 'h2', 'h3'].filter(name => name !== host)
     const write = client.put(host, key, 'lost')
-    t.match(write, { kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2 } }, `${host} alone`)
-    t.match(client.get(host, key), { kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2 } })
+    fits(t, write, { kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2 } }, `${host} alone`)
+    fits(t, client.get(host, key), { kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2 } })
     t.equal(codeOf(client.put(other, key, `without ${host}`)), 'written')
     cut(host, 'mend')
     cluster.simulation.run(cluster.clock.now() + 20_000)
@@ -145,7 +146,7 @@ t.test('consistent bucket: a backup is restored → what owners have voted for s
   const cut = await operator.backUp(directory)
   source.client.put('h2', changed, 'fourth')
   source.client.delete('h3', deleted)
-  t.match(await operator.restore(directory, cut), { failed: 0 })
+  fits(t, await operator.restore(directory, cut), { failed: 0 })
   t.same(
     [old, changed, deleted].map(key => source.client.values('h3', key)),
     [['third'], ['fourth'], []]
@@ -155,8 +156,8 @@ t.test('consistent bucket: a backup is restored → what owners have voted for s
   makeConsistent(cluster, 'locks')
   t.equal(codeOf(client.put('h1', changed, 'own')), 'written')
   const other = new BackupOperator(cluster)
-  t.match(await other.restore(directory, cut, { isDry: true }), { minted: 2, known: 1 })
-  t.match(await other.restore(directory, cut), { minted: 2, known: 1, failed: 0 })
+  fits(t, await other.restore(directory, cut, { isDry: true }), { minted: 2, known: 1 })
+  fits(t, await other.restore(directory, cut), { minted: 2, known: 1, failed: 0 })
   for (const host of ['h1', 'h2', 'h3']) {
     t.same(client.values(host, changed), ['own'], host)
     t.same(client.values(host, old), ['third'])
@@ -173,7 +174,7 @@ t.test('consistent bucket: a backup is restored into a cluster without that buck
   const cut = await new BackupOperator(source.cluster).backUp(directory)
 
   const { cluster, client } = servingCluster({ seed: 9, hosts: 3, partitions: 8, uidFirst: 5_000 })
-  t.match(await new BackupOperator(cluster).restore(directory, cut), { bucketsSet: 1, minted: 1, failed: 0 })
+  fits(t, await new BackupOperator(cluster).restore(directory, cut), { bucketsSet: 1, minted: 1, failed: 0 })
   t.same(client.values('h2', key), ['held'])
   t.equal(cluster.machines[0]!.saved?.table['locks']?.properties.type, 'consistent')
 })
@@ -183,19 +184,19 @@ t.test('consistent bucket: two datacenters → the first decides, even if it is 
   makeConsistent(cluster, 'locks', { home: 'dc1' })
   t.equal(codeOf(client.put('h1', key, 'a', undefined, {}, { mode: 'create' })), 'written')
   for (const host of ['h2', 'h3']) t.same(client.values(host, key), ['a'])
-  t.match(client.put('h1', key, 'b', undefined, { level: 'each_quorum' }), { fault: { detail: /no other datacenter/ } })
+  fits(t, client.put('h1', key, 'b', undefined, { level: 'each_quorum' }), { fault: { detail: /no other datacenter/ } })
   const refusal = { kind: 'refused', fault: { code: 'bad_request', detail: /datacenter dc1/ } }
-  t.match(client.get('h4', key), refusal)
-  t.match(client.put('h5', key, 'b'), { ...refusal, fault: { ...refusal.fault, outcome: 'refused' } })
+  fits(t, client.get('h4', key), refusal)
+  fits(t, client.put('h5', key, 'b'), { ...refusal, fault: { ...refusal.fault, outcome: 'refused' } })
   const feeds = [undefined, { group: 'g', member: 'one', seen: 0 }].map(share =>
     startPull(cluster, 'h4', { bucket: 'locks', since: '', waitMs: 100, share })
   )
   run(1_000)
-  t.match(feeds, [[refusal], [refusal]], 'a single feed and a group')
+  fits(t, feeds, [[refusal], [refusal]], 'a single feed and a group')
   cut()
   run(20_000)
   t.equal(codeOf(client.put('h2', key, 'c')), 'written')
-  t.match(client.put('h6', key, 'd'), refusal)
+  fits(t, client.put('h6', key, 'd'), refusal)
   reconnect()
   run(20_000)
   t.same(client.values('h3', key), ['c'])

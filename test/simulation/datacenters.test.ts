@@ -2,6 +2,7 @@
 import t from 'tap'
 import { membersIn } from '../../model/ring/datacenter.ts'
 import { ringOf } from '../../model/ring/ring.ts'
+import { fits } from '../patterns.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { datacenters, keysNamed, partitions } from './datacenters-cluster.ts'
 
@@ -70,11 +71,11 @@ t.test(
     rig.cut()
     rig.run(30_000)
     rig.client.put('h4', key, 'there')
-    t.match(rig.client.delete('h1', key, each), { fault: { code: 'quorum_unavailable', outcome: 'refused' } })
+    fits(t, rig.client.delete('h1', key, each), { fault: { code: 'quorum_unavailable', outcome: 'refused' } })
     rig.reconnect()
     rig.run(30_000)
     t.same([rig.client.values('h1', key), rig.client.values('h4', key)], [[], ['there']])
-    t.match(rig.client.delete('h1', key, each), { strength: 'strong' })
+    fits(t, rig.client.delete('h1', key, each), { strength: 'strong' })
     t.same(rig.client.values('h4', key), [])
   }
 )

@@ -2,6 +2,7 @@ import t from 'tap'
 import type { GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { checkHints, hintsOnDisk } from '../../simulation/hint-check.ts'
+import { fits } from '../patterns.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { operator } from './operator.ts'
 import { keys, PlansRig } from './plans-cluster.ts'
@@ -31,7 +32,7 @@ t.test('replace: a host with hints hangs and is replaced → it exits once it re
   // A host that leaves by itself must deliver its hints first, so the check would report it.
   const { members, ...rest } = keeper.saved!
   keeper.saved = { ...rest, members: members.map(row => (row.uid === keeper.uid ? { ...row, state: 'left' } : row)) }
-  t.match(checkHints(cluster, [], true), [/has left the cluster with \d+ hints for others/])
+  fits(t, checkHints(cluster, [], true), [/has left the cluster with \d+ hints for others/])
   t.same(crashesOf(cluster), [])
 })
 

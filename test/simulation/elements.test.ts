@@ -3,6 +3,7 @@ import { checkElements } from '../../simulation/elements.ts'
 import { ReadCheck } from '../../simulation/read-check.ts'
 import { keyOfWorkload } from '../../simulation/workload.ts'
 import { WriteHistory } from '../../simulation/write-history.ts'
+import { fits } from '../patterns.ts'
 
 const key = keyOfWorkload('increment', 0)
 
@@ -20,6 +21,6 @@ t.test('I5, I8: counter: an acknowledged increment is missing, or a refused one 
   }
   t.same(found('0|c1.1,', '1|c2.1,'), [])
   t.same(found('3|c1.1,c2.1,c4.1,'), [], 'an increment with an unknown outcome may be present')
-  t.match(found('0|c1.1,'), [/^I5: element c2\.1 of increment\/k0/])
-  t.match(found('3|c1.1,c2.1,c3.1,'), [/^I8: element c3\.1 of increment\/k0 was refused \(precondition_failed\)/])
+  fits(t, found('0|c1.1,'), [/^I5: element c2\.1 of increment\/k0/])
+  fits(t, found('3|c1.1,c2.1,c3.1,'), [/^I8: element c3\.1 of increment\/k0 was refused \(precondition_failed\)/])
 })

@@ -6,6 +6,7 @@ import { limits } from '../../model/limits.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { fits, throwsWith } from '../patterns.ts'
 import { pull, shown, startPull } from './feed-rig.ts'
 import { servingCluster } from './serving-cluster.ts'
 
@@ -42,7 +43,7 @@ t.test('feeds: a position, then changes while no host of the feed is there → a
 t.test('feeds: the bucket allows one watcher → a second is refused while the first is there, which may go on', async t => {
   const { cluster } = servingCluster({ seed: 3, hosts: 1, partitions: 8, defaults: { watchers: 1 } })
   const first = pull(cluster, 'h1', '', 100)
-  t.throws(() => pull(cluster, 'h1', '', 100), { message: /rate_limited.*bucket b may have 1 open feed at this host/ })
+  throwsWith(t, () => pull(cluster, 'h1', '', 100), { message: /rate_limited.*bucket b may have 1 open feed at this host/ })
   const next = pull(cluster, 'h1', first.position, 100)
   cluster.clock.run(cluster.clock.now() + 6_000)
   t.ok(pull(cluster, 'h1', '', 100).position)
@@ -53,7 +54,7 @@ t.test('feeds: a thread has as many as it may, and their consumers have gone →
   const { cluster } = servingCluster({ seed: 4, hosts: 1, partitions: 8 })
   const first = pull(cluster, 'h1', '', 100)
   for (let feed = 1; feed < limits.feedsMax; feed++) pull(cluster, 'h1', '', 100)
-  t.throws(() => pull(cluster, 'h1', '', 100), { message: /overloaded.*256 change feeds are open on this thread/ })
+  throwsWith(t, () => pull(cluster, 'h1', '', 100), { message: /overloaded.*256 change feeds are open on this thread/ })
   cluster.clock.run(cluster.clock.now() + 6_000)
   t.ok(pull(cluster, 'h1', '', 100).position)
   t.equal(pull(cluster, 'h1', first.position, 100).gap, undefined, 'one that made room continues')
@@ -75,7 +76,7 @@ t.test(
     t.same(waiting, [[], []])
     void cluster.host('h1').threads.get('data-0')!.system.stop()
     cluster.clock.advance(500)
-    for (const replies of waiting) t.match(replies[0], { kind: 'refused', fault: { code: 'unavailable', detail: /is stopping/ } })
+    for (const replies of waiting) fits(t, replies[0], { kind: 'refused', fault: { code: 'unavailable', detail: /is stopping/ } })
   }
 )
 
@@ -98,7 +99,7 @@ t.test('feeds: the only member of a group is busy for a minute → it goes on, u
   const { position, number } = ask('new', begun.position)
   t.same(shown(ask('new', position, number).changes).sort(), ['put first 1', 'put second 1'], 'the group starts over')
   cluster.clock.advance(60_000)
-  t.match(pull(cluster, 'h1', '', 100), { kind: 'changes-pulled' }, 'a group that waits for its members is no watcher')
+  fits(t, pull(cluster, 'h1', '', 100), { kind: 'changes-pulled' }, 'a group that waits for its members is no watcher')
 })
 
 t.test('feeds: values expire and are erased → each expiry is reported once, also that of a sibling, and no erasure', async t => {

@@ -8,6 +8,7 @@ import { StoreCore } from '../../api/client/store-core.ts'
 import { meetingPlace } from '../../api/feed-place.ts'
 import { refTo, threadAddressOf } from '../../bus/bus.ts'
 import { pause } from '../../runtime/time/clock.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { watchRing } from './exchange-cluster.ts'
 import { servingCluster } from './serving-cluster.ts'
 
@@ -127,7 +128,7 @@ t.test('loans: consumers disagree on the host of their group → one host serves
   await until(() => calls.length === 16, 2_000)
   await wait(15_000)
   t.equal(calls.length, 16)
-  t.has(await status(), { members: 2, host, behind: 0 })
+  fits(t, await status(), { members: 2, host, behind: 0 })
 })
 
 t.test('loans: a consumer is cut off during a call that ends late → the newer value is handled once more', async t => {
@@ -165,18 +166,18 @@ t.test('loans: a change always throws → it is named, outlasts its host, and en
     await set('b', 1)
     await until(() => calls.includes('(a1#4'))
     await wait(1_500)
-    t.match(await status(), { behind: 1, failingCount: 1, failing: [{ key: 'a', attempts: 4 }] })
+    fits(t, await status(), { behind: 1, failingCount: 1, failing: [{ key: 'a', attempts: 4 }] })
     if (!isServed) await stop()
-    await t.rejects(order({ kind: 'remove-group' }), { code: 'bad_request' })
+    await rejectsWith(t, order({ kind: 'remove-group' }), { code: 'bad_request' })
     cluster.stop(host)
     if (isServed) await until(() => calls.includes('(a1#5'))
     await wait(1_000)
-    await t.rejects(order({ kind: 'skip-group-key', key: 'b' }), { code: 'not_found' })
+    await rejectsWith(t, order({ kind: 'skip-group-key', key: 'b' }), { code: 'not_found' })
     await order({ kind: 'skip-group-key', key: 'a' })
     const before = calls.length
     if (!isServed) await consume('next', handle)
     await wait(30_000)
-    t.has(await status(), { behind: 0, failingCount: 0 })
+    fits(t, await status(), { behind: 0, failingCount: 0 })
     await set('a', 2)
     await until(() => calls.includes('a2)'))
     t.same(calls.slice(before), ['(a2', 'a2)'])

@@ -5,6 +5,7 @@ import { refTo, threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { treeOf } from '../../simulation/client-crew.ts'
+import { fits } from '../patterns.ts'
 import { servingCluster } from './serving-cluster.ts'
 
 const name = { bucket: 'b', prefix: '', group: 'g' }
@@ -81,7 +82,7 @@ t.test('groups: all hosts restart → no gap; a group of a backup gets one until
   restartAll(host => cluster.stop(host))
   t.same(consumer('h1').drain(), ['a'])
   ask('h1', { kind: 'restore-group', ...name, group: 'restored' })
-  t.match(list(), [{ startsOver: false }, { startsOver: true }])
+  fits(t, list(), [{ startsOver: false }, { startsOver: true }])
   const failing = consumer('h1', 'restored')
   t.ok(failing.pull().includes('(gap)') || failing.pull().includes('(gap)'))
   failing.leave(0)
@@ -153,7 +154,7 @@ t.test('groups: another host has served the group meanwhile → the first one co
 t.test('groups: the stored position is out of reach → a new consumer is refused, and does not begin now', async t => {
   const { cluster, consumer } = clusterWithGroup(6)
   for (const host of ['h1', 'h2']) cluster.kill(host, false)
-  t.match(consumer('h3').send('h3'), { kind: 'refused', fault: { code: 'unavailable' } })
+  fits(t, consumer('h3').send('h3'), { kind: 'refused', fault: { code: 'unavailable' } })
 })
 
 t.test('groups: lag, reset and removal → they work at any host, and a reset reaches running consumers', async t => {
@@ -171,7 +172,7 @@ t.test('groups: lag, reset and removal → they work at any host, and a reset re
   t.same(running.drain(), [])
   t.equal(order('reset-group', { to: 'first' }), 'done')
   t.same(running.drain(), ['(current)', 'a', 'b', 'old'])
-  t.has(list(), [{ members: 1, host: 'h1', behind: 0, behindMs: 0, startsOver: false }])
+  fits(t, list(), [{ members: 1, host: 'h1', behind: 0, behindMs: 0, startsOver: false }])
   t.equal(order('remove-group'), 'bad_request')
   running.leave()
   put('c')

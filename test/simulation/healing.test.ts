@@ -2,6 +2,7 @@ import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { isHealing } from '../../model/moves/ring-change.ts'
 import { versionWithRange, wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
+import { fits } from '../patterns.ts'
 import { keys, LostHostsRig } from './lost-hosts-rig.ts'
 
 const healAfterMs = 25_000
@@ -39,7 +40,7 @@ t.test('healing: 4 hosts, one dies → announced with the time left, then copied
   const rig = new Rig(1, 4)
   rig.lose('h1')
   const status = rig.healing('h3')
-  t.match(status, { stands: 'waiting', host: 'h1', text: 'h1 is down, and will be removed' })
+  fits(t, status, { stands: 'waiting', host: 'h1', text: 'h1 is down, and will be removed' })
   t.match(rig.plan('h3', { what: 'abort' }), /carillon postpone/)
   rig.run(status!.leftMs! - 2_000)
   t.ok(rig.has('h1'))
@@ -50,7 +51,7 @@ t.test('healing: 4 hosts, one dies → announced with the time left, then copied
 t.test('healing: 3 hosts, one dies → waits for a newcomer, whose blocked join becomes the replacement', async t => {
   const rig = new Rig(2, 3)
   rig.lose('h3')
-  t.match(rig.healing('h1'), { stands: 'blocked', text: /2 hosts are too few for 3 replicas/ })
+  fits(t, rig.healing('h1'), { stands: 'blocked', text: /2 hosts are too few for 3 replicas/ })
   rig.launch()
   rig.expectService(t, ['h1', 'h2', 'h4'])
   t.equal(rig.members('h1').find(({ name }) => name === 'h4')?.place, 'h3')
@@ -123,7 +124,7 @@ t.test(
     rig.lose(newcomer)
     rig.cluster.start('h1')
     rig.run(20_000)
-    t.match(rig.healing('h2'), { stands: 'blocked', text: /h4 may have completed/ })
+    fits(t, rig.healing('h2'), { stands: 'blocked', text: /h4 may have completed/ })
     rig.cluster.kill('h3', false)
     t.same(rig.unwritable('h1', 'old'), keys, 'h1 and h2 are no quorum of the new ring')
     rig.cluster.network.heal()
@@ -138,7 +139,7 @@ t.test('healing: 2 of 5 hosts are down → nothing moves, and the time begins on
   const rig = new Rig(6, 5)
   rig.lose('h4', 'h5')
   rig.run(healAfterMs)
-  t.match(rig.healing('h1'), { stands: 'blocked', text: /2 hosts are down \(h4, h5\)/ })
+  fits(t, rig.healing('h1'), { stands: 'blocked', text: /2 hosts are down \(h4, h5\)/ })
   rig.cluster.start('h4')
   rig.run(healAfterMs - 5_000)
   t.ok(rig.has('h5'))
@@ -154,7 +155,7 @@ t.test('healing: all hosts are paused, and their wall clocks jump → that time 
   for (const host of hosts) host.skew(3_600_000)
   for (const host of hosts) host.resume()
   rig.run(5_000)
-  t.match(rig.healing('h1'), { stands: 'waiting' })
+  fits(t, rig.healing('h1'), { stands: 'waiting' })
 })
 
 t.test('healing: aborted → stays away across a restart of the keeper, until a shorter postponement has ended', async t => {
@@ -163,12 +164,12 @@ t.test('healing: aborted → stays away across a restart of the keeper, until a 
   rig.untilHealing()
   rig.plan('h2', { what: 'pause' })
   rig.run(100)
-  t.match(rig.healing('h2'), { stands: 'blocked', text: /carillon resume/ })
+  fits(t, rig.healing('h2'), { stands: 'blocked', text: /carillon resume/ })
   rig.plan('h2', { what: 'abort' })
   rig.cluster.kill('h1', true)
   rig.cluster.start('h1')
   rig.run(15_000)
-  t.match(rig.healing('h3'), { stands: 'postponed', host: 'h4' })
+  fits(t, rig.healing('h3'), { stands: 'postponed', host: 'h4' })
   t.notOk(rig.members('h1').some(({ plan, removing }) => plan ?? removing))
   rig.plan('h3', { what: 'postpone', ms: 8_000 })
   rig.run(7_000)
@@ -211,13 +212,13 @@ t.test('healing: one host has an earlier release, or has it off → it says so, 
   }
   restart({ version: versionWithRange('0', { least: 1, most: wireOfJointJoinsAndHealing - 1 }) })
   rig.lose('h4')
-  t.match(rig.healing('h1'), { stands: 'blocked', text: /a release that cannot heal/ })
+  fits(t, rig.healing('h1'), { stands: 'blocked', text: /a release that cannot heal/ })
   t.notOk(
     rig.members('h1').some(({ healing }) => healing),
     'rows hold nothing that the earlier release would drop'
   )
   restart({ version: undefined, healAfterMs: 0 })
-  t.match(rig.healing('h1'), { stands: 'blocked', text: /healAfterMs is 0 on h3/ })
+  fits(t, rig.healing('h1'), { stands: 'blocked', text: /healAfterMs is 0 on h3/ })
 })
 
 t.test('healing: two datacenters that are cut off from each other → each keeps the hosts of the other', async t => {
@@ -242,7 +243,7 @@ for (const [wiped, hasNewcomer, isBack] of [
       rig.until(() => rig.members('h3').some(isHealing), 1)
       rig.putBack(wiped)
       rig.run(15_000)
-      t.match(rig.healing('h3'), { stands: 'blocked', text: /2 hosts are down.* carillon remove h4 --accept-loss/ })
+      fits(t, rig.healing('h3'), { stands: 'blocked', text: /2 hosts are down.* carillon remove h4 --accept-loss/ })
       if (isBack) rig.cluster.start('h4')
       else rig.remove('h3', 'h4', true)
       rig.expectService(t, ['h1', 'h2', 'h3', ...(isBack ? ['h4'] : hasNewcomer ? ['h5'] : [])])
@@ -278,7 +279,7 @@ t.test('removal: the same newcomer is removed by an operator → it stays out, a
   rig.cluster.simulation.watch(({ message }) => void (message.kind === 'gossip-unwelcome' && (refusal = message)))
   rig.cluster.network.heal()
   rig.run(5_000)
-  t.match(refusal, { why: /removed.*empty directory/ })
+  fits(t, refusal, { why: /removed.*empty directory/ })
   t.notOk(rig.has('h4'))
 })
 

@@ -2,6 +2,7 @@ import t from 'tap'
 import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import { keyOfText } from '../../model/key.ts'
 import { decodeSiblings, digestOf } from '../../model/versions/siblings-codec.ts'
+import { fits } from '../patterns.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { HintsCluster } from './hints-cluster.ts'
 
@@ -20,9 +21,9 @@ t.test(
     const world = new HintsCluster(key, { seed: 11 })
     const { client, owners, others } = world
     world.away(...owners)
-    t.match(client.put(others[0]!, key, 'first', undefined, {}, { mode: 'create' }), sloppy)
-    t.match(client.put(others[1]!, key, 'second', undefined, {}, { mode: 'create' }), refused('key_exists'))
-    t.match(client.put(others[0]!, key, 'third', undefined, {}, { mode: 'create' }), refused('key_exists'))
+    fits(t, client.put(others[0]!, key, 'first', undefined, {}, { mode: 'create' }), sloppy)
+    fits(t, client.put(others[1]!, key, 'second', undefined, {}, { mode: 'create' }), refused('key_exists'))
+    fits(t, client.put(others[0]!, key, 'third', undefined, {}, { mode: 'create' }), refused('key_exists'))
     t.same(client.values(others[1]!, key), ['first'])
     world.back(...owners)
     t.ok(world.drained())
@@ -38,13 +39,13 @@ t.test(
     const world = new HintsCluster(key, { seed: 12 })
     const { client, owners, others } = world
     world.away(...owners)
-    t.match(client.put(others[0]!, key, 'x', undefined, {}, { ifMatch: '*' }), refused('precondition_failed'))
-    t.match(client.put(others[0]!, key, 'v1'), sloppy)
+    fits(t, client.put(others[0]!, key, 'x', undefined, {}, { ifMatch: '*' }), refused('precondition_failed'))
+    fits(t, client.put(others[0]!, key, 'v1'), sloppy)
     const read = client.get(others[1]!, key)
     const etag = etagOf(read)
     const seen = read?.kind === 'got' ? decodeSiblings(read.siblings).context : undefined
-    t.match(client.put(others[1]!, key, 'v2', seen, {}, { ifMatch: etag }), sloppy)
-    t.match(client.put(others[0]!, key, 'v3', seen, {}, { ifMatch: etag }), refused('precondition_failed'))
+    fits(t, client.put(others[1]!, key, 'v2', seen, {}, { ifMatch: etag }), sloppy)
+    fits(t, client.put(others[0]!, key, 'v3', seen, {}, { ifMatch: etag }), refused('precondition_failed'))
     t.same(client.values(others[0]!, key), ['v2'])
     world.back(...owners)
     t.ok(world.drained())
@@ -57,11 +58,11 @@ t.test(
 t.test('I5, I12: all owners of a key are down → a delete removes only values that the stand-ins have', async t => {
   const world = new HintsCluster(key, { seed: 13 })
   const { client, owners, others } = world
-  t.match(client.put(owners[0]!, key, 'before'), { kind: 'written', strength: 'strong' })
+  fits(t, client.put(owners[0]!, key, 'before'), { kind: 'written', strength: 'strong' })
   world.run(1_000)
   world.away(...owners)
-  t.match(client.put(others[0]!, key, 'meanwhile'), sloppy)
-  t.match(client.delete(others[1]!, key), sloppy)
+  fits(t, client.put(others[0]!, key, 'meanwhile'), sloppy)
+  fits(t, client.delete(others[1]!, key), sloppy)
   t.same(client.values(others[0]!, key), [])
   world.back(...owners)
   t.ok(world.drained())

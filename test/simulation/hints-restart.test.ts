@@ -2,6 +2,7 @@ import t from 'tap'
 import type { CoordinatorMessage, HintsListed } from '../../actors/coordinator/coordinator-protocol.ts'
 import { addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
+import { fits } from '../patterns.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { HintsCluster } from './hints-cluster.ts'
 
@@ -19,7 +20,7 @@ t.test(
     const { cluster, client, owners } = world
     world.away(owners[1]!)
     const written = client.put(owners[0]!, key, 'v1', undefined, { replicas: 3, receipt: true })
-    t.match(written, { kind: 'written', strength: 'sloppy', answered: 3 })
+    fits(t, written, { kind: 'written', strength: 'sloppy', answered: 3 })
     const keeper = world.others.find(name => world.hintsOn(name) > 0)!
     const { simulation } = cluster
     simulation.host('asker').thread('main')

@@ -7,6 +7,7 @@ import { systemKeysEnd } from '../../model/key.ts'
 import type { Log } from '../../runtime/log.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { fits } from '../patterns.ts'
 import { watchRing } from './exchange-cluster.ts'
 import { servingCluster } from './serving-cluster.ts'
 
@@ -67,7 +68,7 @@ t.test(
 
     silence(cluster, 'data-1')
     t.ok(await until(() => !readiness().serves, knownMsMax))
-    t.match(readiness(), { ready: false, missing: [/^gets fail on data-1: .*no answer within 2000 ms/] })
+    fits(t, readiness(), { ready: false, missing: [/^gets fail on data-1: .*no answer within 2000 ms/] })
     t.ok(await until(() => probe.faults.some(({ operation }) => operation === 'put'), 2 * probeTerms.putEveryMs))
     t.ok(probe.faults.every(({ thread, isOwn }) => thread === 'data-1' && isOwn))
     t.ok(failures() >= 4)
@@ -87,7 +88,7 @@ t.test('host probe: the other two hosts are down → not ready, with the cause, 
   t.ok(await until(() => !readiness().ready, 20_000))
   const isReported = () => readiness().missing.some(text => /^puts fail on data-\d: the write needs 2 of 3 replicas/.test(text))
   t.ok(await until(isReported, 2 * probeTerms.putEveryMs))
-  t.match(readiness(), { ready: false, serves: true })
+  fits(t, readiness(), { ready: false, serves: true })
   t.match(readiness().missing[0], /^partition 0 has 1 of 3 reachable owners, but needs 2$/)
   for (const name of ['h2', 'h3']) cluster.start(name)
   t.ok(await until(() => readiness().ready, 20_000))

@@ -3,6 +3,7 @@ import { StoreError } from '../../api/client/errors.ts'
 import type { PropertyChanges } from '../../model/bucket-properties.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { Site } from '../../simulation/operator/site.ts'
+import { rejectsWith } from '../patterns.ts'
 import { servingCluster } from './serving-cluster.ts'
 
 const partitions = 8
@@ -74,7 +75,7 @@ t.test('quorum listing: hosts miss writes, then n changes, one joins and one die
     if (event === 'another n') await site.admin('h1', 'bucket-set', { bucket: 'plain', properties: { n: 4 } })
     for (const name of Object.keys(kinds)) {
       if (name === 'lopsided' && event === 'a dead host') {
-        await t.rejects(site.admin('h1', 'keys', { bucket: name, consistency: 'quorum' }), { code: 'quorum_unavailable' })
+        await rejectsWith(t, site.admin('h1', 'keys', { bucket: name, consistency: 'quorum' }), { code: 'quorum_unavailable' })
         continue
       }
       const bucket = site.store.bucket<number, string>(name)

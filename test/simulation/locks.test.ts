@@ -7,6 +7,7 @@ import { LockCrew } from '../../simulation/lock-crew.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { fits } from '../patterns.ts'
 import { backupDirectory, BackupOperator } from './backup-rig.ts'
 import { datacenters } from './datacenters-cluster.ts'
 import { servingCluster, type SimulatedClient } from './serving-cluster.ts'
@@ -58,11 +59,11 @@ t.test('lock: the wall clocks jump ahead, and then back → it lasts for its ttl
   skewAll(cluster, hourMs)
   run(cluster, 4_000)
   const refusal = take(client, 'h2')
-  t.match(refusal, isTaken)
+  fits(t, refusal, isTaken)
   t.ok(refusal?.kind === 'refused' && refusal.fault.retryAfterMs! > 0 && refusal.fault.retryAfterMs! <= 1_000)
   skewAll(cluster, -hourMs)
   run(cluster, 1_000)
-  t.match(client.put('h1', key, 'me', undefined, {}, { ifMatch: etagOf(first), ttlSeconds: 5 }), {
+  fits(t, client.put('h1', key, 'me', undefined, {}, { ifMatch: etagOf(first), ttlSeconds: 5 }), {
     fault: { code: 'precondition_failed' }
   })
   t.ok(fenceOf(take(client, 'h3')) > fenceOf(first))
@@ -79,7 +80,7 @@ t.test(
     const first = take(client, 'h1', 30)
     skewAll(cluster, 0)
     run(cluster, 29_000)
-    t.match(take(client), isTaken)
+    fits(t, take(client), isTaken)
     t.ok(cluster.simulation.runUntil(isGone, 400_000, 1_000), 'no record is left')
     skewAll(cluster, -2 * hourMs)
     t.ok(fenceOf(take(client)) > fenceOf(first))
@@ -95,20 +96,20 @@ t.test('lock: a backup is restored, here and in a new cluster → no lock comes 
   const cut = await operator.backUp(directory)
   run(cluster, 1_000)
   const second = take(client, 'h2', 1)
-  t.match(await operator.restore(directory, cut, { asNew: true }), { failed: 0, minted: 0 })
+  fits(t, await operator.restore(directory, cut, { asNew: true }), { failed: 0, minted: 0 })
   run(cluster, 1_000)
   const third = take(client, 'h3')
   t.ok(fenceOf(third) > fenceOf(second))
 
   const other = servingCluster({ seed: 5, hosts: 3, partitions, uidFirst: 5_000 })
   run(other.cluster, cluster.clock.now())
-  t.match(await new BackupOperator(other.cluster).restore(directory, cut), { failed: 0, bucketsSet: 0, new: 1 })
+  fits(t, await new BackupOperator(other.cluster).restore(directory, cut), { failed: 0, bucketsSet: 0, new: 1 })
   t.ok(fenceOf(take(other.client)) > fenceOf(third))
 })
 
 t.test('lock: two datacenters, the first request goes to the second → the first decides, and all hosts save that', async t => {
   const { cluster, client, until } = datacenters({ seed: 7 })
-  t.match(take(client, 'h4'), { fault: { code: 'bad_request', detail: /datacenter dc1/ } })
+  fits(t, take(client, 'h4'), { fault: { code: 'bad_request', detail: /datacenter dc1/ } })
   t.ok(until(() => cluster.machines.every(({ saved }) => saved?.table[lockBucket]?.properties.home === 'dc1'), 10_000))
   t.equal(take(client, 'h1')?.kind, 'written')
   t.same(cluster.crashes, [])

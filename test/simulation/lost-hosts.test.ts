@@ -2,6 +2,7 @@ import t from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import { versionWithRange, wireOfRecovery } from '../../model/wire-version.ts'
+import { fits } from '../patterns.ts'
 import { downMs, keys, LostHostsRig, partitions } from './lost-hosts-rig.ts'
 
 const three = ['h1', 'h2', 'h3']
@@ -16,7 +17,7 @@ t.test('two of three hosts are gone, and replaced by one plan → all data is se
 t.test('two of three hosts are gone → their removal needs a confirmation; the last host serves, and others can join', async t => {
   const rig = new LostHostsRig(2, 3)
   rig.lose('h2', 'h3')
-  t.match(rig.client.get('h1', keys[0]!), { fault: { detail: /run carillon remove h[23]$/ } })
+  fits(t, rig.client.get('h1', keys[0]!), { fault: { detail: /run carillon remove h[23]$/ } })
   t.match(rig.remove('h1', 'h2'), /8 of 8 partitions have most of their replicas on h2, h3.*carillon remove h2 --accept-loss$/)
   t.equal(rig.remove('h1', 'h2', false, 'tell'), 'up')
   t.match(rig.remove('h1', 'h2', true), /^removing.*carillon remove h3 --accept-loss/)

@@ -6,6 +6,7 @@ import { Expected } from '../../simulation/operator/expected.ts'
 import { runWithOperator } from '../../simulation/run.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
 import type { MachineSnapshot, SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { fits } from '../patterns.ts'
 
 function scenarioOf(seed: number, kinds: readonly ActKind[]): Scenario {
   const acts = kinds.map((kind, index) => ({ kind, seed: seed + index }))
@@ -48,14 +49,14 @@ t.test('I36: all disks are put back, and the operator does not know → the mode
     for (const [index, host] of hosts.entries()) cluster.restore(host, snapshots[index]!)
     for (const host of hosts) cluster.start(host)
   })
-  t.match(violations[0], { invariant: 'I36', text: /^after act 2/ })
+  fits(t, violations[0], { invariant: 'I36', text: /^after act 2/ })
 })
 
 t.test('I38: a host never answers again, and the operator does not know → a dead end is reported', async t => {
   const violations = await violationsWith(['snapshot'], (step, cluster) => {
     if (step.startsWith('act 1')) cluster.kill('h2', false)
   })
-  t.match(violations, [{ invariant: 'I38', text: /no command is left.*h2/ }])
+  fits(t, violations, [{ invariant: 'I38', text: /no command is left.*h2/ }])
 })
 
 t.test("the operator's model: a restore → lost values have to return, and deleted ones must not", async t => {

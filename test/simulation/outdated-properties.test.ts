@@ -5,6 +5,7 @@ import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
 import { decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
+import { fits } from '../patterns.ts'
 import { backupDirectory, BackupOperator } from './backup-rig.ts'
 import { servingCluster } from './serving-cluster.ts'
 
@@ -170,7 +171,7 @@ t.test('a backup has eras, and merged properties that do not fit → another clu
   const cut = await operator.backUp(directory)
 
   const other = servingCluster({ seed: 2, hosts: 3, partitions: 8, uidFirst: 5_000 })
-  t.match(await new BackupOperator(other.cluster).restore(directory, cut), { failed: 0, new: 1 })
+  fits(t, await new BackupOperator(other.cluster).restore(directory, cut), { failed: 0, new: 1 })
   other.client.setBucket('b', lastWins)
   t.same(other.cluster.machine('h1').saved?.table['merged']?.properties, { r: 3, ttl: 60, ...lastWins })
   other.client.put('h1', key, 'b')

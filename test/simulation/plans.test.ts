@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fits } from '../patterns.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { keys, PlansRig } from './plans-cluster.ts'
 
@@ -260,7 +261,7 @@ t.test('plan: paused → nothing moves, even after a restart of its keeper; resu
 t.test('plan: invalid changes → refused with the reason, and the plan stays the same', async t => {
   const rig = new PlansRig(8, 4)
   const name = rig.newcomer()
-  const refused = (change: Parameters<PlansRig['stage']>[1], why: RegExp) => t.match(rig.stage('h1', change), why)
+  const refused = (change: Parameters<PlansRig['stage']>[1], why: RegExp) => fits(t, rig.stage('h1', change), why)
   refused({ kind: 'leave', host: 'h9' }, /there is no host "h9" in this datacenter: there are h1, h2, h3, h4, h5/)
   refused({ kind: 'weight', host: 'h2', weight: 0 }, /weight is 0: use a number from 0\.01 to 1000/)
   refused({ kind: 'weight', host: 'h2', weight: 1001 }, /weight is 1001: use a number from 0\.01 to 1000/)

@@ -3,6 +3,7 @@ import type { DescribeReach, ReachReply } from '../../actors/membership/reach-pr
 import { StoreCore, type WithoutReplyTo } from '../../api/client/store-core.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { MembershipCluster } from '../../simulation/membership-cluster.ts'
+import { fits } from '../patterns.ts'
 
 const weather = { delayMinMs: 1, delayMaxMs: 30, reordering: 0.2 }
 
@@ -31,5 +32,5 @@ t.test('reach: a link is cut for 20 s, then a host dies → an agent says whom i
   cluster.network.heal()
   cluster.kill('h3')
   t.ok(cluster.until(() => cluster.stateOf('h1', 'h3') === 'down', 60_000))
-  t.match(await reachedBy('h1', false), [{ name: 'h3', probes: 'not' }])
+  fits(t, await reachedBy('h1', false), [{ name: 'h3', probes: 'not' }])
 })

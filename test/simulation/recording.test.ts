@@ -14,6 +14,7 @@ import { faultKinds } from '../../simulation/fault-plan.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { rig, root } from '../runtime/rig.ts'
+import { fits } from '../patterns.ts'
 import { recordedRun } from './recording-rig.ts'
 
 /** Runs all threads of a recording. */
@@ -62,7 +63,7 @@ t.test('a replay with a vnode that ignores reads → names the replies that are 
   }
   const { file } = calm
   const { differences } = replayed(file, { ...own, behaviour: kind => (kind === 'vnode' ? deaf : own.behaviour(kind)) })
-  t.match(differences[0], {
+  fits(t, differences[0], {
     actor: /^vnode-\d$/,
     during: 'read',
     text: /^no longer does 'send record h\d\.data-\d\.coordinator'$/
@@ -147,13 +148,13 @@ t.test('an actor fails for a reason of its host → it fails again in each repla
     return { differences, violations, states: [...replaying.actors()].map(({ state }) => state) }
   }
   const again = replay(true)
-  t.match(again.violations, [{ actor: 'seller', during: 'sell', text: 'Error: 2 milk for 400' }])
+  fits(t, again.violations, [{ actor: 'seller', during: 'sell', text: 'Error: 2 milk for 400' }])
   t.strictSame(again.differences, [])
   t.strictSame(again.states, [{ sold: ['milk', 'no tea'] }], 'of the next incarnation')
   t.strictSame(replay(true), again)
   const repaired = replay(false)
   t.strictSame(repaired.violations, [])
-  t.match(repaired.differences, [{ text: /^no longer fails; it failed with Error: 2 milk for 400$/ }])
+  fits(t, repaired.differences, [{ text: /^no longer fails; it failed with Error: 2 milk for 400$/ }])
 })
 
 t.test('recorded values → read back without a difference; functions and classes are marked', async t => {
@@ -191,24 +192,24 @@ t.test(
       const terminal = new TestTerminal()
       return { status: await run(terminal, 'simulate', '--replay', place, ...options), out: terminal.out, err: terminal.err }
     }
-    t.match(await replay(file), { status: 0, out: /All actors decided as they did on the host/ })
+    fits(t, await replay(file), { status: 0, out: /All actors decided as they did on the host/ })
     const one = await replay(file, '--actor', 'gossip-agent', '--until', '5', '--json')
-    t.match(JSON.parse(one.out), {
+    fits(t, JSON.parse(one.out), {
       host: 'h1',
       differences: 0,
       states: { 'system.gossip-agent': { members: { class: 'MemberList', size: 4 } } }
     })
-    t.match(await replay(file, '--actor', 'nobody'), { status: 1, err: /has no actor nobody/ })
-    t.match(await replay(file, '--seed', '1'), { status: 2, err: /--seed has no effect with --replay/ })
+    fits(t, await replay(file, '--actor', 'nobody'), { status: 1, err: /has no actor nobody/ })
+    fits(t, await replay(file, '--seed', '1'), { status: 2, err: /--seed has no effect with --replay/ })
     const damaged = Buffer.from(file)
     damaged[5_000]! ^= 1
-    t.match(await replay(damaged), { status: 1, err: /checksum is wrong/ })
-    t.match(await replay(file.subarray(0, 9_000)), { status: 1, err: /damaged or incomplete/ })
-    t.match(await replay(Buffer.from('{}')), { status: 1, err: /make one with carillon record/ })
+    fits(t, await replay(damaged), { status: 1, err: /checksum is wrong/ })
+    fits(t, await replay(file.subarray(0, 9_000)), { status: 1, err: /damaged or incomplete/ })
+    fits(t, await replay(Buffer.from('{}')), { status: 1, err: /make one with carillon record/ })
     const info = { host: 'a', release: '9', began: '', seconds: 1, ended: '' }
     const later = Buffer.concat(recordingParts(info, []))
     later[18] = 2
-    t.match(await replay(later), { status: 1, err: /version 2 of the format/ })
+    fits(t, await replay(later), { status: 1, err: /version 2 of the format/ })
   }
 )
 

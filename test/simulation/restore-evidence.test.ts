@@ -3,6 +3,7 @@ import { decodeFloor, encodeFloor, floorsEnd, floorsStart } from '../../actors/r
 import { errorOf } from '../../api/client/errors.ts'
 import { fault } from '../../model/fault.ts'
 import type { MachineSnapshot } from '../../simulation/simulated-cluster.ts'
+import { fits } from '../patterns.ts'
 import { backupDirectory, BackupOperator } from './backup-rig.ts'
 import { areAllEqual, datacenters } from './datacenters-cluster.ts'
 import { areEqual, crashesOf } from './exchange-cluster.ts'
@@ -30,10 +31,10 @@ t.test(
     cluster.start(cluster.add().name)
     target.until(() => cluster.machines.every(({ saved }) => saved?.members.filter(each => each.standing === 'up').length === 4))
     cluster.clock.advance(5_000)
-    t.match(await restore(), { new: 24, obsolete: 48, doubtful: 0, failed: 0 })
+    fits(t, await restore(), { new: 24, obsolete: 48, doubtful: 0, failed: 0 })
     for (const name of tokens) target.put(name, '2')
     target.purge([...tokens, invoices[0]!])
-    t.match(await restore(), { new: 0, known: 23, obsolete: 49, doubtful: 0 })
+    fits(t, await restore(), { new: 0, known: 23, obsolete: 49, doubtful: 0 })
     t.same(target.read(invoices), all('1').with(0, ''))
     t.same(crashesOf(cluster), [])
   }
@@ -43,9 +44,9 @@ t.test('restore under floors, an owner is down → it fails, and succeeds once t
   const { target, restore } = await halfRestored(t, 453)
   target.cluster.kill('h3', false)
   target.cluster.clock.advance(15_000)
-  t.match(await restore({ bucket: 'invoices' }), { failed: 24 })
+  fits(t, await restore({ bucket: 'invoices' }), { failed: 24 })
   target.restart()
-  t.match(await restore({ bucket: 'invoices' }), { new: 24, failed: 0 })
+  fits(t, await restore({ bucket: 'invoices' }), { new: 24, failed: 0 })
   t.ok(areEqual(target.cluster.machines))
 })
 
@@ -58,9 +59,9 @@ t.test('restore under floors, and a mirror, in one of two datacenters → the ot
   const operator = new BackupOperator(rig.cluster)
   const holds = (count: number) => rig.until(() => areAllEqual(rig) && rig.heldBy('h5').size === count, 400_000)
   await operator.restore(directory, cut, { bucket: 'tokens' })
-  t.match(await operator.restore(directory, empty, { isMirror: true }), { removed: 48, failed: 0 })
+  fits(t, await operator.restore(directory, empty, { isMirror: true }), { removed: 48, failed: 0 })
   t.ok(holds(0))
-  t.match(await operator.restore(directory, cut), { new: 24, obsolete: 48, failed: 0 })
+  fits(t, await operator.restore(directory, cut), { new: 24, obsolete: 48, failed: 0 })
   t.ok(holds(24))
 })
 
@@ -73,9 +74,9 @@ t.test('restore under floors of an earlier release → the records are doubtful,
         disk.write([{ partition, key, record: encodeFloor({ ...decodeFloor(record)!, purges: undefined }) }])
     disk.flush()
   })
-  for (let run = 0; run < 2; run++) t.match(await restore(), { new: 0, doubtful: 24, obsolete: 48 })
-  t.match(await restore({ bucket: 'invoices', asNew: true }), { minted: 24, doubtful: 0 })
-  t.match(await restore(), { known: 24, doubtful: 0 })
+  for (let run = 0; run < 2; run++) fits(t, await restore(), { new: 0, doubtful: 24, obsolete: 48 })
+  fits(t, await restore({ bucket: 'invoices', asNew: true }), { minted: 24, doubtful: 0 })
+  fits(t, await restore(), { known: 24, doubtful: 0 })
   t.same(target.read(invoices), all('1'))
 })
 
@@ -96,9 +97,9 @@ t.test('all hosts return to snapshots, serve, and get a later cut → lost write
   site.put('voted/written', '4')
   t.same(site.read(['voted/read']), ['1'])
   site.purge(['tokens/old'])
-  t.match(await site.operator.restore(directory, cut), { new: 24, doubtful: 1, failed: 0 })
+  fits(t, await site.operator.restore(directory, cut), { new: 24, doubtful: 1, failed: 0 })
   t.same(site.read([...voted, ...invoices]), ['3', '3', '4', ...all('3')])
-  t.match(await site.operator.restore(directory, cut, { keepsDeleted: true }), { obsolete: 1, doubtful: 0 })
+  fits(t, await site.operator.restore(directory, cut, { keepsDeleted: true }), { obsolete: 1, doubtful: 0 })
   t.same(crashesOf(site.cluster), [])
 })
 
@@ -109,8 +110,8 @@ t.test('an id goes on after its store went back, and covers forgotten elements o
   const cut = await site.operator.backUp(directory)
   // This leaves the same record as that return would. Only the receipt tells the two apart.
   site.put('tags/k', '{"remove":["forgotten"],"add":["newer"]}')
-  t.match(await site.operator.restore(directory, cut), { known: 1, doubtful: 0 })
-  t.match(await site.operator.restore(directory, { ...cut, id: 'without-receipt' }), { known: 0, doubtful: 1 })
+  fits(t, await site.operator.restore(directory, cut), { known: 1, doubtful: 0 })
+  fits(t, await site.operator.restore(directory, { ...cut, id: 'without-receipt' }), { known: 0, doubtful: 1 })
   t.same(site.read(['tags/k']), ['["newer"]'])
 })
 
@@ -142,9 +143,9 @@ t.test(
       cluster.simulation.runUntil(() => site.writes === writes + erased.length, 60_000, 1),
       'erased, but not purged yet'
     )
-    t.match(await operator.restore(directory, cut), { doubtful: 5 })
+    fits(t, await operator.restore(directory, cut), { doubtful: 5 })
     t.same(site.read(touched), ['1', '1', '1'])
-    t.match(await operator.restore(directory, cut, { asNew: true }), { minted: 4, failed: 0 })
+    fits(t, await operator.restore(directory, cut, { asNew: true }), { minted: 4, failed: 0 })
     t.same(site.read(['plain/a', 'latest/a', ...erased]), ['2', '2', '2', '2'])
   }
 )
@@ -185,7 +186,7 @@ t.test('two of three hosts lose writes that the third had missed → none counts
     disk.flush()
   })
   site.purge(later)
-  t.match(await site.operator.restore(directory, cut), { obsolete: 0, doubtful: 72 })
+  fits(t, await site.operator.restore(directory, cut), { obsolete: 0, doubtful: 72 })
 })
 
 t.test('restore: buckets were dropped, or the cut holds one → no properties return without their keys', async t => {
@@ -232,7 +233,7 @@ t.test('a new cluster gets a later cut of one bucket, then a full one → delete
   source.purge(['voted/before'])
   await target.operator.restore(directory, await source.operator.backUp(directory, { bucket: 'voted' }))
   target.purge(['voted/after'])
-  t.match(await target.operator.restore(directory, full), { doubtful: 0, failed: 0 })
+  fits(t, await target.operator.restore(directory, full), { doubtful: 0, failed: 0 })
   t.same(target.read(names), ['', '', '1', '1'])
 })
 
@@ -248,13 +249,13 @@ t.test(
     const put = operator.core.put.bind(operator.core)
     let left = 1
     operator.core.put = (...all) => (left-- > 0 ? put(...all) : Promise.reject(errorOf(fault('bad_request', 'interrupted'))))
-    t.match(await operator.restore(directory, cut, { asNew: true }), { failed: 1 })
+    fits(t, await operator.restore(directory, cut, { asNew: true }), { failed: 1 })
     t.same(client.values('h1', key), ['1'])
     left = 3
-    t.match(await operator.restore(directory, cut, { asNew: true }), { minted: 1, failed: 0 })
+    fits(t, await operator.restore(directory, cut, { asNew: true }), { minted: 1, failed: 0 })
     t.same(client.values('h1', key), ['1', '2', '3'])
-    t.match(await operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 })
+    fits(t, await operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 })
     site.put(name, '1', { mode: 'set' })
-    t.match(await operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 })
+    fits(t, await operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 })
   }
 )

@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap'
 import type { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
+import { fits } from '../patterns.ts'
 import { backupDirectory } from './backup-rig.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { namesIn, Site } from './restore-site.ts'
@@ -63,7 +64,7 @@ async function checkMirror(
     []
   )
   const { writes } = site
-  t.match(await site.operator.restore(directory, cut, { isMirror }), { known: figures.records, removed: 0, bucketsSet: 0 })
+  fits(t, await site.operator.restore(directory, cut, { isMirror }), { known: figures.records, removed: 0, bucketsSet: 0 })
   t.equal(site.writes, writes, 'a second run writes nothing')
   t.same(crashesOf(site.cluster), [])
   return figures
@@ -80,7 +81,7 @@ t.test(
     for (const { name } of site.cluster.machines) site.cluster.host(name).skew(4_000)
     const changed = await stateOf(site)
     const dry = await site.operator.restore(directory, cut, { isMirror, isDry: true })
-    t.match(dry, { known: 8, new: 8, replaced: 17, removed: 8, bucketsSet: 2 })
+    fits(t, dry, { known: 8, new: 8, replaced: 17, removed: 8, bucketsSet: 2 })
     t.same(await stateOf(site), changed)
     t.same(await checkMirror(t, site, directory, cut, wanted), dry)
   }
@@ -121,7 +122,7 @@ t.test('mirror of one bucket, with a host down → other buckets stay, and the h
   await t.rejects(operator.restore(directory, cut, { isMirror, bucket: 'ab' }), /holds only the bucket a/)
   cluster.kill('h3', false)
   cluster.clock.advance(15_000)
-  t.match(await operator.restore(directory, cut, { isMirror }), { replaced: 4, removed: 4, failed: 0 })
+  fits(t, await operator.restore(directory, cut, { isMirror }), { replaced: 4, removed: 4, failed: 0 })
   cluster.kill('h2', false)
   await t.rejects(operator.restore(directory, cut, { isMirror }), /h2, h3 are down or behind/)
   site.restart()
@@ -137,6 +138,6 @@ t.test('mirror: a key has siblings from before the last write won again → it g
   await site.operator.setBucket('b', { resolver: 'last-write-wins' })
   const cut = await site.operator.backUp(directory)
   site.put('b/k', '3')
-  t.match(await site.operator.restore(directory, cut, { isMirror }), { replaced: 1, failed: 0 })
+  fits(t, await site.operator.restore(directory, cut, { isMirror }), { replaced: 1, failed: 0 })
   t.same(site.read(['b/k']), ['2'])
 })

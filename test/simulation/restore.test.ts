@@ -6,6 +6,7 @@ import { shownVersions } from '../../model/mergeable/folded.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isDeleted, newestFirst } from '../../model/versions/siblings.ts'
 import type { SimulatedCluster, StoreWrite } from '../../simulation/simulated-cluster.ts'
+import { fits } from '../patterns.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { backupDirectory, BackupOperator, keepsTombstones } from './backup-rig.ts'
 import { areEqual, crashesOf, sumOf } from './exchange-cluster.ts'
@@ -68,15 +69,15 @@ t.test(
     const foreign = servingCluster({ seed: 403, hosts: 3, partitions, uidFirst: 5_000 })
     const other = new BackupOperator(foreign.cluster)
     const dry = await other.restore(directory, cut, { isDry: true })
-    t.match(dry, { new: 40, merged: 0, known: 0 })
+    fits(t, dry, { new: 40, merged: 0, known: 0 })
     t.equal(recordsOf(foreign.cluster, 'h1').size, 0, 'a dry run writes nothing')
-    t.match(await other.restore(directory, cut), { new: 40, failed: 0, obsolete: 0 })
+    fits(t, await other.restore(directory, cut), { new: 40, failed: 0, obsolete: 0 })
     for (const name of ['h1', 'h2', 'h3']) t.same(recordsOf(foreign.cluster, name), before)
-    t.match(await other.restore(directory, cut), { new: 0, merged: 0, known: 40 })
+    fits(t, await other.restore(directory, cut), { new: 0, merged: 0, known: 40 })
     t.same(recordsOf(foreign.cluster, 'h2'), before)
 
     const single = servingCluster({ seed: 404, hosts: 1, partitions: 32, uidFirst: 6_000 })
-    t.match(await new BackupOperator(single.cluster).restore(directory, cut), { new: 40, failed: 0 })
+    fits(t, await new BackupOperator(single.cluster).restore(directory, cut), { new: 40, failed: 0 })
     t.same(recordsOf(single.cluster, 'h1'), before)
     t.same(single.client.values('h1', keyAt(1)), ['sibling', 'v1'])
     t.equal(single.client.put('h1', keyAt(1), 'merged', seen)?.kind, 'written')
@@ -138,7 +139,7 @@ t.test(
     t.ok(asNew.minted >= 3)
     for (const key of [deleted, purged, lost]) t.same(client.values('h3', key, { level: 'all' }), ['old'])
     t.same(client.values('h3', two, { level: 'all' }), ['beside', 'old'])
-    t.match(await operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 }, 'a second run writes nothing')
+    fits(t, await operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 }, 'a second run writes nothing')
     t.same(client.values('h3', two, { level: 'all' }), ['beside', 'old'])
     for (let round = 0; round < 3; round++) for (let index = 0; index < 6; index++) client.put('h1', keyAt(index), `on${round}`)
     cluster.clock.advance(60_000)
@@ -174,7 +175,7 @@ t.test(
 
     operator.before = () => {}
     const rest = await operator.restore(directory, cut)
-    t.match(rest, { obsolete: 0, deleted: 1, failed: 0 })
+    fits(t, rest, { obsolete: 0, deleted: 1, failed: 0 })
     for (let index = 0; index < 120; index++) {
       const expected = index % 10 === 0 || keyAt(index) === deletedKey ? [] : [`v${index}`]
       t.same(client.values('h3', keyAt(index), { level: 'all' }), expected, `k${index}`)
@@ -182,7 +183,7 @@ t.test(
     const areGone = () => recordsOf(cluster, 'h1').size === 120 - 12 - 1 && areEqual(cluster.machines)
     t.ok(cluster.simulation.runUntil(areGone, 300_000, 1_000), 'tombstones are purged')
     t.ok(sumOf(cluster, 'floors_raised_total') > 0)
-    t.match(await operator.restore(directory, cut), { new: 0, obsolete: 1, known: 119 })
+    fits(t, await operator.restore(directory, cut), { new: 0, obsolete: 1, known: 119 })
     t.same(client.values('h3', deletedKey, { level: 'all' }), [], 'the key stays deleted')
     t.same(crashesOf(cluster), [])
   }
@@ -203,7 +204,7 @@ t.test('a standby cluster gets each incremental cut → it always equals the las
     }
     source.client.delete('h2', keyAt(round), { level: 'all' })
     const cut = await from.backUp(directory, { isIncremental: round > 0 })
-    t.match(await to.restore(directory, cut, { staysOpen: true }), { obsolete: 0, deleted: 0, failed: 0 })
+    fits(t, await to.restore(directory, cut, { staysOpen: true }), { obsolete: 0, deleted: 0, failed: 0 })
     standby.cluster.clock.advance(30_000)
     for (const name of ['h1', 'h3']) t.same(recordsOf(standby.cluster, name), recordsOf(source.cluster, 'h1'))
   }
@@ -283,12 +284,12 @@ t.test('values of every type, with a time to live → they come back as new, and
         const areGone = () => cluster.machines.every(({ name }) => recordsOf(cluster, name).size === 0)
         t.ok(cluster.simulation.runUntil(areGone, 400_000, 1_000), 'purged')
       }
-      t.match(await source.operator.restore(directory, cut, { asNew: true }), { minted: buckets.length, failed: 0 })
+      fits(t, await source.operator.restore(directory, cut, { asNew: true }), { minted: buckets.length, failed: 0 })
       t.same(
         buckets.map(bucket => source.read(bucket)),
         expected
       )
-      t.match(await source.operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 })
+      fits(t, await source.operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 })
     }
   })
 
@@ -297,7 +298,7 @@ t.test('values of every type, with a time to live → they come back as new, and
     const withTypes = buckets.slice(2)
     for (const bucket of withTypes)
       await target.setBucket(bucket, { ttl: 5, ...(bucket !== 'voted' && { resolver: 'last-write-wins' }) })
-    t.match(await target.operator.restore(directory, cut), { failed: 0 })
+    fits(t, await target.operator.restore(directory, cut), { failed: 0 })
     t.same(
       buckets.map(bucket => target.read(bucket)),
       expected
@@ -322,7 +323,7 @@ t.test('values of every type, with a time to live → they come back as new, and
         flag: counter
       }
       for (const [bucket, properties] of Object.entries(others)) await target.setBucket(bucket, properties!)
-      t.match(await target.operator.restore(directory, cut), { minted: 6, new: 1, failed: 1 })
+      fits(t, await target.operator.restore(directory, cut), { minted: 6, new: 1, failed: 1 })
       t.same(target.operator.refusals, ['failed k'])
       t.same(
         buckets.map(bucket => target.read(bucket)),

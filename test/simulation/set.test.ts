@@ -8,6 +8,7 @@ import { shownVersions } from '../../model/mergeable/folded.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { contextOfBytes, decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
 import { type SetEvent, setFaults } from '../../simulation/set-crew.ts'
+import { fits } from '../patterns.ts'
 import { sumOf } from './exchange-cluster.ts'
 import { servingCluster } from './serving-cluster.ts'
 
@@ -89,12 +90,12 @@ t.test('set: a key with 64 siblings, w=1, or a bucket with writes=replace → on
   const { client, write, set, values } = rig({ seed: 1, hosts: 3 })
   const key = keyOfText('b', 'full')
   for (let count = 0; count < limits.siblingsMax; count++) client.put(`h${1 + (count % 3)}`, key, `v${count}`, undefined, all)
-  t.match(client.put('h1', key, 'more'), { fault: { code: 'too_many_siblings' } })
+  fits(t, client.put('h1', key, 'more'), { fault: { code: 'too_many_siblings' } })
   set('h2', key, 'healed')
   t.same(values(key), ['healed'])
   write('h3', key, 'fast', { mode: 'set', options: { replicas: 1 } })
   t.same(values(key), ['fast'])
-  t.match(write('h1', key, 'x', { mode: 'set', context: emptyContext }), { fault: { code: 'bad_request' } })
+  fits(t, write('h1', key, 'x', { mode: 'set', context: emptyContext }), { fault: { code: 'bad_request' } })
 
   client.setBucket('r', { writes: 'replace' })
   const replaced = keyOfText('r', 'k')
@@ -184,10 +185,10 @@ t.test('keep: the value expires after it was read, in every kind of bucket → r
     const late = keep(key, second)
     for (const ms of [1_100, 15_000]) {
       wait(ms)
-      t.match(late(), { fault: { code: 'precondition_failed', outcome: 'refused' } }, `${bucket}, after ${ms} ms`)
+      fits(t, late(), { fault: { code: 'precondition_failed', outcome: 'refused' } }, `${bucket}, after ${ms} ms`)
       t.same(values(key), [])
     }
-    t.match(keep(key, second)(), { kind: 'written' }, 'a client that has seen the key absent writes a new value')
+    fits(t, keep(key, second)(), { kind: 'written' }, 'a client that has seen the key absent writes a new value')
   }
   t.equal(sumOf(cluster, 'expired_erased_total'), Object.keys(buckets).length)
 })
@@ -198,11 +199,11 @@ t.test('replies: writes that read first → no stronger than their read, and ref
   client.setBucket('sets', { type: 'set' })
   const fast = keyOfText('fast', 'k')
   const options = { replicas: 3 }
-  t.match(client.delete('h1', fast), { strength: 'weak' }, 'nothing to delete')
+  fits(t, client.delete('h1', fast), { strength: 'weak' }, 'nothing to delete')
   for (const terms of [{ mode: 'create' }, { ifMatch: '*' }, { mode: 'touch', ttlSeconds: 9 }, { ttlSeconds: keepTtl }] as const)
-    t.match(write('h1', fast, '', { options, ...terms }), { strength: 'weak' }, JSON.stringify(terms))
-  t.match(client.delete('h1', fast, options), { strength: 'weak' })
-  t.match(client.delete('h1', fast, all), { strength: 'strong' })
+    fits(t, write('h1', fast, '', { options, ...terms }), { strength: 'weak' }, JSON.stringify(terms))
+  fits(t, client.delete('h1', fast, options), { strength: 'weak' })
+  fits(t, client.delete('h1', fast, all), { strength: 'strong' })
 
   const refused = { fault: { code: 'quorum_unavailable', outcome: 'refused' } }
   for (const bucket of ['plain', 'sets']) {
@@ -212,16 +213,16 @@ t.test('replies: writes that read first → no stronger than their read, and ref
     const other = cluster.machines.find(({ name }) => !owners.includes(name))!.name
     for (const owner of owners.slice(1)) cluster.network.isolate(owner)
     wait(20_000)
-    t.match(client.delete(other, key), { strength: 'sloppy' })
-    t.match(write(other, key, '', { mode: 'touch', ttlSeconds: 9 }), { strength: 'sloppy' })
-    t.match(client.delete(other, key, { primaries: 2 }), refused)
+    fits(t, client.delete(other, key), { strength: 'sloppy' })
+    fits(t, write(other, key, '', { mode: 'touch', ttlSeconds: 9 }), { strength: 'sloppy' })
+    fits(t, client.delete(other, key, { primaries: 2 }), refused)
     cluster.network.isolate(owners[0]!)
     wait(20_000)
-    t.match(client.delete(other, key), refused)
-    t.match(write(other, key, '', { mode: 'touch', ttlSeconds: 9 }), refused)
-    if (bucket === 'sets') t.match(write(other, key, '{"id":"x","remove":[1]}', { contentType: mutationType }), refused)
-    t.match(write(other, key, '[1]', { mode: 'set' }), { strength: 'sloppy' })
-    t.match(client.delete(other, key), { strength: 'sloppy' }, 'stand-ins delete what they hold')
+    fits(t, client.delete(other, key), refused)
+    fits(t, write(other, key, '', { mode: 'touch', ttlSeconds: 9 }), refused)
+    if (bucket === 'sets') fits(t, write(other, key, '{"id":"x","remove":[1]}', { contentType: mutationType }), refused)
+    fits(t, write(other, key, '[1]', { mode: 'set' }), { strength: 'sloppy' })
+    fits(t, client.delete(other, key), { strength: 'sloppy' }, 'stand-ins delete what they hold')
     cluster.network.heal()
     wait(20_000)
   }
@@ -280,5 +281,5 @@ t.test('I35: the check of sets → a value that a later strong set or a delete h
     [event('set', 'b', 5, 30), event('set', 'b', 20, 30, false), event('set', 'b', 20, 60)].map(each => faults(each)),
     [0, 0, 0]
   )
-  t.match(setFaults([], [''], 0), [/never set/])
+  fits(t, setFaults([], [''], 0), [/never set/])
 })

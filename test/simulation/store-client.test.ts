@@ -7,6 +7,7 @@ import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import type { RingViews } from '../../simulation/ring-observer.ts'
+import { fits } from '../patterns.ts'
 import { crashesOf, startAll, watchRing } from './exchange-cluster.ts'
 
 const partitions = 16
@@ -144,8 +145,8 @@ t.test('put: no host can reach the client → indeterminate at its deadline, and
   for (const { name } of cluster.machines) cluster.network.cut(name, 'client')
   const why = await settle(cluster, core.put(putOf(keys[0]!, 1), {}, 1_000)).catch((error: unknown) => error)
   t.ok(why instanceof StoreError)
-  t.match(why, { code: 'timeout', outcome: 'indeterminate' })
-  t.match(core.figures(), { retries: 0, waiting: 0 })
+  fits(t, why, { code: 'timeout', outcome: 'indeterminate' })
+  fits(t, core.figures(), { retries: 0, waiting: 0 })
   for (const { name } of cluster.machines) cluster.network.mend(name, 'client')
   const got: Got = await settle(cluster, core.get(keys[0]!, {}, 2_000))
   t.equal(decodeSiblings(got.siblings).versions.length, 1)

@@ -4,6 +4,7 @@ import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts
 import { isDeleted } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { fits } from '../patterns.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { areEqual, place, recordOf, sumOf } from './exchange-cluster.ts'
 
@@ -77,8 +78,8 @@ t.test('I15: one owner alone has the floor of a class → the sweep of another c
   const raised = { n: 3, classes: { replicas: 3, others: [] }, token: prepared.token, floor: [deleted.context.vector[0]!, 1_000] }
   client.vnode('h2', key, replyTo => ({ kind: 'raise-floor', ...raised, replyTo }))
   const sweep = (n: number) => client.vnode('h2', key, replyTo => ({ kind: 'sweep', n, replyTo }))
-  t.match(sweep(2), { purged: 0, left: 1 })
-  t.match(sweep(3), { purged: 1, left: 0 })
+  fits(t, sweep(2), { purged: 0, left: 1 })
+  fits(t, sweep(3), { purged: 1, left: 0 })
 })
 
 t.test('I12: a key is deleted, purged and written again → the new value stays', async t => {

@@ -6,6 +6,7 @@ import { SteadyTimes } from '../../simulation/steady-times.ts'
 import { checkWinners } from '../../simulation/winner-check.ts'
 import { keyOfWorkload } from '../../simulation/workload.ts'
 import { type WriteEvent, WriteHistory } from '../../simulation/write-history.ts'
+import { fits } from '../patterns.ts'
 
 const key = keyOfWorkload('conditional', 0)
 const cut: PlannedFault = { kind: 'cut', from: 'h1', to: 'h2', atMs: 10_000, lastsMs: 500 }
@@ -44,7 +45,7 @@ t.test('one winner: a put and a delete with the same ETag, both acknowledged →
   const { begin, settle, violations } = race()
   settle('acknowledged', begin(''))
   settle('acknowledged', begin('a1', [0]), begin('a1', [0], 'delete'))
-  t.match(violations(), [/^one winner: put 1 and delete 2 of conditional\/k0 were both acknowledged, .* ETag a1$/])
+  fits(t, violations(), [/^one winner: put 1 and delete 2 of conditional\/k0 were both acknowledged, .* ETag a1$/])
 })
 
 t.test('one winner: two creates are acknowledged → found, unless the first value was deleted in between', async t => {
@@ -54,14 +55,14 @@ t.test('one winner: two creates are acknowledged → found, unless the first val
   settle('acknowledged', begin(''))
   t.same(violations(), [])
   settle('acknowledged', begin(''))
-  t.match(violations(), [/^one winner: create 2 and create 3 of/])
+  fits(t, violations(), [/^one winner: create 2 and create 3 of/])
 })
 
 t.test('one winner: a write is refused, but no other write has changed the key → found', async t => {
   const { begin, settle, violations } = race()
   settle('acknowledged', begin(''))
   settle('refused', begin('a1', [0]))
-  t.match(violations(), [/^one winner: put 1 of .* was refused \(precondition_failed\), and no other write had changed the key$/])
+  fits(t, violations(), [/^one winner: put 1 of .* was refused \(precondition_failed\), and no other write had changed the key$/])
 })
 
 t.test('one winner: two writes win while a link is cut, or soon afterwards → allowed; later → found', async t => {

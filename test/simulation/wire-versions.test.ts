@@ -3,6 +3,7 @@ import { versionWithRange, wireSpoken } from '../../model/wire-version.ts'
 import type { Log } from '../../runtime/log.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { MembershipCluster } from '../../simulation/membership-cluster.ts'
+import { fits } from '../patterns.ts'
 
 const weather = { delayMinMs: 0.2, delayMaxMs: 5, reordering: 0.2 }
 const [before, now, future] = [
@@ -65,7 +66,7 @@ t.test('I30: a host that is too old or too new joins → refused with the reason
       cluster.until(() => why.test(logOf('h4')), 10_000),
       'the new host logs why'
     )
-    t.match(['h1', 'h2', 'h3'].map(logOf).join('\n'), why, 'so does the host that refused it')
+    fits(t, ['h1', 'h2', 'h3'].map(logOf).join('\n'), why, 'so does the host that refused it')
     cluster.run(5_000)
     for (const name of ['h1', 'h2', 'h3']) t.equal(cluster.host(name).view.length, 3, `${name} has three members`)
     t.same(cluster.crashes, [])

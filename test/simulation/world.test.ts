@@ -9,6 +9,7 @@ import { addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { assert, costlyAssertions } from '../../model/assertion.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { NeverRests, Simulation, type WorldOptions } from '../../simulation/index.ts'
+import { throwsWith } from '../patterns.ts'
 import { rootTree } from './root-tree.ts'
 
 /** Records when each message arrives, by its own clock. */
@@ -164,6 +165,6 @@ t.test(
     const receive = (): void => assert(!costlyAssertions.areOn, 'the books balance')
     const tree = rootTree({ type: 'actor', name: 'clerk', behaviour: { ...journal, receive }, args: [] })
     simulation.host('a').thread('main', { tree })
-    t.throws(() => simulation.run(1_000), { name: 'BrokenInvariant', message: /clerk crashed: .*the books balance/ })
+    throwsWith(t, () => simulation.run(1_000), { name: 'BrokenInvariant', message: /clerk crashed: .*the books balance/ })
   }
 )

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { addressSpaceOf } from '../../storage/table/address-space.ts'
 import { mapProblem, tableMapFor } from '../../storage/table/table-map.ts'
 import { tableDirectory } from '../../storage/table/table.ts'
+import { fits } from '../patterns.ts'
 
 const program = fileURLToPath(new URL('./table-reader.js', import.meta.url))
 const unlimited = 'Max address space         unlimited            unlimited            bytes\n'
@@ -54,11 +55,11 @@ t.test(
     const directory = t.testdir()
     mkdirSync(tableDirectory(directory))
     const all = (count: number) => ({ wrong: 0, inOrder: count })
-    t.match(await runUnder(900_000_000, directory, 0, 100), { inPieces: false, mapSize: 2 ** 38, ...all(100) })
-    t.match(await runUnder(undefined, directory, 100, 100), { inPieces: false, mapSize: 2 ** 40, ...all(200) })
-    t.match(await runUnder(16_000_000, directory, 200, 100), { inPieces: false, mapSize: 2 ** 32, ...all(300) })
-    t.match(await runUnder(4_000_000, directory, 300, 100), { inPieces: true, ...all(400) })
-    t.match(await runUnder(undefined, directory, 400, 0), all(400))
+    fits(t, await runUnder(900_000_000, directory, 0, 100), { inPieces: false, mapSize: 2 ** 38, ...all(100) })
+    fits(t, await runUnder(undefined, directory, 100, 100), { inPieces: false, mapSize: 2 ** 40, ...all(200) })
+    fits(t, await runUnder(16_000_000, directory, 200, 100), { inPieces: false, mapSize: 2 ** 32, ...all(300) })
+    fits(t, await runUnder(4_000_000, directory, 300, 100), { inPieces: true, ...all(400) })
+    fits(t, await runUnder(undefined, directory, 400, 0), all(400))
   }
 )
 

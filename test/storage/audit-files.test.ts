@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { limits } from '../../model/limits.ts'
 import { AuditFiles } from '../../storage/directory/audit-files.ts'
+import { fits } from '../patterns.ts'
 
 function directoryFor(t: Test): string {
   const parent = mkdtempSync(join(tmpdir(), 'carillon-audit-'))
@@ -44,18 +45,18 @@ t.test('audit files: an entry was changed, removed, added, or the last one cut o
     return (await files.check()).faults
   }
   t.same(await faultsOf(lines), [])
-  t.match(await faultsOf(lines.map(line => line.replace('"n":2', '"n":7'))), [/^acts-00000001.ndjson, line 3 does not follow/])
-  t.match(await faultsOf(lines.toSpliced(1, 1)), [/line 2 does not follow/])
-  t.match(await faultsOf(lines.toSpliced(2, 0, lines[0]!)), [/line 3 does not follow/, /line 4 does not follow/])
-  t.match(await faultsOf(lines.toSpliced(1, 1, 'x')), [/line 2 is not a valid entry/, /line 3 does not follow/])
-  t.match(await faultsOf(lines.slice(0, 3)), [/the last entry is not the one that this host wrote/])
-  t.match(await faultsOf(lines.toSpliced(3, 1, lines[3]!.replace('"n":4', '"n":5'))), [/the last entry/])
+  fits(t, await faultsOf(lines.map(line => line.replace('"n":2', '"n":7'))), [/^acts-00000001.ndjson, line 3 does not follow/])
+  fits(t, await faultsOf(lines.toSpliced(1, 1)), [/line 2 does not follow/])
+  fits(t, await faultsOf(lines.toSpliced(2, 0, lines[0]!)), [/line 3 does not follow/, /line 4 does not follow/])
+  fits(t, await faultsOf(lines.toSpliced(1, 1, 'x')), [/line 2 is not a valid entry/, /line 3 does not follow/])
+  fits(t, await faultsOf(lines.slice(0, 3)), [/the last entry is not the one that this host wrote/])
+  fits(t, await faultsOf(lines.toSpliced(3, 1, lines[3]!.replace('"n":4', '"n":5'))), [/the last entry/])
 
   writeFileSync(path, `${lines.slice(0, 3).join('\n')}\n`)
   const restarted = new AuditFiles(directory, 'acts')
-  t.match((await restarted.check()).faults, [/the last entry/], 'cut off while the host was stopped')
+  fits(t, (await restarted.check()).faults, [/the last entry/], 'cut off while the host was stopped')
   await restarted.append([{ n: 5 }])
-  t.match((await restarted.check()).faults, [/line 4 does not follow/], 'the gap stays')
+  fits(t, (await restarted.check()).faults, [/line 4 does not follow/], 'the gap stays')
 })
 
 t.test('audit files: more than the limit → the oldest file is deleted, and the chain holds across the others', async t => {

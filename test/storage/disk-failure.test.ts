@@ -11,6 +11,7 @@ import { isMark } from '../../storage/log/log-position.ts'
 import { isStamp } from '../../storage/table/table-summaries.ts'
 import { Outcome, put, scanAll } from '../contract/store-harness.ts'
 import { until } from '../runtime/until.ts'
+import { fits } from '../patterns.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
 
 const slow = { sealAfterMs: 60_000, lazyFlushMs: 20 }
@@ -94,7 +95,7 @@ void t.test('store: a write fails → cut off the log, and the one queued behind
   const behind = begin(store, 'a', 'queued behind the failed one', 'flushed')
   t.equal((await first).fault?.outcome, 'indeterminate', 'the disk may have stored it')
   const { fault } = await behind
-  t.match(fault, { code: 'storage_failed', outcome: 'refused' }, 'it never reached the disk')
+  fits(t, fault, { code: 'storage_failed', outcome: 'refused' }, 'it never reached the disk')
   t.same(contentsOf(store), { a: 'old' })
   t.equal(await put(store, 1, key('b'), Buffer.from('new'), 'flushed'), undefined)
   await harness.kill()

@@ -6,6 +6,7 @@ import type { LmdbStore } from '../../storage/lmdb-store.ts'
 import type { TableWriterReply } from '../../storage/table/table-writer-protocol.ts'
 import { Outcome, put } from '../contract/store-harness.ts'
 import { until } from '../runtime/until.ts'
+import { fits } from '../patterns.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
 
 const slow = { sealAfterMs: 60_000, lazyFlushMs: 20 }
@@ -38,8 +39,8 @@ for (const durability of ['flushed', 'committed'] as const) {
       store.write(1, keyOfText('b', 'failed'), Buffer.from('on the disk'), durability, outcome)
       await new Promise(setImmediate)
       const behind = begin(store, 'behind', 'only in memory')
-      t.match((await outcome.done).fault, { code: 'storage_failed', outcome: 'indeterminate' })
-      t.match((await behind).fault, { code: 'storage_failed', outcome: 'refused' })
+      fits(t, (await outcome.done).fault, { code: 'storage_failed', outcome: 'indeterminate' })
+      fits(t, (await behind).fault, { code: 'storage_failed', outcome: 'refused' })
       t.same([read(store, 'first'), read(store, 'failed'), read(store, 'behind')], ['kept', undefined, undefined])
       t.ok(store.failures > 0, 'a counted failure makes the thread start a new epoch')
       await harness.kill()
@@ -74,7 +75,7 @@ t.test('store: the failed write cannot be cut off → it is indeterminate, thoug
   harness.files.failing.set('ftruncate', 1)
   // The segment's header is the first write.
   harness.files.falseErrorsAfter = 1
-  t.match((await begin(store, 'k', 'x')).fault, { code: 'storage_failed', outcome: 'indeterminate' })
+  fits(t, (await begin(store, 'k', 'x')).fault, { code: 'storage_failed', outcome: 'indeterminate' })
   t.equal(harness.files.failing.get('ftruncate'), 0)
   harness.files.falseErrorsAfter = Number.POSITIVE_INFINITY
   await putUntilAccepted(store, 'k', 'new')
@@ -108,6 +109,6 @@ t.test('table writer: a segment is sent again after its file was recycled → th
   const move = (id: number): Promise<TableWriterReply> =>
     new Promise(resolve => writer!.handle({ kind: 'seal', id, path, bytes: store.figures().logBytes, recycle: true }, resolve))
   const first = await move(1)
-  t.match(first, { kind: 'applied', spare: path.replace(/log$/, 'spare') })
+  fits(t, first, { kind: 'applied', spare: path.replace(/log$/, 'spare') })
   t.same(await move(2), { ...first, id: 2 })
 })

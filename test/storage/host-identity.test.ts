@@ -11,6 +11,7 @@ import { SeededRandom } from '../../runtime/random.ts'
 import { CountingDotClock, reservedCounters } from '../../storage/dot-clock.ts'
 import { HostIdentity, type IdentityFile, type IdentityTerms, openIdentity } from '../../storage/directory/host-identity.ts'
 import fc from '../properties.ts'
+import { fits, throwsWith } from '../patterns.ts'
 
 function newDirectory(t: Test): string {
   const directory = mkdtempSync(join(tmpdir(), 'carillon-identity-'))
@@ -34,7 +35,7 @@ void t.test('host identity: a clean stop → its epoch is continued once the run
   one.close(new Map([[0, first.last!]]))
 
   const two = openIdentity(directory, terms({ wallMs: () => 61_000 }))
-  t.match(two, { uid: one.uid, generation: 2, wasClean: true, isNew: false })
+  fits(t, two, { uid: one.uid, generation: 2, wasClean: true, isNew: false })
   const second = new CountingDotClock(two.takeEpoch(0))
   t.not(second.vnode, first.vnode, 'not before the run is confirmed')
   t.notOk(second.isFresh)
@@ -158,7 +159,7 @@ void t.test('I6: the epochs of a uid are used up → refused, so that none is th
   const file = join(directory, 'identity.json')
   const written = JSON.parse(readFileSync(file, 'utf8')) as object
   writeFileSync(file, JSON.stringify({ ...written, nextEpoch: standInEpochs - 1 }))
-  t.throws(() => openIdentity(directory, terms()).takeEpoch(0), { name: 'RangeError', message: /used up/ })
+  throwsWith(t, () => openIdentity(directory, terms()).takeEpoch(0), { name: 'RangeError', message: /used up/ })
 })
 
 void t.test('age: a host without peers ends in any way, 3,000 times → one id, rising counters, and a small file', async t => {

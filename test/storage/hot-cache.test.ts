@@ -2,6 +2,7 @@ import t from 'tap'
 import type { Key } from '../../model/key.ts'
 import { HotCache } from '../../storage/hot-cache.ts'
 import fc from '../properties.ts'
+import { throwsWith } from '../patterns.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
 
 const nothing = { settled() {} }
@@ -133,7 +134,7 @@ t.test('lmdb store with a hot cache: a damaged record → refused each time, nev
   await store.close()
   await harness.corrupt(0, key(1))
   store = await harness.open()
-  for (let read = 0; read < 3; read++) t.throws(() => store.read(0, key(1)), { name: 'CorruptRecord' })
+  for (let read = 0; read < 3; read++) throwsWith(t, () => store.read(0, key(1)), { name: 'CorruptRecord' })
   t.equal(store.cacheFigures().pairs, 0)
   t.equal(store.figures().corruptRecords, 3)
 })

@@ -38,6 +38,7 @@ import { isMark } from '../../storage/log/log-position.ts'
 import { isStamp } from '../../storage/table/table-summaries.ts'
 import { put, scanAll } from '../contract/store-harness.ts'
 import fc from '../properties.ts'
+import { fits } from '../patterns.ts'
 import { LmdbHarness, tableWriterOf } from './lmdb-harness.ts'
 
 type Write = readonly [key: string, value: string | undefined]
@@ -192,7 +193,7 @@ void t.test('recovery: a sealed segment lost its end → reported, since others 
     ])
   )
   t.same(contents, { a: '1', c: '3' })
-  t.match(report.damage, [/its end is missing/])
+  fits(t, report.damage, [/its end is missing/])
 })
 
 void t.test('recovery: a reused file still has batches of an earlier segment → they are not applied', async t => {
@@ -210,7 +211,7 @@ void t.test('recovery: a damaged header → reported; the batches after it are a
   bytes[5]! ^= 1
   const { contents, report } = await recover(t, new Map([[first, bytes]]))
   t.same(contents, { a: '1' })
-  t.match(report.damage, [/format version/])
+  fits(t, report.damage, [/format version/])
 })
 
 void t.test('recovery: a segment with any bytes changed → no crash, and no value that was never written', async t => {

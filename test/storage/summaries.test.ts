@@ -11,6 +11,7 @@ import { summariesStart } from '../../storage/table/table-summaries.ts'
 import { openTableForWriting, type Table, tablePrefix } from '../../storage/table/table.ts'
 import { recordOf } from '../actors/records.ts'
 import { isSummaryRight, Outcome, put, recounted } from '../contract/store-harness.ts'
+import { fits } from '../patterns.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
 
 const keyAt = (number: number): Key => keyOfText(number % 3 === 0 ? 'a' : 'b', `key-${number}`)
@@ -58,7 +59,7 @@ void t.test('summary: values, tombstones, expiry and a system key → the counts
     const { buckets } = store.summary(1)!
     const bucket = buckets.get('b')!
     t.same([...buckets.keys()], ['b'], place)
-    t.has(bucket, { ...counts, expiresMs: 7_000 })
+    fits(t, bucket, { ...counts, expiresMs: 7_000 })
     t.same([bucket.tree.high(0), bucket.tree.low(0), bucket.tree.seen], [tree.high(0), tree.low(0), [5, 2, 6, 3]])
     await harness.kill()
     store = await harness.open()

@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { BucketProperties } from '../../../model/bucket-properties.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig, recordBy } from './coordinator-rig.ts'
 
 /** The bucket of the rig's key has these properties. */
@@ -14,8 +15,8 @@ t.test('bucket concurrency: 2 requests wait for replicas → the third is refuse
   rig.put()
   rig.get()
   rig.put()
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'rate_limited', limit: 2, retryAfterMs: 100, outcome: 'refused' } }])
-  t.match(rig.replies, [
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'rate_limited', limit: 2, retryAfterMs: 100, outcome: 'refused' } }])
+  fits(t, rig.replies, [
     { fault: { detail: /^bucket b may have 2 requests in flight at this host \(its property concurrency\)/ } }
   ])
   while (rig.vnodeRequests.length > 0) {
@@ -28,7 +29,7 @@ t.test('bucket concurrency: 2 requests wait for replicas → the third is refuse
   rig.put()
   t.equal(rig.replies.length, 3)
   rig.put()
-  t.match(rig.replies[3], { kind: 'refused', fault: { code: 'rate_limited' } })
+  fits(t, rig.replies[3], { kind: 'refused', fault: { code: 'rate_limited' } })
 })
 
 t.test('bucket bandwidth: a large value was read → the next request waits for it; a delete counts little', async t => {
@@ -36,9 +37,9 @@ t.test('bucket bandwidth: a large value was read → the next request waits for 
   const record = recordBy('h2', 1, 'x'.repeat(5_000))
   rig.get()
   for (let round = 0; round < 2; round++) rig.answerAll({ kind: 'record', siblings: record })
-  t.match(rig.replies, [{ kind: 'got' }])
+  fits(t, rig.replies, [{ kind: 'got' }])
   rig.get()
-  t.match(rig.replies[1], { kind: 'refused', fault: { code: 'rate_limited', limit: 1_000 } })
+  fits(t, rig.replies[1], { kind: 'refused', fault: { code: 'rate_limited', limit: 1_000 } })
   const { retryAfterMs = 0 } = (rig.replies[1] as { readonly fault: { readonly retryAfterMs?: number } }).fault
   t.ok(retryAfterMs > 4_000 && retryAfterMs < 4_200, `${retryAfterMs} ms`)
   rig.run(retryAfterMs)

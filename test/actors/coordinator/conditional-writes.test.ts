@@ -2,6 +2,7 @@ import t from 'tap'
 import type { StoreReply } from '../../../actors/coordinator/coordinator-protocol.ts'
 import { live } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf } from '../../../model/versions/siblings-codec.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig, type RigOptions } from './coordinator-rig.ts'
 
 /** Answers for the other hosts: they hold the same records as this one, and store what they receive. */
@@ -57,13 +58,13 @@ for (const [setting, options] of settings) {
     t.test(`conditional writes: ${setting}, ${what} with the same ETag pass the check together → one is accepted`, async t => {
       const rig = new CoordinatorRig(options)
       rig.put({}, { value: Buffer.from('first') })
-      t.match(repliesIn(rig), [{ kind: 'written' }])
+      fits(t, repliesIn(rig), [{ kind: 'written' }])
       const etag = etagIn(rig)
       for (const [index, change] of changes.entries()) change(rig, etag, `${index}`)
       const replies = repliesIn(rig)
       t.equal(replies.filter(({ kind }) => kind === 'written').length, 1, JSON.stringify(replies))
       const refused = replies.find(reply => reply.kind === 'refused')
-      t.match(refused, { fault: { code: 'precondition_failed', outcome: 'refused' } })
+      fits(t, refused, { fault: { code: 'precondition_failed', outcome: 'refused' } })
       const left = valuesIn(rig)
       t.ok(left.length <= 1 && !left.includes('first'), left.join())
       t.equal(refused?.fault.etag, left.length === 0 ? undefined : `"${etagIn(rig)}"`)
@@ -77,7 +78,8 @@ for (const [setting, options] of settings) {
     for (const value of ['0', '1']) rig.put({}, { mode: 'create', value: Buffer.from(value) })
     const replies = repliesIn(rig)
     t.equal(replies.filter(({ kind }) => kind === 'written').length, 1, JSON.stringify(replies))
-    t.match(
+    fits(
+      t,
       replies.find(({ kind }) => kind === 'refused'),
       { fault: { code: 'key_exists', etag: `"${etagIn(rig)}"` } }
     )
@@ -90,7 +92,7 @@ t.test('conditional writes: If-Match: *, the key changes between check and write
   repliesIn(rig)
   put(rig, '*', 'any')
   rig.put({}, { value: Buffer.from('between') })
-  t.match(repliesIn(rig), [{ kind: 'written' }, { kind: 'written' }])
+  fits(t, repliesIn(rig), [{ kind: 'written' }, { kind: 'written' }])
   t.ok(valuesIn(rig).includes('any'))
 })
 
@@ -102,7 +104,7 @@ t.test('conditional writes: this host is the second owner → passed on to the f
   t.same(rig.passedTo, ['h2', 'h2', 'h2'])
   rig.put()
   t.equal(rig.passedTo.length, 3)
-  t.match(repliesIn(rig), [{ kind: 'written' }])
+  fits(t, repliesIn(rig), [{ kind: 'written' }])
 })
 
 t.test(
@@ -112,7 +114,7 @@ t.test(
     rig.unreachable('h2')
     rig.put({}, { mode: 'create' })
     t.same(rig.passedTo, [])
-    t.match(repliesIn(rig), [{ kind: 'written' }])
+    fits(t, repliesIn(rig), [{ kind: 'written' }])
     rig.run(2_500)
     rig.put({}, { mode: 'create' })
     t.same(rig.passedTo, ['h2'], 'the first owner decides again')
@@ -132,5 +134,5 @@ t.test('conditional writes: passed on twice, since hosts have different rings �
   const rig = new CoordinatorRig({ order: ['h2', 'h1', 'h3', 'h4'] })
   rig.put({}, { mode: 'create', hops: 2 })
   t.same(rig.passedTo, [])
-  t.match(repliesIn(rig), [{ kind: 'written' }])
+  fits(t, repliesIn(rig), [{ kind: 'written' }])
 })

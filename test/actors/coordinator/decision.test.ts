@@ -5,6 +5,7 @@ import { bucketOf } from '../../../model/key.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import { CountingDotClock } from '../../../storage/dot-clock.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig, key, self, uidOfHost } from './coordinator-rig.ts'
 
 t.test('votes: the host gets a lower id between its intent and its value → a new round, so its ballots only rise', async t => {
@@ -20,8 +21,8 @@ t.test('votes: the host gets a lower id between its intent and its value → a n
     if (asked?.kind === 'vote') ballots.push(heldIn(decodeSiblings(asked.siblings)).ballot)
     rig.answerAll({ kind: 'voted' })
   }
-  t.match(ballots, [{ round: 1 }, { round: 2 }, { round: 2 }])
+  fits(t, ballots, [{ round: 1 }, { round: 2 }, { round: 2 }])
   t.same(ballots.toSorted(compareBallots), ballots)
-  t.match(rig.replies, [{ kind: 'written' }])
+  fits(t, rig.replies, [{ kind: 'written' }])
   t.same(rig.crashes, [])
 })

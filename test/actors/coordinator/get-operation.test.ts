@@ -3,6 +3,7 @@ import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-proto
 import { fault } from '../../../model/fault.ts'
 import { live } from '../../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig, key, recordBy, type RigOptions } from './coordinator-rig.ts'
 
 const rigOf = (options: RigOptions = {}): CoordinatorRig => new CoordinatorRig({ ...options, hasNoLists: true })
@@ -26,8 +27,8 @@ t.test('get: N=3 R=2, all owners up → one other owner is asked to compare, and
   rig.get()
   t.equal(rig.vnodeRequests.length, 1)
   const [first] = otherOwners(rig)
-  t.match(rig.answer(first, sameRecord), { kind: 'compare', digest: 0 })
-  t.match(rig.replies, [{ kind: 'got', strength: 'strong', answered: 2, differed: false }])
+  fits(t, rig.answer(first, sameRecord), { kind: 'compare', digest: 0 })
+  fits(t, rig.replies, [{ kind: 'got', strength: 'strong', answered: 2, differed: false }])
   t.same(values(rig.replies[0]), [])
   t.equal(rig.inFlight, 0)
   t.same(rig.crashes, [])
@@ -39,7 +40,7 @@ t.test('get: N=3 R=2, the other owner has a different record → they are merged
   const [first] = otherOwners(rig)
   rig.answer(first, record(recordBy('h2', 1, 'theirs')))
   t.same(values(rig.replies[0]), ['theirs'])
-  t.match(rig.replies, [{ differed: true }], 'only one of the two may have the value')
+  fits(t, rig.replies, [{ differed: true }], 'only one of the two may have the value')
   t.same(rig.waiting, [], 'the up-to-date replica is not repaired')
   t.ok(rig.disk.pairs(0)?.has(key), 'this host’s replica is repaired')
   t.equal(rig.inFlight, 0)
@@ -50,7 +51,7 @@ t.test('get: N=3 R=2, one owner down → the other two make a quorum, and no fal
   rig.get()
   t.same(rig.waiting, ['h2 compare'])
   rig.answer('h2', sameRecord)
-  t.match(rig.replies, [{ kind: 'got', strength: 'strong', answered: 2 }])
+  fits(t, rig.replies, [{ kind: 'got', strength: 'strong', answered: 2 }])
 })
 
 t.test('get: N=3 R=2, two owners down → two fallbacks are asked at once, and the first answer gives a sloppy quorum', async t => {
@@ -58,7 +59,7 @@ t.test('get: N=3 R=2, two owners down → two fallbacks are asked at once, and t
   rig.get()
   t.same(rig.waiting, ['h4 compare', 'h5 compare'])
   rig.answer('h5', record(recordBy('h2', 1, 'hinted')))
-  t.match(rig.replies, [
+  fits(t, rig.replies, [
     { kind: 'got', strength: 'sloppy', answered: 2, receipt: { acks: [{ role: 'primary' }, { host: 'h5', role: 'fallback' }] } }
   ])
   t.same(values(rig.replies[0]), ['hinted'])
@@ -71,7 +72,7 @@ t.test('get: N=3 R=2, two owners down → two fallbacks are asked at once, and t
 t.test('get: N=3 R=2 strict, two owners down → refused at once with needed and answered', async t => {
   const rig = rigOf({ states: { h2: 'down', h3: 'down' } })
   rig.get({ sloppy: false })
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2, answered: 0 } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2, answered: 0 } }])
   t.same(rig.waiting, [])
   t.equal(rig.inFlight, 0)
 })
@@ -80,10 +81,10 @@ t.test('get: N=3 pr=2 → answered with one owner down, refused with two, even i
   const one = rigOf({ states: { h3: 'down' } })
   one.get({ primaries: 2 })
   one.answer('h2', sameRecord)
-  t.match(one.replies, [{ kind: 'got', strength: 'strong' }])
+  fits(t, one.replies, [{ kind: 'got', strength: 'strong' }])
   const two = rigOf({ states: { h2: 'down', h3: 'down' } })
   two.get({ primaries: 2 })
-  t.match(two.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2 } }])
+  fits(t, two.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2 } }])
   t.same(two.waiting, [])
 })
 
@@ -93,7 +94,7 @@ t.test('get: N=3 R=3 pr=1, one owner down → a fallback replaces it, since anot
   t.same(rig.waiting, ['h2 compare', 'h4 compare'])
   rig.answer('h2', sameRecord)
   rig.answer('h4', sameRecord)
-  t.match(rig.replies, [{ kind: 'got', strength: 'sloppy', answered: 3 }])
+  fits(t, rig.replies, [{ kind: 'got', strength: 'sloppy', answered: 3 }])
 })
 
 for (const [failure, fail] of [
@@ -118,7 +119,7 @@ for (const [failure, fail] of [
       t.ok(rig.waiting.includes('h5 compare'))
       t.same(rig.replies, [])
       fail(rig, 'h5')
-      t.match(rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2, answered: 1 } }])
+      fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2, answered: 1 } }])
       t.equal(rig.inFlight, 0)
       t.same(rig.crashes, [])
     }
@@ -136,7 +137,7 @@ t.test(
     rig.run(40)
     t.same(rig.waiting.length, 2)
     rig.answer(second, sameRecord)
-    t.match(rig.replies, [{ kind: 'got', strength: 'strong' }])
+    fits(t, rig.replies, [{ kind: 'got', strength: 'strong' }])
     t.equal(rig.inFlight, 1, 'the slow owner may have a different record')
     rig.answer(first, record(recordBy('h2', 1, 'later')))
     t.same(rig.waiting, [`${second} replicate`], 'the third owner is repaired')
@@ -164,7 +165,7 @@ t.test('get: N=3 R=2, owners that count as up are silent → a fallback is asked
   rig.run(200)
   t.same(rig.waiting, ['h2 compare', 'h3 compare', 'h4 compare'])
   rig.answer('h4', sameRecord)
-  t.match(rig.replies, [{ kind: 'got', strength: 'sloppy' }])
+  fits(t, rig.replies, [{ kind: 'got', strength: 'sloppy' }])
   rig.run(2_000)
   t.equal(rig.inFlight, 0)
 })
@@ -175,7 +176,7 @@ t.test('get: N=3 R=2 strict, owners are silent → no fallback is asked, and it 
   rig.run(1_000)
   t.same(rig.waiting, ['h2 compare', 'h3 compare'])
   rig.run(1_100)
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'timeout', needed: 2, answered: 1 } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'timeout', needed: 2, answered: 1 } }])
   t.equal(rig.inFlight, 0)
 })
 
@@ -186,8 +187,8 @@ t.test('get: all owners down, this host is a fallback → it merges its own hint
   rig.get()
   t.same(rig.waiting, ['h5 compare'])
   const request: VnodeMessage = rig.answer('h5', record(recordBy('h5', 1, 'theirs')))
-  t.match(request, { digest: -1 })
-  t.match(rig.replies[1], { kind: 'got', strength: 'sloppy', answered: 2 })
+  fits(t, request, { digest: -1 })
+  fits(t, rig.replies[1], { kind: 'got', strength: 'sloppy', answered: 2 })
   t.same(values(rig.replies[1]).sort(), ['new', 'theirs'])
   t.same(rig.waiting, [], 'there is no read repair: handoff brings the hints to the owners')
   t.equal(rig.inFlight, 0)
@@ -202,12 +203,12 @@ t.test('get: this host is joining → its vnode refuses reads, even after a cras
     rig.run()
     return rig.replies[0]
   }
-  t.match(readHere(), { kind: 'failed', fault: { code: 'unavailable' } })
+  fits(t, readHere(), { kind: 'failed', fault: { code: 'unavailable' } })
   rig.crashVnode()
   t.equal(rig.crashes.length, 1)
-  t.match(readHere(), { kind: 'failed', fault: { code: 'unavailable' } })
+  fits(t, readHere(), { kind: 'failed', fault: { code: 'unavailable' } })
   rig.setRing({})
-  t.match(readHere(), { kind: 'record' })
+  fits(t, readHere(), { kind: 'record' })
 })
 
 /** A record with a valid causal header and broken versions: decoding it throws. */

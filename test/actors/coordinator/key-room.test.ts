@@ -5,6 +5,7 @@ import type { Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { deflated } from '../../../model/versions/value-coding.ts'
 import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig, key } from './coordinator-rig.ts'
 
 /** Puts without a context, one after the other, until one is refused. */
@@ -56,7 +57,7 @@ for (const [valueBytes, puts] of [
     const rig = new CoordinatorRig({ pairBytesMax: limits.pairBytesCeiling })
     const filled = fill(rig, valueBytes)
     t.equal(filled.puts, puts)
-    t.match(rig.replies, [
+    fits(t, rig.replies, [
       { kind: 'refused', fault: { code: 'too_many_siblings', outcome: 'refused', detail: /read it and write/ } }
     ])
     t.ok(filled.recordBytes <= limits.keyRecordBytesMax)
@@ -87,7 +88,7 @@ t.test('key room: merged replicas exceed the limit → the key can be read, over
     const { context, versions } = readHere(rig)
     t.equal(versions.length, 150)
     rig.put({ replicas: 1 }, { value: Buffer.from('one more') })
-    t.match(rig.replies.pop(), { kind: 'refused', fault: { code: 'too_many_siblings' } })
+    fits(t, rig.replies.pop(), { kind: 'refused', fault: { code: 'too_many_siblings' } })
     if (write === 'put') rig.put({ replicas: 1 }, { context })
     else rig.delete({ replicas: 1 }, write === 'delete' ? { context } : { context: undefined })
     for (let turn = 0; turn < 4; turn++)
@@ -95,7 +96,7 @@ t.test('key room: merged replicas exceed the limit → the key can be read, over
         if (message.kind === 'compare') rig.answer(host, { kind: 'same' })
         else rig.stores(host)
       }
-    t.match(rig.replies, [{ kind: 'written' }], write)
+    fits(t, rig.replies, [{ kind: 'written' }], write)
   }
 })
 

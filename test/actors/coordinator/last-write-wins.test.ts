@@ -2,6 +2,7 @@ import t from 'tap'
 import type { VnodeMessage } from '../../../actors/vnode/vnode-protocol.ts'
 import { newest, type Sibling } from '../../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig, key, recordBy } from './coordinator-rig.ts'
 
 const hourMs = 3_600_000
@@ -43,7 +44,7 @@ t.test(
     const deleted = versionIn(rig.stores('h2'))
     t.ok(deleted.tombstone)
     t.ok(deleted.modifiedMs > put.modifiedMs)
-    t.match(rig.replies, [{ kind: 'written' }, { kind: 'written' }])
+    fits(t, rig.replies, [{ kind: 'written' }, { kind: 'written' }])
   }
 )
 
@@ -60,7 +61,7 @@ t.test(
     const second = versionIn(rig.stores('h2'))
     t.ok(second.modifiedMs > newerMs)
     t.not(second.counter, first.counter)
-    t.match(rig.replies, [{ kind: 'written', strength: 'strong' }])
+    fits(t, rig.replies, [{ kind: 'written', strength: 'strong' }])
     rig.stores('h3')
     t.equal(rig.replies.length, 1)
     t.equal(rig.inFlight, 0)
@@ -76,7 +77,7 @@ t.test('last-write-wins: an owner reports a newer version each time → the writ
     newerMs += hourMs
     rig.answer('h2', { kind: 'stored', durability: 'flushed', newerMs })
   }
-  t.match(rig.replies, [{ kind: 'written' }])
+  fits(t, rig.replies, [{ kind: 'written' }])
 })
 
 t.test('bucket with siblings: an owner reports a newer version → the write keeps its timestamp', async t => {
@@ -85,5 +86,5 @@ t.test('bucket with siblings: an owner reports a newer version → the write kee
   rig.put()
   const { modifiedMs } = versionIn(rig.answer('h2', { kind: 'stored', durability: 'flushed', newerMs: nowMs + hourMs }))
   t.ok(modifiedMs < nowMs + hourMs)
-  t.match(rig.replies, [{ kind: 'written' }])
+  fits(t, rig.replies, [{ kind: 'written' }])
 })

@@ -2,6 +2,7 @@ import t from 'tap'
 import { addressOf, threadAddressOf } from '../../../bus/bus.ts'
 import { type Key, partitionOf, positionOf, systemKeysEnd } from '../../../model/key.ts'
 import { isProbeKey, probeKeyOf } from '../../../model/probe-key.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig, key, recordBy } from './coordinator-rig.ts'
 
 const probe = probeKeyOf('put', 0, 4)
@@ -24,17 +25,17 @@ t.test('probe put: N=3, one owner down → the other two answer, and no fallback
   rig.put({}, { key: probe })
   t.same(rig.waiting, ['h2 replicate'])
   rig.stores('h2')
-  t.match(rig.replies, [{ kind: 'written', answered: 2 }])
+  fits(t, rig.replies, [{ kind: 'written', answered: 2 }])
   t.same(rig.crashes, [])
 })
 
 t.test('probe put: N=3, two owners down, two fallbacks up → refused, although a user’s put succeeds', async t => {
   const rig = new CoordinatorRig({ states: { h2: 'down', h3: 'down' } })
   rig.put({}, { key: probe })
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', outcome: 'refused' } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', outcome: 'refused' } }])
   rig.put()
   rig.stores('h4')
-  t.match(rig.replies[1], { kind: 'written', strength: 'sloppy' })
+  fits(t, rig.replies[1], { kind: 'written', strength: 'sloppy' })
 })
 
 t.test('probe puts from 40 epochs → one record that does not grow, and that scans skip', async t => {
@@ -56,7 +57,7 @@ t.test('probe puts from 40 epochs → one record that does not grow, and that sc
   const before = rig.replies.length
   rig.sendToVnode(replyTo => ({ kind: 'scan', after: undefined, pairsMax: 10, keysOnly: false, replyTo }) as never)
   rig.run()
-  t.match(rig.replies[before], { kind: 'page', pairs: [] })
+  fits(t, rig.replies[before], { kind: 'page', pairs: [] })
   t.same(rig.crashes, [])
 })
 
@@ -69,6 +70,6 @@ t.test('probe get: after a probe put → the owners are asked as usual, but the 
   t.equal(rig.vnodeRequests.length, 1)
   rig.answerAll({ kind: 'same' })
   const got = rig.replies.at(-1)
-  t.match(got, { kind: 'got', answered: 2 })
+  fits(t, got, { kind: 'got', answered: 2 })
   t.equal((got as { siblings: Uint8Array }).siblings.length, 0)
 })

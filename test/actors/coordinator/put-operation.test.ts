@@ -1,6 +1,7 @@
 import t from 'tap'
 import { fault } from '../../../model/fault.ts'
 import { live } from '../../../model/versions/siblings.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig } from './coordinator-rig.ts'
 
 const diskFull = fault('storage_full', 'the disk is full')
@@ -11,7 +12,7 @@ t.test('put: N=3 W=2, all owners up → sent to both others at once, and answere
   t.same(rig.waiting, ['h2 replicate', 'h3 replicate'])
   t.same(rig.replies, [], 'one acknowledgement is not enough')
   rig.stores('h3')
-  t.match(rig.replies, [{ kind: 'written', strength: 'strong', answered: 2 }])
+  fits(t, rig.replies, [{ kind: 'written', strength: 'strong', answered: 2 }])
   t.equal(rig.inFlight, 1, 'h2 may still fail and need a hint')
   rig.stores('h2')
   t.equal(rig.replies.length, 1)
@@ -26,7 +27,7 @@ t.test('put: N=3 W=3, one owner down → a fallback gets a hint at once, which c
   rig.stores('h2')
   t.same(rig.replies, [])
   rig.stores('h4')
-  t.match(rig.replies, [
+  fits(t, rig.replies, [
     {
       kind: 'written',
       strength: 'sloppy',
@@ -48,7 +49,7 @@ t.test('put: N=3 W=2, one owner down → a strong quorum of the other two, and a
   const rig = new CoordinatorRig({ states: { h3: 'down' } })
   rig.put()
   rig.stores('h2')
-  t.match(rig.replies, [{ kind: 'written', strength: 'strong', answered: 2 }])
+  fits(t, rig.replies, [{ kind: 'written', strength: 'strong', answered: 2 }])
   t.same(rig.waiting, ['h4 hint for h3'])
 })
 
@@ -66,7 +67,7 @@ for (const [failure, fail] of [
     t.ok(rig.waiting.includes('h4 hint for h2'), rig.waiting.join(', '))
     rig.stores('h3')
     rig.stores('h4')
-    t.match(rig.replies, [{ kind: 'written', strength: 'sloppy', answered: 3 }])
+    fits(t, rig.replies, [{ kind: 'written', strength: 'sloppy', answered: 3 }])
     t.same(rig.crashes, [])
   })
 }
@@ -79,7 +80,7 @@ t.test('put: N=3 W=3, one owner down, both fallbacks fail in turn → unmet, ind
   t.same(rig.waiting, ['h5 hint for h3'])
   t.same(rig.replies, [])
   rig.undelivered('h5', 'overloaded')
-  t.match(rig.replies, [
+  fits(t, rig.replies, [
     { kind: 'refused', fault: { code: 'quorum_unavailable', needed: 3, answered: 2, outcome: 'indeterminate' } }
   ])
   t.equal(rig.inFlight, 0)
@@ -89,7 +90,7 @@ t.test('put: N=3 W=2, an owner fails after the reply, no fallback left → no hi
   const rig = new CoordinatorRig({ states: { h3: 'down', h5: 'down' } })
   rig.put()
   rig.stores('h4')
-  t.match(rig.replies, [{ kind: 'written', strength: 'sloppy' }])
+  fits(t, rig.replies, [{ kind: 'written', strength: 'sloppy' }])
   rig.undelivered('h2', 'no-such-actor')
   t.same(rig.waiting, [])
   t.equal(rig.inFlight, 0)
@@ -110,8 +111,8 @@ t.test('put: N=3 W=2, an owner fails after the reply → a fallback still keeps 
 t.test('put: N=3 W=3 strict, one owner down → refused with its name, before anything is stored or sent', async t => {
   const rig = new CoordinatorRig({ states: { h3: 'down' } })
   rig.put({ replicas: 3, sloppy: false })
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 3, answered: 0, outcome: 'refused' } }])
-  t.match(rig.replies, [{ fault: { detail: /h3 \(down\)/ } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 3, answered: 0, outcome: 'refused' } }])
+  fits(t, rig.replies, [{ fault: { detail: /h3 \(down\)/ } }])
   t.same(rig.waiting, [])
   t.equal(rig.disk.pairs(0)?.size ?? 0, 0)
 })
@@ -123,7 +124,7 @@ t.test('put: N=3 W=2 strict, one owner down → a fallback gets a hint, which do
   rig.stores('h4')
   t.same(rig.replies, [], 'one owner and a fallback are not enough')
   rig.stores('h2')
-  t.match(rig.replies, [
+  fits(t, rig.replies, [
     { kind: 'written', strength: 'strong', answered: 2, receipt: { acks: [{ host: 'h1' }, { host: 'h2' }] } }
   ])
 })
@@ -132,7 +133,7 @@ t.test('put: N=3 W=2 strict, one owner down, another fails → unmet, indetermin
   const rig = new CoordinatorRig({ states: { h3: 'down' } })
   rig.put({ sloppy: false })
   rig.undelivered('h2', 'no-such-actor')
-  t.match(rig.replies, [
+  fits(t, rig.replies, [
     { kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2, answered: 1, outcome: 'indeterminate' } }
   ])
   t.same(rig.waiting, ['h4 hint for h3', 'h5 hint for h2'])
@@ -148,14 +149,14 @@ t.test('put: N=3 → pw=2 succeeds with one owner down; pw=2 with two down and p
   one.stores('h4')
   t.same(one.replies, [], 'a fallback does not count as a primary')
   one.stores('h2')
-  t.match(one.replies, [{ kind: 'written' }])
+  fits(t, one.replies, [{ kind: 'written' }])
   const two = new CoordinatorRig({ states: { h2: 'down', h3: 'suspect' } })
   two.put({ primaries: 2 })
-  t.match(two.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2, outcome: 'refused' } }])
+  fits(t, two.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2, outcome: 'refused' } }])
   t.same(two.waiting, [])
   const three = new CoordinatorRig({ states: { h3: 'down' } })
   three.put({ primaries: 3 })
-  t.match(three.replies, [{ kind: 'refused', fault: { needed: 3, outcome: 'refused' } }])
+  fits(t, three.replies, [{ kind: 'refused', fault: { needed: 3, outcome: 'refused' } }])
 })
 
 t.test('put: N=3 W=2 pw=2, both other owners fail in turn → unmet after the second failure', async t => {
@@ -165,7 +166,7 @@ t.test('put: N=3 W=2 pw=2, both other owners fail in turn → unmet after the se
   rig.stores('h4')
   t.same(rig.replies, [])
   rig.undelivered('h3', 'no-such-actor')
-  t.match(rig.replies, [{ kind: 'refused', fault: { needed: 2, answered: 2, outcome: 'indeterminate' } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { needed: 2, answered: 2, outcome: 'indeterminate' } }])
   t.same(rig.waiting, ['h5 hint for h3'])
 })
 
@@ -175,7 +176,7 @@ t.test('put: N=3 dw=3, one owner down → a fallback that has flushed counts', a
   rig.stores('h2')
   t.same(rig.replies, [])
   rig.stores('h4')
-  t.match(rig.replies, [{ kind: 'written', answered: 3 }])
+  fits(t, rig.replies, [{ kind: 'written', answered: 3 }])
 })
 
 t.test(
@@ -189,7 +190,7 @@ t.test(
     rig.run(200)
     t.same(rig.waiting, ['h3 replicate', 'h4 hint for h3'])
     rig.stores('h4')
-    t.match(rig.replies, [{ kind: 'written', strength: 'sloppy', answered: 3 }])
+    fits(t, rig.replies, [{ kind: 'written', strength: 'sloppy', answered: 3 }])
     rig.stores('h3')
     t.equal(rig.replies.length, 1, 'a late acknowledgement changes nothing')
     t.equal(rig.inFlight, 0)
@@ -201,7 +202,7 @@ t.test('put: N=3 W=2 is met, the third owner is silent until the deadline → a 
   const rig = new CoordinatorRig()
   rig.put()
   rig.stores('h2')
-  t.match(rig.replies, [{ kind: 'written', strength: 'strong' }])
+  fits(t, rig.replies, [{ kind: 'written', strength: 'strong' }])
   rig.run(1_000)
   t.same(rig.waiting, ['h3 replicate'], 'no hint before the deadline')
   rig.run(1_100)
@@ -219,7 +220,7 @@ t.test('put: N=3 W=2, no other host answers → timeout at the deadline with nee
   rig.run(1_900)
   t.same(rig.replies, [])
   rig.run(200)
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'timeout', needed: 2, answered: 1, outcome: 'indeterminate' } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'timeout', needed: 2, answered: 1, outcome: 'indeterminate' } }])
   t.equal(rig.inFlight, 0)
 })
 
@@ -229,7 +230,7 @@ t.test('put: N=3 W=3, this host’s disk is full → a fallback keeps a hint for
   rig.put({ replicas: 3 })
   t.same(rig.waiting, ['h2 replicate', 'h3 replicate', 'h4 hint for h1'])
   for (const host of ['h2', 'h3', 'h4']) rig.stores(host)
-  t.match(rig.replies, [{ kind: 'written', strength: 'sloppy', answered: 3 }])
+  fits(t, rig.replies, [{ kind: 'written', strength: 'sloppy', answered: 3 }])
   t.equal(rig.inFlight, 0)
 })
 
@@ -238,7 +239,7 @@ t.test('put: N=3 W=2, all disks are full → storage_full, with needed and answe
   rig.disk.full = true
   rig.put()
   rig.answer('h2', { kind: 'failed', fault: diskFull })
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'storage_full', needed: 2, answered: 0, outcome: 'indeterminate' } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'storage_full', needed: 2, answered: 0, outcome: 'indeterminate' } }])
   rig.answer('h3', { kind: 'failed', fault: diskFull })
   t.equal(rig.replies.length, 1)
   t.equal(rig.inFlight, 0)
@@ -254,7 +255,7 @@ t.test(
     t.same(kept && live(kept).map(({ value }) => Buffer.from(value).toString()), ['new'])
     t.same(rig.replies, [], 'one acknowledgement is not enough')
     rig.stores('h5')
-    t.match(rig.replies, [
+    fits(t, rig.replies, [
       { kind: 'written', strength: 'sloppy', answered: 2, receipt: { acks: [{ role: 'fallback' }, { role: 'fallback' }] } }
     ])
     t.equal(rig.inFlight, 0)
@@ -265,10 +266,10 @@ t.test(
 t.test('put: all owners down, two fallbacks up → W=3 and strict writes are refused before anything is stored', async t => {
   const rig = new CoordinatorRig({ order: ['h2', 'h3', 'h4', 'h5', 'h1'], states: { h2: 'down', h3: 'down', h4: 'down' } })
   rig.put({ replicas: 3 })
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 3, outcome: 'refused' } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 3, outcome: 'refused' } }])
   t.equal(rig.hintFor('h2'), undefined)
   rig.put({ sloppy: false })
-  t.match(rig.replies[1], { kind: 'refused', fault: { needed: 2, answered: 0, outcome: 'refused' } })
+  fits(t, rig.replies[1], { kind: 'refused', fault: { needed: 2, answered: 0, outcome: 'refused' } })
   t.same(rig.waiting, [])
 })
 
@@ -277,7 +278,7 @@ t.test('put: N=3 W=2 in a cluster of three, one host down → the other two are 
   rig.put()
   t.same(rig.waiting, ['h2 replicate'])
   rig.stores('h2')
-  t.match(rig.replies, [{ kind: 'written', strength: 'strong' }])
+  fits(t, rig.replies, [{ kind: 'written', strength: 'strong' }])
   t.equal(rig.inFlight, 0)
 })
 
@@ -290,7 +291,7 @@ t.test('put: the first write after three idle minutes, no other owner answers �
   rig.replies.length = 0
   rig.put({}, { mode: 'put' })
   rig.run(10_000)
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'timeout', outcome: 'indeterminate' } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'timeout', outcome: 'indeterminate' } }])
   t.equal(rig.inFlight, 0)
   t.same(rig.crashes, [])
 })
@@ -306,7 +307,7 @@ t.test('put: a second host joins, and its vnodes do not run yet → it is asked 
   rig.run(100)
   t.same(rig.replies, [])
   rig.stores('h2')
-  t.match(rig.replies, [{ kind: 'written', strength: 'strong' }])
+  fits(t, rig.replies, [{ kind: 'written', strength: 'strong' }])
   t.equal(rig.inFlight, 0)
 })
 
@@ -321,7 +322,7 @@ t.test(
       rig.undelivered('h2', 'no-such-actor')
       rig.run(70)
     }
-    t.match(rig.replies, [
+    fits(t, rig.replies, [
       { kind: 'refused', fault: { code: 'quorum_unavailable', outcome: 'indeterminate', detail: /future owners, among them h2/ } }
     ])
     t.equal(rig.inFlight, 0)
@@ -338,7 +339,7 @@ t.test('put: a joining host is reported as unreachable, but answers → it is no
   t.same(rig.waiting, ['h2 replicate', 'h3 replicate'])
   rig.stores('h2')
   rig.stores('h3')
-  t.match(rig.replies, [{ kind: 'written', strength: 'strong' }])
+  fits(t, rig.replies, [{ kind: 'written', strength: 'strong' }])
   t.same(rig.crashes, [])
 })
 
@@ -349,5 +350,5 @@ t.test('put: a joining host is overloaded → it is not asked again', async t =>
   rig.undelivered('h2', 'overloaded')
   rig.run(100)
   t.same(rig.waiting, [])
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', outcome: 'indeterminate' } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', outcome: 'indeterminate' } }])
 })

@@ -4,6 +4,7 @@ import type { VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { decodeSiblings, digestOf } from '../../../model/versions/siblings-codec.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig, key, recordBy } from './coordinator-rig.ts'
 
 const same: VnodeReply = { kind: 'same' }
@@ -14,7 +15,7 @@ const outcomesOf = ({ replies }: CoordinatorRig): string[] =>
   replies.map(reply => (reply.kind === 'refused' ? reply.fault.code : reply.kind))
 
 function isIdle(rig: CoordinatorRig): void {
-  t.match(rig.summary, { requests: 0, unanswered: 0 })
+  fits(t, rig.summary, { requests: 0, unanswered: 0 })
   t.same(rig.crashes, [])
 }
 
@@ -22,7 +23,7 @@ t.test('lists: gets of one turn → one message to one other owner for each full
   const rig = new CoordinatorRig()
   rig.gets(limits.listRequestsMax + 2)
   t.same(listsOf(rig), [`h3 ${limits.listRequestsMax}`, 'h2 2'])
-  t.match(rig.summary, { requests: limits.listRequestsMax + 2, unanswered: limits.listRequestsMax + 2 })
+  fits(t, rig.summary, { requests: limits.listRequestsMax + 2, unanswered: limits.listRequestsMax + 2 })
   rig.answer('h2', same)
   t.same(outcomesOf(rig), ['got', 'got'])
   rig.answer('h3', same)
@@ -38,7 +39,7 @@ t.test('lists: gets with r = 1 and r = 3 → no message, and the answer of both 
   rig.answer('h2', same)
   t.equal(rig.replies.length, 1)
   rig.answer('h3', same)
-  t.match(rig.replies[1], { answered: 3, receipt: { needed: 3, acks: [{ host: 'h1' }, { host: 'h2' }, { host: 'h3' }] } })
+  fits(t, rig.replies[1], { answered: 3, receipt: { needed: 3, acks: [{ host: 'h1' }, { host: 'h2' }, { host: 'h3' }] } })
   isIdle(rig)
 })
 
@@ -52,7 +53,7 @@ t.test('lists: one get of a list differs → the others are answered; it asks al
   t.same(rig.waiting, ['h2 compare', 'h3 compare'])
   rig.answer('h3', newer)
   rig.answer('h2', newer)
-  t.match(rig.replies[2], { kind: 'got', differed: true, siblings: recordBy('h3', 1) })
+  fits(t, rig.replies[2], { kind: 'got', differed: true, siblings: recordBy('h3', 1) })
   t.ok(rig.disk.pairs(0)?.has(key))
   isIdle(rig)
 })
@@ -87,7 +88,7 @@ for (const [what, happen] of Object.entries({
     happen(rig)
     rig.answer('h2', same)
     rig.answerAll(same)
-    t.match(rig.replies, [{ kind: 'got', strength: 'strong' }])
+    fits(t, rig.replies, [{ kind: 'got', strength: 'strong' }])
     t.equal(rig.replies.length, 1)
     isIdle(rig)
   })

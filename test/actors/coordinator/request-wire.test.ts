@@ -2,6 +2,7 @@ import t from 'tap'
 import { wireCodecs } from '../../../actors/wire.ts'
 import type { Message } from '../../../bus/bus.ts'
 import { codecRegistry, Reader, Writer } from '../../../bus/codec.ts'
+import { fits } from '../../patterns.ts'
 
 const codec = codecRegistry(wireCodecs)
 
@@ -22,8 +23,8 @@ t.test('requests with the time-out of their client → decoded with it; earlier 
   for (const request of requests) {
     const bytes = bytesOf({ ...request, timeoutMs: 2_000 })
     const earlier = bytesOf(request)
-    t.match(codec.read(new Reader().open(bytes)), { ...request, timeoutMs: 2_000 })
-    t.match(codec.read(new Reader().open(earlier)), { ...request, timeoutMs: undefined })
+    fits(t, codec.read(new Reader().open(bytes)), { ...request, timeoutMs: 2_000 })
+    fits(t, codec.read(new Reader().open(earlier)), { ...request, timeoutMs: undefined })
     t.same(bytes.subarray(0, earlier.length), earlier, 'the rest is as before')
   }
 })
@@ -36,8 +37,8 @@ t.test('replies to writes with a digest → decoded with it; earlier releases do
     { ...reply, kind: 'written', answered: 2, value: Buffer.from('7') }
   ]) {
     const bytes = bytesOf({ ...earlier, digest })
-    t.has(codec.read(new Reader().open(bytes)), { ...earlier, digest })
-    t.has(codec.read(new Reader().open(bytesOf(earlier))), { ...earlier, digest: undefined })
+    fits(t, codec.read(new Reader().open(bytes)), { ...earlier, digest })
+    fits(t, codec.read(new Reader().open(bytesOf(earlier))), { ...earlier, digest: undefined })
     t.same(bytes.subarray(0, bytesOf(earlier).length), bytesOf(earlier), 'the rest is as before')
   }
 })

@@ -1,6 +1,7 @@
 import t from 'tap'
 import type { RequestSpan, SlowRequest } from '../../../actors/coordinator/tracing/slow-protocol.ts'
 import { limits } from '../../../model/limits.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig, key } from './coordinator-rig.ts'
 
 /** The steps of a request as text: `write h2 40`, `read h3 no answer (hedge)`. */
@@ -29,10 +30,10 @@ t.test('slow requests: W=3, one replica takes 400 ms → kept with the time of e
   rig.stores('h3')
   const [request, ...others] = rig.slow()
   t.same(others, [])
-  t.match(request, { operation: 'put', key, from: 'client', code: undefined })
+  fits(t, request, { operation: 'put', key, from: 'client', code: undefined })
   t.ok(request!.ms >= 390 && request!.ms < 410, String(request!.ms))
-  t.match(stepsOf(request!), ['write h1 0', 'flush h1 1', /^write h2 \d$/, /^write h3 (39|40)\d?$/])
-  t.match(rig.slow('latest', request!.id), [{ id: request!.id }])
+  fits(t, stepsOf(request!), ['write h1 0', 'flush h1 1', /^write h2 \d$/, /^write h3 (39|40)\d?$/])
+  fits(t, rig.slow('latest', request!.id), [{ id: request!.id }])
   t.same(rig.slow('latest', 'another'), [])
 })
 
@@ -42,9 +43,9 @@ t.test('slow requests: the quorum of a put times out → kept; an answer after t
   rig.stores('h2')
   const late = rig.take('h3')
   rig.run(2_000)
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'timeout' } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'timeout' } }])
   const [request] = rig.slow()
-  t.match(request, { code: 'timeout', detail: /2 of 3 replies/ })
+  fits(t, request, { code: 'timeout', detail: /2 of 3 replies/ })
   t.match(stepsOf(request!).at(-1), 'write h3 no answer')
   rig.reply(late, { kind: 'stored', durability: 'flushed' })
   t.match(stepsOf(rig.slow()[0]!).at(-1), 'write h3 no answer', 'the operation has ended')
@@ -66,7 +67,7 @@ t.test('slow requests: one owner down, another slow → the steps name the hedge
   rig.run(300)
   rig.stores('h3')
   rig.stores('h4')
-  t.match(stepsOf(rig.slow()[0]!), [
+  fits(t, stepsOf(rig.slow()[0]!), [
     'write h1 0',
     'flush h1 1',
     'write h2 0 (not asked: down)',
@@ -79,7 +80,7 @@ t.test('slow requests: one owner down, another slow → the steps name the hedge
   const hedge = silent === 'h2' ? 'h3' : 'h2'
   reads.run(300)
   reads.answer(hedge, { kind: 'same' })
-  t.match(stepsOf(reads.slow()[0]!), [
+  fits(t, stepsOf(reads.slow()[0]!), [
     /^read h1 \d$/,
     `read ${silent} no answer`,
     /^read h1 \d$/,
@@ -91,13 +92,13 @@ t.test('slow requests: one owner down, another slow → the steps name the hedge
 t.test('slow requests: too few owners → kept although it fails at once; a key that exists is the client’s concern', async t => {
   const rig = new CoordinatorRig({ order: ['h1', 'h2', 'h3'], states: { h2: 'down', h3: 'down' } })
   rig.put()
-  t.match(rig.slow(), [{ operation: 'put', code: 'quorum_unavailable' }])
-  t.match(stepsOf(rig.slow()[0]!), ['write h2 0 (not asked: down)', 'write h3 0 (not asked: down)'])
+  fits(t, rig.slow(), [{ operation: 'put', code: 'quorum_unavailable' }])
+  fits(t, stepsOf(rig.slow()[0]!), ['write h2 0 (not asked: down)', 'write h3 0 (not asked: down)'])
   rig.setRing({})
   rig.put({ replicas: 1 })
   rig.put({ replicas: 1 }, { mode: 'create' })
   rig.answerAll({ kind: 'same' })
-  t.match(rig.replies.at(-1), { fault: { code: 'key_exists' } })
+  fits(t, rig.replies.at(-1), { fault: { code: 'key_exists' } })
   t.equal(rig.slow().length, 1)
 })
 
@@ -110,7 +111,7 @@ t.test('slow requests: a condition is read before the write → both parts are s
   rig.stores('h2')
   const [request] = rig.slow()
   t.ok(request!.ms >= 295, String(request!.ms))
-  t.match(stepsOf(request!), [/^read h1/, /^read h/, /^read h/, /^write h1 0/, /^flush h1/, /^write h[23]/, /^write h[23]/])
+  fits(t, stepsOf(request!), [/^read h1/, /^read h/, /^read h/, /^write h1 0/, /^flush h1/, /^write h[23]/, /^write h[23]/])
 })
 
 t.test('slow requests: 300 of its 2,300 ms passed before the coordinator had it → they count, as a step of the door', async t => {
@@ -121,7 +122,7 @@ t.test('slow requests: 300 of its 2,300 ms passed before the coordinator had it 
   const [request, ...others] = rig.slow()
   t.same(others, [])
   t.ok(request!.ms >= 300 && request!.ms < 310, String(request!.ms))
-  t.match(stepsOf(request!).slice(0, 2), [/^door client (299|30\d)$/, 'write h1 0'])
+  fits(t, stepsOf(request!).slice(0, 2), [/^door client (299|30\d)$/, 'write h1 0'])
 })
 
 t.test('slow requests: 200 slow ones → the latest and the slowest stay', async t => {
@@ -134,7 +135,8 @@ t.test('slow requests: 200 slow ones → the latest and the slowest stay', async
   const latest = rig.slow()
   t.equal(latest.length, limits.slowRequestsKept + limits.slowestRequestsKept)
   t.ok(latest.every(({ atMs }, at) => at === 0 || atMs <= latest[at - 1]!.atMs))
-  t.match(
+  fits(
+    t,
     rig
       .slow('slowest')
       .slice(0, 4)
@@ -147,7 +149,7 @@ t.test('slow requests: slowRequestMs is 0 → none is kept, not even one that fa
   const rig = new CoordinatorRig({ order: ['h1', 'h2', 'h3'], slowRequestMs: 0 })
   rig.put({ replicas: 3 })
   rig.run(2_500)
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'timeout' } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'timeout' } }])
   t.same(rig.slow(), [])
 })
 

@@ -1,6 +1,7 @@
 import t from 'tap'
 import type { FinishedSpan } from '../../../runtime/tracing/finished-span.ts'
 import { parseTraceparent } from '../../../runtime/tracing/trace-context.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig } from './coordinator-rig.ts'
 
 const traceId = '0af7651916cd43dd8448eb211c80319c'
@@ -49,11 +50,13 @@ t.test('traces: a get that times out → the span has the code of the error, and
   rig.get({ replicas: 3 }, sampled)
   rig.answer('h2', { kind: 'same' })
   rig.run(4_500)
-  t.match(
+  fits(
+    t,
     spans.find(({ name }) => name === 'get b'),
     { attributes: { 'db.operation.name': 'get', 'db.namespace': 'b', 'error.type': 'timeout' }, trouble: /2 of 3 replies/ }
   )
-  t.match(
+  fits(
+    t,
     spans.find(({ name }) => name === 'read h3'),
     { trouble: 'no answer', attributes: { 'server.address': 'h3' } }
   )

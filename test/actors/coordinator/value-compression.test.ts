@@ -4,6 +4,7 @@ import { plainVersion } from '../../../model/versions/value-coding.ts'
 import type { VnodeMessage } from '../../../actors/vnode/vnode-protocol.ts'
 import { emptyContext } from '../../../model/causal-context.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { fits } from '../../patterns.ts'
 import { CoordinatorRig } from './coordinator-rig.ts'
 
 const json = Buffer.from(JSON.stringify(Array.from({ length: 40 }, (_, id) => ({ id, name: `name-${id}` }))))
@@ -30,7 +31,7 @@ t.test('value compression: bucket with deflate, a put → all replicas get the s
   const plain = plainVersion(stored!)
   t.equal(plain.contentType, 'application/json')
   t.same(Buffer.from(plain.value), json)
-  t.match(rig.replies, [{ kind: 'written' }])
+  fits(t, rig.replies, [{ kind: 'written' }])
   t.same(rig.crashes, [])
 })
 
@@ -62,13 +63,13 @@ t.test('value compression: bucket with deflate → conditional writes and reads 
     return rig.replies.splice(0)
   }
   rig.put({}, { value: json, contentType: 'application/json' })
-  t.match(reply(), [{ kind: 'written' }])
+  fits(t, reply(), [{ kind: 'written' }])
   rig.put({}, { value: json, mode: 'create' })
-  t.match(reply(), [{ kind: 'refused', fault: { code: 'key_exists' } }])
+  fits(t, reply(), [{ kind: 'refused', fault: { code: 'key_exists' } }])
   rig.put({}, { value: json, ifMatch: 'abc', context: emptyContext })
-  t.match(reply(), [{ kind: 'refused', fault: { code: 'precondition_failed' } }])
+  fits(t, reply(), [{ kind: 'refused', fault: { code: 'precondition_failed' } }])
   rig.put({}, { value: json, ifMatch: '*', ttlSeconds: 60 })
-  t.match(reply(), [{ kind: 'written' }])
+  fits(t, reply(), [{ kind: 'written' }])
   rig.get()
   const [got] = reply()
   if (got?.kind !== 'got') throw new TypeError('no answer')
@@ -81,6 +82,6 @@ t.test('value compression: bucket with deflate → conditional writes and reads 
 t.test('value compression: a put whose content type begins with the internal mark → refused', async t => {
   const rig = rigFor('none')
   rig.put({}, { value: json, contentType: '\x01text/plain' })
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'bad_request' } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'bad_request' } }])
   t.same(rig.waiting, [])
 })

@@ -5,6 +5,7 @@ import type { Message } from '../../../bus/bus.ts'
 import { codecRegistry, Reader, Writer } from '../../../bus/codec.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { MetricRegistry } from '../../../runtime/metrics/metrics.ts'
+import { fits } from '../../patterns.ts'
 
 t.test('requests for changes with their client → decoded with it; without one, they are as in earlier releases', async t => {
   const codec = codecRegistry(wireCodecs)
@@ -17,8 +18,8 @@ t.test('requests for changes with their client → decoded with it; without one,
   const shared = { ...plain, share: { group: 'g', member: 'm', seen: 3 } }
   for (const message of [plain, shared]) {
     const bytes = bytesOf({ ...message, client: 'user shop' })
-    t.match(codec.read(new Reader().open(bytes)), { share: undefined, ...message, client: 'user shop' })
-    t.match(codec.read(new Reader().open(bytesOf(message))), { share: undefined, ...message, client: undefined })
+    fits(t, codec.read(new Reader().open(bytes)), { share: undefined, ...message, client: 'user shop' })
+    fits(t, codec.read(new Reader().open(bytesOf(message))), { share: undefined, ...message, client: undefined })
     t.same(bytes.subarray(0, bytesOf(message).length), bytesOf(message))
   }
 })
@@ -35,11 +36,12 @@ t.test('watchers: limits of a bucket and of a client → refused with the limit 
     limits.excess({ bucket, client }, { ofBucket, ofClient }, open, 0)
   t.equal(excess('orders', 'user shop', 3, 3), undefined)
   t.equal(excess('orders', undefined, 0, 1), undefined, 'the door has counted it')
-  t.match(excess('orders', 'user shop', 2, 0), { code: 'rate_limited', limit: 2, detail: /^bucket orders may have 2 open feeds/ })
-  t.match(excess('x', 'user shop', 2, 2), { code: 'rate_limited', limit: 2, detail: /^the user shop .*\(limits\.watchers\)/ })
-  t.match(excess('x', 'client.x', 2, 1), { detail: /^one connection may have 1 open feed at/ })
+  fits(t, excess('orders', 'user shop', 2, 0), { code: 'rate_limited', limit: 2, detail: /^bucket orders may have 2 open feeds/ })
+  fits(t, excess('x', 'user shop', 2, 2), { code: 'rate_limited', limit: 2, detail: /^the user shop .*\(limits\.watchers\)/ })
+  fits(t, excess('x', 'client.x', 2, 1), { detail: /^one connection may have 1 open feed at/ })
   const counted = metrics.snapshot().find(({ name }) => name === 'limits_exceeded_total')
-  t.match(
+  fits(
+    t,
     counted?.series.map(({ labels, value }) => [labels['scope'], value]),
     [
       ['bucket', 1],

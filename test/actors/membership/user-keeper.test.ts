@@ -17,6 +17,7 @@ import { silentMetrics } from '../../../runtime/metrics/metrics.ts'
 import { SeededRandom } from '../../../runtime/random.ts'
 import { VirtualClock } from '../../../runtime/time/virtual-clock.ts'
 import { hostViewOf, ringViewOf } from '../host-views.ts'
+import { fits } from '../../patterns.ts'
 
 const names = ['h1', 'h2', 'h3', 'old']
 const add: UserChange = { what: 'add', role: 'writer', grants: [], digest: 'd', bcrypt: 'b' }
@@ -185,7 +186,7 @@ t.test('users: a host with a full disk is asked for a change → refused, and no
   rig.full.add('h1')
   rig.change('h1', add)
   rig.clock.advance(100)
-  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'storage_full', outcome: 'refused', detail: /at another host/ } }])
+  fits(t, rig.replies, [{ kind: 'refused', fault: { code: 'storage_full', outcome: 'refused', detail: /at another host/ } }])
   rig.full.clear()
   rig.clock.advance(10_000)
   t.same([...rig.digests(), ...rig.digests(rig.passed)].filter(Boolean), [])

@@ -8,6 +8,7 @@ import { type Key, keyOfText } from '../../../model/key.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { hostOfName, recordBy } from '../coordinator/coordinator-rig.ts'
 import { clusterOf, WorkerRig } from '../repair/worker-rig.ts'
+import { fits } from '../../patterns.ts'
 
 const epoch = '00000001'
 
@@ -74,11 +75,11 @@ t.test('stray agent: a stray record → sent to all owners, and erased after the
   t.same(rig.kinds(), ['h3 replicate'])
   rig.reply(rig.take('h3', 'replicate'), { kind: 'obsolete', floor: [] })
   const request = rig.take('h4', 'forget-strays')
-  t.match(request, { token: 'T', strays: [{ key, digest: digestOf(record) }] })
+  fits(t, request, { token: 'T', strays: [{ key, digest: digestOf(record) }] })
   rig.reply(request, forgotten(1))
   t.same(rig.kinds(), ['h4 scan'], 'it continues with the next partition')
   rig.empty(2)
-  t.match(rig.ends, [{ again: false, figures: { partitions: 1, records: 1, failed: 0 } }])
+  fits(t, rig.ends, [{ again: false, figures: { partitions: 1, records: 1, failed: 0 } }])
   t.same(rig.crashes, [])
 })
 
@@ -95,7 +96,7 @@ t.test('stray agent: an owner refuses one of two records → that one stays for 
   )
   rig.reply(request, forgotten(1))
   rig.empty(2)
-  t.match(rig.ends, [{ again: true, figures: { records: 1, failed: 1 } }])
+  fits(t, rig.ends, [{ again: true, figures: { records: 1, failed: 1 } }])
 })
 
 t.test('stray agent: an owner does not answer → nothing is erased', async t => {
@@ -105,7 +106,7 @@ t.test('stray agent: an owner does not answer → nothing is erased', async t =>
   for (const host of ['h1', 'h2']) rig.reply(rig.take(host, 'replicate'), stored)
   rig.run(5_300)
   rig.empty(2)
-  t.match(rig.ends, [{ again: true, figures: { records: 0, failed: 1 } }])
+  fits(t, rig.ends, [{ again: true, figures: { records: 0, failed: 1 } }])
 })
 
 t.test('stray agent: several pages of records → the next page is read after the last one was erased', async t => {
@@ -117,7 +118,7 @@ t.test('stray agent: several pages of records → the next page is read after th
   t.equal((rig.sent[0]!.message as Extract<VnodeMessage, { kind: 'scan' }>).after, key)
   rig.page([])
   rig.empty(2)
-  t.match(rig.ends, [{ again: false }])
+  fits(t, rig.ends, [{ again: false }])
 })
 
 t.test('I18: the ring changes before the token arrives → nothing is read, sent or erased', async t => {
@@ -125,7 +126,7 @@ t.test('I18: the ring changes before the token arrives → nothing is read, sent
   rig.cluster = clusterWith({ epoch: '00000002' }, { h1: { seen: '00000002' } })
   rig.begin()
   t.same(rig.kinds(), [])
-  t.match(rig.ends, [{ again: true, figures: { records: 0 } }])
+  fits(t, rig.ends, [{ again: true, figures: { records: 0 } }])
 })
 
 t.test('I18: the ring changes while records are being sent → nothing is erased', async t => {
@@ -134,7 +135,7 @@ t.test('I18: the ring changes while records are being sent → nothing is erased
   rig.page([key])
   rig.cluster = clusterWith({ future: [[3], [3], [3], [3]] })
   rig.run(1_100)
-  t.match(rig.ends, [{ again: true, figures: { records: 0 } }])
+  fits(t, rig.ends, [{ again: true, figures: { records: 0 } }])
   t.notOk(rig.kinds().includes('h4 forget-strays'))
 })
 
@@ -142,9 +143,9 @@ t.test('stray agent: a bucket changes to n=4 before the token arrives → the pa
   const rig = new StrayRig()
   rig.cluster = { ...rig.cluster, table: { b: { version: 1, writer: 'h1', properties: { n: 4 } } } }
   rig.begin()
-  t.match(rig.sent, [{ message: { kind: 'scan', pairsMax: 1, buckets: { names: ['b'], isListed: false } } }], 'the next one')
+  fits(t, rig.sent, [{ message: { kind: 'scan', pairsMax: 1, buckets: { names: ['b'], isListed: false } } }], 'the next one')
   rig.empty(2)
-  t.match(rig.ends, [{ again: true, figures: { records: 0 } }])
+  fits(t, rig.ends, [{ again: true, figures: { records: 0 } }])
 })
 
 t.test('stray agent: the vnode no longer accepts the token → the next partition, and this one again in a later run', async t => {
@@ -154,7 +155,7 @@ t.test('stray agent: the vnode no longer accepts the token → the next partitio
   rig.storeEverywhere()
   rig.reply(rig.take('h4', 'forget-strays'), { kind: 'failed', fault: fault('unavailable', 'x') })
   rig.empty(2)
-  t.match(rig.ends, [{ again: true, figures: { records: 0, failed: 1 } }])
+  fits(t, rig.ends, [{ again: true, figures: { records: 0, failed: 1 } }])
 })
 
 t.test('stray agent: the answer to an earlier scan arrives again → ignored', async t => {
@@ -164,7 +165,7 @@ t.test('stray agent: the answer to an earlier scan arrives again → ignored', a
   rig.reply(first, { kind: 'page', pairs: [{ key, siblings: record }], next: undefined })
   t.same(rig.kinds(), ['h4 scan'])
   rig.empty(2)
-  t.match(rig.ends, [{ again: false, figures: { partitions: 0 } }])
+  fits(t, rig.ends, [{ again: false, figures: { partitions: 0 } }])
 })
 
 for (const [setting, cluster] of [
@@ -176,7 +177,7 @@ for (const [setting, cluster] of [
   t.test(`stray agent: ${setting} → the run ends before any message is sent`, async t => {
     const rig = new StrayRig(cluster)
     t.same(rig.sent, [])
-    t.match(rig.ends, [{ again: true }])
+    fits(t, rig.ends, [{ again: true }])
   })
 }
 
@@ -185,5 +186,5 @@ t.test('stray agent: its own vnode does not answer → it continues with the nex
   rig.take('h4', 'scan')
   rig.run(5_300)
   rig.empty(2)
-  t.match(rig.ends, [{ again: true, figures: { failed: 1 } }])
+  fits(t, rig.ends, [{ again: true, figures: { failed: 1 } }])
 })

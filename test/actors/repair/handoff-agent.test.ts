@@ -7,6 +7,7 @@ import { type Key, keyOfText } from '../../../model/key.ts'
 import type { HostState } from '../../../model/membership/membership.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { hostOfName, recordBy, uidOfHost } from '../coordinator/coordinator-rig.ts'
+import { fits } from '../../patterns.ts'
 import { clusterOf, type SentMessage, WorkerRig } from './worker-rig.ts'
 
 interface RigOptions {
@@ -70,11 +71,11 @@ t.test('handoff: one hint → delivered, erased once the target has flushed it, 
   rig.listHints(0, [2])
   rig.page([key], record)
   const request = rig.take('h3', 'replicate')
-  t.match(request, { key, durability: 'flushed' })
+  fits(t, request, { key, durability: 'flushed' })
   t.same(rig.delivered, [])
   rig.reply(request, stored)
-  t.match(rig.delivered, [{ target: uidOfHost('h3'), key, digest: digestOf(record) }])
-  t.match(rig.ends, [{ again: false, figures: { hints: 1, failed: 0 } }])
+  fits(t, rig.delivered, [{ target: uidOfHost('h3'), key, digest: digestOf(record) }])
+  fits(t, rig.ends, [{ again: false, figures: { hints: 1, failed: 0 } }])
   t.same(rig.crashes, [])
 })
 
@@ -88,7 +89,7 @@ t.test('handoff: two threads, the first list arrives twice → it waits for the 
   rig.page([], record)
   rig.page([], record)
   t.equal(rig.sent.filter(({ message }) => message.kind === 'hints-page').length, 0)
-  t.match(rig.ends, [{ again: false }])
+  fits(t, rig.ends, [{ again: false }])
 })
 
 t.test('I12: the target has purged the hinted version → the hint counts as delivered, and is erased', async t => {
@@ -96,8 +97,8 @@ t.test('I12: the target has purged the hinted version → the hint counts as del
   rig.listHints(0, [2])
   rig.page([key], record)
   rig.reply(rig.take('h3', 'replicate'), { kind: 'obsolete', floor: [] })
-  t.match(rig.delivered, [{ key }])
-  t.match(rig.ends, [{ again: false, figures: { hints: 1, failed: 0 } }])
+  fits(t, rig.delivered, [{ key }])
+  fits(t, rig.ends, [{ again: false, figures: { hints: 1, failed: 0 } }])
 })
 
 for (const [reason, refuse] of [
@@ -119,8 +120,8 @@ for (const [reason, refuse] of [
       t.same(rig.receivers, ['h3'])
     }
     rig.reply(rig.take('h3', 'replicate'), stored)
-    t.match(rig.delivered, [{ key }])
-    t.match(rig.ends, [{ again: false, figures: { hints: 1, failed: 0 } }])
+    fits(t, rig.delivered, [{ key }])
+    fits(t, rig.ends, [{ again: false, figures: { hints: 1, failed: 0 } }])
     t.same(rig.crashes, [])
   })
 }
@@ -134,7 +135,7 @@ t.test('handoff: the target stays overloaded for six attempts → the hint is ke
     rig.run(2_200)
   }
   t.same(rig.delivered, [])
-  t.match(rig.ends, [{ again: true, figures: { hints: 0, failed: 1 } }])
+  fits(t, rig.ends, [{ again: true, figures: { hints: 0, failed: 1 } }])
 })
 
 t.test(
@@ -150,8 +151,8 @@ t.test(
     rig.reply(requests[1]!, stored)
     t.same(rig.delivered, [])
     rig.reply(requests[2]!, stored)
-    t.match(rig.delivered, [{ target: 0xabcd, key }])
-    t.match(rig.ends, [{ again: false, figures: { hints: 1 } }])
+    fits(t, rig.delivered, [{ target: 0xabcd, key }])
+    fits(t, rig.ends, [{ again: false, figures: { hints: 1 } }])
   }
 )
 
@@ -161,13 +162,13 @@ t.test('I14: the target has left the cluster, and one owner is down → the hint
   rig.page([key], record)
   t.same(rig.receivers, [])
   t.same(rig.delivered, [])
-  t.match(rig.ends, [{ again: true, figures: { failed: 1 } }])
+  fits(t, rig.ends, [{ again: true, figures: { failed: 1 } }])
 })
 
 t.test('handoff: the target is suspect → the run ends before any message is sent', async t => {
   const rig = new HandoffRig({ states: { h3: 'suspect' } })
   t.same(rig.sent, [])
-  t.match(rig.ends, [{ again: true }])
+  fits(t, rig.ends, [{ again: true }])
 })
 
 t.test('handoff: the target does not answer for 5 s → the hint is kept for a later run', async t => {
@@ -177,7 +178,7 @@ t.test('handoff: the target does not answer for 5 s → the hint is kept for a l
   rig.run(4_900)
   t.same(rig.ends, [])
   rig.run(400)
-  t.match(rig.ends, [{ again: true, figures: { failed: 1 } }])
+  fits(t, rig.ends, [{ again: true, figures: { failed: 1 } }])
   t.same(rig.delivered, [])
 })
 
@@ -186,5 +187,5 @@ t.test('handoff: a thread does not list its hints → the run ends after 5 s, an
   rig.listHints(0, [])
   t.same(rig.ends, [])
   rig.run(5_300)
-  t.match(rig.ends, [{ again: true }])
+  fits(t, rig.ends, [{ again: true }])
 })

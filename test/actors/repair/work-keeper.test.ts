@@ -4,6 +4,7 @@ import type { WorkKind } from '../../../actors/repair/work-protocol.ts'
 import { addressOf, refTo } from '../../../bus/bus.ts'
 import type { ActorDescription } from '../../../runtime/actor.ts'
 import { SimulatedCluster } from '../../../simulation/simulated-cluster.ts'
+import { fits } from '../../patterns.ts'
 import { type Conduct, overlaps, type Run, testWorker, workOf } from './work-rig.ts'
 
 interface WorkRig {
@@ -142,11 +143,12 @@ t.test(
     const [first, second] = runsOf('h1', 'handoff/h2')
     t.equal(second!.fence, first!.fence, 'the same lease')
     t.equal(second!.end, 'done')
-    t.match(
+    fits(
+      t,
       workOf(cluster, 'h1').find(item => item.job === 'handoff/h2'),
       { lost: 1, last_loss: { cause: 'crash', successor: 'restarted', completed: true } }
     )
-    t.match(cluster.crashes, [{ actor: 'handoff-h2', restarted_by: 'work' }])
+    fits(t, cluster.crashes, [{ actor: 'handoff-h2', restarted_by: 'work' }])
 
     crashesLeft = 1_000
     const from = runs.length
@@ -166,8 +168,8 @@ t.test(
       fences.toSorted((a, b) => a - b),
       'fences rise'
     )
-    t.match(actorNamed(treeOf(cluster, 'h1'), 'work'), { restarts: 0 }, 'the supervisor of the workers does not crash')
-    t.match(actorNamed(treeOf(cluster, 'h1'), 'work-keeper'), { restarts: 0 })
+    fits(t, actorNamed(treeOf(cluster, 'h1'), 'work'), { restarts: 0 }, 'the supervisor of the workers does not crash')
+    fits(t, actorNamed(treeOf(cluster, 'h1'), 'work-keeper'), { restarts: 0 })
     // A period is drawn, and lasts up to 75 s.
     cluster.clock.advance(20_000)
     t.ok(runsOf('h1', 'handoff/h3').filter(run => run.end === 'done').length >= 3, 'other work continues')
@@ -183,9 +185,9 @@ t.test('work keeper: a worker fails to start → retried from 5 to 12 times a mi
   cluster.clock.run(60_000)
   const attempts = runsOf('h1', 'handoff/h2').length
   t.ok(attempts >= 5 && attempts <= 12, `${attempts} attempts`)
-  t.match(workOf(cluster, 'h1')[0]!.last_loss, { cause: 'start', successor: null, completed: false })
+  fits(t, workOf(cluster, 'h1')[0]!.last_loss, { cause: 'start', successor: null, completed: false })
   t.equal(cluster.crashes[0]!.restarted_by, null)
-  t.match(actorNamed(treeOf(cluster, 'h1'), 'work-keeper'), { restarts: 0 })
+  fits(t, actorNamed(treeOf(cluster, 'h1'), 'work-keeper'), { restarts: 0 })
 })
 
 t.test('work keeper: a worker hangs → stopped when its lease expires after 5 s; the next one has a higher fence', async t => {
@@ -201,7 +203,7 @@ t.test('work keeper: a worker hangs → stopped when its lease expires after 5 s
   t.equal(next!.end, 'done')
   t.ok(next!.startMs - hung!.endMs! <= 1_000)
   const { last_loss: loss } = workOf(cluster, 'h1').find(item => item.job === 'handoff/h2')!
-  t.match(loss, { cause: 'silence', successor: 'new', completed: true })
+  fits(t, loss, { cause: 'silence', successor: 'new', completed: true })
   t.same(overlaps(runs), [])
 })
 
@@ -219,7 +221,8 @@ t.test('work keeper: a lease is renewed or ended with an old fence → answered 
   cluster.clock.advance(10)
   unwatch()
   t.ok(received.includes('lapsed'))
-  t.match(
+  fits(
+    t,
     workOf(cluster, 'h1').find(item => item.job === run!.job),
     { state: 'running', runs: 0 }
   )
@@ -240,7 +243,7 @@ t.test('work keeper: the keeper crashes → its workers end too, and their succe
   t.ok(after.length >= 2)
   t.ok(Math.min(...after.map(run => run.fence)) > Math.max(...before.map(run => run.fence)))
   t.same(overlaps(runs), [])
-  t.match(actorNamed(treeOf(cluster, 'h1'), 'gossip-agent'), { restarts: 0 })
+  fits(t, actorNamed(treeOf(cluster, 'h1'), 'gossip-agent'), { restarts: 0 })
 })
 
 t.test('work keeper: the system thread is restarted during a handoff → the new thread completes the work', async t => {

@@ -13,6 +13,7 @@ import {
   propertiesOf
 } from '../../../actors/ring/bucket-table.ts'
 import fc from '../../properties.ts'
+import { fits } from '../../patterns.ts'
 
 const marks = fc
   .uniqueArray(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.integer({ min: 1, max: 2 }), fc.constantFrom('', 'r1', 'r2')), {
@@ -86,9 +87,9 @@ t.test('bucket entries: an earlier release changes one → it replaces what it k
 t.test('bucket properties: merged changes do not fit together → the bucket is served by valid ones', async t => {
   const served = (properties: BucketEntry['properties']) =>
     propertiesOf({ a: { version: 1, writer: 'h1', properties } }, 'a', bucketDefaults)
-  t.match(served({ n: 1, r: 3, w: 2 }), { n: 1, r: 1, w: 1 })
-  t.match(served({ type: 'set', resolver: 'last-write-wins' }), { resolver: 'siblings' })
-  t.match(served({ type: 'consistent', n: 5, w: 5, durability: 'committed' }), { n: 3, w: 3, durability: 'flushed' })
+  fits(t, served({ n: 1, r: 3, w: 2 }), { n: 1, r: 1, w: 1 })
+  fits(t, served({ type: 'set', resolver: 'last-write-wins' }), { resolver: 'siblings' })
+  fits(t, served({ type: 'consistent', n: 5, w: 5, durability: 'committed' }), { n: 3, w: 3, durability: 'flushed' })
 })
 
 t.test(
@@ -128,14 +129,14 @@ t.test('bucket change: each property of the schema → its default and its limit
     const allowed = type.kind === 'choice' ? type.values : type.kind === 'whole' ? [1, max] : ['a-name']
     for (const value of [...allowed, usual ?? null]) t.notOk(isFault(change(name, value)), `${name}=${value}`)
     for (const value of [-1, 1.5, max + 1, 'no such', true, []])
-      t.match(change(name, value), { code: 'bad_request', detail: `bucket property ${name}` }, `${name}=${JSON.stringify(value)}`)
+      fits(t, change(name, value), { code: 'bad_request', detail: `bucket property ${name}` }, `${name}=${JSON.stringify(value)}`)
   }
 })
 
 t.test('bucket properties: n is changing → served and classed by the highest n, each n with its own quorums', async t => {
   const former = [{ n: 5, r: 5, w: 1 }]
   const changing: BucketTable = { a: { version: 2, writer: 'h1', properties: { n: 2, w: 2 }, resize: { former, marks: [] } } }
-  t.match(propertiesOf(changing, 'a', bucketDefaults), { n: 5, r: 5, w: 1, smaller: [{ n: 2, r: 0, w: 2 }] })
+  fits(t, propertiesOf(changing, 'a', bucketDefaults), { n: 5, r: 5, w: 1, smaller: [{ n: 2, r: 0, w: 2 }] })
   t.same(keyClassesOf(changing, 3), { replicas: 3, others: [['a', 5]] })
 })
 
@@ -143,7 +144,7 @@ t.test(
   "bucket defaults: a host is configured with another N than the cluster's → it still meets the cluster's quorums",
   async t => {
     t.same(defaultsIn(3, { ...bucketDefaults, n: 1 }), bucketDefaults)
-    t.match(defaultsIn(3, { ...bucketDefaults, n: 5 }), { n: 5, smaller: [{ n: 3 }] })
+    fits(t, defaultsIn(3, { ...bucketDefaults, n: 5 }), { n: 5, smaller: [{ n: 3 }] })
     const own: BucketTable = { a: { version: 1, writer: 'h1', properties: { n: 2 } } }
     t.same(propertiesOf(own, 'a', defaultsIn(3, { ...bucketDefaults, n: 5 })), { ...bucketDefaults, n: 2 })
   }

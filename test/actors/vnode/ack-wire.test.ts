@@ -3,6 +3,7 @@ import { wireCodecs } from '../../../actors/wire.ts'
 import type { Message } from '../../../bus/bus.ts'
 import { codecRegistry, Reader, Writer } from '../../../bus/codec.ts'
 import fc from '../../properties.ts'
+import { fits } from '../../patterns.ts'
 
 const hostCodec = codecRegistry(wireCodecs)
 const number = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })
@@ -44,6 +45,6 @@ t.test('records sent by background work → keep their kind of work, as msgpack,
     const message = { ...plain, work: 'handoff' }
     t.not(bytesOf(plain)[0], 0)
     t.equal(bytesOf(message)[0], 0)
-    t.match(decoded(bytesOf(message)), { kind: plain.kind, work: 'handoff' })
+    fits(t, decoded(bytesOf(message)), { kind: plain.kind, work: 'handoff' })
   }
 })

@@ -6,6 +6,7 @@ import { storedEntry } from '../../../model/mergeable/entry.ts'
 import type { Siblings } from '../../../model/versions/siblings.ts'
 import { encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
+import { fits } from '../../patterns.ts'
 
 const key = keyOfText('b', 'k')
 
@@ -26,7 +27,7 @@ function faultOfChange(from: number, to: number, pairBytesMax: number) {
 
 t.test('value update: a set grows past the limit of a pair → refused with that limit; it shrinks → accepted', async t => {
   t.equal(faultOfChange(9, 10, 100), undefined)
-  t.match(faultOfChange(99, 100, 100), { code: 'too_large', limit: 100, size: 292, detail: /^key and value would be 292 bytes/ })
+  fits(t, faultOfChange(99, 100, 100), { code: 'too_large', limit: 100, size: 292, detail: /^key and value would be 292 bytes/ })
   t.equal(faultOfChange(101, 100, 100), undefined)
 })
 
@@ -35,6 +36,6 @@ t.test(
   async t => {
     const elements = 40_000
     const size = encodeSiblings(setOf(elements)).length
-    t.match(faultOfChange(1, elements, limits.pairBytesCeiling), { code: 'too_large', limit: limits.keyRecordBytesMax, size })
+    fits(t, faultOfChange(1, elements, limits.pairBytesCeiling), { code: 'too_large', limit: limits.keyRecordBytesMax, size })
   }
 )

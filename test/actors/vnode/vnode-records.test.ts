@@ -7,6 +7,7 @@ import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import { CoordinatorRig, key } from '../coordinator/coordinator-rig.ts'
 import { listContext } from '../feed/list-rig.ts'
 import { recordOf } from '../records.ts'
+import { fits } from '../../patterns.ts'
 
 type Way = (siblings: Uint8Array, replyTo: Ref<VnodeReply>) => VnodeMessage
 
@@ -47,10 +48,10 @@ for (const [name, way] of Object.entries(ways)) {
     const context = listContext()
     const list = changes.follow(bucketOf(key), 0, context)
     erasable.lend(0, { byMs: 0, scans: true, keysMax: 10 })
-    t.match(roots(), { trees: [{ keys: 0 }] })
+    fits(t, roots(), { trees: [{ keys: 0 }] })
     const from = list.end
     ask(rig, replyTo => way(recordOf(vnodeIdOf(9, 1), 1, { expiresMs: 4e12 }), replyTo))
-    t.match(roots(), { trees: [{ keys: 1 }] })
+    fits(t, roots(), { trees: [{ keys: 1 }] })
     t.same([changes.expiries.size, erasable.listOf(0)!.expiries.size], [1, 1])
     const noted = list.after(from, 10, context).notes.map(({ note }) => [note.key, note.expires])
     t.same(noted, name === 'a transfer' ? [] : [[key, true]])
@@ -59,8 +60,8 @@ for (const [name, way] of Object.entries(ways)) {
   t.test(`commit: ${name} brings a tombstone → the vnode wants a floor`, async t => {
     const rig = new CoordinatorRig()
     const wanted = (): unknown => ask(rig, replyTo => ({ kind: 'want-floor', classes, replyTo }))
-    t.match(wanted(), { tombstones: 0 })
+    fits(t, wanted(), { tombstones: 0 })
     ask(rig, replyTo => way(recordOf(vnodeIdOf(9, 1), 1, { tombstone: true, value: Buffer.alloc(0) }), replyTo))
-    t.match(wanted(), { classes: [3], tombstones: 1 })
+    fits(t, wanted(), { classes: [3], tombstones: 1 })
   })
 }

@@ -10,6 +10,7 @@ import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import { MemoryStore } from '../../../storage/simulated/memory-store.ts'
 import fc from '../../properties.ts'
 import { CoordinatorRig, key, recordBy, uidOfHost } from '../coordinator/coordinator-rig.ts'
+import { fits } from '../../patterns.ts'
 
 type Reply<K extends VnodeReply['kind']> = Extract<VnodeReply, { kind: K }>
 type Request = (replyTo: Ref<VnodeReply>) => VnodeMessage
@@ -82,9 +83,9 @@ t.test('strays: a request with a valid token → erases the record that it names
   const rig = rigWithRecord()
   const token = tokenOf(rig)
   const other = { key: floorKeysOf(3)[0], digest: 0 }
-  t.match(ask(rig, 'strays-forgotten', forget(token, [stray, stray, other])), { erased: 1, kept: 2 })
+  fits(t, ask(rig, 'strays-forgotten', forget(token, [stray, stray, other])), { erased: 1, kept: 2 })
   t.notOk(hasRecord(rig))
-  t.match(ask(rig, 'record', read), { siblings: new Uint8Array(0) })
+  fits(t, ask(rig, 'record', read), { siblings: new Uint8Array(0) })
   t.same(rig.crashes, [])
 })
 
@@ -125,7 +126,7 @@ t.test('strays: the record has changed since it was read → it stays', async t 
   const rig = rigWithRecord()
   const token = tokenOf(rig)
   const older = { key, digest: digestOf(recordBy('h1', 2)) }
-  t.match(ask(rig, 'strays-forgotten', forget(token, [older])), { erased: 0, kept: 1 })
+  fits(t, ask(rig, 'strays-forgotten', forget(token, [older])), { erased: 0, kept: 1 })
   t.ok(hasRecord(rig))
 })
 
@@ -143,7 +144,7 @@ for (const [event, message] of [
     rig.sendToVnode(message)
     rig.run(10)
     const digest = digestOf(ask(rig, 'record', read).siblings)
-    t.match(ask(rig, 'failed', forget(token, [{ key, digest }])), { fault: { code: 'unavailable' } })
+    fits(t, ask(rig, 'failed', forget(token, [{ key, digest }])), { fault: { code: 'unavailable' } })
     t.ok(hasRecord(rig))
   })
 
@@ -166,10 +167,10 @@ t.test('strays: reads and hints → the token stays valid; a crash of the vnode 
     const hint = { target: uidOfHost('h2'), key, siblings: record, resolver: 'siblings', durability: 'flushed' } as const
     return { kind: 'hint', ...hint, replyTo }
   })
-  t.match(ask(rig, 'strays-forgotten', forget(token)), { erased: 1 })
+  fits(t, ask(rig, 'strays-forgotten', forget(token)), { erased: 1 })
   const next = tokenOf(rig)
   rig.crashVnode()
-  t.match(ask(rig, 'failed', forget(next)), { fault: { code: 'unavailable' } })
+  fits(t, ask(rig, 'failed', forget(next)), { fault: { code: 'unavailable' } })
 })
 
 t.test('I18: eviction begins while a partition is taken over → the intake is lost, including its last page', async t => {
@@ -197,11 +198,11 @@ t.test(
 
 t.test('I12: the source of a takeover drops its floors between two pages → the intake starts over', async t => {
   const rig = rigWithRecord()
-  t.match(ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), {})
-  t.match(ask(rig, 'intake-lost', take({ after: key, floors: [] })), {})
-  t.match(ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), {})
+  fits(t, ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), {})
+  fits(t, ask(rig, 'intake-lost', take({ after: key, floors: [] })), {})
+  fits(t, ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), {})
   const raised = { ...floor, vector: [floor.vector[0]!, 60] }
-  t.match(ask(rig, 'taken', take({ after: key, floors: [raised] })), {}, 'a raised floor is accepted')
+  fits(t, ask(rig, 'taken', take({ after: key, floors: [raised] })), {}, 'a raised floor is accepted')
 })
 
 t.test('strays: a record with a dot of this vnode id is erased → the vnode no longer claims to know all its dots', async t => {
@@ -213,14 +214,14 @@ t.test('strays: a record with a dot of this vnode id is erased → the vnode no 
   t.ok(ask(rig, 'floor-guarded', guard).ids[1]! > 0)
   const { siblings } = ask(rig, 'record', read)
   const token = tokenOf(rig)
-  t.match(ask(rig, 'strays-forgotten', forget(token, [{ key, digest: digestOf(siblings) }])), { erased: 1 })
+  fits(t, ask(rig, 'strays-forgotten', forget(token, [{ key, digest: digestOf(siblings) }])), { erased: 1 })
   t.equal(ask(rig, 'floor-guarded', guard).ids[1], 0)
 })
 
 t.test('strays: the disk fails to erase a floor → no token until it works again', async t => {
   const rig = rigWithRecord(true)
   rig.disk.failing = true
-  t.match(ask(rig, 'failed', begin), { fault: { code: 'storage_failed' } })
+  fits(t, ask(rig, 'failed', begin), { fault: { code: 'storage_failed' } })
   rig.disk.failing = false
   tokenOf(rig)
   rig.crashVnode()
@@ -250,7 +251,7 @@ t.test('I12: a record arrives after the roots of a takeover were found equal →
   const rig = rigWithRecord()
   const root = rootOf(new MemoryStore({ disk: rig.disk, schedule() {}, commitMs: 0, flushMs: 0 }), 0)
   ask(rig, 'stored', replicate(recordBy('h2', 4)))
-  t.match(ask(rig, 'intake-changed', take({ sameRoot: root, floors: [floor] })), {})
+  fits(t, ask(rig, 'intake-changed', take({ sameRoot: root, floors: [floor] })), {})
   t.equal(ask(rig, 'record', read).floor, undefined)
 })
 

@@ -21,6 +21,7 @@ import type { RecordStore } from '../../../storage/record-store.ts'
 import { VirtualDisk } from '../../../storage/simulated/virtual-disk.ts'
 import fc from '../../properties.ts'
 import { recordOf } from '../records.ts'
+import { fits } from '../../patterns.ts'
 
 type RigMessage =
   | TreeMessage
@@ -233,8 +234,8 @@ t.test('I15: a record vanishes from the disk without a write → the tree is reb
   rig.ask(0)
   rig.clock.run(rig.clock.now() + 100)
   const last = rig.replies.at(-1)
-  t.match(first, { kind: 'roots', trees: [{ keys: 50 }] })
-  t.match(last, { kind: 'roots', trees: [{ keys: 49 }] })
+  fits(t, first, { kind: 'roots', trees: [{ keys: 50 }] })
+  fits(t, last, { kind: 'roots', trees: [{ keys: 49 }] })
   t.same(rig.wrong, [])
 })
 
@@ -263,7 +264,8 @@ t.test('vnode tree: many keys are added after it was built → as deep as a new 
   }
   set(0, 1_000)
   set(1_000, 3_000)
-  t.match(
+  fits(
+    t,
     rig.replies.map(reply => (reply.kind === 'roots' ? reply.trees[0] : reply)),
     [
       { keys: 1_000, depth: 2 },

@@ -5,6 +5,7 @@ import t from 'tap'
 import type { BenchReport } from '../../../bench/peers/report.ts'
 import { program } from './program.ts'
 import { run, TestTerminal } from '../../cli/test-terminal.ts'
+import { fits } from '../../patterns.ts'
 
 t.test('bench: invalid peers, options or files → an error before anything is started', async t => {
   const cases: [string[], number, RegExp][] = [
@@ -23,7 +24,7 @@ t.test('bench: invalid peers, options or files → an error before anything is s
   for (const [words, status, expected] of cases) {
     const terminal = new TestTerminal()
     t.equal(await run(terminal, 'bench', ...words), status, words.join(' '))
-    t.match(terminal.err, expected)
+    fits(t, terminal.err, expected)
     t.equal(terminal.out, '')
     t.notMatch(terminal.err, /starting/)
   }

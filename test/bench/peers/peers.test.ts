@@ -12,6 +12,7 @@ import { peers } from '../../../bench/peers/all-peers.ts'
 import { programPath, type PeerProgram } from '../../../bench/peers/program.ts'
 import { dynomiteProgram, redisProgram } from '../../../bench/peers/redis.ts'
 import { startPeer } from '../../../bench/peers/replicas.ts'
+import { rejectsWith } from '../../patterns.ts'
 
 t.jobs = 3
 
@@ -65,7 +66,7 @@ for (const name of peerNames) {
       await target.close()
       t.notOk(processes.some(({ pid }) => readStat(pid) !== undefined))
       if (folder !== undefined) t.notOk(existsSync(folder))
-      await t.rejects(target.modes[0]!.put!('bench-late', Buffer.from('late')), { code: /closed/ }, 'the peer has stopped')
+      await rejectsWith(t, target.modes[0]!.put!('bench-late', Buffer.from('late')), { code: /closed/ }, 'the peer has stopped')
     }
   )
 }
@@ -112,7 +113,7 @@ t.test('a peer exits at once → retried with other ports, then an error with it
     open: (_: readonly number[], running: { wait<T>(what: string, check: () => Promise<T | undefined>): Promise<T> }) =>
       running.wait('its port', async () => undefined)
   }
-  await t.rejects(startPeer(recipe, undefined), {
+  await rejectsWith(t, startPeer(recipe, undefined), {
     message: /exited while the bench waited for its port \(exit status 3: the port is taken\)/
   })
   t.equal(folders.length, 3)
@@ -123,7 +124,8 @@ t.test('a peer is interrupted while it starts → it is stopped, and no folder i
   const controller = new AbortController()
   let folder = ''
   let pid = 0
-  await t.rejects(
+  await rejectsWith(
+    t,
     startPeer(
       {
         name: 'slow',

@@ -9,6 +9,7 @@ import { formatBench } from '../../../bench/peers/report-text.ts'
 import { judgedTargets } from '../../../bench/peers/targets.ts'
 import { tickStep } from '../../../bench/peers/svg.ts'
 import fc from '../../properties.ts'
+import { fits, including } from '../../patterns.ts'
 import { promised, round, row } from './rows.ts'
 
 const rows = [
@@ -37,9 +38,9 @@ const report: BenchReport = {
 t.test('text report: machine, rows, ratios, targets and skipped peers', async t => {
   const text = formatBench(report)
   for (const part of ['2 × a "CPU"', 'zipf 0.99', '1,000', '5,000/s', '3 timeout', '–', 'carillon ÷ peer', '2 ×', '30.0'])
-    t.match(text, part)
+    fits(t, text, including(part))
   for (const part of ['redis 7.0: keeps nothing', 'etcd was skipped: etcd is not on the PATH', 'not measured: etcd was skipped'])
-    t.match(text, part)
+    fits(t, text, including(part))
 })
 
 t.test('Markdown report: the same tables, with as many cells in each line as in the head', async t => {
@@ -51,7 +52,7 @@ t.test('Markdown report: the same tables, with as many cells in each line as in 
     '- redis keeps nothing.',
     '- etcd was skipped: etcd is not on the PATH.'
   ])
-    t.match(text, part)
+    fits(t, text, including(part))
   const tables = text.split('\n\n').filter(part => part.startsWith('|'))
   t.equal(tables.length, 3)
   for (const each of tables) {
@@ -77,7 +78,7 @@ t.test('report of a sustained load: median and slowest interval, then all interv
   const changed: BenchReport = { ...report, run: 'sustained', seconds: 20, rounds: 1, rows: [sustained], ratios: [], targets: [] }
   for (const text of [formatBench(changed), markdownBench(changed)])
     for (const part of ['one load of 0.33 minutes each', '1,234', '617', '44.0', '6.5', '21.5', 'intervals of 10 s'])
-      t.match(text, part)
+      fits(t, text, including(part))
 })
 
 t.test('report of a quick run: each format warns that its figures are a first look', async t => {
@@ -98,7 +99,7 @@ t.test('plot: every system, operation and load, as well-formed SVG for light and
     'put, 64 in flight',
     'put, 5000 per second'
   ])
-    t.match(svg, part)
+    fits(t, svg, including(part))
   t.match(svg, 'redis, shared &lt;connection&gt;')
   t.match(svg, 'a &quot;CPU&quot;')
   t.notMatch(svg, /NaN|Infinity|undefined|request/)

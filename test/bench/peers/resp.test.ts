@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import { RespConnection } from '../../../bench/peers/resp-connection.ts'
 import { RespError, RespReader, RespWriter, type RespReply } from '../../../bench/peers/resp.ts'
 import fc from '../../properties.ts'
+import { rejectsWith } from '../../patterns.ts'
 
 /** A reply as a server encodes it. */
 function encoded(reply: RespReply): Buffer {
@@ -136,12 +137,12 @@ t.test('a server refuses → that command rejects; it closes or sends an invalid
     else socket.destroy()
   })
   const [refused, confused, closed] = await Promise.all([1, 2, 3].map(() => RespConnection.connect(port)))
-  await t.rejects(refused!.call('REFUSE'), { code: 'NOPERM' })
+  await rejectsWith(t, refused!.call('REFUSE'), { code: 'NOPERM' })
   t.ok(refused!.isOpen)
-  await t.rejects(confused!.call('NONSENSE'), { code: 'bad_reply' })
-  await t.rejects(Promise.all([closed!.call('QUIT'), closed!.call('QUIT')]), { code: 'connection_closed' })
-  await t.rejects(closed!.call('PING'), { code: 'connection_closed' })
+  await rejectsWith(t, confused!.call('NONSENSE'), { code: 'bad_reply' })
+  await rejectsWith(t, Promise.all([closed!.call('QUIT'), closed!.call('QUIT')]), { code: 'connection_closed' })
+  await rejectsWith(t, closed!.call('PING'), { code: 'connection_closed' })
   t.notOk(closed!.isOpen)
   refused!.close()
-  await t.rejects(refused!.call('PING'), { code: 'connection_closed' })
+  await rejectsWith(t, refused!.call('PING'), { code: 'connection_closed' })
 })

@@ -5,6 +5,7 @@ import { storeInitialValues } from '../../../bench/peers/initial-values.ts'
 import { OpenedTargets, openPeers } from '../../../bench/peers/opening.ts'
 import { measureInTurns, type Contender } from '../../../bench/peers/rounds.ts'
 import { PeerMissing, type Target } from '../../../bench/peers/target.ts'
+import { rejectsWith } from '../../patterns.ts'
 
 interface Calls {
   readonly order: string[]
@@ -167,7 +168,7 @@ t.test('initial values: refused for a while → retried; always refused → a pe
     ['busy', 'memory']
   )
   t.same(skipped, [{ peer: 'full', reason: 'it refused the initial values: no space', is_failure: true }])
-  await t.rejects(storeInitialValues([full], initial), { message: 'no space' })
+  await rejectsWith(t, storeInitialValues([full], initial), { message: 'no space' })
 })
 
 t.test('opened systems: closed in reverse order, even if one fails to close', async t => {
@@ -186,7 +187,7 @@ t.test('opened systems: closed in reverse order, even if one fails to close', as
         : target
     )
   }
-  await t.rejects(opened.close(), { message: 'b does not stop' })
+  await rejectsWith(t, opened.close(), { message: 'b does not stop' })
   t.same(calls.closed, ['c', 'a'])
 })
 
@@ -198,7 +199,7 @@ t.test('bench: cannot connect to its temporary cluster → the cluster is stoppe
       stops += 1
     }
   })
-  await t.rejects(runBench({ servers: [], startCluster }), { code: 'bad_request' })
+  await rejectsWith(t, runBench({ servers: [], startCluster }), { code: 'bad_request' })
   t.equal(stops, 1)
 })
 

@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { BenchReport } from '../../../bench/peers/report.ts'
+import { fits } from '../../patterns.ts'
 import { program } from './program.ts'
 
 t.test('bench --sustained: a temporary cluster → intervals, and the time until the hosts are idle', async t => {
@@ -20,10 +21,10 @@ t.test('bench --sustained: a temporary cluster → intervals, and the time until
     '--json'
   ])
   const report = JSON.parse(out) as BenchReport
-  t.match(report, { run: 'sustained', seconds: 3, keys: 50 })
+  fits(t, report, { run: 'sustained', seconds: 3, keys: 50 })
   t.equal(report.rows.length, 1)
   const [{ sustained, op, in_flight }] = report.rows as [BenchReport['rows'][0]]
-  t.match(report.rows[0], { door: 'nats', promise: /puts without a context$/ })
+  fits(t, report.rows[0], { door: 'nats', promise: /puts without a context$/ })
   t.same([op, in_flight], ['mixed', 8])
   t.equal(sustained?.intervals.length, 6)
   t.ok(sustained!.rest!.seconds >= 0)

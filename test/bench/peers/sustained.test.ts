@@ -7,6 +7,7 @@ import { rowOf } from '../../../bench/peers/row.ts'
 import { measureSustained } from '../../../bench/peers/sustained.ts'
 import { extremesOf, LoadIntervals, type LoadInterval } from '../../../bench/peers/sustained-figures.ts'
 import { limits } from '../../../model/limits.ts'
+import { fits, throwsWith } from '../../patterns.ts'
 
 t.test(
   'intervals: operations count where they end, a stall leaves an empty interval, late failures count in the last one',
@@ -45,8 +46,8 @@ t.test('intervals: the slowest has the lowest throughput, or at a fixed rate the
     ...{ p50_ms: 1, max_ms: 9, errors: 0 }
   })
   const all = [interval(0, 100, 7), interval(10, 50, 5), interval(20, 90, 3)]
-  t.match(extremesOf(all, false), { median: { from_s: 20 }, slowest: { from_s: 10 } })
-  t.match(extremesOf(all, true), { median: { from_s: 10 }, slowest: { from_s: 0 } })
+  fits(t, extremesOf(all, false), { median: { from_s: 20 }, slowest: { from_s: 10 } })
+  fits(t, extremesOf(all, true), { median: { from_s: 10 }, slowest: { from_s: 0 } })
 })
 
 t.test('idle: reached once the processes have used next to no CPU for long enough', async t => {
@@ -152,15 +153,15 @@ t.test('sustained load: interrupted → reported up to then, or not at all befor
 
 t.test('plan: a sustained load has more keys than a memory table holds, and a quick run has fewer loads', async t => {
   const sustained = benchPlan({ sustainedMinutes: 2 })
-  t.match(sustained, { run: 'sustained', ops: ['put'], inFlight: [256], seconds: 120, rounds: 1 })
+  fits(t, sustained, { run: 'sustained', ops: ['put'], inFlight: [256], seconds: 120, rounds: 1 })
   t.ok(sustained.keys * 100 < limits.memoryTableBytesMax && sustained.keys * 274 > limits.memoryTableBytesMax)
   t.ok(benchPlan({ sustainedMinutes: 2, valueBytes: 10_000 }).keys <= 20_000)
-  t.match(benchPlan({ sustainedMinutes: 2, ops: ['mixed'], keys: 5 }), { ops: ['mixed'], keys: 5 })
-  t.match(benchPlan({ quick: true }), { run: 'quick', inFlight: [1, 64], seconds: 1, keys: 10_000 })
+  fits(t, benchPlan({ sustainedMinutes: 2, ops: ['mixed'], keys: 5 }), { ops: ['mixed'], keys: 5 })
+  fits(t, benchPlan({ quick: true }), { run: 'quick', inFlight: [1, 64], seconds: 1, keys: 10_000 })
   for (const options of [
     { sustainedMinutes: 2, quick: true },
     { sustainedMinutes: 2, rounds: 3 },
     { sustainedMinutes: 0 }
   ] satisfies BenchOptions[])
-    t.throws(() => benchPlan(options), { code: 'bad_request' })
+    throwsWith(t, () => benchPlan(options), { code: 'bad_request' })
 })

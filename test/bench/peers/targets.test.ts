@@ -4,6 +4,7 @@ import { pairedRatio, ratiosOf } from '../../../bench/peers/ratios.ts'
 import type { BenchRow } from '../../../bench/peers/row.ts'
 import { judgedTargets } from '../../../bench/peers/targets.ts'
 import fc from '../../properties.ts'
+import { fits } from '../../patterns.ts'
 import { promised, round, row } from './rows.ts'
 
 t.test('ratio: compares rounds of the same number → median, smallest and largest', async t => {
@@ -132,7 +133,7 @@ t.test('targets: if lower is better, the goal is the lower bound', async t => {
   t.equal(outcomes([at(0.8), kv]).get(name), 'must met: 0.8')
   t.equal(outcomes([at(0.81), kv]).get(name), 'missed: 0.81')
   const target = judgedTargets([at(0.6), kv], 100, []).find(each => each.what.startsWith('get') && each.figure === 'p50')
-  t.match(target, { must: '≤ 0.8', goal: '≤ 0.6', wanted: '≤ 0.6' })
+  fits(t, target, { must: '≤ 0.8', goal: '≤ 0.6', wanted: '≤ 0.6' })
 })
 
 t.test('targets: the CPU of servers excludes the client', async t => {

@@ -7,6 +7,7 @@ import type { AuditQuery } from '../../../model/audit/audit-note.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { MetricRegistry } from '../../../runtime/metrics/metrics.ts'
 import { VirtualClock } from '../../../runtime/time/virtual-clock.ts'
+import { fits } from '../../patterns.ts'
 
 const all: AuditQuery = { oldestMs: 1e15, newestMs: -1e15, kind: '', text: '', entriesMax: 100 }
 const act = { door: 'http', arguments: {}, outcome: 'done', address: '10.0.0.7', identity: 'token' } as const
@@ -37,10 +38,10 @@ t.test('audit of a host: acts and refusals, before and after a restart → found
   t.same(await actsIn({ kind: 'refusal' }), ['connect', 'connect'])
   t.same(await actsIn({ text: '10.0.0.7' }), ['repair', 'plan.commit'])
   t.same(await actsIn({ oldestMs: 30_000 }), ['plan.commit'])
-  t.match(await second.find({ ...all, entriesMax: 1 }), { entries: [{ act: 'plan.commit' }], hasMore: true })
+  fits(t, await second.find({ ...all, entriesMax: 1 }), { entries: [{ act: 'plan.commit' }], hasMore: true })
   const { entries } = await second.find(all)
-  t.match(entries[0], { kind: 'act', arguments: { token: '…', note: '…', pairs: '500 items' }, user: null })
-  t.match(entries[2], { repeated: 4, firstMs: entries[1]!.atMs })
+  fits(t, entries[0], { kind: 'act', arguments: { token: '…', note: '…', pairs: '500 items' }, user: null })
+  fits(t, entries[2], { repeated: 4, firstMs: entries[1]!.atMs })
   t.same(await second.check(), { entries: 4, faults: [] })
   await second.close()
   t.same(readdirSync(join(data, 'audit')), ['acts-00000001.ndjson', 'acts.last', 'refusals-00000001.ndjson', 'refusals.last'])
@@ -54,7 +55,7 @@ t.test('audit of a host: entries that somebody wrote by hand → those without t
   await audit.find(all)
   const odd = ['{"previous":"0"}', '{"previous":"0","atMs":9e15,"door":"","act":"","outcome":"","arguments":{}}', '[]', 'null']
   appendFileSync(join(data, 'audit', 'acts-00000001.ndjson'), `${odd.join('\n')}\n`)
-  t.match(await audit.find(all), { entries: [{ act: 'real' }] })
+  fits(t, await audit.find(all), { entries: [{ act: 'real' }] })
   t.equal((await audit.check()).faults.length, 5)
   await audit.close()
 })
@@ -66,7 +67,7 @@ t.test('audit of a host: the disk refuses for a while → the log says so, and t
   writeFileSync(join(data, 'audit'), '')
   audit.trail.act({ ...act, act: 'one' })
   await t.rejects(audit.find(all))
-  t.match(logged, [/cannot be written/])
+  fits(t, logged, [/cannot be written/])
   rmSync(join(data, 'audit'))
   audit.trail.act({ ...act, act: 'two' })
   t.same(

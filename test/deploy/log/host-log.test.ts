@@ -5,6 +5,7 @@ import { limits } from '../../../model/limits.ts'
 import type { LogQuery } from '../../../model/log/log-line.ts'
 import type { Log, LogFields } from '../../../runtime/log.ts'
 import { VirtualClock } from '../../../runtime/time/virtual-clock.ts'
+import { fits } from '../../patterns.ts'
 
 interface Written {
   readonly level: string
@@ -39,7 +40,7 @@ t.test('host log: secrets in texts, names, nested values and headers → no line
   const shown = JSON.stringify([output.written, log.find(all)])
   for (const secret of [...secrets, 'and\\\\slashed', 'hunter2', 'of-another-cluster', 'YWRtaW46', 'MIIEvQ'])
     t.notOk(shown.includes(secret), secret)
-  t.match(output.written[0], { level: 'error', fields: { host: 'host-2', token: '…', url: 'https://…@example.com/path' } })
+  fits(t, output.written[0], { level: 'error', fields: { host: 'host-2', token: '…', url: 'https://…@example.com/path' } })
   t.equal(output.written[1]!.text, 'a user at //example.com, and a bearer of news', 'other texts are unchanged')
 })
 
@@ -65,16 +66,16 @@ t.test('host log: part, request, long and unusual values → the record has them
   log.info({ part: 'of a later release', loop, big: 1n, keys: 3 }, 'unusual')
   log.debug({}, 'a detail')
   const { lines } = log.find(all)
-  t.match(lines, [
+  fits(t, lines, [
     { id: clock.wallMs() * 1_000, atMs: clock.wallMs(), level: 'warn', part: 'vnode', request: 'req-1' },
     { id: clock.wallMs() * 1_000 + 1, part: 'host', request: null }
   ])
   t.equal(lines.length, 2, 'without details')
   t.equal(lines[0]!.text.length, 2_001)
   const kept = JSON.parse(lines[0]!.fields)
-  t.match(kept, { cut: true, thread: 'data-0' })
+  fits(t, kept, { cut: true, thread: 'data-0' })
   t.equal(kept.stack.length, 4_001)
-  t.match(JSON.parse(lines[1]!.fields), { loop: '[object Object]', big: '1', keys: 3 })
+  fits(t, JSON.parse(lines[1]!.fields), { loop: '[object Object]', big: '1', keys: 3 })
   t.equal((output.written[0]!.fields['stack'] as string).length, 20_000, 'the written line is whole')
   t.same(
     output.written.map(({ level }) => level),
@@ -99,11 +100,13 @@ t.test('host log: a part at debug for a minute → its details are sent, written
   t.ok(log.threadLevel.includes('info'), 'lines from info up are kept')
   t.equal(log.find(all).lines.length, 2)
   const levels = log.changeLevels({ levels: { vnode: 'debug', bus: null }, forMs: 100_000 })
-  t.match(
+  fits(
+    t,
     levels.find(({ part }) => part === 'vnode'),
     { level: 'debug', isChanged: true, untilMs: clock.wallMs() + 100_000 }
   )
-  t.match(
+  fits(
+    t,
     levels.find(({ part }) => part === 'bus'),
     { level: 'error', isChanged: false, untilMs: null }
   )
@@ -129,7 +132,8 @@ t.test('host log: a line a second for 15 s → once, then its count with its tim
   log.warn({ host: 'host-2', took_ms: 15, error: 'no route after 15 tries' }, 'odd')
   const start = clock.wallMs() - 15_000
   const at = (second: number): string => new Date(start + second * 1_000).toISOString()
-  t.match(
+  fits(
+    t,
     output.written.map(({ fields }) => fields),
     [
       { took_ms: 0 },

@@ -9,6 +9,7 @@ import { mainTree } from '../../../deploy/inspection/host-inspector.ts'
 import { logOfActors } from '../../../ops/log/log-parts.ts'
 import type { ChildSpec } from '../../../runtime/actor.ts'
 import { type LogFields, silentLog } from '../../../runtime/log.ts'
+import { fits } from '../../patterns.ts'
 
 function kindsOf(spec: ChildSpec): readonly string[] {
   return spec.type === 'actor' ? [spec.behaviour.kind] : spec.children.flatMap(kindsOf)
@@ -21,7 +22,7 @@ t.test('log parts: every kind of actor → its lines name a part of the host', a
   const log = logOfActors({ ...silentLog, info: fields => void (said = fields) })
   for (const kind of new Set(kinds)) {
     log.forActors!(kind).info({ keys: 1 }, 'a line')
-    t.match(said, { part: String, keys: 1 })
+    fits(t, said, { part: String, keys: 1 })
     if (kind !== 'host-inspector') t.not(said['part'], 'host', `${kind}: add it to ops/log/log-parts.ts`)
   }
 })

@@ -3,6 +3,7 @@ import { changedUser, type UserChange } from '../../../model/access/user-change.
 import { currentUsers, mergeUsers, type UserTable, usersDigest } from '../../../model/access/user-table.ts'
 import { isFault } from '../../../model/fault.ts'
 import fc from '../../properties.ts'
+import { fits } from '../../patterns.ts'
 
 const proof = fc.constantFrom('a', 'b', 'c').map(digest => ({ digest, bcrypt: digest }))
 const grants = fc.constantFrom('x', 'y').map(bucket => [{ bucket, prefix: '' }])
@@ -62,7 +63,7 @@ t.test('users: a token is replaced at one host, another changes the rights sever
   const start = changed({}, 'h1', first)
   const rotated = changed(start, 'h1', { what: 'rotate', digest: 'new', bcrypt: 'new' })
   const other = changed(start, 'h2', { what: 'change', role: 'reader' }, { what: 'grant', grants: [{ bucket: 'x', prefix: '' }] })
-  t.match(currentUsers(mergeUsers(other, rotated), 0), [{ digest: 'new', role: 'reader', grants: [{ bucket: 'x' }] }])
+  fits(t, currentUsers(mergeUsers(other, rotated), 0), [{ digest: 'new', role: 'reader', grants: [{ bucket: 'x' }] }])
 })
 
 t.test('users: removed at one host, changed at another → removed; created again → the new one', async t => {
@@ -72,7 +73,7 @@ t.test('users: removed at one host, changed at another → removed; created agai
   t.same(currentUsers(mergeUsers(other, removed), 0), [])
   t.same(currentUsers(mergeUsers(removed, other), 0), [])
   const again = changed(removed, 'h1', { ...first, digest: 'again' })
-  t.match(currentUsers(mergeUsers(other, again), 0), [{ digest: 'again', role: 'writer', grants: [] }])
+  fits(t, currentUsers(mergeUsers(other, again), 0), [{ digest: 'again', role: 'writer', grants: [] }])
 })
 
 t.test('users: access that expires → not current from that moment on', async t => {

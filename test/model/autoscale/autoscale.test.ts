@@ -11,6 +11,7 @@ import {
 import { type HostLoad, loadBetween, type LoadSample, quantile } from '../../../model/autoscale/load.ts'
 import { requestCost } from '../../../model/capacity/request-cost.ts'
 import fc from '../../properties.ts'
+import { fits } from '../../patterns.ts'
 
 const idle: HostLoad = { requestsPerSecond: 0, refusedPerSecond: 0, cpu: 0, p99Ms: 0, disk: 0 }
 const settings: AutoscaleSettings = {
@@ -184,7 +185,7 @@ t.test('autoscaler: a single resource above its target → it grows and names th
     const hosts = ['a', 'b', 'c'].map(name => ({ name, isUp: true, load: { ...idle, ...load } }))
     const decision = decide(settings, { ...ready, growing: 2 }, { atMs: 1, hosts, needed: 3, isMoving: false })
     t.equal(decision.step, 'grow')
-    t.match(decision.why, why)
+    fits(t, decision.why, why)
   }
 })
 

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { LoadCounts, loadOf } from '../../../model/busiest/load-counts.ts'
+import { fits } from '../../patterns.ts'
 
 t.test('load: counted by name → taken once, then it begins again', async t => {
   const counts = new LoadCounts(4)
@@ -8,11 +9,11 @@ t.test('load: counted by name → taken once, then it begins again', async t => 
   counts.countOf('a').add(1, 5)
   counts.countOf('a').errors++
   const { named, others } = counts.take()
-  t.match(new Map(named).get('a'), { requests: 2, bytes: 15, errors: 1 })
-  t.match(new Map(named).get('b'), { requests: 2, bytes: 0, errors: 0 })
-  t.match(others, { requests: 0 })
+  fits(t, new Map(named).get('a'), { requests: 2, bytes: 15, errors: 1 })
+  fits(t, new Map(named).get('b'), { requests: 2, bytes: 0, errors: 0 })
+  fits(t, others, { requests: 0 })
   counts.countOf('a').add(1, 0)
-  t.match(counts.take().named, [['a', { requests: 1, bytes: 0, errors: 0 }]])
+  fits(t, counts.take().named, [['a', { requests: 1, bytes: 0, errors: 0 }]])
 })
 
 t.test('load: 10,000 names, two of them busy → both are found, memory is bounded, and nothing is lost', async t => {

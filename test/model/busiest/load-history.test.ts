@@ -1,5 +1,6 @@
 import t from 'tap'
 import { joinedNames, LoadHistory, noLoad } from '../../../model/busiest/load-history.ts'
+import { fits } from '../../patterns.ts'
 
 const intervalMs = 10_000
 const by = (name: string, requests: number, ...places: string[]) => ({ name, places, requests, bytes: 0, errors: 0 })
@@ -7,10 +8,10 @@ const by = (name: string, requests: number, ...places: string[]) => ({ name, pla
 t.test('history: one name for two minutes, then silence → its last minute ends, its last hour stays for an hour', async t => {
   const history = new LoadHistory(4, intervalMs)
   for (let at = 0; at < 12; at++) history.add([by('a', 5, '10.0.0.1')], noLoad)
-  t.match(history.shown().names, [{ name: 'a', places: ['10.0.0.1'], minute: { requests: 30 }, hour: { requests: 60 } }])
+  fits(t, history.shown().names, [{ name: 'a', places: ['10.0.0.1'], minute: { requests: 30 }, hour: { requests: 60 } }])
   t.same(history.shown().names[0]!.per_minute.slice(-3), [0, 30, 30])
   for (let at = 0; at < 6; at++) history.add([], noLoad)
-  t.match(history.shown(), { names: [{ minute: { requests: 0 }, hour: { requests: 60 } }], minute: { requests: 0 } })
+  fits(t, history.shown(), { names: [{ minute: { requests: 0 }, hour: { requests: 60 } }], minute: { requests: 0 } })
   t.same(history.shown().names[0]!.per_minute.slice(-3), [30, 30, 0])
   for (let at = 0; at < 57 * 6; at++) history.add([], noLoad)
   t.equal(history.shown().hour.requests, 60)
@@ -45,7 +46,7 @@ t.test('history: two hosts → the load of the same name is added up, with all p
   other.add([by('a', 7, '10.0.0.2'), by('c', 50)], noLoad)
   const { names, minute } = joinedNames([one.shown(), other.shown()], 2)
   t.equal(minute.requests, 67)
-  t.match(names, [
+  fits(t, names, [
     { name: 'c', minute: { requests: 50 } },
     { name: 'a', minute: { requests: 12 }, places: ['10.0.0.1', '10.0.0.2'] }
   ])

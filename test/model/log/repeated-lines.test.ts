@@ -1,6 +1,7 @@
 import t from 'tap'
 import { limits } from '../../../model/limits.ts'
 import { RepeatedLines, type Repetition } from '../../../ops/log/repeated-lines.ts'
+import { fits } from '../../patterns.ts'
 
 interface Line {
   readonly atMs: number
@@ -24,12 +25,12 @@ t.test(
     t.equal(say('b', 3_000), true, 'another kind')
     t.equal(lines.nextMs, limits.logRepeatMsMin)
     lines.endIntervals(limits.logRepeatMsMin)
-    t.match(counts, [{ count: 2, firstAtMs: 2_000, last: { atMs: 3_000, cause: 'cause 3000' } }])
+    fits(t, counts, [{ count: 2, firstAtMs: 2_000, last: { atMs: 3_000, cause: 'cause 3000' } }])
     t.equal(say('a', 11_000), false, 'still the same')
     lines.endIntervals(69_999)
     t.equal(counts.length, 1)
     lines.endIntervals(70_000)
-    t.match(counts[1], { count: 1, firstAtMs: 11_000 })
+    fits(t, counts[1], { count: 1, firstAtMs: 11_000 })
     lines.endIntervals(130_000)
     t.equal(say('a', 130_001), true, 'after an interval without it, it is new')
     t.equal(counts.length, 2)
@@ -41,7 +42,7 @@ t.test('repeated lines: the intervals are not ended in time → a later line end
   say('a', 0)
   say('a', 1)
   t.equal(say('a', 500_000), false)
-  t.match(counts, [{ count: 1, firstAtMs: 1 }])
+  fits(t, counts, [{ count: 1, firstAtMs: 1 }])
 })
 
 t.test(
@@ -51,7 +52,7 @@ t.test(
     say('first', 0)
     say('first', 1)
     for (let kind = 0; kind < limits.logKindsMax; kind++) t.equal(say(`kind ${kind}`, 2), true)
-    t.match(counts, [{ count: 1, last: { cause: 'cause 1' } }])
+    fits(t, counts, [{ count: 1, last: { cause: 'cause 1' } }])
     t.equal(say('first', 3), true)
   }
 )
