@@ -125,7 +125,8 @@ export const bucketSchema = {
     type: oneOf(...bucketTypes),
     default: 'plain',
     isOptional: true,
-    about: 'What the values are; it can be changed while the bucket is empty, but a consistent bucket stays so',
+    about:
+      'What the values are; it can be changed while the bucket is empty, but a consistent bucket stays so until it is dropped',
     more: 'See [consistent buckets](http.md#consistent-buckets) and [values that merge](http.md#counters-sets-maps).'
   },
   merge: {

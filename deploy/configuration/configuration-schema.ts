@@ -145,13 +145,16 @@ export const hostSettingsSchema = Type.Object(
       'bus.credsFile'
     ),
     busNkeyFile: filePath('File with the seed of an nkey for `bus.servers`. It is read again at each login.', 'bus.nkeyFile'),
-    join: Type.Array(Type.String({ pattern: '^(\\[[0-9A-Fa-f:.]+\\]|[0-9A-Za-z._-]+):[0-9]{1,5}$', allowed: 'HOST:ROUTEPORT' }), {
-      default: [],
-      maxItems: 64,
-      allowed: 'a list of at most 64 of HOST:ROUTEPORT',
-      description:
-        'Hosts of the cluster to join, by address and route port. One that is up is enough. Empty: this host starts a new cluster.'
-    }),
+    join: Type.Array(
+      Type.String({ pattern: '^(bus|(\\[[0-9A-Fa-f:.]+\\]|[0-9A-Za-z._-]+):[0-9]{1,5})$', allowed: 'HOST:ROUTEPORT' }),
+      {
+        default: [],
+        maxItems: 64,
+        allowed: 'a list of at most 64 of HOST:ROUTEPORT, or [bus] if `bus.servers` is set',
+        description:
+          'Hosts of the cluster to join, by address and route port. One that is up is enough. With `bus.servers`, give the word `bus` instead: the host joins the cluster that it finds there. Empty: this host starts a new cluster.'
+      }
+    ),
     gatewayJoin: Type.Array(
       Type.String({
         pattern: '^[A-Za-z0-9_.-]{1,64}@(\\[[0-9A-Fa-f:.]+\\]|[0-9A-Za-z._-]+):[0-9]{1,5}$',

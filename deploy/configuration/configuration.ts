@@ -310,7 +310,8 @@ function problemsOf({ values, sources, unexpanded }: Gathered): ConfigurationPro
     if (checked[name] > checked.replicas)
       refuse(name, `a whole number from 1 to \`replicas\` (${checked.replicas}), or 0 for a quorum`)
   }
-  if (checked.join.some(seed => !isPort(seed.slice(seed.lastIndexOf(':') + 1)))) refuse('join')
+  const seeds = checked.busServers.length > 0 ? checked.join.filter(seed => seed !== 'bus') : checked.join
+  if (seeds.some(seed => !isPort(seed.slice(seed.lastIndexOf(':') + 1)))) refuse('join')
   if (checked.tracesUrl !== '' && checked.tracesEndpoint !== '') refuse('tracesUrl', 'empty if `traces.endpoint` is set')
   refuseGateways(checked, refuse)
   refuseSharedPorts(checked, refuse)

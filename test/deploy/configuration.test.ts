@@ -84,6 +84,14 @@ t.test(
   }
 )
 
+t.test('configuration: join is bus → accepted only with bus.servers, where an address still is too', async t => {
+  const busServers = 'nats://127.0.0.1:4222'
+  for (const seed of ['bus', 'first:1']) t.strictSame(read({ flags: { join: seed, busServers } }).settings.join, [seed])
+  t.strictSame(read({ flags: { join: 'bus:7620' } }).settings.join, ['bus:7620'], 'a host may be named bus')
+  for (const flags of [{ join: 'bus' }, { join: 'buss', busServers }, { join: 'bus,first:0', busServers }])
+    fits(t, problemsOf({ flags }), [/^--join is .*, or \[bus\] if `bus\.servers` is set\.$/], flags.join)
+})
+
 t.test('configuration: lists, numbers and both spellings of a seed → parsed to their types', async t => {
   const { settings: host } = read({
     environment: {
@@ -110,7 +118,7 @@ t.test(
       'CARILLON_NAME is "client": expected 1 to 64 of A-Z a-z 0-9 _ -, except "client" and "all".',
       'http.port is "seventy" (carillon.yaml): expected a port from 1 to 65535, or 0 for any that is free.',
       '--nats-port is 70000: expected a port from 1 to 65535, or 0 for any that is free.',
-      'join is "here" (carillon.yaml): expected a list of at most 64 of HOST:ROUTEPORT.',
+      'join is "here" (carillon.yaml): expected a list of at most 64 of HOST:ROUTEPORT, or [bus] if `bus.servers` is set.',
       'zone (carillon.yaml) has no value: expected 1 to 64 of A-Z a-z 0-9 _ . -.',
       'CARILLON_WEIGHT is 0: expected a number from 0.01 to 1000.',
       '--threads is 1.5: expected a whole number from 0 to 64.',
