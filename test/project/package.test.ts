@@ -9,6 +9,7 @@ import {
   realpathSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync
 } from 'node:fs'
@@ -22,7 +23,7 @@ import { type Outcome, read, root, writeTree } from './checkout.ts'
 
 interface Packed {
   readonly filename: string
-  readonly files: readonly { readonly path: string }[]
+  readonly files: readonly { readonly path: string; readonly mode: number }[]
 }
 
 const installOptions = ['--prefer-offline', '--no-audit', '--no-fund']
@@ -83,11 +84,25 @@ function dropTools(): void {
   writeFileSync(join(source, 'package.json'), JSON.stringify({ ...manifest, devDependencies }))
 }
 
+/** The files that are needed to use a path of `deploy/`: the file itself, or those in the folder. */
+function deployFilesAt(path: string): string[] {
+  if (!statSync(join(source, path)).isDirectory()) return [path]
+  return readdirSync(join(source, path))
+    .filter(name => !/^\.|^secrets$|\.(?:pem|token|test\.yaml)$/.test(name))
+    .flatMap(name => deployFilesAt(join(path, name)))
+}
+
+/** On a build server, a test that cannot run fails. */
+function cannotRun(t: Test, why: string): void {
+  if (process.env.CI === 'true') t.fail(why)
+  else t.pass('not run', { skip: why })
+}
+
 /** @returns false if the registry is unreachable */
 async function install(t: Test, what: string): Promise<boolean> {
   const { status, stderr } = await run(app, 'npm', 'install', ...installOptions, what)
   if (status !== 0 && unreachable.test(stderr)) {
-    t.pass(what, { skip: `the npm registry is unreachable: ${stderr}` })
+    cannotRun(t, `the npm registry is unreachable: ${stderr}`)
     return false
   }
   t.equal(status, 0, stderr)
@@ -116,6 +131,9 @@ t.test('npm pack: a checkout with an outdated build and secrets → a new build 
     token: 'secret',
     'tls/host-key.pem': 'secret',
     'data/host-1/data.mdb': '',
+    'deploy/compose/secrets/token': 'secret',
+    'deploy/prometheus/prometheus.token': 'secret',
+    'deploy/kubernetes/base/host-key.pem': 'secret',
     'build/index.js': 'old',
     'build/gone.js': 'old',
     'build/deploy/token': 'secret'
@@ -129,13 +147,29 @@ t.test('npm pack: a checkout with an outdated build and secrets → a new build 
   const wanted = new RegExp(
     `^(?:LICENSE|[A-Z]+\\.md|package\\.json|(?:docs|examples|build/(?:commonjs|console/site))/.+|(?:build/)?(?:index|(?:${rooms})/.+)\\.(?:c?js(?:\\.map)?|(?:d\\.)?ts)|build/sbom\\.json)$`
   )
+  const pages = paths.filter(path => path.endsWith('.md'))
+  const named = pages
+    .flatMap(page => readFileSync(join(source, page), 'utf8').match(/(?<![\w-]|build\/|test\/)deploy\/[\w./-]*\w/g) ?? [])
+    // CONTRIBUTING.md names tests by a part of their path.
+    .filter(path => !existsSync(join(source, 'test', `${path}.test.ts`)) || existsSync(join(source, path)))
+    .flatMap(deployFilesAt)
+  t.ok(named.includes('deploy/systemd/carillon.service'), 'the manual names files of deploy/')
   t.strictSame(
-    paths.filter(path => !wanted.test(path)),
+    named.filter(path => !paths.includes(path)),
+    [],
+    'all of them are packed'
+  )
+  t.ok(
+    packed!.files.some(({ path, mode }) => path === 'deploy/kubernetes/update.sh' && (mode & 0o100) !== 0),
+    'update.sh is executable'
+  )
+  t.strictSame(
+    paths.filter(path => !wanted.test(path) && !named.includes(path)),
     []
   )
   const needed = ['build/index.js', 'build/deploy/carillon.js', 'build/console/site/index.html', 'build/sbom.json']
   for (const path of ['LICENSE', 'README.md', ...needed]) t.ok(paths.includes(path), path)
-  for (const page of paths.filter(path => path.endsWith('.md'))) {
+  for (const page of pages) {
     for (const [, link = ''] of readFileSync(join(source, page), 'utf8').matchAll(/\]\((?![a-z]+:|#)([^)#\s]+)/g)) {
       const target = join(dirname(page), link, '.')
       const isShipped = paths.some(path => path === target || path.startsWith(`${target}/`))
@@ -161,10 +195,7 @@ t.test('npm install of the tarball → the types compile, a host stores and read
 
 t.test('the installed package → has the programs of its workers, and traces of its bundles name its modules', async t => {
   const build = join(app, 'node_modules/carillon/build')
-  if (!existsSync(build)) {
-    t.pass('installed', { skip: 'the npm registry is unreachable' })
-    return
-  }
+  if (!existsSync(build)) return cannotRun(t, 'the package could not be installed')
   // Workers and child processes load these by URL.
   const jobs = ['seed-job', 'profile-job', 'part-check', 'table-walk', 'nats-echo-thread']
   const names = readdirSync(build, { recursive: true, encoding: 'utf8' })
@@ -184,20 +215,16 @@ t.test('the installed package → has the programs of its workers, and traces of
   fits(t, readFileSync(fileURLToPath(found.url), 'utf8').split('\n')[found.line], including(text))
 })
 
-const hasGit = spawnSync('git', ['--version']).status === 0
-t.test(
-  'npm install of a git URL → the package is built, and works as well',
-  { skip: !hasGit && 'git is not installed' },
-  async t => {
-    for (const name of ['build', 'node_modules', 'token', 'tls', 'data', '.setup'])
-      rmSync(join(source, name), { recursive: true, force: true })
-    dropTools()
-    await run(source, 'git', 'init', '--quiet')
-    await run(source, 'git', 'add', '--all')
-    const author = ['-c', 'user.name=Test', '-c', 'user.email=test@localhost', '-c', 'commit.gpgSign=false']
-    fits(t, await run(source, 'git', ...author, 'commit', '--quiet', '--message', 'All'), { status: 0 })
-    if (!(await install(t, `git+${pathToFileURL(source).href}`))) return
-    t.notOk(readdirSync(join(app, 'node_modules/carillon/build')).includes('test'))
-    await checkApp(t)
-  }
-)
+t.test('npm install of a git URL → the package is built, and works as well', async t => {
+  if (spawnSync('git', ['--version']).status !== 0) return cannotRun(t, 'git is not installed')
+  for (const name of ['build', 'node_modules', 'token', 'tls', 'data', '.setup'])
+    rmSync(join(source, name), { recursive: true, force: true })
+  dropTools()
+  await run(source, 'git', 'init', '--quiet')
+  await run(source, 'git', 'add', '--all')
+  const author = ['-c', 'user.name=Test', '-c', 'user.email=test@localhost', '-c', 'commit.gpgSign=false']
+  fits(t, await run(source, 'git', ...author, 'commit', '--quiet', '--message', 'All'), { status: 0 })
+  if (!(await install(t, `git+${pathToFileURL(source).href}`))) return
+  t.notOk(readdirSync(join(app, 'node_modules/carillon/build')).includes('test'))
+  await checkApp(t)
+})
