@@ -1,3 +1,4 @@
+import { holderType } from '../../model/consistent/lock-holder.ts'
 import { stampIn } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault, type FaultCode } from '../../model/fault.ts'
 import { hexOf } from '../../model/hex-word.ts'
@@ -65,6 +66,8 @@ export class LockClaim {
   #sleptMs = 0
   /** ETag of this claim's latest known version; '' if it knows none. */
   #etag = ''
+  /** Undefined until the lock is held. */
+  #fence: number | undefined
   /** Whether any write of this claim may have been stored. */
   #mayOwn = false
   #isAsking = false
@@ -123,7 +126,7 @@ export class LockClaim {
     const ifMatch = this.#etag
     if (this.#state !== 'releasing') {
       const mode = ifMatch === '' ? 'create' : 'put'
-      this.#ask({ kind: 'put', key, value, contentType: 'application/json', context: undefined, mode, ifMatch, ttlSeconds })
+      this.#ask({ kind: 'put', key, value, contentType: holderType(this.#fence), context: undefined, mode, ifMatch, ttlSeconds })
     } else if (ifMatch !== '') this.#ask({ kind: 'delete', key, context: undefined, ifMatch })
     else if (this.#mayOwn) this.#ask({ kind: 'get', key })
     else this.#finish()
@@ -162,7 +165,8 @@ export class LockClaim {
     this.#untilMs = untilMs
     this.#expireOnTime()
     this.#pause = this.#at(renewsMs, () => this.#next())
-    if (isNew) this.#ports.onHeld(stampIn(context))
+    this.#fence ??= stampIn(context)
+    if (isNew) this.#ports.onHeld(this.#fence)
   }
 
   #expireOnTime(): void {

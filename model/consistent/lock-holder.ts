@@ -1,3 +1,6 @@
+import type { Sibling } from '../versions/siblings.ts'
+import { stampOf } from './shown-value.ts'
+
 /*
  * The value of a lock names its claim. In an embedded store it also names the opening of the store, with which its holder ends.
  * @see docs/decisions/0039-locks.md
@@ -22,4 +25,19 @@ export function hasEnded(holder: Uint8Array, opening: string | undefined): boole
   if (opening === undefined) return false
   const text = Buffer.from(holder).toString('latin1')
   return text.startsWith(openingMark) && !text.startsWith(`${openingMark}${opening}:`)
+}
+
+/**
+ * The content type of a lock's value. Each renewal replaces the stamp that gave the holder its fence, so it names that fence for the
+ * list of locks. No decision depends on it.
+ * @param fence undefined until the lock is held
+ */
+export function holderType(fence: number | undefined): string {
+  return fence === undefined ? 'application/json' : `application/json; fence=${fence}`
+}
+
+/** The fence that a renewal names, or else that of the latest write. A holder cannot have a higher one than that. */
+export function fenceOf(lock: Pick<Sibling, 'contentType' | 'modifiedMs'>): number {
+  const [, named] = /;\s*fence=([1-9]\d*)\s*(?:;|$)/.exec(lock.contentType) ?? []
+  return named === undefined ? stampOf(lock) : Math.min(Number(named), stampOf(lock))
 }

@@ -53,3 +53,8 @@ const none: readonly number[] = Object.freeze([])
 export function stampOf({ modifiedMs }: Pick<Sibling, 'modifiedMs'>): number {
   return Math.max(1, modifiedMs * stampsPerMs)
 }
+
+/** When the write with this stamp was made, in milliseconds since 1970. */
+export function timeOfStamp(stamp: number): number {
+  return Math.floor(stamp / stampsPerMs)
+}

@@ -22,7 +22,9 @@ export const lockOperations = {
       locks: objects({
         name: text(),
         holder: orNull(text('The beginning of its value; null without a grant for the lock')),
-        expires_in_ms: whole('Time left unless it is renewed')
+        expires_in_ms: whole('Time left unless it is renewed'),
+        fence: whole('The fence that its renewals name, or else that of its latest write'),
+        age_ms: whole('Time since that fence was given out')
       }),
       more: flag('Whether the list was cut short')
     }),

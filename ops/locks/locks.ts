@@ -6,7 +6,8 @@ import type { ListingQuery } from '../../api/listing/listing-query.ts'
 import { readingOf } from '../../api/reading.ts'
 import { type Access, knowsKeys, mayUse } from '../../model/access/access.ts'
 import { type Key, keyBytesOf, keyOf, lockBucket } from '../../model/key.ts'
-import { claimIn } from '../../model/consistent/lock-holder.ts'
+import { claimIn, fenceOf } from '../../model/consistent/lock-holder.ts'
+import { timeOfStamp } from '../../model/consistent/shown-value.ts'
 import { keyPartOf } from '../../api/request-members.ts'
 
 export interface LockShown {
@@ -14,6 +15,9 @@ export interface LockShown {
   /** Null unless the caller may read the lock. */
   readonly holder: string | null
   readonly expires_in_ms: number
+  /** The holder's fence, and the time since it was given out. Hosts of earlier releases report neither. */
+  readonly fence?: number
+  readonly age_ms?: number
 }
 
 export interface LocksShown {
@@ -63,5 +67,12 @@ async function lockNamed(core: StoreCore, access: Access, key: Key): Promise<Loc
   const [held] = readingOf(got, nowMs).versions
   if (held === undefined) return undefined
   const holder = mayUse(access, 'read', key) ? claimIn(held.value).slice(0, holderCharactersMax) : null
-  return { name: keyBytesOf(key).toString('utf8'), holder, expires_in_ms: Math.ceil(held.expiresMs - nowMs) }
+  const fence = fenceOf(held)
+  return {
+    name: keyBytesOf(key).toString('utf8'),
+    holder,
+    expires_in_ms: Math.ceil(held.expiresMs - nowMs),
+    fence,
+    age_ms: Math.max(0, Math.floor(nowMs) - timeOfStamp(fence))
+  }
 }

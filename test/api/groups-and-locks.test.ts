@@ -4,6 +4,7 @@ import type { GroupStatus } from '../../actors/feed/group-protocol.ts'
 import { BadRequest } from '../../api/client/errors.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { type Access, accessOf, fullAccess } from '../../model/access/access.ts'
+import { fenceOf } from '../../model/consistent/lock-holder.ts'
 import { keyOfText, lockBucket } from '../../model/key.ts'
 import { Admin } from '../../ops/admin.ts'
 import { fits } from '../patterns.ts'
@@ -101,6 +102,27 @@ t.test('locks: held, released and abandoned ones → only the held are listed an
   t.match(locks[0]!.holder, new RegExp(`^[\\w.-]+:${process.pid}:[\\w-]+$`))
   t.ok(locks[0]!.expires_in_ms > 400_000 && locks[0]!.expires_in_ms < 590_000)
   t.match(await store.admin('metrics'), /^carillon_locks_held 1$/m)
+})
+
+t.test('locks: renewed many times, then taken again → the fence that the holder has, and the time since it took it', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const listed = async () => (await store.admin('locks')).locks.map(lock => [lock.fence, Math.round(lock.age_ms! / 60_000)])
+  const first = await store.lock('a', { ttl: 60 })
+  const { value } = (await store.bucket(lockBucket).get('a'))!
+  await store.advance(120_000)
+  t.same(await listed(), [[first.fence, 2]])
+  t.equal((await store.bucket(lockBucket).get('a'))?.value, value)
+  await first.release()
+  const second = await store.lock('a', { ttl: 60 })
+  t.same(await listed(), [[second.fence, 0]])
+})
+
+t.test('locks: a content type that names no possible fence → that of the latest write', async t => {
+  const fenceWith = (contentType: string): number => fenceOf({ contentType, modifiedMs: 2 })
+  for (const type of ['text/plain;fence=7', 'text/plain; fence=7; charset=utf-8']) t.equal(fenceWith(type), 7, type)
+  for (const named of ['', '0', '-7', '7x', '2049', '9'.repeat(100)]) t.equal(fenceWith(`a/b; fence=${named}`), 2_048, named)
+  t.equal(fenceWith(''), 2_048)
 })
 
 t.test('locks: grants that overlap → each of their locks once; an operator without a grant → no holders', async t => {
