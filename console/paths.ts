@@ -15,3 +15,8 @@ export const planTimeoutMs = 20_000
 export function actorPath(host: string, actor: string, rest = ''): string {
   return `api/v1/actors/${encodeURIComponent(actor)}${rest}?host=${encodeURIComponent(host)}`
 }
+
+/** Path of a host's figures of the last seconds, which it measures on request. */
+export function livePath(host: string): string {
+  return `api/v1/history?live=true&host=${encodeURIComponent(host)}`
+}

@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks'
+import { keyParameters } from './model/key-name.ts'
 
 /** The page that is shown, and what it shows: `#/data?bucket=carts`. */
 export interface Route {
@@ -26,6 +27,11 @@ export function useRoute(): Route {
 export function hashOf(page: string, query: Readonly<Record<string, string>> = {}): string {
   const text = new URLSearchParams(Object.entries(query).filter(([, value]) => value !== '')).toString()
   return `#/${page}${text === '' ? '' : `?${text}`}`
+}
+
+/** The URL hash of a key's page. @param key in base64url */
+export function hashOfKey(bucket: string, key: string): string {
+  return hashOf('data', { bucket, ...keyParameters(key) })
 }
 
 export function go(hash: string): void {

@@ -3,19 +3,20 @@ import { bytesText } from '../../api/wording.ts'
 import type { BucketList, ListedBucket } from '../../ops/buckets/bucket-list.ts'
 import { IsEmbedded } from '../embedded.ts'
 import { minuteRateText } from '../model/busiest-words.ts'
-import { encodedKey, keyText } from '../model/key-name.ts'
+import { encodedKey, keyText, linkedKeys } from '../model/key-name.ts'
 import { mayOperate, mayUse, readablePrefixes } from '../model/rights.ts'
 import { counted, durationText, grouped, oneLine } from '../model/text.ts'
 import { BucketForm, DropButton } from '../parts/bucket-form.tsx'
 import { Trend } from '../parts/busiest.tsx'
 import { Card, Empty } from '../parts/card.tsx'
+import { KeyChoice } from '../parts/key-choice.tsx'
 import { KeyList } from '../parts/key-list.tsx'
 import { KeyView } from '../parts/key-view.tsx'
 import { Badge, PollNote } from '../parts/notes.tsx'
 import { type SortedColumn, SortedTable } from '../parts/table.tsx'
 import { usePoll } from '../polling.ts'
 import { useRights } from '../rights.ts'
-import { go, hashOf, type Route } from '../route.ts'
+import { go, hashOf, hashOfKey, type Route } from '../route.ts'
 import { bucketFiguresPath, bucketListPath, surveyTimeoutMs } from '../store.ts'
 
 const listEveryMs = 5_000
@@ -36,11 +37,18 @@ export function DataPage({ route: { query } }: { readonly route: Route }) {
       </>
     )
   const { buckets, defaults } = poll.value
-  if (bucket === '' && !isForm) return <Buckets known={buckets} />
+  if (bucket === '' && !isForm)
+    return (
+      <>
+        <ListHeading />
+        <Buckets known={buckets} />
+      </>
+    )
   const listed = buckets.find(each => each.bucket === bucket) ?? { bucket, properties: defaults, own: [] }
   const prefixes = readablePrefixes(rights, bucket)
   const prefix = query.get('prefix') ?? prefixes[0] ?? ''
-  const key = query.get('key') ?? ''
+  const keys = linkedKeys(query)
+  const [key = ''] = keys
   return (
     <>
       <Heading listed={listed} isInside={isForm || key !== ''} />
@@ -48,6 +56,8 @@ export function DataPage({ route: { query } }: { readonly route: Route }) {
         <BucketForm key={bucket} listed={listed} list={poll.value} />
       ) : prefixes.length === 0 ? (
         <Empty title="You may not read the keys of this bucket.">Ask an admin for a grant.</Empty>
+      ) : keys.length > 1 ? (
+        <KeyChoice key={`${bucket} ${key}`} bucket={bucket} keys={keys} rights={rights} />
       ) : (
         <>
           <SearchForm key={`${bucket} ${prefix} ${key}`} bucket={bucket} text={key === '' ? prefix : (keyText(key) ?? '')} />
@@ -141,6 +151,8 @@ const columns: readonly SortedColumn<ListedBucket>[] = [
   },
   { heading: 'Time to live', kind: 'wide number', by: ({ properties }) => properties.ttl, cell: row => ttlText(row) || '–' }
 ]
+/** An embedded store has one replica, whatever a bucket asks for. */
+const embeddedColumns = columns.filter(({ heading }) => heading !== 'Replicas')
 
 function ListHeading() {
   return (
@@ -156,7 +168,7 @@ function ListHeading() {
 }
 
 /** @param known the buckets without their figures, which take longer */
-function Buckets({ known }: { readonly known: readonly ListedBucket[] }) {
+export function Buckets({ known = [] }: { readonly known?: readonly ListedBucket[] }) {
   const isEmbedded = useContext(IsEmbedded)
   const rights = useRights()
   const figures = usePoll<BucketList>(bucketFiguresPath, { everyMs: figuresEveryMs, timeoutMs: surveyTimeoutMs })
@@ -171,57 +183,57 @@ function Buckets({ known }: { readonly known: readonly ListedBucket[] }) {
     go(hashOf('data', { bucket: rows.length === 1 ? rows[0]!.bucket : text }))
   }
   return (
-    <>
-      <ListHeading />
-      <Card
-        title="Buckets"
-        actions={
-          <form onSubmit={open}>
-            <input
-              type="search"
-              aria-label="Find a bucket"
-              placeholder="Find a bucket"
-              autocapitalize="off"
-              value={typed}
-              onInput={event => setTyped(event.currentTarget.value)}
-            />
-          </form>
-        }
-      >
-        {rows.length > 0 ? (
-          <SortedTable columns={columns} rows={rows} keyOf={({ bucket }) => bucket} noun="bucket" first={25} />
-        ) : text !== '' ? (
-          <Empty title="No bucket has this in its name.">
-            Press Enter to open it anyway: a bucket begins with its first key.
+    <Card
+      title="Buckets"
+      actions={
+        <form onSubmit={open}>
+          <input
+            type="search"
+            aria-label="Find a bucket"
+            placeholder="Find a bucket"
+            autocapitalize="off"
+            value={typed}
+            onInput={event => setTyped(event.currentTarget.value)}
+          />
+        </form>
+      }
+    >
+      {rows.length > 0 ? (
+        <SortedTable
+          columns={isEmbedded ? embeddedColumns : columns}
+          rows={rows}
+          keyOf={({ bucket }) => bucket}
+          noun="bucket"
+          first={25}
+        />
+      ) : text !== '' ? (
+        <Empty title="No bucket has this in its name.">Press Enter to open it anyway: a bucket begins with its first key.</Empty>
+      ) : (
+        figures.value !== undefined && (
+          <Empty title="There are no buckets yet.">
+            {rights?.reads.length === 0 ? (
+              'Ask an admin for a grant.'
+            ) : (
+              <a href={hashOf('data', { bucket: 'default' })}>Store a first key</a>
+            )}
           </Empty>
-        ) : (
-          figures.value !== undefined && (
-            <Empty title="There are no buckets yet.">
-              {rights?.reads.length === 0 ? (
-                'Ask an admin for a grant.'
-              ) : (
-                <a href={hashOf('data', { bucket: 'default' })}>Store a first key</a>
-              )}
-            </Empty>
-          )
+        )
+      )}
+      <div class="footnote">
+        <PollNote poll={figures} what="keys and sizes" />
+        {coverage < 1 && (
+          <p>
+            <Badge level="warn">incomplete</Badge> Only {Math.floor(100 * coverage)} % of the partitions were counted.
+          </p>
         )}
-        <div class="footnote">
-          <PollNote poll={figures} what="keys and sizes" />
-          {coverage < 1 && (
-            <p>
-              <Badge level="warn">incomplete</Badge> Only {Math.floor(100 * coverage)} % of the partitions were counted.
-            </p>
-          )}
-          {rows.length > 0 && (
-            <small>
-              Sizes are those of one replica. Requests are counted for the busiest buckets.
-              {isEmbedded && ' An embedded store has one replica; the others are made if it grows into a cluster.'}
-              {!mayOperate(rights) && ' Figures need a grant for the whole bucket.'}
-            </small>
-          )}
-        </div>
-      </Card>
-    </>
+        {rows.length > 0 && (
+          <small>
+            {!isEmbedded && 'Sizes are those of one replica. '}Requests are counted for the busiest buckets.
+            {!mayOperate(rights) && ' Figures need a grant for the whole bucket.'}
+          </small>
+        )}
+      </div>
+    </Card>
   )
 }
 
@@ -251,7 +263,7 @@ function SearchForm({ bucket, text }: { readonly bucket: string; readonly text: 
         <input value={wanted} autocapitalize="off" spellcheck={false} onInput={event => setWanted(event.currentTarget.value)} />
       </label>
       <button>List keys</button>
-      <button type="button" disabled={wanted === ''} onClick={() => go(hashOf('data', { bucket, key: encodedKey(wanted) }))}>
+      <button type="button" disabled={wanted === ''} onClick={() => go(hashOfKey(bucket, encodedKey(wanted)))}>
         Open this key
       </button>
     </form>

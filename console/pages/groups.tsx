@@ -1,7 +1,8 @@
-import { useState } from 'preact/hooks'
+import { useContext, useState } from 'preact/hooks'
 import { effectOfRemoval, effectOfReset, effectOfSkip, groupText, stateOfGroup } from '../../ops/groups/group-words.ts'
 import type { FailingKeyShown, GroupShown, GroupsShown } from '../../ops/groups/groups.ts'
 import type { LockShown, LocksShown } from '../../ops/locks/locks.ts'
+import { IsEmbedded } from '../embedded.ts'
 import { encodedKeyOf, shownKey } from '../model/key-name.ts'
 import { mayOperate, mayUse } from '../model/rights.ts'
 import { counted, durationText, oneLine } from '../model/text.ts'
@@ -35,9 +36,14 @@ const groupColumns: readonly SortedColumn<GroupShown>[] = [
     kind: 'wide number',
     by: group => group.behind_ms,
     cell: group => group.behind > 0 && durationText(group.behind_ms)
-  },
-  { heading: 'Host', kind: 'wide', by: ({ host }) => host ?? '', cell: ({ host }) => host }
+  }
 ]
+const hostColumn: SortedColumn<GroupShown> = {
+  heading: 'Host',
+  kind: 'wide',
+  by: ({ host }) => host ?? '',
+  cell: ({ host }) => host
+}
 const actionColumn: SortedColumn<GroupShown> = { heading: 'Actions', cell: group => <Actions group={group} /> }
 
 interface FailingRow extends FailingKeyShown {
@@ -55,11 +61,29 @@ const failingColumns: readonly SortedColumn<FailingRow>[] = [
 const skipColumn: SortedColumn<FailingRow> = { heading: 'Actions', cell: row => <Skip row={row} /> }
 
 const lockColumns: readonly SortedColumn<LockShown>[] = [
-  { heading: 'Lock', by: ({ name }) => name, cell: ({ name }) => oneLine(name) },
+  {
+    heading: 'Lock',
+    by: ({ name }) => name,
+    cell: ({ name, holder, fence }) => (
+      <>
+        {oneLine(name)}
+        {fence !== undefined && <small class="slim">fence {fence}</small>}
+        {holder !== null && <small class="slim">{oneLine(holder)}</small>}
+      </>
+    )
+  },
   {
     heading: 'Holder',
+    kind: 'wide',
     by: ({ holder }) => holder ?? '',
     cell: ({ holder }) => (holder === null ? <span class="muted">needs a grant</span> : <code>{oneLine(holder)}</code>)
+  },
+  { heading: 'Fence', kind: 'wide number', by: ({ fence }) => fence ?? -1, cell: ({ fence }) => fence ?? '–' },
+  {
+    heading: 'Age',
+    kind: 'number',
+    by: lock => lock.age_ms ?? -1,
+    cell: ({ age_ms: ms }) => (ms === undefined ? '–' : durationText(ms))
   },
   { heading: 'Expires in', kind: 'number', by: lock => lock.expires_in_ms, cell: lock => durationText(lock.expires_in_ms) }
 ]
@@ -74,9 +98,13 @@ export function GroupsPage() {
   )
 }
 
-function Groups() {
+export function Groups() {
   const poll = usePoll<GroupsShown>(groupsPath, polling)
-  const columns = mayOperate(useRights()) ? [...groupColumns, actionColumn] : groupColumns
+  const columns = [
+    ...groupColumns,
+    ...(useContext(IsEmbedded) ? [] : [hostColumn]),
+    ...(mayOperate(useRights()) ? [actionColumn] : [])
+  ]
   const groups = poll.value?.groups.toSorted((one, other) => Number(isLagging(other)) - Number(isLagging(one)))
   return (
     <>
@@ -204,6 +232,11 @@ function Locks() {
         locks && <SortedTable columns={lockColumns} rows={locks} keyOf={({ name }) => name} noun="lock" first={25} />
       )}
       {more && <p class="muted">There may be more locks. Enter a prefix to find them.</p>}
+      {locks !== undefined && locks.length > 0 && (
+        <div class="footnote">
+          <small>A lock that is renewed by plain HTTP or NATS requests may show the fence and age of its latest renewal.</small>
+        </div>
+      )}
     </Card>
   )
 }

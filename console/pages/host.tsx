@@ -1,7 +1,5 @@
 import { Fragment } from 'preact'
-import { useContext, useState } from 'preact/hooks'
-import { bytesText } from '../../api/wording.ts'
-import type { CompactionShown } from '../../ops/admin.ts'
+import { useContext } from 'preact/hooks'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
@@ -9,22 +7,20 @@ import { IsEmbedded } from '../embedded.ts'
 import { WatchedCluster } from '../health.ts'
 import { useLogLines } from '../log-lines.ts'
 import { presentHosts } from '../model/attention.ts'
-import { diskOf, type DiskUse, forecastWords, measures } from '../model/host-figures.ts'
+import { diskOf, measures } from '../model/host-figures.ts'
 import { mayOperate } from '../model/rights.ts'
 import { counted, durationText, grouped, oneLine } from '../model/text.ts'
 import { backgroundSentence, figureWords, waitWords, type WorkRow, workWords } from '../model/work-words.ts'
 import { Card, Empty, Tile } from '../parts/card.tsx'
-import { ConfirmButton } from '../parts/confirm-button.tsx'
-import { DiskBar, diskShares, ShareText } from '../parts/figure-table.tsx'
+import { DiskCard } from '../parts/disk-card.tsx'
 import { HostCharts, minutesOf, RangeChoice, useHistories } from '../parts/host-charts.tsx'
 import { useHostColour } from '../parts/host-name.tsx'
 import { stateOf } from '../parts/host-table.tsx'
 import { Badge, Failure, PollNote } from '../parts/notes.tsx'
 import { type SortedColumn, SortedTable } from '../parts/table.tsx'
 import { MeasureTile } from '../parts/trends.tsx'
-import { clusterPath, workPath } from '../paths.ts'
+import { clusterPath, livePath, workPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
-import { post } from '../requests.ts'
 import { useRights } from '../rights.ts'
 import { hashOf, type Route } from '../route.ts'
 import { LogList } from './log.tsx'
@@ -88,7 +84,7 @@ function Host({ host, route }: { readonly host: HostShown; readonly route: Route
       )}
       <div class="pair">
         <Facts host={host} />
-        {!isDown && <Disk host={host} disk={value && diskOf(value)} />}
+        {!isDown && <DiskCard host={host} disk={value && diskOf(value)} />}
       </div>
       {!isDown && (
         <>
@@ -131,9 +127,12 @@ function Actions({ host: { name: host, state } }: { readonly host: HostShown }) 
 function Facts({ host: { version, dc, zone, partitions, weight, http, nats } }: { readonly host: HostShown }) {
   const facts = {
     Version: version,
-    Place: `datacenter ${dc}, zone ${zone}`,
-    Owns: `${counted(partitions, 'replica')} of partitions, at weight ${weight}`,
-    ...(!useContext(IsEmbedded) && { HTTP: http, NATS: nats })
+    ...(!useContext(IsEmbedded) && {
+      Place: `datacenter ${dc}, zone ${zone}`,
+      Owns: `${counted(partitions, 'replica')} of partitions, at weight ${weight}`,
+      HTTP: http,
+      NATS: nats
+    })
   }
   return (
     <Card title="About">
@@ -149,54 +148,6 @@ function Facts({ host: { version, dc, zone, partitions, weight, http, nats } }: 
   )
 }
 
-function Disk({ host, disk }: { readonly host: HostShown; readonly disk: DiskUse | undefined }) {
-  const path = `api/v1/compact?host=${encodeURIComponent(host.name)}`
-  const [begun, setBegun] = useState<CompactionShown | undefined>()
-  const polled = usePoll<CompactionShown>(begun && path)
-  // The poll may still hold an earlier compaction.
-  const compaction = polled.value?.began_ms === begun?.began_ms ? polled.value : begun
-  const compact = (
-    <ConfirmButton label="Compact" act={async () => setBegun(await post<CompactionShown>(path))}>
-      <p>
-        {oneLine(host.name, 64)} copies its table while it serves, and returns the space that deleted values have left
-        {host.data_free_bytes === undefined ? '' : `: about ${bytesText(host.data_free_bytes)}`}. Its disk needs room for the
-        copy.
-      </p>
-    </ConfirmButton>
-  )
-  return (
-    <Card title="Disk" actions={compact}>
-      {disk === undefined ? (
-        <p class="muted">It has not reported its disk yet.</p>
-      ) : (
-        <>
-          <DiskBar disk={disk} />
-          <dl class="disk-shares">
-            {diskShares.map(([term, shareOf]) => (
-              <div key={term}>
-                <dt>{term}</dt>
-                <dd>
-                  <ShareText share={shareOf(disk)} />
-                </dd>
-              </div>
-            ))}
-          </dl>
-          <p>{forecastWords(disk)}</p>
-        </>
-      )}
-      <Failure text={polled.failure && `Can’t follow the compaction: ${polled.failure}.`} />
-      {compaction !== undefined && <p role="status">{compactionWords(compaction)}</p>}
-    </Card>
-  )
-}
-
-function compactionWords({ state, done_share: share, bytes_before: before, bytes_after: after, error }: CompactionShown): string {
-  if (state === 'running') return `Compacting: ${Math.floor(100 * share)} % done.`
-  return after === null
-    ? `The compaction failed: ${oneLine(error, 400)}`
-    : `Compacted: ${bytesText(before)} before, ${bytesText(after)} after.`
-}
-
 const jobColumns: readonly SortedColumn<WorkRow>[] = [
   { heading: 'Job', by: ({ item }) => workWords(item), cell: ({ item }) => workWords(item) },
   { heading: 'State', by: waitWords, cell: waitWords },
@@ -205,7 +156,7 @@ const jobColumns: readonly SortedColumn<WorkRow>[] = [
 ]
 
 function Background({ name }: { readonly name: string }) {
-  const live = usePoll<HostHistoryShown>(`api/v1/history?live=true&host=${encodeURIComponent(name)}`, { everyMs: 5_000 })
+  const live = usePoll<HostHistoryShown>(livePath(name), { everyMs: 5_000 })
   const work = usePoll<WorkShown>(workPath)
   const items = work.value?.hosts.find(({ host }) => host === name)?.items ?? []
   const rows = items.map(item => ({ host: name, item })).sort((one, other) => Number(one.item.ready) - Number(other.item.ready))

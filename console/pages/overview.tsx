@@ -1,24 +1,28 @@
 import { useContext } from 'preact/hooks'
-import type { ClusterShown } from '../../ops/cluster/cluster.ts'
+import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
+import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { ReachOfHosts } from '../../ops/reach/reach.ts'
 import { IsEmbedded } from '../embedded.ts'
 import { WatchedCluster } from '../health.ts'
 import { useHostChanges } from '../host-events.ts'
 import { type Concern, presentHosts } from '../model/attention.ts'
-import { diskOf } from '../model/host-figures.ts'
+import { diskOf, type DiskUse } from '../model/host-figures.ts'
 import type { HostChange } from '../model/host-changes.ts'
 import { oneLine, timeText, visible } from '../model/text.ts'
 import { Card, Empty } from '../parts/card.tsx'
+import { DiskCard } from '../parts/disk-card.tsx'
 import { HostName } from '../parts/host-name.tsx'
 import { HostTable } from '../parts/host-table.tsx'
 import { Badge, PollNote, SinceText, WithFlags } from '../parts/notes.tsx'
 import { reachPath, reachPolling, ReachView } from '../parts/reach-view.tsx'
 import { RingView } from '../parts/ring-view.tsx'
 import { Trends } from '../parts/trends.tsx'
-import { clusterPath } from '../paths.ts'
+import { clusterPath, livePath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
 import { hostNow } from '../requests.ts'
 import { hashOf, type Route } from '../route.ts'
+import { Buckets } from './data.tsx'
+import { Groups } from './groups.tsx'
 
 const changesShown = 12
 const concernsShown = 20
@@ -31,6 +35,7 @@ export function OverviewPage({ route }: { readonly route: Route }) {
   const reach = usePoll<ReachOfHosts>(reachPath, reachPolling)
   if (cluster.value === undefined || watched === undefined) return <PollNote poll={cluster} what="the cluster" />
   const { level, sentence, concerns } = watched.health
+  const disks = watched.figures.flatMap(each => diskOf(each) ?? [])
   return (
     <>
       <h1 class={`health ${level}`} aria-live="polite">
@@ -47,32 +52,45 @@ export function OverviewPage({ route }: { readonly route: Route }) {
         </section>
       )}
       <Trends />
-      {isEmbedded ? <EmbeddedNote /> : <RingView cluster={cluster.value} />}
-      <Card title="Hosts">
-        <HostTable cluster={cluster.value} disks={watched.figures.flatMap(each => diskOf(each) ?? [])} />
-      </Card>
-      {!isEmbedded && (
-        <div class="pair">
-          <ReachView
-            poll={reach}
-            names={presentHosts(cluster.value).map(({ name }) => name)}
-            chosen={route.query.get('reach') ?? ''}
-          />
-          <Changes changes={changes} />
-        </div>
+      {isEmbedded ? (
+        <StoreOverview host={presentHosts(cluster.value)[0]!} disk={disks[0]} />
+      ) : (
+        <>
+          <RingView cluster={cluster.value} />
+          <Card title="Hosts">
+            <HostTable cluster={cluster.value} disks={disks} />
+          </Card>
+          <div class="pair">
+            <ReachView
+              poll={reach}
+              names={presentHosts(cluster.value).map(({ name }) => name)}
+              chosen={route.query.get('reach') ?? ''}
+            />
+            <Changes changes={changes} />
+          </div>
+        </>
       )}
     </>
   )
 }
 
-function EmbeddedNote() {
+function StoreOverview({ host, disk }: { readonly host: HostShown; readonly disk: DiskUse | undefined }) {
+  // A store that `carillon console` has just opened has not recorded any figures yet.
+  const live = usePoll<HostHistoryShown>(disk === undefined ? livePath(host.name) : undefined).value
   return (
-    <Card title="Embedded store" actions={<a href={hashOf('data')}>Show its data</a>}>
-      <p>
-        This store is one host inside a program, with one copy of each key. Its load and log are those of the process that holds
-        it. If the store was closed, that process is <code>carillon console</code> itself.
-      </p>
-    </Card>
+    <>
+      <Buckets />
+      <Groups />
+      <div class="pair">
+        <DiskCard host={host} disk={disk ?? (live && diskOf(live))} />
+        <Card title="Embedded store" actions={<a href={hashOf('host', { name: host.name })}>Show its process</a>}>
+          <p>
+            This store runs inside a program, with one copy of each key. Its load and log are those of the process that holds it.
+            If the store was closed, that process is <code>carillon console</code> itself.
+          </p>
+        </Card>
+      </div>
+    </>
   )
 }
 

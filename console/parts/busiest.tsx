@@ -8,7 +8,7 @@ import { encodedKeyOf, shownKey } from '../model/key-name.ts'
 import { grouped, oneLine } from '../model/text.ts'
 import { busiestPath, busiestTimeoutMs } from '../paths.ts'
 import { usePoll } from '../polling.ts'
-import { hashOf } from '../route.ts'
+import { hashOf, hashOfKey } from '../route.ts'
 import { Card, Empty } from './card.tsx'
 import { Badge, PollNote } from './notes.tsx'
 import { type SortedColumn, SortedTable } from './table.tsx'
@@ -92,7 +92,7 @@ function keyRow(each: BusyKey): Row {
   const key = encodedKeyOf(each)
   const name = (
     <>
-      <a href={hashOf('data', { bucket, key })}>{shownKey(key)}</a>
+      <a href={hashOfKey(bucket, key)}>{shownKey(key)}</a>
       <small>{oneLine(bucket, 64)}</small>
     </>
   )

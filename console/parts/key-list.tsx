@@ -6,7 +6,7 @@ import { previewText } from '../model/stored-value.ts'
 import { counted, durationText, oneLine } from '../model/text.ts'
 import { refresh, usePoll } from '../polling.ts'
 import { useRights } from '../rights.ts'
-import { hashOf } from '../route.ts'
+import { hashOfKey } from '../route.ts'
 import { clearKeys, keysPath, keysPerPage, type KeysShown, type ListedKey, surveyTimeoutMs } from '../store.ts'
 import { WipeButton } from './bucket-form.tsx'
 import { Card, Empty } from './card.tsx'
@@ -86,7 +86,7 @@ function columnsOf(bucket: string): readonly SortedColumn<ListedKey>[] {
       by: ({ key }) => shownKey(key),
       cell: row => (
         <>
-          <a class="key" href={hashOf('data', { bucket, key: row.key })}>
+          <a class="key" href={hashOfKey(bucket, row.key)}>
             {shownKey(row.key)}
           </a>{' '}
           {'detail' in row ? (

@@ -3,7 +3,7 @@ import { bytesText } from '../../api/wording.ts'
 import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { jsonFault } from '../model/json-layout.ts'
-import { keyText, shownKey } from '../model/key-name.ts'
+import { keyText, shownKey, textForGrants } from '../model/key-name.ts'
 import { mayOperate, mayUse } from '../model/rights.ts'
 import { differenceOf, hexText, type StoredKey, type StoredValue, textOf } from '../model/stored-value.ts'
 import { counted, durationText, oneLine, timeText, visible } from '../model/text.ts'
@@ -130,7 +130,7 @@ export function KeyView({ bucket, name, type }: KeyProps) {
   const [failure, setFailure] = useState<string | undefined>()
   const [attempt, setAttempt] = useState(0)
   const rights = useRights()
-  const mayWrite = mayUse(rights, 'writes', bucket, keyText(name) ?? '')
+  const mayWrite = mayUse(rights, 'writes', bucket, textForGrants(name))
   useEffect(() => {
     const request = new AbortController()
     readKey(bucket, name, request.signal).then(

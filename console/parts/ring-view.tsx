@@ -9,7 +9,7 @@ import { oneLine } from '../model/text.ts'
 import { ringPath } from '../paths.ts'
 import { type Polled, refresh, usePoll } from '../polling.ts'
 import { useRights } from '../rights.ts'
-import { hashOf } from '../route.ts'
+import { hashOfKey } from '../route.ts'
 import { Card } from './card.tsx'
 import { HostName, HostNames, useHostColour } from './host-name.tsx'
 import { Badge, Failure, PollNote } from './notes.tsx'
@@ -185,7 +185,7 @@ function KeyPlace({ lookup: { typed, type, bucket, failure, place }, reachable }
             <HostName name={name} /> {!reachable.has(name) && <Badge level="bad">away</Badge>}{' '}
           </span>
         ))}
-        {place !== undefined && mayOpen && <a href={hashOf('data', { bucket, key: encodedKey(typed.key) })}>Open the key</a>}
+        {place !== undefined && mayOpen && <a href={hashOfKey(bucket, encodedKey(typed.key))}>Open the key</a>}
       </p>
     </div>
   )

@@ -5,7 +5,7 @@ import { encodedKeyOf, shownKey } from '../model/key-name.ts'
 import { grouped, oneLine, timeText } from '../model/text.ts'
 import { usePoll } from '../polling.ts'
 import { hostNow } from '../requests.ts'
-import { hashOf } from '../route.ts'
+import { hashOfKey } from '../route.ts'
 import { Card, Empty } from './card.tsx'
 import { HostName } from './host-name.tsx'
 import { PollNote } from './notes.tsx'
@@ -60,8 +60,8 @@ function Request({ request }: { readonly request: SlowRequestShown }) {
       {code !== null && <p>{oneLine(detail, 400)}</p>}
       <Steps request={request} />
       <p class="muted">
-        <a href={hashOf('data', { bucket, key })}>The key in bucket {oneLine(bucket, 64)}</a>, coordinated by{' '}
-        <HostName name={host} />, request {oneLine(id, 64)}
+        <a href={hashOfKey(bucket, key)}>The key in bucket {oneLine(bucket, 64)}</a>, coordinated by <HostName name={host} />,
+        request {oneLine(id, 64)}
       </p>
     </details>
   )

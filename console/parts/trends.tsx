@@ -2,6 +2,7 @@ import { useContext } from 'preact/hooks'
 import { bytesText } from '../../api/wording.ts'
 import type { BucketSizes } from '../../ops/buckets/bucket-sizes.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
+import { IsEmbedded } from '../embedded.ts'
 import { WatchedCluster } from '../health.ts'
 import { shortText } from '../model/figure-text.ts'
 import { joinedFigure, jointTimes, type Measure, measures } from '../model/host-figures.ts'
@@ -23,13 +24,14 @@ export function Trends() {
   const histories = useContext(WatchedCluster)?.figures ?? []
   const isOperator = mayOperate(useRights())
   const sized = histories.filter(({ figures }) => 'data_bytes' in figures).length
+  const files = useContext(IsEmbedded) ? 'all files of the store' : `all replicas on ${counted(sized, 'host')}`
   return (
     <div class="tiles">
       <MeasureTile measure={measures.requests} histories={histories} />
       <MeasureTile measure={measures.latency} histories={histories} />
       <MeasureTile measure={measures.errors} histories={histories} />
       {isOperator && <KeysTile />}
-      <MeasureTile measure={measures.data} histories={histories} remark={`all replicas on ${counted(sized, 'host')}`} />
+      <MeasureTile measure={measures.data} histories={histories} remark={files} />
     </div>
   )
 }

@@ -106,6 +106,31 @@ export const bucketsSteps: Steps = {
       }
     )
 
+    await t.test('links to keys, as text or in base64url → each opens its key; if two keys fit, the page asks', async t => {
+      const odd = '\ufeffa+b &#%41/é\n'
+      const keys = { bell: 'bell', odd: encodeURIComponent(odd), binary: '_wA?encoding=base64url', a: 'a', YQ: 'YQ' }
+      for (const [value, key] of Object.entries(keys)) await api('PUT', `buckets/links/keys/${key}`, value)
+      const shows = (value: string) => page.locator('pre', { hasText: `"${value}"` }).waitFor()
+      const list = `${url}/console#/data?bucket=links`
+      for (const [key, value] of Object.entries({ bell: 'bell', _wA: 'binary', YmVsbA: 'bell', [keys.odd]: 'odd' })) {
+        await page.goto(`${list}&key=${key}`)
+        await shows(value)
+      }
+      await page.goBack()
+      t.equal(page.url(), `${list}&key=bell&encoding=text`)
+      await page.goto(`${list}&key=YQ`)
+      await page.getByRole('region', { name: 'Which key' }).getByRole('link', { name: 'a', exact: true }).click()
+      await shows('a')
+      for (const value of ['odd', 'binary', 'YQ']) {
+        await page.goto(list)
+        await page
+          .getByRole('row', { name: `"${value}"` })
+          .getByRole('link')
+          .click()
+        await shows(value)
+      }
+    })
+
     await t.test(
       'a new bucket of sets → a wrong property is refused in words; a set shows its elements, and no conflict',
       async t => {
@@ -207,7 +232,7 @@ export const bucketsSteps: Steps = {
     })
   },
 
-  async restricted(t, { writer, api }) {
+  async restricted(t, { writer, url, api }) {
     await t.test('a writer → the buckets and keys that its grants cover, and no way to change what it may only read', async t => {
       await visit(writer, 'Data')
       await writer.getByRole('row', { name: /^prices plain 1 / }).waitFor()
@@ -222,7 +247,7 @@ export const bucketsSteps: Steps = {
       await writer.getByRole('heading', { name: 'Keys that begin with eu-o' }).waitFor()
       await confirm(writer, 'Clear these keys', 'orders')
       await writer.getByText('There are no keys that begin with eu-o.').waitFor()
-      await openKey(writer, 'eu-1')
+      await writer.goto(`${url}/console#/data?bucket=orders&key=eu-1`)
       await writer.getByRole('button', { name: 'Edit' }).waitFor()
       await openBucket(writer, 'prices')
       await writer.getByRole('link', { name: 'tea' }).waitFor()

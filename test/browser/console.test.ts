@@ -3,6 +3,7 @@ import t from 'tap'
 import { startCluster } from '../cluster/cluster-rig.ts'
 import { browserPath, logIn, openBrowser, type Phase, type Scene, token, visit } from './browser-rig.ts'
 import { bucketsSteps } from './buckets-steps.ts'
+import { embeddedSteps } from './embedded-steps.ts'
 import { groupsSteps } from './groups-steps.ts'
 import { hostSteps } from './host-steps.ts'
 import { showLargeCluster } from './large-cluster.ts'
@@ -11,7 +12,15 @@ import { treeSteps } from './tree-steps.ts'
 import { usersSteps } from './users-steps.ts'
 
 const path = browserPath()
-const areas = { buckets: bucketsSteps, groups: groupsSteps, tree: treeSteps, users: usersSteps, host: hostSteps, ring: ringSteps }
+const areas = {
+  embedded: embeddedSteps,
+  buckets: bucketsSteps,
+  groups: groupsSteps,
+  tree: treeSteps,
+  users: usersSteps,
+  host: hostSteps,
+  ring: ringSteps
+}
 /** `AREAS=ring,frame` runs only these. `frame` stands for the steps in this file, which concern all pages. */
 const isChosen = (area: string): boolean => process.env['AREAS']?.split(',').includes(area) ?? true
 const chosen = Object.entries(areas).flatMap(([area, steps]) => (isChosen(area) ? [steps] : []))

@@ -9,7 +9,7 @@ export const groupsSteps: Steps = {
         const store = await connect({ servers: cluster.servers, token, timeoutMs: 30_000 })
         t.teardown(() => store.close())
         const orders = store.bucket('orders')
-        await store.lock('invoices', { ttl: 600 })
+        const { fence } = await store.lock('invoices', { ttl: 600 })
         for (const prefix of ['eu-', 'us&ü']) {
           const feed = orders.changes({ group: 'billing', prefix })
           await feed.ready()
@@ -25,7 +25,7 @@ export const groupsSteps: Steps = {
         await visit(writer, 'Overview')
 
         await visit(page, 'Groups and locks')
-        await page.getByRole('row', { name: new RegExp(`invoices .*:${process.pid}:`) }).waitFor()
+        await page.getByRole('row', { name: new RegExp(`invoices .*:${process.pid}:\\S+ ${fence} \\d+ s \\d+ min$`) }).waitFor()
         const row = page.getByRole('row', { name: 'billing of orders:us&ü' })
         const dialog = page.getByRole('dialog')
         await row.getByText('1 key', { exact: true }).waitFor()

@@ -1,0 +1,63 @@
+import { useState } from 'preact/hooks'
+import { bytesText } from '../../api/wording.ts'
+import type { CompactionShown } from '../../ops/admin.ts'
+import type { HostShown } from '../../ops/cluster/cluster.ts'
+import { type DiskUse, forecastWords } from '../model/host-figures.ts'
+import { oneLine } from '../model/text.ts'
+import { usePoll } from '../polling.ts'
+import { post } from '../requests.ts'
+import { Card } from './card.tsx'
+import { ConfirmButton } from './confirm-button.tsx'
+import { DiskBar, diskShares, ShareText } from './figure-table.tsx'
+import { useHostColour } from './host-name.tsx'
+import { Failure } from './notes.tsx'
+
+/** What the disk of one host holds, when it will be full, and a button to compact the host's table. */
+export function DiskCard({ host, disk }: { readonly host: HostShown; readonly disk: DiskUse | undefined }) {
+  const path = `api/v1/compact?host=${encodeURIComponent(host.name)}`
+  const colour = useHostColour()(host.name)
+  const [begun, setBegun] = useState<CompactionShown | undefined>()
+  const polled = usePoll<CompactionShown>(begun && path)
+  // The poll may still hold an earlier compaction.
+  const compaction = polled.value?.began_ms === begun?.began_ms ? polled.value : begun
+  const compact = (
+    <ConfirmButton label="Compact" act={async () => setBegun(await post<CompactionShown>(path))}>
+      <p>
+        {oneLine(host.name, 64)} copies its table while it serves, and returns the space that deleted values have left
+        {host.data_free_bytes === undefined ? '' : `: about ${bytesText(host.data_free_bytes)}`}. Its disk needs room for the
+        copy.
+      </p>
+    </ConfirmButton>
+  )
+  return (
+    <Card title="Disk" actions={compact}>
+      {disk === undefined ? (
+        <p class="muted">It has not reported its disk yet.</p>
+      ) : (
+        <>
+          <DiskBar disk={disk} />
+          <dl class="disk-shares" style={{ '--host': `var(${colour})` }}>
+            {diskShares.map(([term, shareOf]) => (
+              <div key={term}>
+                <dt>{term}</dt>
+                <dd>
+                  <ShareText share={shareOf(disk)} />
+                </dd>
+              </div>
+            ))}
+          </dl>
+          <p>{forecastWords(disk)}</p>
+        </>
+      )}
+      <Failure text={polled.failure && `Can’t follow the compaction: ${polled.failure}.`} />
+      {compaction !== undefined && <p role="status">{compactionWords(compaction)}</p>}
+    </Card>
+  )
+}
+
+function compactionWords({ state, done_share: share, bytes_before: before, bytes_after: after, error }: CompactionShown): string {
+  if (state === 'running') return `Compacting: ${Math.floor(100 * share)} % done.`
+  return after === null
+    ? `The compaction failed: ${oneLine(error, 400)}`
+    : `Compacted: ${bytesText(before)} before, ${bytesText(after)} after.`
+}
