@@ -1,4 +1,5 @@
 import { type Ref, refTo, threadOf, type ThreadAddress } from '../../bus/bus.ts'
+import { assert } from '../../model/assertion.ts'
 import type { Fault } from '../../model/fault.ts'
 import { mix32 } from '../../model/hash.ts'
 import { groupBucket, type Key } from '../../model/key.ts'
@@ -296,6 +297,7 @@ function checked(state: TransferState, message: TransferCheckReply, context: Tra
 }
 
 function moveLists(state: TransferState, context: TransferContext): void {
+  assert(stepsLeft(state) === 0, 'lists of changes move only after all partitions were fetched and compared')
   state.isChecking = false
   state.lists.begin(state.view!, state.table, context)
   if (state.lists.left === 0) arrive(state, context)
@@ -310,6 +312,7 @@ function arrive(state: TransferState, context: TransferContext): void {
 }
 
 function tellArrived(state: TransferState, context: TransferContext): void {
+  assert(stepsLeft(state) === 0, 'a host announces its arrival only if nothing is left to fetch, compare or move')
   context.signal(gossipAgentOf(context.host), { kind: 'arrived', epoch: state.arrival })
 }
 
@@ -330,6 +333,7 @@ function sourceOf({ view }: TransferState, { source }: Run): HostView | undefine
 
 /** Schedules the next page of a run, or repeats the current one. */
 function fetch(state: TransferState, run: Run, context: TransferContext): void {
+  assert(!state.isChecking && !state.hasArrived, 'no page is fetched once the comparison has begun')
   rest(run, context)
   state.active.delete(run.id)
   run.id = state.nextRun++
@@ -415,18 +419,13 @@ function replied(state: TransferState, run: Run, reply: VnodeReply, context: Tra
   }
 }
 
-function progressOf({
-  arrival,
-  waiting,
-  active,
-  checks,
-  lists,
-  pairs,
-  copied,
-  budget,
-  hasArrived
-}: TransferState): TransferStatus {
-  const runs = hasArrived ? 0 : waiting.length + active.size + checks.left + lists.left
+function stepsLeft({ waiting, active, checks, lists }: TransferState): number {
+  return waiting.length + active.size + checks.left + lists.left
+}
+
+function progressOf(state: TransferState): TransferStatus {
+  const { arrival, pairs, copied, budget } = state
+  const runs = stepsLeft(state)
   const { bytes, measuredBytesPerSecond: bytesPerSecond } = budget
   return { kind: 'transfer', arrival, runs, pairs, bytes, bytesPerSecond, copied: [...copied.keys()] }
 }
@@ -457,6 +456,7 @@ function taken(state: TransferState, run: Run, upTo: Key | undefined, context: T
   rest(run, context)
   state.active.delete(run.id)
   const { partition, source, isWithoutFloors } = run
+  for (const other of state.active.values()) assert(other.partition !== partition, 'a partition comes from one source at a time')
   state.copied.set(partition, [...(state.copied.get(partition) ?? []), ...(isWithoutFloors ? [] : [source])])
   if (state.isCovered(partition)) state.waiting = state.waiting.filter(other => other.partition !== partition)
   proceed(state, context)

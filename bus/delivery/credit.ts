@@ -1,3 +1,4 @@
+import { assert } from '../../model/assertion.ts'
 import { type ThreadAddress } from '../bus.ts'
 import type { Reader } from '../encoding/reader.ts'
 import type { Writer } from '../encoding/writer.ts'
@@ -113,6 +114,7 @@ export class CreditLedger {
       if (this.#accounts.size >= this.#accountsMax) return
       account = this.open(sender)
     }
+    const { inFlight } = account
     if (account.peer !== id) this.#resetPeer(account, id, sent)
     else if (((sent - account.seen) | 0) > 0) account.seen = sent
     if (peer === account.id) {
@@ -123,6 +125,7 @@ export class CreditLedger {
         account.progress++
       }
     }
+    assert(account.inFlight <= inFlight, 'a note never takes credit away, whatever its numbers')
     if (isAsking) account.isAsked = true
     if (!account.isOwing && this.isOwed(account)) {
       account.isOwing = true

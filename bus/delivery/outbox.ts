@@ -1,7 +1,8 @@
+import { assert } from '../../model/assertion.ts'
 import { limits } from '../../model/limits.ts'
 import { type Address, type Envelope, everyHost, hostOf, type Ref, type ThreadAddress } from '../bus.ts'
 import { type Codec, Writer } from '../codec.ts'
-import { costOf, type CreditAccount, CreditLedger, reserveNote, writeNote } from './credit.ts'
+import { costOf, type CreditAccount, CreditLedger, creditMessageBytesMin, reserveNote, writeNote } from './credit.ts'
 import { writeEnvelope } from '../encoding/envelope.ts'
 import { flagsAt, hasNote, isAsking, isPiece, magic, senderBytes, version } from '../encoding/frame.ts'
 import { pieceCountOf, writePiece } from '../encoding/pieces.ts'
@@ -249,6 +250,7 @@ export class Outbox {
 
   /** Discards a batch without messages. It would never be flushed once it is off `#waiting`. */
   #abandon(destination: Destination): void {
+    assert(destination.cost === 0, 'a batch without messages uses no credit')
     if (destination.writer !== undefined) this.recycle(destination.writer)
     destination.writer = undefined
   }
@@ -280,7 +282,7 @@ export class Outbox {
     destination.writer = undefined
     destination.messages = 0
     destination.cost = 0
-    if (writer === undefined) return
+    assert(writer !== undefined, 'credit is charged only for a batch that was begun')
     if (account !== undefined) {
       account.sent = (account.sent + cost) >>> 0
       account.acknowledged = account.seen
@@ -346,7 +348,8 @@ export class Outbox {
 
   #release(destination: Destination, nowMs: number): void {
     const { held, account } = destination
-    if (held === undefined || account === undefined) return
+    if (held === undefined) return
+    assert(account !== undefined, 'messages to every host never wait for credit')
     for (let bytes = held.peek(); bytes !== undefined; bytes = held.peek()) {
       if (held.isOver(nowMs)) {
         this.#options.refused?.(this.#unhold(held))
@@ -378,8 +381,9 @@ export class Outbox {
 
   #unhold(held: HeldMessages): Ref | undefined {
     const item = held.shift()
-    if (item === undefined) return undefined
+    assert(item !== undefined, 'only a message that waits for credit is released')
     this.#heldBytes -= costOf(item.bytes.length)
+    assert(this.#heldBytes >= held.length * creditMessageBytesMin, 'the held bytes include every message that waits for credit')
     return item.replyTo
   }
 

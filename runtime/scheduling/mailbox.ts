@@ -1,4 +1,5 @@
 import type { Ref } from '../../bus/bus.ts'
+import { assert } from '../../model/assertion.ts'
 
 /** Initial number of slots in a queue. It doubles on demand, so that an idle actor uses no memory. */
 const firstSlots = 8
@@ -40,6 +41,7 @@ export class MessageQueue {
     } else {
       if (this.length - 1 > this.#mask) this.#grow()
       const index = (this.#head + this.length - 1) & this.#mask
+      assert(this.#items[index] === undefined, 'a new message never overwrites one that waits')
       this.#items[index] = item
       this.#correlations[index] = correlation
       this.#deadlines[index] = deadlineMs
@@ -52,6 +54,7 @@ export class MessageQueue {
 
   /** Removes the oldest message, which has to exist. */
   shift(): void {
+    assert(this.length > 0, 'a message is taken only from a queue that has one')
     this.length -= 1
     if (this.length === 0) {
       this.item = undefined
@@ -68,6 +71,7 @@ export class MessageQueue {
 
   #grow(): void {
     const slots = this.#mask + 1
+    assert(this.length - 1 === slots, 'the ring of a queue grows only when it is exactly full')
     const size = slots === 0 ? firstSlots : slots * 2
     const resized = <T>(from: readonly T[], empty: T): T[] => {
       const to = new Array<T>(size).fill(empty)

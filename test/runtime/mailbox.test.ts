@@ -1,5 +1,6 @@
 import t from 'tap'
 import { MessageQueue, Mailbox } from '../../runtime/scheduling/mailbox.ts'
+import { throwsWith } from '../patterns.ts'
 import fc from '../properties.ts'
 
 t.test('mailbox: any puts and takes → a lane is a first-in first-out queue that refuses messages over its limit', t => {
@@ -70,4 +71,12 @@ t.test('mailbox: drop() → it reports where each request expects its reply, and
   t.same(replyRefs, [replyTo])
   t.equal(mailbox.length, 0)
   t.end()
+})
+
+t.test('mailbox: a take from an empty queue, or a put after its length was miscounted → a broken invariant', async t => {
+  const lane = new MessageQueue(8)
+  throwsWith(t, () => lane.shift(), { name: 'BrokenInvariant', message: /queue that has one/ })
+  for (const item of ['a', 'b']) lane.put(item, 0, 0, undefined)
+  lane.length -= 1
+  throwsWith(t, () => lane.put('c', 0, 0, undefined), { name: 'BrokenInvariant', message: /never overwrites/ })
 })
