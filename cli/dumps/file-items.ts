@@ -6,6 +6,7 @@ import { type ImportItem, lineItems } from '../pairs/import-item.ts'
 import { plainText, unzipped } from '../pairs/input-form.ts'
 import { UsageError } from '../terminal.ts'
 import { etcdItems } from './etcd/etcd-items.ts'
+import { etcdHeadBytesMax, recogniseEtcd } from './etcd/etcd-replies.ts'
 import { natsItems } from './nats/nats-items.ts'
 import { s2Head } from './nats/s2-stream.ts'
 import { redisItems, type TypedBuckets } from './redis/redis-items.ts'
@@ -29,8 +30,6 @@ const headBytes = 20
 /** Maximum number of characters examined to detect the format. */
 const headCharactersMax = 256
 
-/** Matches the start of etcd's JSON output, even if “jq -S” has sorted its members. */
-const etcdHead = /^\s*\{\s*(?:"count"\s*:\s*\d+\s*,\s*"header"|(?:"header"\s*:\s*\{\s*)?"cluster_)/
 const onlyForEtcd = '--lease-ttl is only for exports of etcd'
 const readTwice =
   'a backup of NATS is read twice, which works only for a file: name the directory that “nats stream backup” wrote'
@@ -61,6 +60,8 @@ export async function* fileItems(
   const { bucket = bucketDefault, from } = options
   const nowMs = (): number => clock.wallMs()
   const stream = await unzipped(file.open(), headBytes)
+  // An empty file has no format, and so fits all options.
+  if (stream.head.length === 0) return
   const format = from ?? binaryFormatOf(stream.head)
   try {
     if (options.leaseTtl !== undefined && (format === 'redis' || format === 'nats')) throw new UsageError(onlyForEtcd)
@@ -88,8 +89,8 @@ async function textItems(
 ): Promise<AsyncGenerator<ImportItem>> {
   const other = otherDumps.find(([pattern]) => pattern.test(textOf(stream.head)))
   if (other !== undefined) throw new UnreadableForm(other[1])
-  const text = await withHead(plainText(stream), headBytes)
-  if (from === 'etcd' || (from === undefined && etcdHead.test(textOf(text.head))))
+  const text = await withHead(plainText(stream), etcdHeadBytesMax, head => from !== undefined || recogniseEtcd(head).isCertain)
+  if (from === 'etcd' || (from === undefined && recogniseEtcd(text.head).isEtcd))
     return etcdItems(text, { bucket, leaseTtl }, say)
   if (leaseTtl !== undefined) throw new UsageError(onlyForEtcd)
   return lineItems(text, bucket)

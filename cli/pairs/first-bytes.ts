@@ -14,11 +14,19 @@ export interface HeadedStream extends AsyncIterable<Uint8Array> {
   close(): Promise<void>
 }
 
-/** Reads the first `count` bytes. @returns a stream that still yields every byte, with the head as its first chunk */
-export async function withHead(chunks: AsyncIterable<Uint8Array>, count: number): Promise<HeadedStream> {
+/**
+ * Reads the first `count` bytes.
+ * @param isEnough whether fewer bytes will do, so that a slow pipe is not waited for
+ * @returns a stream that still yields every byte, with the head as its first chunk
+ */
+export async function withHead(
+  chunks: AsyncIterable<Uint8Array>,
+  count: number,
+  isEnough?: (head: Uint8Array) => boolean
+): Promise<HeadedStream> {
   const iterator = chunks[Symbol.asyncIterator]()
   let head: Uint8Array = Buffer.alloc(0)
-  while (head.length < count) {
+  while (head.length < count && isEnough?.(head) !== true) {
     const next = await iterator.next()
     if (next.done === true) break
     head = head.length === 0 ? next.value : Buffer.concat([head, next.value])

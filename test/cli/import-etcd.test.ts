@@ -101,3 +101,26 @@ t.test('import from etcd: any bytes changed → ends by itself, with an error or
     { numRuns: 300 }
   )
 })
+
+t.test('import from etcd: members in any order, in chunks of any size → recognised without --from', async () => {
+  const inAnyOrder = (...members: string[]) =>
+    fc.shuffledSubarray(members, { minLength: members.length }).map(each => `{${each.join(',')}}`)
+  const leases = inAnyOrder(...leaseReply(lease, 97).trim().slice(1, -1).split(','))
+  const replies = fc
+    .tuple(inAnyOrder('"cluster_id":1', '"revision":7'), inAnyOrder(...pair('a', '1').slice(1, -1).split(',')))
+    .chain(([head, kv]) => inAnyOrder(`"header":${head}`, `"kvs":[${kv}]`, '"count":"1"', '"more":false'))
+  await fc.assert(
+    fc.asyncProperty(fc.option(leases, { freq: 2 }), replies, fc.integer({ min: 1, max: 200 }), async (first, second, size) => {
+      const chunks = `${first ?? ''}${second}`.match(new RegExp(`.{1,${size}}`, 'g'))!
+      const { cluster, status, err } = await imported(chunks.map(chunk => Buffer.from(chunk)))
+      return status === 0 && err === '' && valuesOf(cluster, 'a').join() === '1'
+    })
+  )
+})
+
+t.test('import: a long list of etcd before its header → etcd; a pair with members that etcd has, too → NDJSON', async t => {
+  const pairs = Array.from({ length: 500 }, (_, at) => pair(`k${at}`, '1'))
+  t.equal((await imported(`{"kvs":[${pairs.join(',')}],${header}}`)).out, '500 stored, 0 refused\n')
+  for (const member of [header, '"kvs":[]', '"cluster_id":"}"'])
+    t.strictSame(valuesOf((await imported(`{${member},"key":"a","value":1}`)).cluster, 'a'), ['1'], member)
+})

@@ -1,5 +1,6 @@
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
+import { importFormats } from '../../cli/dumps/file-items.ts'
 import { fits } from '../patterns.ts'
 import { MemoryCluster, valuesOf } from './memory-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
@@ -116,6 +117,15 @@ t.test('import: a table with commas, semicolons or tabs, short or long → named
   }
   const titled = await imported(chunksOf(`Stock, May\nsku, count\n${lines.join('\n')}`))
   t.equal(titled.out, '3 stored, 2 refused\n', 'pairs below a title are no table')
+})
+
+t.test('import: an empty file, in any format or with its options → a warning, exit 0', async t => {
+  const formats = importFormats.map(format => ['--from', format])
+  for (const flags of [...formats, ['--numbers'], ['--lease-ttl', '9'], ['--bucket', 'b']])
+    fits(t, await imported(chunksOf(), ...flags), {
+      status: 0,
+      err: 'warning: standard input has no pairs, so nothing was imported\n'
+    })
 })
 
 t.test('import: no pairs in the file, or none with the prefix → a warning, exit 0', async t => {

@@ -98,3 +98,32 @@ class Splitter {
 }
 
 const otherText = 'it is not JSON from etcd: export with “etcdctl get "" --prefix -w json”'
+
+/** Most bytes that are examined to recognise a reply. */
+export const etcdHeadBytesMax = 16 * 1024
+
+/** A bracket, or a string with the colon that makes it a name. The text may end within the string. */
+const jsonToken = /[{}[\]]|"((?:[^"\\]|\\.)*)("\s*:|"?)/gs
+
+/**
+ * Whether a text begins with a reply of etcd, whose members may have any order. An object with a key or a value is a pair of
+ * NDJSON, whatever else it has.
+ * @returns with `isCertain` false if more of the text could change the answer
+ */
+export function recogniseEtcd(head: Uint8Array): { readonly isEtcd: boolean; readonly isCertain: boolean } {
+  const text = bufferOf(head).toString('latin1', 0, etcdHeadBytesMax)
+  if (/^\s*[^\s{]/.test(text)) return { isEtcd: false, isCertain: true }
+  let isEtcd = false
+  let depth = 0
+  let member = ''
+  for (const [token, name, end] of text.matchAll(jsonToken)) {
+    if (name === undefined) depth += '{['.includes(token) ? 1 : -1
+    else if (end?.endsWith(':') === true) {
+      if (depth === 1) member = name
+      if (/^(?:key|value)(?:_base64)?$/.test(member)) return { isEtcd: false, isCertain: true }
+      isEtcd ||= member === 'kvs' || (name === 'cluster_id' && (depth === 1 || member === 'header'))
+    }
+    if (depth === 0) return { isEtcd, isCertain: true }
+  }
+  return { isEtcd, isCertain: false }
+}
