@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
+import { StoreError } from '../../api/client/errors.ts'
 import { bytesText } from '../../api/wording.ts'
 import type { HostShown } from '../../ops/cluster/cluster.ts'
-import type { PlanBrief } from '../../ops/plans/plan.ts'
+import type { PlanBrief, PlanShown } from '../../ops/plans/plan.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { describeCluster } from '../connection/cluster-shapes.ts'
@@ -16,12 +17,16 @@ type Flags = AdminFlags & WaitFlags
 type Change = PlanBrief['changes'][number]
 
 const pollMs = 1_000
+const firstPollsMax = 3
 const finalPollsMax = 5
 const withinSecondsDefault = 86_400
 
 export const notes = `
 With --wait, the exit status is 1 if a change failed, and --json prints {seconds, moved: {replicas, bytes}, changes}. If you
-interrupt the command, the hosts continue.`
+interrupt the command, the hosts continue.
+
+--wait also follows a plan that is already in progress. If there is no plan, it warns, changes is empty, and the exit status is 0.
+Hosts do not remember whether an earlier plan was completed or aborted, so check carillon hosts before you turn a machine off.`
 
 /** With `--wait`, exits with status 1 if a change did not complete. */
 export function define(command: Command, terminal: Terminal): void {
@@ -30,26 +35,55 @@ export function define(command: Command, terminal: Terminal): void {
   addAdminOptions(command).action((flags: Flags) => {
     if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
     return withCluster(terminal, flags, async cluster => {
-      const before = flags.wait === true ? (await describePlan(cluster, flags.timeout)).plan : null
-      const plan = await orderPlan(cluster, 'commit', {}, flags.timeout)
-      if (flags.wait !== true || plan === null) return printBrief(terminal, flags, cluster, plan)
-      const beganMs = terminal.clock.now()
-      const isInterrupted = await follow(terminal, flags, cluster, plan)
-      if (isInterrupted) throw new CommandFailure('interrupted, but the hosts continue: carillon abort cancels the plan')
-      const undone = await undoneOf(terminal, flags, cluster, plan)
-      const seconds = Math.round((terminal.clock.now() - beganMs) / 100) / 10
-      const moved = before === null ? {} : { replicas: before.replicas_to_move, bytes: before.bytes_to_move }
-      if (flags.json === true) {
-        const changes = plan.changes.map(change => ({ ...change, stands: undone.includes(change) ? 'undone' : 'done' }))
-        await terminal.output.write(jsonLine(cluster, { seconds, moved, changes }))
-      } else if (undone.length === 0) {
-        const what = before === null ? '' : `: ${before.replicas_to_move} replicas, about ${bytesText(before.bytes_to_move)}`
-        await terminal.output.write(`done in ${seconds} s${what}\n`)
-      }
-      if (undone.length > 0)
-        throw new CommandFailure(`not done: ${undone.map(changeText).join(', ')}; the plan was aborted, or a host is gone`)
+      if (flags.wait === true) return commitAndWait(terminal, flags, cluster)
+      return printBrief(terminal, flags, cluster, await orderPlan(cluster, 'commit', {}, flags.timeout))
     })
   })
+}
+
+async function commitAndWait(terminal: Terminal, flags: Flags, cluster: Cluster): Promise<void> {
+  const { clock, errors, output } = terminal
+  const before = await findPlan(terminal, flags, cluster)
+  if (before === null) {
+    await errors.write('warning: nothing is staged or in progress: if a plan has just ended, carillon hosts shows its result\n')
+    const nothing = { seconds: 0, moved: { replicas: 0, bytes: 0 }, changes: [] }
+    return output.write(flags.json === true ? jsonLine(cluster, nothing) : 'nothing to wait for\n')
+  }
+  const plan = (await commit(flags, cluster, before)) ?? before
+  const beganMs = clock.now()
+  const isInterrupted = await follow(terminal, flags, cluster, plan)
+  if (isInterrupted) throw new CommandFailure('interrupted, but the hosts continue: carillon abort cancels the plan')
+  const undone = await undoneOf(terminal, flags, cluster, plan)
+  const seconds = Math.round((clock.now() - beganMs) / 100) / 10
+  const moved = { replicas: before.replicas_to_move, bytes: before.bytes_to_move }
+  if (flags.json === true) {
+    const changes = plan.changes.map(change => ({ ...change, stands: undone.includes(change) ? 'undone' : 'done' }))
+    await output.write(jsonLine(cluster, { seconds, moved, changes }))
+  } else if (undone.length === 0)
+    await output.write(`done in ${seconds} s: ${moved.replicas} replicas, about ${bytesText(moved.bytes)}\n`)
+  if (undone.length > 0)
+    throw new CommandFailure(`not done: ${undone.map(changeText).join(', ')}; the plan was aborted, or a host is gone`)
+}
+
+/** Polls a few times, because the answering host may not know yet of a change that was just staged at another. */
+async function findPlan({ clock }: Terminal, flags: Flags, cluster: Cluster): Promise<PlanShown | null> {
+  for (let poll = 1; ; poll++) {
+    const { plan } = await describePlan(cluster, flags.timeout)
+    if (plan !== null || poll === firstPollsMax) return plan
+    await pause(clock, pollMs)
+  }
+}
+
+/** @returns null if the plan has ended meanwhile */
+async function commit(flags: Flags, cluster: Cluster, { state }: PlanBrief): Promise<PlanBrief | null> {
+  try {
+    return await orderPlan(cluster, 'commit', {}, flags.timeout)
+  } catch (error) {
+    if (!(error instanceof StoreError) || error.code !== 'not_found') throw error
+    // If the plan is still there and has not begun, the refusal is about one of its changes.
+    if (state !== 'under way' && (await briefPlan(cluster, flags.timeout)) !== null) throw error
+    return null
+  }
 }
 
 /** @returns whether it was interrupted */

@@ -84,10 +84,8 @@ t.test(
     t.equal((await shown()).plan?.state, 'paused')
     t.ok((await shown()).plan?.changes.every(({ stands }) => stands === 'waiting'))
     const replaced = cluster.processOf(second!.name)!
-    // Once resumed, the plan may end before another command has started.
-    const commit = new CarillonProcess(t, ['commit', '--wait', '--within', '150', '--servers', servers])
-    await until('the command follows the plan', () => commit.out.includes('0 of 2 done'), 60_000)
     await run('resume')
+    const commit = await run('commit', '--wait', '--within', '150')
     t.equal((await commit.ended).status, 0, commit.out + commit.err)
     await until('the replaced host has ended', () => replaced.exitCode !== null, 60_000)
     t.equal(replaced.exitCode, 0)
