@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { Command } from 'commander'
+import { listed } from '../api/wording.ts'
 import { limits } from '../model/limits.ts'
 import { wholeProgram } from './command-line.ts'
 import { allCommands } from './commands.ts'
@@ -28,7 +29,7 @@ KEY is text, or a line that \`carillon keys\` printed. Put a KEY or VALUE that b
 | 0 | done |
 | 1 | failed: one sentence on standard error says why, with the code and figures of [errors.md](errors.md) |
 | 2 | invalid command line, such as an option that would have no effect: nothing was done |
-| 3 | \`carillon host\`: the host has left the cluster or was removed, and must not be started again with this directory |`
+| 3 | \`carillon host\`: the host was removed, or had left before this start. Do not start it again with this directory |`
 
 const silentHosts = `A host is silent if it cannot be reached, or accepts the connection and does not answer. Commands then ask the next one, from
 \`--servers\` or from the addresses that a server or the ring names. Give several \`--servers\`: a host that is frozen together with
@@ -62,12 +63,24 @@ export async function commandDocument(): Promise<string> {
     '## Silent hosts',
     silentHosts,
     '## Reading',
-    'For `get` and, without `--receipt`, for `export`. A number overrides `--consistency`; the defaults are the bucket’s.',
+    quorumText(program, '--pr', 'A number overrides `--consistency`; the defaults are the bucket’s.'),
     optionTable(addQuorumOptions(new Command(), 'read', true)),
     '## Writing',
-    'For `put` and `delete` and, without `--receipt`, for `update` and `import`. A `flushed` write survives a power failure,\na `committed` one the death of the process.',
+    quorumText(program, '--pw', 'A `flushed` write survives a power failure, a `committed` one the death of the process.'),
     optionTable(addQuorumOptions(new Command(), 'write', true))
   ].join('\n\n')}\n`
+}
+
+/** Names the commands that take the options for reading or for writing. @param flag one of these options */
+function quorumText(program: Command, flag: string, more: string): string {
+  const takes = ({ options }: Command, wanted: string): boolean => options.some(({ long }) => long === wanted)
+  const namesOf = (hasReceipt: boolean): string => {
+    const names = leafCommands(program)
+      .filter(([, command]) => takes(command, flag) && takes(command, '--receipt') === hasReceipt)
+      .map(([name]) => `\`${name}\``)
+    return listed(names, names.length)
+  }
+  return wrapped(`For ${namesOf(true)} and, without \`--receipt\`, for ${namesOf(false)}. ${more}`, 130).join('\n')
 }
 
 function embeddedText(): string {

@@ -38,7 +38,7 @@ import { version } from './version.ts'
 const rebootMs = 60_000
 
 export type { Host } from './running-host.ts'
-export { renamingOf } from './disk/cluster-file.ts'
+export { removalOf, renamingOf } from './disk/cluster-file.ts'
 export { HostStartError }
 
 /** How long a host that was just killed may keep its lock, in milliseconds. */

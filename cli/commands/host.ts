@@ -10,8 +10,9 @@ import { moduleOf } from '../../deploy/threads/thread-settings.ts'
 import { watchLauncher } from '../../deploy/machine/launcher-watch.ts'
 
 export const notes = `
-SIGINT and SIGTERM stop the host gracefully, with exit status 0. SIGHUP reloads its certificate. Exit status 3 means that it has
-left the cluster or was removed by an operator: do not start it again with this directory.`
+SIGINT and SIGTERM stop the host gracefully, with exit status 0. SIGHUP reloads its certificate. A host that completes its leave
+also ends with 0. Exit status 3 means that an operator removed it, or that it had left before this start: do not start it again
+with this directory.`
 
 /** Runs until SIGINT or SIGTERM, then stops cleanly with exit status 0. */
 export function define(command: Command, terminal: Terminal): void {
@@ -21,7 +22,7 @@ export function define(command: Command, terminal: Terminal): void {
   addHostOptions(command).action(async (flags: HostFlags) => {
     const configuration = configurationOf(flags)
     const { settings } = configuration
-    const { HostStartError, renamingOf, runMember } = await hostModule()
+    const { HostStartError, removalOf, renamingOf, runMember } = await hostModule()
     const renaming = renamingOf(configuration)
     if (renaming !== undefined) throw startFailure(settings.name, new HostStartError('data_refused', renaming))
     await interruptible(terminal, async signal => {
@@ -40,6 +41,8 @@ export function define(command: Command, terminal: Terminal): void {
       forget()
       await host.stop()
       if (failure !== undefined) throw new CommandFailure(`host ${host.name} ended: ${failure.message}`)
+      const removal = signal.aborted ? undefined : removalOf(settings.data)
+      if (removal !== undefined) throw new CommandFailure(`host ${host.name} ended: ${removal}`, departed)
     })
   })
 }

@@ -29,6 +29,15 @@ export function departureOf(directory: string, uid: number): string | undefined 
   return `it ${what}. To let it join again, move ${directory} away, or use another directory`
 }
 
+/** As `departureOf`, for a host that has just ended, and only if an operator removed it. After healing, it may start again. */
+export function removalOf(directory: string): string | undefined {
+  const uid = identityIn(directory)?.uid
+  const row = clusterFileIn(directory)
+    .load()
+    ?.members.find(member => member.uid === uid)
+  return row?.state === 'removed' && row.isHealed !== true ? departureOf(directory, row.uid) : undefined
+}
+
 /**
  * Why this build must not start with the directory: the members that it last knew use a wire protocol that this build does not
  * support.

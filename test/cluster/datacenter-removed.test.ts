@@ -46,6 +46,7 @@ t.test(
 
     for (const child of frozen) child.kill('SIGCONT')
     await until('its hosts have ended', () => frozen.every(({ exitCode }) => exitCode !== null), 60_000)
+    for (const { exitCode } of frozen) t.equal(exitCode, 3, 'so systemd does not start it again')
     t.equal((await bucket.get('missed', { consistency: 'each_quorum' }))?.value, 'two')
   }
 )
