@@ -8,17 +8,22 @@ export function printable(text: string): string {
   )
 }
 
-const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
+const byteScales = {
+  binary: { step: 1024, units: ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] },
+  decimal: { step: 1000, units: ['B', 'KB', 'MB', 'GB', 'TB', 'PB'] }
+}
 
-/** An amount of data for people: `512 B`, `1.5 MiB`. */
-export function bytesText(bytes: number): string {
-  let amount = bytes
+/**
+ * An amount of data for people: `512 B`, `1.5 MiB`. An MB is always 1,000² bytes, and a MiB 1,024².
+ * @param scale `decimal` is for estimates of hardware, which is sold in such units. They have three digits: `500 GB`, `5.21 GB`
+ */
+export function bytesText(bytes: number, scale: keyof typeof byteScales = 'binary'): string {
+  const { step, units } = byteScales[scale]
+  let amount = scale === 'decimal' ? Number(bytes.toPrecision(3)) : bytes
   let unit = 0
-  while (amount >= 1024 && unit < units.length - 1) {
-    amount /= 1024
-    unit++
-  }
-  return `${unit === 0 ? amount : amount.toFixed(1)} ${units[unit]}`
+  while (amount >= step ** (unit + 1) && unit < units.length - 1) unit++
+  amount /= step ** unit
+  return `${unit === 0 || scale === 'decimal' ? amount : amount.toFixed(1)} ${units[unit]}`
 }
 
 /** A number with its noun: `1 record`, `3 records`. */

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { printable, counted } from '../../api/wording.ts'
+import { bytesText, printable, counted } from '../../api/wording.ts'
 import { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import { backupDefaults, type BackupFigures, type BackupOptions, BackupRun } from '../../ops/backup/backup-run.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
@@ -37,7 +37,7 @@ interface PruneFlags {
   readonly json?: boolean
 }
 
-const megabyte = 1024 * 1024
+const mebibyte = 1024 * 1024
 
 export const notes = {
   create: `
@@ -59,7 +59,7 @@ or if a manifest cannot be read, nothing is deleted and the exit status is 1. Fi
 /** `backup DIR` means `backup create DIR`. The other subcommands need only the directory. */
 export function define(command: Command, terminal: Terminal): void {
   command.description(
-    'Back up the cluster to a directory, or verify, list or prune the backups there. Messages call each backup a cut. The default subcommand is create.'
+    'Back up the cluster to a directory, or verify, list or prune the backups there. The default subcommand is create.'
   )
   defineCreate(command, terminal)
   const verify = command
@@ -97,8 +97,8 @@ export function addPaceOptions(command: Command): Command {
   return command
     .addOption(wholeOption('--in-flight <N>', 'partitions to process at once', 1, 64).default(backupDefaults.inFlightMax))
     .addOption(
-      wholeOption('--rate <MB>', 'most megabytes per second; less while the hosts are busy', 1, 1024).default(
-        backupDefaults.bytesPerSecond / megabyte
+      wholeOption('--rate <MIB>', 'most MiB per second; less while the hosts are busy', 1, 1024).default(
+        backupDefaults.bytesPerSecond / mebibyte
       )
     )
 }
@@ -132,7 +132,7 @@ function defineCreate(command: Command, terminal: Terminal): void {
           bucket: flags.bucket,
           withUsers: flags.users,
           inFlightMax: flags.inFlight,
-          bytesPerSecond: flags.rate * megabyte,
+          bytesPerSecond: flags.rate * mebibyte,
           patienceMs: flags.patience * 1_000
         }
         const directory = new BackupDirectory(path)
@@ -165,13 +165,14 @@ async function checkCut(directory: BackupDirectory, { id }: Manifest, signal: Ab
   const check = new VerifyRun(directory, damage => say(damageText(damage)))
   await check.verify([id], signal)
   if (check.damages.length > 0)
-    throw new CommandFailure(`cut ${id} is damaged: check the disk, and back up without --incremental`)
-  if (signal.aborted) throw new CommandFailure(`cut ${id} is complete, but its check was interrupted: run carillon backup verify`)
+    throw new CommandFailure(`backup ${id} is damaged: check the disk, and back up without --incremental`)
+  if (signal.aborted)
+    throw new CommandFailure(`backup ${id} is complete, but its check was interrupted: run carillon backup verify`)
 }
 
 function figuresText({ done, partitions, unchanged, read, readBytes }: BackupFigures): string {
   const same = unchanged === 0 ? '' : `, ${unchanged} unchanged`
-  return `${done} of ${partitions} partitions${same}, ${read} records read, ${sizeText(readBytes)}`
+  return `${done} of ${partitions} partitions${same}, ${read} records read, ${bytesText(readBytes)}`
 }
 
 async function printCut(terminal: Terminal, flags: CreateFlags, cut: Manifest, figures: BackupFigures): Promise<void> {
@@ -181,8 +182,9 @@ async function printCut(terminal: Terminal, flags: CreateFlags, cut: Manifest, f
     const text = JSON.stringify({ ...shown, unchanged_partitions: unchanged, records_read: read, bytes_read: readBytes })
     return terminal.output.write(`${text}\n`)
   }
+  const same = cut.parent === null ? '' : `, ${unchanged} of ${cut.partitions} partitions unchanged since the previous backup`
   const lines = [
-    `cut ${cut.id}: ${counted(shown.records, 'record')}, ${sizeText(shown.bytes)}; ${read} read (${sizeText(readBytes)}), ${unchanged} of ${cut.partitions} partitions unchanged since the previous cut`
+    `backup ${cut.id}: ${counted(shown.records, 'record')}, ${bytesText(shown.bytes)}; ${read} read (${bytesText(readBytes)})${same}`
   ]
   if (cut.bucket !== null && shown.records === 0)
     await terminal.errors.write(`warning: the bucket ${cut.bucket} has no records\n`)
@@ -222,7 +224,7 @@ export function shownOf(cut: Manifest) {
 async function verifyCuts(terminal: Terminal, directory: BackupDirectory, flags: ReadFlags): Promise<void> {
   await interruptible(terminal, async signal => {
     const ids = flags.cut === undefined ? await directory.cuts() : [flags.cut]
-    if (ids.length === 0) throw new CommandFailure(`${directory.path} holds no complete cut`)
+    if (ids.length === 0) throw new CommandFailure(`${directory.path} holds no complete backup`)
     const work = new VerifyRun(directory, damage => progress.say(damageText(damage)))
     const { figures, damages } = work
     const progress = await startProgress(terminal, 'verify', 100, () => ({
@@ -247,7 +249,7 @@ async function verifyCuts(terminal: Terminal, directory: BackupDirectory, flags:
             damages,
             interrupted: signal.aborted
           })
-        : `${counted(ids.length, 'cut')}, ${counted(segments, 'file')}, ${counted(records, 'record')}, ${sizeText(bytes)}: ${damages.length === 0 ? 'no damage' : `${damages.length} damaged`}${unused === 0 ? '' : `; ${unused} files belong to no cut`}`
+        : `${counted(ids.length, 'backup')}, ${counted(segments, 'file')}, ${counted(records, 'record')}, ${bytesText(bytes)}: ${damages.length === 0 ? 'no damage' : `${damages.length} damaged`}${unused === 0 ? '' : `; ${unused} files belong to no backup`}`
     await terminal.output.write(`${text}\n`)
     if (signal.aborted) throw new CommandFailure('interrupted before everything was checked')
     if (damages.length > 0)
@@ -257,7 +259,7 @@ async function verifyCuts(terminal: Terminal, directory: BackupDirectory, flags:
 
 function damageText({ cut, partition, file, what }: Damage): string {
   const place = partition === null ? '' : `, partition ${partition}`
-  return `damaged: cut ${cut}${place}: ${printable(file)}: ${printable(what)}`
+  return `damaged: backup ${cut}${place}: ${printable(file)}: ${printable(what)}`
 }
 
 async function listCuts(terminal: Terminal, directory: BackupDirectory, { json }: ReadFlags): Promise<void> {
@@ -271,28 +273,24 @@ async function listCuts(terminal: Terminal, directory: BackupDirectory, { json }
     cut.bucket ?? 'all',
     cut.began,
     String(cut.records),
-    sizeText(cut.bytes),
+    bytesText(cut.bytes),
     cut.is_partial ? `partial: without ${cut.unread.join(', ')}` : 'complete'
   ])
   await terminal.output.write(
-    await tableOf(terminal.output, ['CUT', 'PARENT', 'CLUSTER', 'BUCKET', 'BEGAN', 'RECORDS', 'SIZE', 'STATE'], rows)
+    await tableOf(terminal.output, ['BACKUP', 'PARENT', 'CLUSTER', 'BUCKET', 'BEGAN', 'RECORDS', 'SIZE', 'STATE'], rows)
   )
 }
 
 async function pruneCuts(terminal: Terminal, directory: BackupDirectory, flags: PruneFlags): Promise<void> {
   const plan = await planPrune(directory, flags.keep, terminal.clock.wallMs())
   for (const id of plan.misdated)
-    await terminal.errors.write(`warning: cut ${id} began in the future by this clock, so it is kept but not counted\n`)
+    await terminal.errors.write(`warning: backup ${id} began in the future by this clock, so it is kept but not counted\n`)
   const isDry = flags.dryRun === true
   if (!isDry) await prune(directory, plan)
   const { kept, deleted } = plan
   const [files, bytes] = [plan.files.length, plan.files.reduce((sum, file) => sum + file.bytes, 0)]
   if (flags.json === true) return terminal.output.write(`${JSON.stringify({ dry_run: isDry, kept, deleted, files, bytes })}\n`)
   const done = isDry ? 'would be deleted' : 'deleted'
-  const total = `${counted(deleted.length, 'cut')} and ${counted(files, 'file')} ${done} (${sizeText(bytes)}), ${counted(kept.length, 'cut')} kept`
-  await terminal.output.write(`${[...deleted.map(id => `cut ${id} ${done}`), total].join('\n')}\n`)
-}
-
-function sizeText(bytes: number): string {
-  return bytes < megabyte ? `${(bytes / 1024).toFixed(0)} KB` : `${(bytes / megabyte).toFixed(1)} MB`
+  const total = `${counted(deleted.length, 'backup')} and ${counted(files, 'file')} ${done} (${bytesText(bytes)}), ${counted(kept.length, 'backup')} kept`
+  await terminal.output.write(`${[...deleted.map(id => `backup ${id} ${done}`), total].join('\n')}\n`)
 }

@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import { bytesText } from '../../api/wording.ts'
 import { capacityFormulae, type CapacityEstimate, estimateCapacity } from '../../model/capacity/capacity.ts'
 import { capacityConstants, unusedConstants } from '../../model/capacity/capacity-constants.ts'
 import { totalOf } from '../../model/capacity/capacity-demand.ts'
@@ -134,16 +135,22 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
     ],
     [
       'memory',
-      bytesText(use.memory.needed),
-      bytesText(plan.hostMemory),
+      bytesText(use.memory.needed, 'decimal'),
+      bytesText(plan.hostMemory, 'decimal'),
       percent(use.memory.needed / plan.hostMemory),
       partsText(memory)
     ],
-    ['disk', bytesText(use.disk.needed), bytesText(plan.hostDisk), percent(use.disk.needed / plan.hostDisk), partsText(disk)],
+    [
+      'disk',
+      bytesText(use.disk.needed, 'decimal'),
+      bytesText(plan.hostDisk, 'decimal'),
+      percent(use.disk.needed / plan.hostDisk),
+      partsText(disk)
+    ],
     [
       'network',
-      `${bytesText(use.network.needed)}/s`,
-      `${bytesText(plan.hostNetwork)}/s`,
+      `${bytesText(use.network.needed, 'decimal')}/s`,
+      `${bytesText(plan.hostNetwork, 'decimal')}/s`,
       percent(use.network.needed / plan.hostNetwork),
       'one way'
     ]
@@ -180,17 +187,11 @@ const partNames: Readonly<Record<string, string>> = Object.freeze({
 
 function partsText(parts: Readonly<Record<string, number>>): string {
   return Object.entries(parts)
-    .map(([name, bytes]) => joined(`${partNames[name] ?? name} ${bytesText(bytes)}`))
+    .map(([name, bytes]) => joined(`${partNames[name] ?? name} ${bytesText(bytes, 'decimal')}`))
     .join(', ')
 }
 
 function timeText(seconds: number): string {
   if (seconds < 120) return `${Math.ceil(seconds)} s`
   return seconds < 7_200 ? `${Math.round(seconds / 60)} minutes` : `${Math.round(seconds / 3_600)} hours`
-}
-
-function bytesText(bytes: number): string {
-  const units = ['B', 'KB', 'MB', 'GB', 'TB', 'PB']
-  const power = Math.min(units.length - 1, Math.max(0, Math.floor(Math.log10(Math.max(1, bytes)) / 3)))
-  return `${Number((bytes / 1_000 ** power).toPrecision(3))} ${units[power]}`
 }

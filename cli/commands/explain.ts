@@ -11,7 +11,7 @@ import { labelled } from '../text/wrapping.ts'
 
 type Flags = AdminFlags & KeyFlags
 
-const headings = ['HOST', 'ROLE', 'STATE', 'FOUND', 'DOTS', 'SIBLINGS', 'TOMBSTONE', 'DIGEST', 'BYTES']
+const headings = ['HOST', 'STATE', 'FOUND', 'VERSION', 'SIBLINGS', 'TOMBSTONE', 'DIGEST', 'BYTES']
 
 export const notes = 'It repairs nothing. --json also has tombstone_waits: why the tombstone of a deleted key is still there.'
 
@@ -33,19 +33,9 @@ async function screen(
   key: Uint8Array,
   { partition, preference, hints, agree }: Explanation
 ): Promise<string> {
-  const rows = preference.map(({ host, role, state, reached, found, dots, siblings, tombstone, digest, bytes }) => {
-    const dotsText = dots.map(([vnode, counter]) => `${vnode}:${counter}`).join(' ')
-    return [
-      host,
-      role,
-      state,
-      reached ? (found ? 'yes' : 'no') : 'no answer',
-      dotsText,
-      siblings,
-      tombstone ? 'yes' : '',
-      digest,
-      bytes
-    ]
+  const rows = preference.map(({ host, state, reached, found, dots, siblings, tombstone, digest, bytes }) => {
+    const version = dots.map(([vnode, counter]) => `${vnode}:${counter}`).join(' ')
+    return [host, state, reached ? (found ? 'yes' : 'no') : 'no answer', version, siblings, tombstone ? 'yes' : '', digest, bytes]
   })
   const verdict = agree
     ? painted(output, 'green', 'the replicas that answered agree')

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { printable, counted } from '../../api/wording.ts'
+import { bytesText, printable, counted } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
 import { recordingDefaults } from '../../ops/actors/actor-operations.ts'
 import type { RecordingShown } from '../../ops/actors/recording.ts'
@@ -24,7 +24,7 @@ interface Flags extends AdminFlags {
 }
 
 const lookMs = 1_000
-const megabyte = 1024 * 1024
+const mebibyte = 1024 * 1024
 
 export const notes = `
 A recording lasts at most 60 minutes; interrupt the command to end it earlier. Treat the file like a backup. --json prints
@@ -49,9 +49,9 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(
       wholeOption(
         '--megabytes <N>',
-        'largest size of the recording, in the host’s memory',
+        'largest size of the recording in the host’s memory, in MiB',
         1,
-        limits.recordingBytesMax / megabyte
+        limits.recordingBytesMax / mebibyte
       ).default(recordingDefaults.megabytes)
     )
   addAdminOptions(command).action((flags: Flags) =>
@@ -78,7 +78,7 @@ async function runRecording(terminal: Terminal, cluster: Cluster, flags: Flags):
   const { length } = shown.actors
   const progress = await startProgress(terminal, 'recording', seconds, () => ({
     doneUnits: seconds - shown.left_ms / 1_000,
-    text: `${counted(length, 'actor')}, ${(shown.bytes / megabyte).toFixed(1)} MB`
+    text: `${counted(length, 'actor')}, ${bytesText(shown.bytes)}`
   }))
   try {
     await interruptible(terminal, async signal => {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { counted } from '../../api/wording.ts'
+import { bytesText, counted } from '../../api/wording.ts'
 import { type RepairFigures, RepairProgress } from '../../ops/repair/repair-progress.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
@@ -86,7 +86,7 @@ function print(terminal: Terminal, { json }: Flags, cluster: Cluster, figures: o
 
 function figuresText({ pieces, through, repaired, delivered, failed, bytes }: RepairFigures): string {
   const failures = failed === 0 ? '' : `, ${failed} failed`
-  return `${through} of ${pieces} complete, ${counted(repaired, 'record')} repaired, ${counted(delivered, 'hint')} delivered${failures}, ${(bytes / 1024).toFixed(0)} KB compared and transferred`
+  return `${through} of ${pieces} complete, ${counted(repaired, 'record')} repaired, ${counted(delivered, 'hint')} delivered${failures}, ${bytesText(bytes)} compared and transferred`
 }
 
 function awayText({ away }: RepairFigures): string {

@@ -35,13 +35,13 @@ interface Flags extends ConnectionFlags {
   readonly rate: number
 }
 
-const megabyte = 1024 * 1024
+const mebibyte = 1024 * 1024
 /** Maximum number of keys that are listed for each outcome; the rest are only counted. */
 const refusalsShown = 100
 
 export const notes = `
 Standard error names the first hundred keys of each kind that were not restored, or that a mirror overwrites or deletes. The exit
-status is 1 if a record failed or is doubtful, the cut is damaged, a mirror was not confirmed, or the command was interrupted.
+status is 1 if a record failed or is doubtful, the backup is damaged, a mirror was not confirmed, or the command was interrupted.
 
 --json prints {cut, bucket, dry_run, records, bytes, merged, known, deleted, obsolete, doubtful, minted, replaced, removed, failed,
 new, buckets_set, buckets_kept, unreached, users: {restored, known, taken, unneeded}}, or with --close {closed, unreached}.`
@@ -53,7 +53,7 @@ export function define(command: Command, terminal: Terminal): void {
       'Merge a backup into a cluster of any size. Newer writes in the cluster stay, siblings and contexts are preserved, and keys deleted since the backup stay deleted. With --mirror, the cluster ends equal to the backup instead. Run an interrupted restore again to continue it.'
     )
     .argument('DIR', 'the backup')
-    .option('--cut <ID>', 'cut to restore (default: the latest that holds all buckets, or the one named)')
+    .option('--cut <ID>', 'backup to restore (default: the latest that holds all buckets, or the one named)')
     .option('--dry-run', 'report what would happen to each record, and write nothing')
     .option('--as-new', 'write keys that were deleted since the backup as new values, unless they have a value now')
     .option('--keep-deleted', 'leave out keys that may have been deleted or lost, instead of failing')
@@ -116,7 +116,7 @@ async function cutOf({ clock, errors }: Terminal, directory: BackupDirectory, fl
 
 function confirmMirror(terminal: Terminal, { figures }: RestoreRun, bucket: string | null): Promise<void> {
   const target = bucket === null ? 'the whole cluster' : `the bucket ${bucket}`
-  const question = `Make ${target} equal to the cut, which deletes ${counted(figures.removed, 'key')} and overwrites ${figures.replaced}?`
+  const question = `Make ${target} equal to the backup, which deletes ${counted(figures.removed, 'key')} and overwrites ${figures.replaced}?`
   return confirm(terminal, question, 'nothing was changed')
 }
 
@@ -129,7 +129,7 @@ function optionsOf(flags: Flags): RestoreOptions {
     bucket: flags.bucket,
     withUsers: flags.users,
     inFlightMax: flags.inFlight,
-    bytesPerSecond: flags.rate * megabyte,
+    bytesPerSecond: flags.rate * mebibyte,
     staysOpen: flags.keepOpen === true
   }
 }
@@ -165,7 +165,7 @@ async function checkSound(terminal: Terminal, directory: BackupDirectory, cut: M
   }
   if (damages.length > 0)
     throw new CommandFailure(
-      'the cut is damaged, and nothing was restored: choose another cut (carillon backup list), or use --no-verify to restore what precedes the first damage'
+      'the backup is damaged, and nothing was restored: choose another backup (carillon backup list), or use --no-verify to restore what precedes the first damage'
     )
 }
 
@@ -189,9 +189,9 @@ async function restore(
     doneUnits: figures.records,
     text: `${figures.records} of ${records} records, ${figures.failed} failed`
   }))
-  if (isPartial) progress.say(`cut ${cut.id} is partial: ${unread.join(', ')} could not be read when it was made`)
+  if (isPartial) progress.say(`backup ${cut.id} is partial: ${unread.join(', ')} could not be read when it was made`)
   if (cut.users === undefined && cut.bucket === null && flags.users && flags.bucket === undefined && flags.json !== true)
-    progress.say(`cut ${cut.id} was made without users: if the cluster had any, add them with carillon user add`)
+    progress.say(`backup ${cut.id} was made without users: if the cluster had any, add them with carillon user add`)
   try {
     await run.run(cut, signal)
     if (run.groupsFailure !== undefined)
@@ -199,7 +199,7 @@ async function restore(
         `warning: consumer groups are missing, and will begin without a gap unless you restore again: ${printable(run.groupsFailure)}`
       )
     if (flags.bucket !== undefined && figures.records === 0 && !signal.aborted && flags.json !== true)
-      progress.say(`warning: cut ${cut.id} has no records of the bucket ${flags.bucket}`)
+      progress.say(`warning: backup ${cut.id} has no records of the bucket ${flags.bucket}`)
   } finally {
     await progress.end()
     await print(terminal, flags, cut, run)
@@ -211,7 +211,7 @@ async function restore(
     )
   if (figures.doubtful > 0)
     throw new CommandFailure(
-      `the cluster cannot tell whether the values of ${counted(figures.doubtful, 'key')} were deleted or lost: run it again with --as-new to bring back all keys without a later value, with --keep-deleted to leave them out, or with --mirror to undo all changes since the cut. See docs/recovery.md#decide-for-a-restore`
+      `the cluster cannot tell whether the values of ${counted(figures.doubtful, 'key')} were deleted or lost: run it again with --as-new to bring back all keys without a later value, with --keep-deleted to leave them out, or with --mirror to undo all changes since the backup. See docs/recovery.md#decide-for-a-restore`
     )
   return run
 }
@@ -235,23 +235,24 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, run: Resto
     return terminal.output.write(`${JSON.stringify(text)}\n`)
   }
   const would = isDry ? 'would be ' : ''
-  const changed =
-    flags.mirror === true ? `${rest.replaced} ${would}overwritten` : `${rest.merged} ${would}merged with existing versions`
-  const lines = [
-    `cut ${cut.id}: ${counted(rest.records, 'record')}: ${fresh} ${would}brought back, ${changed}, ${rest.known} already present`
-  ]
-  if (cut.bucket !== null) lines.push(`the cut holds only the bucket ${cut.bucket}`)
+  const outcomes = [
+    [fresh, `${would}brought back`],
+    [rest.minted, `${would}written as new values`],
+    [rest.replaced, `${would}overwritten`],
+    [rest.merged, `${would}merged with existing versions`],
+    [rest.known, 'already present']
+  ] as const
+  const counts = outcomes.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}`)
+  const lines = [`backup ${cut.id}: ${counted(rest.records, 'record')}${counts.length === 0 ? '' : `: ${counts.join(', ')}`}`]
+  if (cut.bucket !== null) lines.push(`the backup holds only the bucket ${cut.bucket}`)
   if (flags.mirror === true) lines.push(`${counted(rest.removed, 'key')} ${would}deleted`)
-  if (rest.minted > 0) lines.push(`${rest.minted} ${would}written as new values`)
-  if (rest.deleted + rest.obsolete > 0) {
-    lines.push(
-      `${rest.deleted + rest.obsolete} not brought back: ${rest.deleted} were deleted since, ${rest.obsolete} are obsolete (deleted, and their tombstones purged since); --as-new writes such keys as new values`
-    )
-  }
+  const deleted = rest.deleted + rest.obsolete
+  if (deleted > 0)
+    lines.push(`${deleted} not brought back, because they were deleted since: --as-new writes such keys as new values`)
   if (rest.doubtful > 0) lines.push(`${rest.doubtful} not brought back, although they may have been lost and not deleted`)
   if (rest.failed > 0) lines.push(`${rest.failed} failed`)
-  if (bucketsSet + bucketsKept > 0)
-    lines.push(`${bucketsSet} buckets ${would}given their properties; ${bucketsKept} keep the ones they have`)
+  if (bucketsSet > 0) lines.push(`properties of ${counted(bucketsSet, 'bucket')} ${would}restored`)
+  if (bucketsKept > 0) lines.push(`properties of ${counted(bucketsKept, 'bucket')} ${would}left as they are`)
   for (const step of steps) lines.push(...stepLines(step, flags.mirror === true, would))
   if (users !== undefined) lines.push(...userLines(users, would))
   if (unreached.length > 0) lines.push(closedText(unreached))
@@ -268,8 +269,8 @@ function stepLines({ bucket, action, present, wanted }: BucketStep, isMirror: bo
 
 function userLines({ restored, known, taken, unneeded }: UsersRestored, would: string): string[] {
   const lines: string[] = []
-  if (restored.length + known.length > 0)
-    lines.push(`${counted(restored.length, 'user')} ${would}brought back, ${known.length} already present or changed since`)
+  if (restored.length > 0) lines.push(`${counted(restored.length, 'user')} ${would}brought back`)
+  if (known.length > 0) lines.push(`${counted(known.length, 'user')} already present or changed since`)
   if (taken.length > 0)
     lines.push(`not brought back, because other users of this cluster have or had the names: ${taken.join(', ')}`)
   if (unneeded.length > 0)
@@ -287,10 +288,10 @@ function closedText(unreached: readonly string[]): string {
 
 const reasons: Partial<Record<RestoreOutcome, string>> = {
   deleted: 'it was deleted since',
-  obsolete: 'its tombstone was purged since',
+  obsolete: 'it was deleted since, and its tombstone was purged',
   doubtful: 'its value, or a part of it, was either deleted or lost',
-  replaced: 'it differs from the cut',
-  removed: 'the cut has no value for it'
+  replaced: 'it differs from the backup',
+  removed: 'the backup has no value for it'
 }
 
 function refusalText({ key, outcome, why }: NotRestored, isJson: boolean, isDry: boolean): string {

@@ -52,7 +52,7 @@ export function define(command: Command, terminal: Terminal): void {
     const safe = waitsFor.length === 0
     for (const warning of warnings) await errors.write(`${printable(warning)}\n`)
     if (flags.json === true) await output.write(`${JSON.stringify({ safe, waits_for: waitsFor })}\n`)
-    else if (safe) await output.write('it is safe to stop one host\n')
+    else if (safe) await output.write('the hosts have their copies, so it is safe to stop one host\n')
     if (!safe) throw new CommandFailure(`it is not ${isFinal === true ? '' : 'yet '}safe to stop a host: ${waitsFor.join('; ')}`)
   })
 }

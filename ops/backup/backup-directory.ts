@@ -71,15 +71,15 @@ export class BackupDirectory {
   async manifest(id: string | undefined): Promise<Manifest> {
     const cuts = await this.cuts()
     const wanted = id ?? cuts.at(-1)
-    if (wanted === undefined) throw new BadManifest(`${this.path} contains no complete cut: create one with carillon backup`)
+    if (wanted === undefined) throw new BadManifest(`${this.path} contains no complete backup: create one with carillon backup`)
     if (!cuts.includes(wanted)) {
       const there = cuts.length === 0 ? 'there is none' : `there are ${cuts.slice(-10).join(', ')}`
-      throw new BadManifest(`there is no cut ${JSON.stringify(wanted.slice(0, 64))} in ${this.path}: ${there}`)
+      throw new BadManifest(`there is no backup ${JSON.stringify(wanted.slice(0, 64))} in ${this.path}: ${there}`)
     }
     const bytes = await readFile(this.cutPath(wanted))
     // The checksum covers the content, since an editor may have saved the file in another encoding.
     const manifest = decodeManifest(markedText(bytes) ?? bytes.toString('utf8'), this.cutPath(wanted))
-    if (manifest.id !== wanted) throw new BadManifest(`${this.cutPath(wanted)} is the manifest of cut ${manifest.id}`)
+    if (manifest.id !== wanted) throw new BadManifest(`${this.cutPath(wanted)} is the manifest of backup ${manifest.id}`)
     return manifest
   }
 

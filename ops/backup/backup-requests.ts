@@ -85,7 +85,8 @@ export class BackupAdmin {
   /** The request has the cut's age, not its time, so that the clock of the command's machine does not matter. */
   async end({ age_ms: ageMs }: Members): Promise<object> {
     const nowMs = this.#core.wallMs()
-    if (!isWholeNumber(ageMs, 0, nowMs)) throw badRequest('"age_ms" is not valid: expected the milliseconds since the cut began')
+    if (!isWholeNumber(ageMs, 0, nowMs))
+      throw badRequest('"age_ms" is not valid: expected the milliseconds since the backup began')
     const note = { kind: 'note-backup', beganMs: nowMs - ageMs } as const
     const hosts = hostsOfAll((await this.#describe()).view).filter(isReachable)
     const replies = await Promise.all(hosts.map(({ name }) => answered(askHost(this.#core, name, note, 'backup-noted', noteMs))))

@@ -84,7 +84,7 @@ export class BackupRun {
     const wantsUsers = bucket === undefined && this.#options.withUsers === true
     const users = wantsUsers ? await this.#requests.users() : undefined
     if (wantsUsers && users === undefined)
-      this.#say('warning: the cut will have no users, because a host runs an earlier release')
+      this.#say('warning: the backup will have no users, because a host runs an earlier release')
     const groups = await this.#groups()
     const journal = isResumed ? await this.#resume(begun) : undefined
     const parent = journal === undefined ? await this.#parentFor(begun) : await this.#parentOf(journal)
@@ -107,7 +107,7 @@ export class BackupRun {
     if (signal.aborted) throw new Interrupted()
     const parts = Array.from({ length: begun.partitions }, (_, partition) => own.parts.get(partition)!)
     if (!(await this.#directory.has(parts.flatMap(part => part.segments))))
-      throw new WorkFailure('files of this backup were deleted while it ran, so there is no cut: run it again')
+      throw new WorkFailure('files of this backup were deleted while it ran, so it is incomplete: run it again')
     const cut: Manifest = {
       version: 1,
       id: own.head.id,
@@ -131,7 +131,7 @@ export class BackupRun {
     // The cluster may have lost data while a backup was interrupted.
     if (!isResumed && !(await this.#requests.leaveReceipt(cut)))
       this.#say(
-        'warning: too few hosts have recorded the cut, so a restore into this cluster cannot tell deleted keys from lost ones'
+        'warning: too few hosts have recorded the backup, so a restore into this cluster cannot tell deleted keys from lost ones'
       )
     return cut
   }
@@ -142,7 +142,7 @@ export class BackupRun {
       return (await this.#requests.groups()).filter(({ bucket }) => bucket === (this.#options.bucket ?? bucket))
     } catch (error) {
       if (!isPassing(error)) throw error
-      this.#say(`warning: the cut will have no consumer groups: ${error.message}`)
+      this.#say(`warning: the backup will have no consumer groups: ${error.message}`)
       return []
     }
   }
@@ -153,7 +153,7 @@ export class BackupRun {
     await this.#requests
       .end(this.#clock.wallMs() - Date.parse(cut.began))
       .catch((error: Error) =>
-        this.#say(`warning: the cut is complete, but metrics will not show it: ${printable(error.message)}`)
+        this.#say(`warning: the backup is complete, but metrics will not show it: ${printable(error.message)}`)
       )
   }
 
@@ -221,7 +221,7 @@ export class BackupRun {
             ? 'began before the n of a bucket was changed'
             : undefined
     if (wrong === undefined) {
-      this.#say(`continuing cut ${head.id}: ${journal.parts.size} of ${begun.partitions} partitions are complete`)
+      this.#say(`continuing backup ${head.id}: ${journal.parts.size} of ${begun.partitions} partitions are complete`)
       return journal
     }
     throw new WorkFailure(`the interrupted backup ${head.id} ${wrong}: run this one without --resume`)
@@ -239,7 +239,7 @@ export class BackupRun {
       const isSame = cut.cluster_id === begun.cluster_id && cut.partitions === begun.partitions
       if (isSame && cut.bucket === (this.#options.bucket ?? null)) return cut
     }
-    this.#say('there is no earlier cut of this cluster: reading all records')
+    this.#say('there is no earlier backup of this cluster: reading all records')
     return undefined
   }
 }

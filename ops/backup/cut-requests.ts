@@ -134,7 +134,7 @@ export class CutRequests {
       const reply = await this.#cluster.admin('restore-users', request, requestMs).catch(unlessUnknown)
       if (reply === undefined)
         throw new WorkFailure(
-          'the cut has users, but a host runs a release that cannot restore them: upgrade it, or give --no-users'
+          'the backup has users, but a host runs a release that cannot restore them: upgrade it, or give --no-users'
         )
       const outcomes = shaped<UsersRestored>(reply, 'restored', 'restore-users')
       for (const outcome of Object.keys(all) as (keyof UsersRestored)[]) all[outcome].push(...outcomes[outcome])

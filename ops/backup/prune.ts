@@ -29,7 +29,7 @@ export async function planPrune(directory: BackupDirectory, keep: number, nowMs 
   // Journals first: a backup writes its manifest before it removes its journal, so one of the two is seen.
   const journals = await journalsOf(directory)
   const ids = await directory.cuts()
-  if (ids.length === 0) throw new WorkFailure(`${directory.path} contains no complete cut, so nothing was deleted`)
+  if (ids.length === 0) throw new WorkFailure(`${directory.path} contains no complete backup, so nothing was deleted`)
   const [kept, deleted, misdated]: [string[], string[], string[]] = [[], [], []]
   const goodCuts = new Map<string, number>()
   const needed = new Set<string>()
@@ -37,7 +37,7 @@ export async function planPrune(directory: BackupDirectory, keep: number, nowMs 
   for (const id of ids.toReversed()) {
     const cut = await directory.manifest(id).catch((error: unknown) => {
       if (!(error instanceof BadManifest)) throw error
-      throw new WorkFailure(`${error.message}. Nothing was deleted: restore that file, or move it away to give up its cut`)
+      throw new WorkFailure(`${error.message}. Nothing was deleted: restore that file, or move it away to give up its backup`)
     })
     if (!isFromFuture(cut, nowMs)) latestMs ||= Date.parse(cut.began)
     const series = `${cut.cluster_id} ${cut.bucket ?? ''}`

@@ -308,9 +308,9 @@ export class RestoreRun {
 /** Why the cut cannot be restored with these options; undefined if it can. */
 export function misfitOf(cut: Manifest, { bucket, isMirror }: RestoreOptions): string | undefined {
   if (cut.bucket !== null && bucket !== undefined && bucket !== cut.bucket)
-    return `cut ${cut.id} holds only the bucket ${cut.bucket}, not ${bucket}: choose another with --cut`
+    return `backup ${cut.id} holds only the bucket ${cut.bucket}, not ${bucket}: choose another with --cut`
   if (isMirror === true && cut.isPartial)
-    return `cut ${cut.id} is partial, so a mirror would delete keys that it only missed: choose another with --cut, or leave out --mirror`
+    return `backup ${cut.id} is partial, so a mirror would delete keys that it only missed: choose another with --cut, or leave out --mirror`
   return undefined
 }
 

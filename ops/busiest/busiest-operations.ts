@@ -9,7 +9,7 @@ const load = {
   bytes: whole('Of the values that were sent and received'),
   errors: whole('Failed or refused requests')
 }
-const sharedLoad = object({ ...load, share: number('Share of all load, 0 to 1. A request counts as much as 4 KB') })
+const sharedLoad = object({ ...load, share: number('Share of all load, 0 to 1. A request counts as much as 4 KiB') })
 const requests = object({ requests: whole(), share: number('Share of all requests, 0 to 1') })
 const perMinute = list(whole(), 'In the last 60 minutes, oldest first')
 const bucket = { bucket: text(), minute: requests, hour: requests, requests_per_minute: perMinute }

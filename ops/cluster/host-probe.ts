@@ -76,8 +76,10 @@ export class HostProbe {
   readonly #startedMs: number
   #isClosed = false
   #hasStarted = false
-  /** Time at which the log reported failing requests; undefined if it has not. */
-  #loggedMs: number | undefined
+  /** When the log first reported failing requests, and whether as an error by now; undefined if it has not. */
+  #logged: { readonly sinceMs: number; readonly isError: boolean } | undefined
+  /** The last time that a probe which has never succeeded lacked other hosts, as when a cluster starts host by host. */
+  #waitedMs = Number.NEGATIVE_INFINITY
 
   /** @param threads data threads of this host */
   constructor(options: {
@@ -182,6 +184,7 @@ export class HostProbe {
     // An owner of an earlier release rejects probes as unknown, which is an answer.
     if (code === 'bad_request') return succeeded(series, nowMs)
     this.#figures[series.operation].failures.add()
+    if (!couldAnswer && series.wellMs === undefined) this.#waitedMs = nowMs
     const isOverloaded = code === 'overloaded' || code === 'rate_limited'
     if (isOverloaded && nowMs - (series.wellMs ?? this.#startedMs) < probeTerms.overloadedMsMax) return
     series.failures++
@@ -195,13 +198,17 @@ export class HostProbe {
     const [first, ...others] = this.faults
     const nowMs = this.#clock.now()
     if (first === undefined) {
-      if (this.#loggedMs === undefined || !this.isTried) return
-      this.#log.info({ seconds: Math.round((nowMs - this.#loggedMs) / 1000) }, 'this host answers requests again')
-      this.#loggedMs = undefined
+      if (this.#logged === undefined || !this.isTried) return
+      this.#log.info({ seconds: Math.round((nowMs - this.#logged.sinceMs) / 1000) }, 'this host answers requests again')
+      this.#logged = undefined
       return
     }
-    if (this.#loggedMs !== undefined || nowMs - this.#startedMs < probeTerms.startMsMax) return
-    this.#loggedMs = nowMs
+    if (this.#logged?.isError === true || nowMs - this.#startedMs < probeTerms.startMsMax) return
+    // The hosts that were missing get their time to start, too.
+    const isError = nowMs - this.#waitedMs >= probeTerms.startMsMax
+    if (this.#logged !== undefined && !isError) return
+    this.#logged = { sinceMs: this.#logged?.sinceMs ?? nowMs, isError }
+    if (!isError) return this.#log.warn({}, 'waiting for other hosts: this host answers requests once enough of them run')
     const { thread, operation, detail } = first
     this.#log.error({ thread, operation, others: others.length, error: detail }, 'this host does not answer requests properly')
   }

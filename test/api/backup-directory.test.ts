@@ -84,7 +84,7 @@ t.test('backup prune: cuts that share segments, leftovers and other files → on
   t.same(JSON.parse((await command('--keep', '2', '--dry-run', '--json')).out), { dry_run: true, ...figures })
   for (const words of [[], ['--keep', '0'], ['--keep', '-1'], ['--keep', 'all']]) t.equal((await command(...words)).status, 2)
   t.same(files(), before)
-  fits(t, await command('--keep', '2'), { status: 0, out: /2 cuts and 5 files deleted .*, 2 cuts kept\n$/ })
+  fits(t, await command('--keep', '2'), { status: 0, out: /2 backups and 5 files deleted .*, 2 backups kept\n$/ })
   t.same([await directory.cuts(), segments()], [ids.slice(2), 'ade'])
   t.same([...leftovers, ...others].filter(existsSync), others)
 })
@@ -112,7 +112,7 @@ t.test('backup prune: no cut, a damaged manifest, or a backup in progress → ex
     t.same(files(), before)
   }
   put(pathOf('h'))
-  await refuses(/contains no complete cut/)
+  await refuses(/contains no complete backup/)
   await cut(1, 'a')
   await cut(2, 'b')
   const damaged = put(directory.cutPath(await cut(3, 'c')))

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { InvalidArgumentError } from 'commander'
 import t from 'tap'
+import { bytesText } from '../../api/wording.ts'
 import { quantityOf } from '../../cli/quantity.ts'
 import { capacityFormulae } from '../../model/capacity/capacity.ts'
 import { capacityConstants } from '../../model/capacity/capacity-constants.ts'
@@ -40,6 +41,14 @@ t.test('quantities: numbers with the usual units → parsed; anything else → r
     ['1k', 'share']
   ] as const
   for (const [text, unit] of wrong) t.throws(() => quantityOf(text, unit), InvalidArgumentError, `${unit} ${text}`)
+})
+
+t.test('sizes: printed in either scale → MB and MiB mean what they mean in an option', async t => {
+  for (const text of ['512 B', '1.0 KiB', '1.5 MiB', '16.0 GiB'])
+    t.equal(bytesText(quantityOf(text.replace(' ', ''), 'bytes')), text)
+  for (const text of ['0 B', '1 MB', '5.21 GB', '500 TB'])
+    t.equal(bytesText(quantityOf(text.replace(' ', ''), 'bytes'), 'decimal'), text)
+  t.equal(bytesText(999_999, 'decimal'), '1 MB')
 })
 
 t.test('carillon capacity → the number of hosts and the use of each resource, without a connection', async t => {

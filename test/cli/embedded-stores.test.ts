@@ -69,7 +69,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
     await t.rejects(store.backup(join(data, 'host-name')), BadRequest)
     await t.rejects(store.backup(cuts, { signal: AbortSignal.abort() }), AbortError)
     const { id, records, notes } = await store.backup(cuts, { incremental: true })
-    t.same([records, notes], [1, ['there is no earlier cut of this cluster: reading all records']])
+    t.same([records, notes], [1, ['there is no earlier backup of this cluster: reading all records']])
     const ended = t.rejects(store.backup(cuts), Unavailable)
     await until('the second backup has begun', () => readdirSync(join(cuts, 'unfinished')).length > 0)
     await store.close()

@@ -84,7 +84,11 @@ const cases: readonly (readonly [string, readonly Moment[]])[] = [
 
 for (const [what, moments] of cases) {
   t.test(`wait: ${what} → exit 0 once the replicas have caught up, and no sooner`, async t => {
-    fits(t, await waited(moments), { status: 0, second: moments.length - 1, out: 'it is safe to stop one host\n' })
+    fits(t, await waited(moments), {
+      status: 0,
+      second: moments.length - 1,
+      out: 'the hosts have their copies, so it is safe to stop one host\n'
+    })
   })
 }
 

@@ -111,6 +111,7 @@ await t.test(
     fits(t, JSON.parse(await run(carillonPath, 'backup', backup, '--incremental', '--json', '--servers', source)), {
       parent: String
     })
-    for (const program of [carillonPath, earlier]) t.match(await run(program, 'backup', 'verify', backup), /3 cuts, .*no damage/)
+    for (const program of [carillonPath, earlier])
+      t.match(await run(program, 'backup', 'verify', backup), /3 (backups|cuts), .*no damage/)
   }
 )

@@ -58,6 +58,7 @@ t.test('docs/tutorial.md: its files and commands, in order → each succeeds, an
   }
 
   t.equal(steps.length, 6)
+  let transcript = ''
   for (const step of steps) {
     for (const [, host] of step.matchAll(/Press Ctrl-C in the terminal of host (\d)/g)) await interrupt(hosts.get(host!)!)
     for (const { code, printed } of examplesOf(step)) {
@@ -66,8 +67,12 @@ t.test('docs/tutorial.md: its files and commands, in order → each succeeds, an
       if (file !== undefined) writeFileSync(join(cwd, file), code)
       else for (const line of code.split('\n')) output += await type(line)
       if (printed !== '') t.equal(output.trim(), printed)
+      transcript += output
     }
   }
+  t.match(transcript, /^HOST +STATE +FOUND +VERSION /m)
+  t.match(transcript, /^backup \S+: 2 records: 2 written as new values$/m)
+  t.notMatch(transcript, /\b(cuts?|dots?)\b/i, 'no command uses a term that the page would have to explain')
 })
 
 async function interrupt(host: ChildProcess): Promise<void> {

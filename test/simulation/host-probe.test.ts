@@ -95,6 +95,27 @@ t.test('host probe: the other two hosts are down → not ready, with the cause, 
   probe.close()
 })
 
+t.test(
+  'host probe: the host starts before the others → logs that it waits; if it still fails once they run, an error',
+  async t => {
+    const waiting = 'waiting for other hosts: this host answers requests once enough of them run'
+    for (const isBroken of [false, true]) {
+      const { cluster, probe, lines, until } = probedHost(34)
+      for (const name of ['h2', 'h3']) cluster.kill(name, false)
+      await until(() => false, 3 * probeTerms.startMsMax)
+      t.strictSame(lines, [waiting])
+      if (isBroken) silence(cluster, 'data-1')
+      for (const name of ['h2', 'h3']) cluster.start(name)
+      await until(() => false, 3 * probeTerms.startMsMax)
+      t.strictSame(lines, [
+        waiting,
+        isBroken ? 'this host does not answer requests properly' : 'this host answers requests again'
+      ])
+      probe.close()
+    }
+  }
+)
+
 t.test('host probe: ten minutes on idle hosts → one system record per thread, and no hints', async t => {
   const { cluster, probe, until } = probedHost(33)
   const records = () =>
