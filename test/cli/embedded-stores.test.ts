@@ -39,7 +39,7 @@ t.test('--data: no store there, or options for a cluster → refused, and nothin
   const root = temporaryDirectory(t)
   const typo = join(root, 'typo')
   for (const words of [['get', 'a'], ['delete', 'a'], ['export'], ['status'], ['console'], ['backup', join(root, 'cuts')]])
-    fits(t, await carillon(typo, words), { status: 1, err: /typo does not exist/ }, words[0]!)
+    fits(t, await carillon(typo, words), { status: 1, err: /typo does not exist/ }, words[0])
   for (const flag of ['--servers', '--token', '--cluster'])
     fits(t, await carillon(typo, ['set', 'a', '1', flag, 'localhost']), { status: 2, err: /cannot be used with/ })
   fits(t, await carillon('', ['set', 'a', '1']), { status: 2, err: /--data is empty/ })
