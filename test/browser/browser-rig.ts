@@ -17,6 +17,14 @@ const quiet = [
 ]
 /** The machine may be busy. */
 const stepMsMax = 30_000
+/**
+ * Makes pages poll every 2 s where they would pause for up to 15 s. Longer pauses stay, so a step still fails if a page relies on
+ * one of those to show a change.
+ */
+const quickPolls = `{
+  const after = setTimeout
+  window.setTimeout = (run, ms, ...rest) => after(run, ms > 2000 && ms <= 15000 ? 2000 : ms, ...rest)
+}`
 
 /** @returns undefined if no browser is installed */
 export function browserPath(): string | undefined {
@@ -41,6 +49,7 @@ export async function openBrowser(
   return async (url, options = {}) => {
     const context = await browser.newContext({ viewport: { width: 1_280, height: 900 }, ...options })
     context.setDefaultTimeout(stepMsMax)
+    await context.addInitScript(quickPolls)
     const page = await context.newPage()
     page.on('pageerror', error => t.fail(`an error in the page: ${error.message}`))
     await page.goto(url)
