@@ -111,7 +111,7 @@ t.test('forecast: a disk fills → whose files grow, for how long that was obser
     {
       cause: /, 100 B of them by this host\. Full in 5 h, at the pace of the last 14 min\. Other files grow most/,
       next: /^Find what else writes/,
-      link: ['#/host?name=a']
+      link: ['#/host?name=a', 'Show how it fills']
     }
   ])
   fits(t, diskConcerns([historyOf({ host: 'a', fullHours: 5 })]), [{ cause: /last hour\. Its own files/, next: /add a host/ }])
