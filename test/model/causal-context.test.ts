@@ -9,6 +9,7 @@ import {
   encodeContext,
   entriesOf,
   equal,
+  isEmpty,
   join,
   withCounter,
   withDot,
@@ -179,3 +180,15 @@ t.test('token: empty, too long, or too many entries → bad_request with the lim
     size: limits.contextEntriesMax + 1
   })
 })
+
+t.test('isEmpty: a context with only an entry, or only a single dot → not taken for that of a blind write', async t => {
+  t.strictSame([emptyContext, withCounter(emptyContext, 3, 1), withDot(emptyContext, 3, 1)].map(isEmpty), [true, false, false])
+})
+
+t.test(
+  "contextOfWrite: a context that is full of other vnodes' dots → the oldest one makes room for the write's own",
+  async t => {
+    const cloud = Array.from({ length: limits.contextEntriesMax }, (_, at) => [5, at + 1]).flat()
+    t.strictSame(contextOfWrite({ vector: [], cloud }, { vnode: 3, counter: 1 }).cloud, [3, 1, ...cloud.slice(2)])
+  }
+)

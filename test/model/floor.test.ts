@@ -12,20 +12,9 @@ import {
 import { hasVersion, merge, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
 import { covers, descends, type VersionVector } from '../../model/versions/version-vector.ts'
 import fc from '../properties.ts'
+import { siblings, tombstone, version } from './records.ts'
 
 const ids = [3, 5, 8]
-
-function version(vnode: number, counter: number, tombstone = false): Sibling {
-  const value = Buffer.from(`${vnode}:${counter}`)
-  return { vnode, counter, value, contentType: '', modifiedMs: 0, expiresMs: 0, tombstone }
-}
-
-function siblings(versions: readonly Sibling[], vector: VersionVector = []): Siblings {
-  const cloud = versions
-    .filter(({ vnode, counter }) => !covers(vector, vnode, counter))
-    .flatMap(({ vnode, counter }) => [vnode, counter])
-  return { context: { vector, cloud }, versions }
-}
 
 const vectors = fc
   .tuple(...ids.map(() => fc.integer({ min: 0, max: 6 })))
@@ -41,7 +30,7 @@ const records = fc
   .map(([dots, vector]) =>
     siblings(
       dots
-        .map(([id, counter, tombstone]) => version(id, counter, tombstone))
+        .map(([id, counter, tombstone]) => version(id, counter, { tombstone }))
         .sort((a, b) => a.vnode - b.vnode || a.counter - b.counter),
       vector
     )
@@ -67,7 +56,7 @@ t.test('I12: floor: a covered version that the replica lacks → refused; nothin
     })
   )
   t.equal(admitted([3, 6], undefined, siblings([version(3, 6)]), undefined), undefined)
-  t.equal(admitted([3, 6], undefined, siblings([version(3, 6, true)]), [3, 6]), undefined, 'a purged tombstone does not return')
+  t.equal(admitted([3, 6], undefined, siblings([tombstone(3, 6)]), [3, 6]), undefined, 'a purged tombstone does not return')
 })
 
 t.test(
@@ -101,10 +90,10 @@ t.test('floor: a record is accepted without its purged values → it replaces no
 })
 
 t.test('floor: purgeable → the record holds only tombstones, and the floor covers everything that they replaced', async t => {
-  const deleted = siblings([version(3, 4, true)], [3, 4, 5, 2])
+  const deleted = siblings([tombstone(3, 4)], [3, 4, 5, 2])
   t.ok(isPurgeable([3, 4, 5, 2], deleted))
   t.notOk(isPurgeable([3, 4, 5, 1], deleted), 'a replaced version may still arrive')
-  t.notOk(isPurgeable([3, 4, 5, 2], siblings([version(3, 4, true), version(5, 2)], [3, 4, 5, 2])))
+  t.notOk(isPurgeable([3, 4, 5, 2], siblings([tombstone(3, 4), version(5, 2)], [3, 4, 5, 2])))
   fc.assert(
     fc.property(vectors, records, (floor, record) => {
       // A purged record does not return: the floor covers its dots and all that it had replaced.
@@ -209,4 +198,66 @@ t.test('floor: owners differ in a key → the floor refuses nothing that is curr
   t.same(unsettledIn([old, next]), [5, 3], 'an overwritten value does not hold the floor down, however old it is')
   t.same(unsettledIn([next, next]), [])
   t.end()
+})
+
+t.test(
+  'floor: a replica has seen a covered version → accepted; a purged tombstone beside a value → its delete holds',
+  async t => {
+    const held = siblings([version(3, 4)], [3, 4])
+    t.equal(admitted([3, 6], held, held, undefined), held)
+    t.equal(admitted([3, 6], siblings([version(5, 1)]), held, undefined), undefined)
+    const seen = [3, 4, 5, 1, 8, 2]
+    t.strictSame(
+      admitted([3, 6], undefined, siblings([tombstone(3, 4), version(5, 1)], seen), undefined),
+      siblings([version(5, 1)], seen)
+    )
+  }
+)
+
+t.test('floor: a tombstone has replaced a single dot → purged only once the floor covers that dot too', async t => {
+  const deleted = { context: { vector: [3, 4], cloud: [5, 2, 8, 3] }, versions: [tombstone(3, 4)] }
+  const [low, high] = [
+    [3, 4, 5, 2, 8, 2],
+    [3, 4, 5, 2, 8, 3]
+  ]
+  t.notOk(isPurgeable(low, deleted))
+  t.ok(isPurgeable(high, deleted))
+  t.equal(stripped(deleted, high, high), undefined)
+  t.equal(stripped(deleted, undefined, [3, 3]), deleted)
+})
+
+t.test(
+  'I12: read: a replica lacks a version → hidden only if its floor covers it, and no holder has a floor as high',
+  async t => {
+    const held = siblings([version(3, 4)])
+    const isShown = (floor: VersionVector | undefined, others: readonly Sibling[] = []): boolean =>
+      withoutPurged(held, [
+        { siblings: held, floor: [3, 2] },
+        { siblings: siblings(others), floor }
+      ]).versions.length === 1
+    t.ok(isShown(undefined))
+    t.ok(isShown([3, 3]))
+    t.notOk(isShown([3, 4]))
+    t.notOk(isShown([3, 4], [version(3, 7), version(5, 4)]))
+    const deleted = siblings([tombstone(3, 4)])
+    t.equal(withoutPurged(deleted, [{ siblings: siblings([]), floor: [3, 4] }]), deleted)
+  }
+)
+
+t.test('floor: all owners have a tombstone, but one still holds what it replaced → the floor stays below it', async t => {
+  const ahead = siblings([tombstone(5, 4)], [3, 1, 5, 4])
+  t.strictSame(unsettledIn([ahead, siblings([version(3, 1), tombstone(5, 4)])]), [5, 3])
+  t.strictSame(unsettledIn([ahead, ahead]), [])
+})
+
+t.test('I5: floor: a covered value arrives beside a purged tombstone → kept if it is known here, or was lost here', async t => {
+  const value = version(3, 4)
+  const incoming = siblings([value, tombstone(3, 5)])
+  t.strictSame(admitted([3, 6], siblings([value]), incoming, undefined)?.versions, [value])
+  t.strictSame(admitted([3, 6], undefined, incoming, [3, 6])?.versions, [value])
+})
+
+t.test('I12: floor: the old owner has replaced a version of the new one → what the new one had replaced stays so', async t => {
+  const own = siblings([version(3, 4), tombstone(8, 2)], [3, 4, 8, 2])
+  t.equal(keptBeside(own, [3, 6], siblings([version(3, 5), version(8, 1)], [3, 5])), own)
 })

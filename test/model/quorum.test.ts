@@ -1,6 +1,6 @@
 import t from 'tap'
 import { isFault } from '../../model/fault.ts'
-import { consistencyLevels, Quorum, resolveQuorum, strength, type Verdict } from '../../model/quorum.ts'
+import { consistencyLevels, Quorum, resolveQuorum, strength, type Verdict, weakerOf } from '../../model/quorum.ts'
 import fc from '../properties.ts'
 import { fits } from '../patterns.ts'
 
@@ -180,4 +180,19 @@ t.test('strength: R+W>N → strong; the same with fallbacks → sloppy; otherwis
   t.equal(strength(1, 2, 3, false), 'weak')
   t.equal(strength(1, 1, 3, true), 'weak')
   t.equal(strength(1, 1, 1, false), 'strong')
+})
+
+t.test('strength: a request with two steps → promises only what the weaker one does', async t => {
+  const rising = ['weak', 'sloppy', 'strong'] as const
+  for (const [i, a] of rising.entries()) for (const [j, b] of rising.entries()) t.equal(weakerOf(a, b), rising[Math.min(i, j)])
+})
+
+t.test('quorum: a primary or a fallback answers twice → RangeError, so one copy never counts as two', async t => {
+  for (const isPrimary of [true, false]) {
+    const quorum = new Quorum({ n: 3, needed: 2, primariesNeeded: 0, durableNeeded: 0, asked: 0 })
+    quorum.askedAnother(true)
+    quorum.askedAnother(false)
+    t.equal(quorum.acknowledged(isPrimary, true), 'waiting')
+    t.throws(() => quorum.acknowledged(isPrimary, true), RangeError)
+  }
 })

@@ -2,12 +2,15 @@ import t from 'tap'
 import { contextOfWrite, descends, emptyContext, withCounter, withDot, type CausalContext } from '../../model/causal-context.ts'
 import {
   contextAfterWrite,
+  contextForClient,
   DotReused,
   emptySiblings,
+  hasVersion,
   isDeleted,
   live,
   merge,
   newest,
+  newestFirst,
   relation,
   renewed,
   resolveLastWriteWins,
@@ -204,4 +207,41 @@ t.test('renewed: any writes, touches and merges at three replicas → equal cont
     })
   )
   t.pass()
+})
+
+t.test('write: at a vnode that may have lost its earlier writes → those survive on other replicas', async t => {
+  const elsewhere = write(emptySiblings, emptyContext, sibling(1, 1))
+  t.strictSame(dotsOf(merge(elsewhere, write(emptySiblings, emptyContext, sibling(1, 2), false))), ['1:1', '1:2'])
+})
+
+t.test('contextForClient: a context of 300 entries → cut to the current versions, and covers nothing unseen', async t => {
+  const vector = Array.from({ length: 300 }, (_, at) => [at + 1, 5]).flat()
+  const record = { context: { vector, cloud: [3, 9] }, versions: [sibling(1, 4), sibling(2, 5), sibling(3, 9)] }
+  t.strictSame(contextForClient(record), { vector: [1, 5, 2, 5], cloud: [3, 9] })
+})
+
+t.test('hasVersion: a dot → found only if both vnode and counter are those of one version', async t => {
+  const record = { context: emptyContext, versions: [sibling(1, 1), sibling(2, 2)] }
+  t.ok(hasVersion(record, sibling(2, 2)))
+  t.notOk(hasVersion(record, sibling(1, 2)))
+})
+
+t.test('newestFirst: several versions → by time, then vnode, then counter', async t => {
+  const shown = [sibling(1, 9), sibling(3, 2, { modifiedMs: 5 }), sibling(3, 1, { modifiedMs: 5 }), sibling(2, 5)]
+  t.strictSame(shown.toReversed().sort(newestFirst), shown)
+  t.strictSame(shown.toSorted(newestFirst), shown)
+})
+
+t.test('resolveLastWriteWins: older tombstones → only one with a log of mutations stays', async t => {
+  const versions = [sibling(1, 1, { tombstone: true }), sibling(2, 2, { tombstone: true, value: Buffer.alloc(0) }), sibling(3, 3)]
+  t.strictSame(dotsOf(resolveLastWriteWins({ context: emptyContext, versions })), ['1:1', '3:3'])
+})
+
+t.test('merge: equal contexts, but one replica has dropped a version → it does not return, in either order', async t => {
+  for (const kept of [sibling(1, 2), sibling(2, 1)]) {
+    const both = write(write(emptySiblings, emptyContext, sibling(1, 1)), emptyContext, kept)
+    const one = { context: both.context, versions: [kept] }
+    t.equal(merge(both, one), one)
+    t.equal(merge(one, both), one)
+  }
 })

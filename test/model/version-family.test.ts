@@ -1,7 +1,7 @@
 import t from 'tap'
 import { emptyContext } from '../../model/causal-context.ts'
 import { balloted, intentType } from '../../model/consistent/ballot.ts'
-import { keepsSiblings, withEra, withoutEra } from '../../model/versions/era.ts'
+import { isOfLaterEra, keepsSiblings, withEra, withoutEra } from '../../model/versions/era.ts'
 import { applied } from '../../model/mergeable/apply.ts'
 import type { MergeableType } from '../../model/mergeable/bucket-type.ts'
 import { storedEntry } from '../../model/mergeable/entry.ts'
@@ -92,4 +92,25 @@ t.test('eras: a record names one that keeps siblings → only a later one ends t
   )
   t.equal(withEra(seen, lastWins(6)), seen)
   t.same(withoutEra(named), seen)
+})
+
+t.test('eras: a host has missed a change to siblings → the record tells it so, and keeps its concurrent values', async t => {
+  const era = (version: number) => ({ version, resolver: 'siblings', isNamed: true }) as const
+  const seen = { vector: [20, 1, 200, 1], cloud: [] }
+  for (const resolver of ['siblings', 'last-write-wins'] as const) {
+    const context = withEra(seen, { ...era(5), resolver })
+    t.strictSame(
+      [undefined, era(4), era(5), era(6)].map(own => isOfLaterEra(context, own)),
+      [true, true, false, false]
+    )
+    const versions = [20, 200].map(vnode => ({ ...plain, vnode, counter: 1, modifiedMs: 1, expiresMs: 0 }))
+    t.strictSame(keptBy('last-write-wins', { context, versions }).versions, resolver === 'siblings' ? versions : [versions[1]])
+    t.strictSame(withoutEra(context), seen)
+  }
+})
+
+t.test('families: last write wins, and a version of another family is newer → the plain value stays beside it', async t => {
+  const value = { ...plain, vnode: 20, counter: 1, modifiedMs: 1, expiresMs: 0 }
+  const versions = [value, { ...value, vnode: 21, modifiedMs: 2, contentType: balloted(2, '') }]
+  t.strictSame(keptBy('last-write-wins', { context: { vector: [20, 1, 21, 1], cloud: [] }, versions }).versions, versions)
 })

@@ -5,17 +5,27 @@ import {
   balloted,
   compareBallots,
   hasBallot,
+  intentType,
   isIntent,
+  roundsId,
   withoutBallot
 } from '../../../model/consistent/ballot.ts'
 import { heldIn, mergeHeld, replacesAll, votesFor, withIntent, withValue } from '../../../model/consistent/held.ts'
-import { nextModifiedMs, shownRecord, stampOf } from '../../../model/consistent/shown-value.ts'
+import {
+  neverWritten,
+  nextModifiedMs,
+  shownContext,
+  shownRecord,
+  stampIn,
+  stampOf
+} from '../../../model/consistent/shown-value.ts'
 import { shownVersions } from '../../../model/mergeable/folded.ts'
 import { emptySiblings, merge, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../../model/versions/siblings-codec.ts'
 import { deflatedMark } from '../../../model/versions/value-coding.ts'
 import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import fc from '../../properties.ts'
+import { siblings, tombstone, version } from '../records.ts'
 
 const valueOf = (text: string, more: Partial<Sibling> = {}): Sibling => ({
   vnode: 1,
@@ -187,4 +197,69 @@ t.test('shown value: an intent beside a value → readers see the value; an inte
   const value = withValue(emptySiblings, 1, valueOf('1'), true)
   t.same(shownVersions(withIntent(value, 2, { vnode: 5, counter: 1 }), 0).map(textOf), ['1'])
   t.same(shownVersions(withIntent(emptySiblings, 2, { vnode: 5, counter: 1 }), 0), [])
+})
+
+const voted = (round: number, vnode: number, counter: number) => version(vnode, counter, { contentType: balloted(round, '') })
+const intent = (round: number, vnode: number, counter: number) => tombstone(vnode, counter, { contentType: intentType(round) })
+
+t.test('votes: a replica holds a ballot → it votes for that one and higher ones, by round, then vnode, then counter', async t => {
+  const rising = [version(9, 9), voted(1, 8, 8), voted(2, 3, 7), voted(2, 5, 1), voted(2, 5, 2)]
+  for (const [at, own] of rising.entries()) {
+    const votes = rising.map(asked => votesFor(ballotOf(asked), heldIn(siblings([own])), 0))
+    t.strictSame(
+      votes,
+      rising.map((_, other) => other >= at)
+    )
+  }
+})
+
+t.test('votes: values and intents merge → the highest value stays, and the key is open only under a higher intent', async t => {
+  const [value, promised] = [voted(3, 4, 1), intent(4, 5, 2)]
+  const lower = siblings([voted(1, 3, 2), intent(2, 5, 1)])
+  t.strictSame(mergeHeld(lower, siblings([value])).versions, [value])
+  t.strictSame(mergeHeld(lower, siblings([value, promised])).versions, [value, promised])
+  const records = [[value], [value, intent(2, 5, 1)], [value, promised], [promised]]
+  t.strictSame(
+    records.map(versions => heldIn(siblings(versions)).isOpen),
+    [false, false, true, true]
+  )
+})
+
+t.test('votes: a value that was written without a vote → neither an intent nor a merge drops it', async t => {
+  const [plain, value] = [version(3, 1), voted(2, 5, 1)]
+  const others = siblings([plain, tombstone(4, 1), voted(1, 4, 2)])
+  t.strictSame(mergeHeld(others, siblings([value])).versions, [plain, value])
+  const { versions } = withIntent(merge(others, siblings([value])), 3, { vnode: 8, counter: 1 })
+  t.strictSame(versions.slice(0, -1), [plain, value])
+  t.ok(versions.at(-1)!.tombstone, 'the intent is not a value')
+})
+
+t.test("votes: an intent, or a value of a host with gaps → claims none of that host's earlier versions", async t => {
+  const context = { vector: [roundsId, 2], cloud: [5, 9] }
+  t.strictSame(withIntent(emptySiblings, 2, { vnode: 5, counter: 9 }).context, context)
+  t.strictSame(withValue(emptySiblings, 2, version(5, 9), false).context, context)
+})
+
+t.test('votes: an intent, or a stored record whose context has no round → the ballots have to be compared', async t => {
+  const replaces = (asked: Siblings, own: Siblings) => replacesAll(outlineOf(encodeSiblings(asked)), encodeSiblings(own))
+  const [whole, bare] = [siblings([voted(2, 3, 1)], [roundsId, 2]), siblings([voted(2, 3, 1)])]
+  const next = withValue(whole, 2, version(3, 2), true)
+  t.ok(replaces(next, whole))
+  t.notOk(replaces(next, bare))
+  t.notOk(replaces(withIntent(whole, 3, { vnode: 3, counter: 2 }), whole))
+})
+
+t.test("shown value: a client's context → names the value that was read, or none", async t => {
+  t.equal(stampIn(shownContext(valueOf('1', { modifiedMs: 2 }))), 2_048)
+  t.equal(stampIn(shownContext(undefined)), 0)
+  t.ok(neverWritten(5).tombstone)
+})
+
+t.test('ballot: values of several types in one round → each keeps its own type', async t => {
+  for (const type of ['text/html', 'image/png', 'image/png', '']) t.equal(withoutBallot(balloted(7, type)), type)
+})
+
+t.test('ballot: a value from when the bucket was plain → still the value, in round 0, whatever its type', async t => {
+  const value = valueOf('old')
+  t.strictSame(heldIn(siblings([value])), { value, ballot: { round: 0, vnode: 1, counter: 1 }, isOpen: false })
 })
