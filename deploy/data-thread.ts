@@ -18,6 +18,7 @@ import type { RequestLoads } from '../model/busiest/request-loads.ts'
 import { auditOf } from '../ops/audit/thread-audit.ts'
 import { dataThreadLoad, withHttpLoad } from '../ops/busiest/thread-load.ts'
 import { logOf, logOfActors } from '../ops/log/log-parts.ts'
+import { limits } from '../model/limits.ts'
 import type { SupervisorSpec } from '../runtime/actor.ts'
 import { ActorSystem, type ActorSystemOptions } from '../runtime/actor-system.ts'
 import type { Log } from '../runtime/log.ts'
@@ -90,8 +91,6 @@ function observeThread(metrics: Metrics, { store, opened, bus, clients, endpoint
 const sealAfterMs = 5_000
 /** A turn with fewer messages has served one or two requests. There is then nothing to gain from waiting for more. */
 const quietTurnMessages = 12
-/** Only a busy thread reaches this. A turn that is cut short splits its batches and its flush: see decision 53. */
-const turnMsMax = 20
 
 /**
  * Owns the partitions p for which p mod threads equals its index: their vnodes, a coordinator, and the doors for NATS clients.
@@ -219,7 +218,7 @@ function systemOptionsOf(host: string, seat: Seat): Partial<ActorSystemOptions<T
     random: systemRandom(),
     log: logOfActors(seat.log),
     hurryBelow: quietTurnMessages,
-    turnMsMax,
+    turnMsMax: limits.dataTurnMsMax,
     incarnationBase: seat.incarnationBase,
     onGiveUp: error => seat.gaveUp(error),
     onCrash: report => seat.crashed(report)

@@ -155,6 +155,8 @@ export const limits = Object.freeze({
   actorTurnMessagesMax: 64,
   /** Default length of a scheduler turn before it yields to the event loop, in milliseconds. */
   schedulerTurnMsMax: 5,
+  /** The same for a data thread. A turn that is cut short splits its batches and its flush: see decision 53. */
+  dataTurnMsMax: 20,
   actorsPerThreadMax: 200_000,
   timersPerActorMax: 65_536,
   /** Calls of `ask` that wait for their replies on one thread. */

@@ -440,7 +440,7 @@ export class SimulatedCluster {
       threads.set(thread, { resources, dots })
       return { ...resources, shared: { ...resources.shared, room: machine.room } }
     }
-    this.host(machine.name).thread(`data-${thread}`, { resources, tree: dataTree(undefined) })
+    this.host(machine.name).thread(`data-${thread}`, { resources, tree: dataTree(undefined), turnMsMax: limits.dataTurnMsMax })
   }
 
   #store(machine: Machine, clock: HostClock): MemoryStore {

@@ -1,5 +1,6 @@
 import { type ThreadAddress, threadAddressOf } from '../bus/bus.ts'
 import type { MemoryNetwork } from '../bus/memory/memory-bus.ts'
+import { limits } from '../model/limits.ts'
 import type { SupervisorSpec } from '../runtime/actor.ts'
 import type { ActorSystem } from '../runtime/actor-system.ts'
 import type { CrashReport } from '../runtime/supervision/crash.ts'
@@ -25,6 +26,7 @@ export interface ThreadOptions<R> {
   readonly resources?: (clock: HostClock) => R
   /** Started at once, if given. */
   readonly tree?: SupervisorSpec
+  readonly turnMsMax?: number
 }
 
 /** A running thread. */
@@ -81,6 +83,7 @@ export class SimulatedHost {
         resources: options.resources?.(clock) as R,
         log: silentLog,
         metrics,
+        turnMsMax: options.turnMsMax ?? limits.schedulerTurnMsMax,
         incarnationBase: this.#lives * incarnationsPerLife,
         onCrash: report => this.#world.crashed(report)
       },
