@@ -82,6 +82,7 @@ export interface Host extends AsyncDisposable {
  * still serves them.
  */
 const stopNoticeMs = 1_000
+const testHaste = 5
 
 /** One host of the ring: a process with its threads and its nats-server. An embedded host has only threads. */
 export class RunningHost implements Host {
@@ -383,6 +384,7 @@ export class RunningHost implements Host {
       asksClients: this.#certificate?.asksClients === true,
       version,
       takesFaults: process.env['CARILLON_FAULTS'] === 'on',
+      haste: process.env['CARILLON_TEST_HASTE'] === 'on' ? testHaste : 1,
       pid: process.pid,
       threads: dataThreadsOf(this.#settings)
     }

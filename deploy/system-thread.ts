@@ -4,6 +4,7 @@ import { autoscaler } from '../actors/moves/autoscaler.ts'
 import type { ScaleSettings } from '../actors/moves/autoscaler-protocol.ts'
 import {
   type EpochsPort,
+  floorDefaults,
   gossipDefaults,
   type RunPort,
   type SystemResources,
@@ -181,6 +182,8 @@ function resourcesOf(
     users,
     left,
     exchange: { bytesPerSecondMax: host.repairBytesPerSecond },
+    haste: settings.haste,
+    floors: { ...floorDefaults, roundMs: floorDefaults.roundMs / settings.haste },
     gossip: gossipDefaults,
     autoscale: scaleSettingsOf(host)
   }

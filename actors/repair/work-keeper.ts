@@ -155,6 +155,14 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
   })
 }
 
+function hasteOf({ resources }: KeeperContext): number {
+  return resources.haste ?? 1
+}
+
+function pauseMsOf(meanMs: number, context: KeeperContext): number {
+  return drawn(meanMs, context.random()) / hasteOf(context)
+}
+
 function takeView(state: KeeperState, view: RingView, context: KeeperContext): void {
   const hasMoved = state.view !== undefined && state.view.epoch !== view.epoch
   state.view = view
@@ -167,7 +175,7 @@ function takeView(state: KeeperState, view: RingView, context: KeeperContext): v
   for (const item of state.items.values()) {
     if (!(item.kind === 'clear' ? hasMoved || isResized : hasMoved && (item.kind === 'exchange' || item.kind === 'bridge')))
       continue
-    hasten(item, context.now() + drawn(rhythms[item.kind].backMs, context.random()))
+    hasten(item, context.now() + pauseMsOf(rhythms[item.kind].backMs, context))
   }
 }
 
@@ -184,7 +192,7 @@ function reconcile(state: KeeperState, view: RingView, context: KeeperContext): 
   }
   for (const one of wanted) {
     const item = state.items.get(one.job)
-    if (item === undefined) state.items.set(one.job, itemOf(one, context.now(), context.random()))
+    if (item === undefined) state.items.set(one.job, itemOf(one, context.now(), context.random() / hasteOf(context)))
     else refresh(state, item, one, context)
   }
 }
@@ -200,7 +208,7 @@ function refresh(state: KeeperState, item: KeptItem, { isReady, incarnation }: W
     revoke(item, context.now())
   } else if (isBack) {
     item.afterReturn = true
-    schedule(item, context.now() + drawn(rhythms[item.kind].backMs, context.random()))
+    schedule(item, context.now() + pauseMsOf(rhythms[item.kind].backMs, context))
   }
 }
 
@@ -230,7 +238,7 @@ function hintsPending(state: KeeperState, targets: readonly number[], context: K
     if (item === undefined) continue
     item.mayHold = true
     // The current run may have missed the hint, so another follows soon, but not one for every write.
-    if (!isRunning(item)) hasten(item, context.now() + drawn(rhythms.handoff.againMs, context.random()))
+    if (!isRunning(item)) hasten(item, context.now() + pauseMsOf(rhythms.handoff.againMs, context))
   }
 }
 
@@ -253,7 +261,7 @@ function done(state: KeeperState, message: Extract<WorkMessage, { kind: 'done' }
   const { job, fence, figures, again, isPart = false } = message
   const item = state.items.get(job)
   if (item === undefined) return
-  if (!finish(item, fence, context.now(), message.restMs ?? drawn(restMsOf(item, again, isPart), context.random()))) return
+  if (!finish(item, fence, context.now(), message.restMs ?? pauseMsOf(restMsOf(item, again, isPart), context))) return
   item.figures = figures
   settle(item)
   if (!isPart) item.runs++

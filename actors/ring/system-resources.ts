@@ -44,6 +44,8 @@ export interface SystemResources {
   readonly exchange?: ExchangeSettings
   /** Default `scrubDefaults`. */
   readonly scrub?: ScrubSettings
+  /** For tests: repair work is due this many times sooner. Default 1. */
+  readonly haste?: number
   /** Default `floorDefaults`. */
   readonly floors?: FloorSettings
   /** undefined: the cluster is not scaled automatically. */

@@ -29,6 +29,8 @@ export interface CommonSettings {
   readonly pid: number
   /** Whether tests may inject faults into the host's threads. */
   readonly takesFaults: boolean
+  /** Tests shorten the intervals of repair, floors and eviction by this factor. Probes keep theirs. */
+  readonly haste: number
   /** Number of data threads. */
   readonly threads: number
   /** In an embedded host, which has no NATS: the thread's port to the bus. */

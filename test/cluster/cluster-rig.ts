@@ -35,6 +35,12 @@ export async function startCluster(t: Test, options: Partial<DevOptions> = {}): 
   return cluster
 }
 
+/** Hosts that this test starts repair and evict sooner. Not for tests of read repair or handoff: exchanges would do their work. */
+export function hastenHosts(t: Test): void {
+  process.env['CARILLON_TEST_HASTE'] = 'on'
+  t.teardown(() => void delete process.env['CARILLON_TEST_HASTE'])
+}
+
 /** Kills all processes of a cluster. Clean stops take seconds, and have tests of their own. */
 async function endCluster(cluster: DevCluster, data: string): Promise<void> {
   // From now on no host is restarted.

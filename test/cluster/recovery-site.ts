@@ -143,7 +143,7 @@ export class RecoverySite {
 
   #spawn(line: string): ChildProcess {
     const isHost = hostCommand.test(line)
-    const connection = isHost ? {} : { CARILLON_SERVERS: this.servers }
+    const connection = isHost ? { CARILLON_TEST_HASTE: 'on' } : { CARILLON_SERVERS: this.servers }
     const child = spawn('sh', ['-ec', `carillon() { exec "$NODE" "$PROGRAM" "$@"; }; ${line}`], {
       cwd: this.#directory,
       env: { ...inheritedEnvironment(), ...this.variables, ...connection, NODE: process.execPath, PROGRAM: carillonPath },

@@ -7,7 +7,7 @@ import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { openTableForWriting, tablePrefix } from '../../storage/table/table.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { fits } from '../patterns.ts'
-import { ask, freeBasePort, startCluster, temporaryDirectory, until } from './cluster-rig.ts'
+import { ask, freeBasePort, hastenHosts, startCluster, temporaryDirectory, until } from './cluster-rig.ts'
 import { replicasOf } from './replicas-of.ts'
 
 const keys = 600
@@ -35,6 +35,7 @@ t.test(
   async t => {
     const data = temporaryDirectory(t)
     const basePort = await freeBasePort()
+    hastenHosts(t)
     const before = await startCluster(t, { data, basePort })
     const store = await connect({ servers: before.servers })
     const bucket = store.bucket<number>('b')
