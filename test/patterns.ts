@@ -47,7 +47,7 @@ export function including(text: string): RegExp {
 }
 
 /** The part of a value that a pattern speaks of. It equals the pattern if the value fits, so a failure shows only what differs. */
-export function comparedPart(value: unknown, pattern: unknown): unknown {
+function comparedPart(value: unknown, pattern: unknown): unknown {
   if (pattern instanceof RegExp) return typeof value === 'string' && pattern.test(value) ? pattern : value
   if (value === undefined || value === null) return value
   if (typeof pattern === 'function') return Object(value) instanceof pattern && !Number.isNaN(value) ? pattern : value

@@ -95,7 +95,7 @@ t.test('event publisher: no subscriber for a subject → nothing is published th
 
 for (const actor of ['event-publisher', 'nats-door'])
   t.test(`isolation: the ${actor} crashes during writes → it alone restarts, and a later write has one event`, async t => {
-    const { client, system, newClient } = await natsRig(t)
+    const { client, connection, system, newClient } = await natsRig(t)
     const keys: string[] = []
     await client.subscribe('carillon.event.>', ({ payload }) => keys.push(JSON.parse(payload.toString()).key))
     const busy = await newClient()
@@ -104,6 +104,8 @@ for (const actor of ['event-publisher', 'nats-door'])
     // This message lacks its members.
     system.send(refTo<Message>(addressOf(system.thread, actor)), { kind: actor === 'nats-door' ? 'ring' : 'accepted' })
     await until('it has crashed', () => system.crashes().length > 0)
+    // Until the server has heard of the crash, it sends requests to the old door. From then on, each one must get an answer.
+    await connection.flush()
     const isStored = async (key: string) =>
       (await client.request(`carillon.kv.put.b.${key}`, { payload: 'x' })).headers.has('carillon-context')
     await until('a write succeeds', () => isStored('later'))

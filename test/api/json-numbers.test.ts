@@ -91,9 +91,8 @@ t.test('JSON numbers: parsed with bigints, at any depth → every integer is unc
   t.same(roundedPathsIn('1e999999999', true), [''], 'a huge exponent does not create a huge BigInt')
 })
 
-t.test('JSON numbers: 400,000 zeros → checked in linear time', async t => {
-  const zeros = '0'.repeat(200_000)
-  const startedMs = performance.now()
+// In quadratic time this would take hours on any machine, and so exceed the limit of the file.
+t.test('JSON numbers: 8 million zeros → checked in linear time', async t => {
+  const zeros = '0'.repeat(4_000_000)
   t.same(roundedPathsIn(`[1${zeros}1${zeros}1]`), ['[0]'])
-  t.ok(performance.now() - startedMs < 2_000)
 })

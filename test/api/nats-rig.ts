@@ -24,6 +24,8 @@ export interface NatsRig {
   readonly store: SmallStore
   readonly system: ActorSystem
   readonly client: RawNatsClient
+  /** The door's connection to the server. */
+  readonly connection: NatsConnection
   /** The thread’s own port for NATS clients. */
   readonly endpoint: Endpoint
   readonly clients: LoadCounts
@@ -103,5 +105,5 @@ export async function natsRig(
     return status === '' && !headers.has('nats-service-error')
   }
   while (!(await hasRing())) await new Promise(resolve => setImmediate(resolve))
-  return { server, store, system, client, endpoint, clients: loads, newClient }
+  return { server, store, system, client, connection, endpoint, clients: loads, newClient }
 }

@@ -1,11 +1,13 @@
 // test: alone, seconds 60
 import { existsSync, readFileSync } from 'node:fs'
+import { connect as connectPlain } from 'nats'
 import t from 'tap'
 import { connect } from '../../index.ts'
 import { startCluster } from './cluster-rig.ts'
 
 /** An open loop sends this many requests at each interval, answered or not: several times what one host on a small machine serves. */
 const burst = 1_000
+const plainBurst = 200
 const everyMs = 20
 const bursts = 30
 /** Limit for the memory of the host. An unbounded queue of requests would exceed it. */
@@ -18,6 +20,9 @@ t.test(
     const { name, httpPort } = cluster.hosts[0]!
     const store = await connect({ servers: cluster.servers, requestsMax: burst * bursts, timeoutMs: 2_000 })
     t.teardown(() => store.close())
+    const plain = await connectPlain({ servers: [...cluster.servers], noAsyncTraces: true })
+    t.teardown(() => plain.close())
+    const plainAnswers: Promise<string>[] = []
     const bucket = store.bucket('load')
     const value = Buffer.alloc(1_000, 1)
     const answers = new Map<string, number>()
@@ -36,6 +41,13 @@ t.test(
           )
         )
       }
+      for (let number = 0; number < plainBurst; number++) {
+        // These callers wait for as long as it takes, so each must get the host's own answer.
+        const reply = plain.request(`carillon.kv.put.load.plain-${round}-${number}`, value, { timeout: 50_000 })
+        plainAnswers.push(
+          reply.then(each => (each.headers?.has('Nats-Service-Error') ? each.json<{ code: string }>().code : 'done'), String)
+        )
+      }
       await new Promise(resolve => setTimeout(resolve, everyMs))
       memoryMb = Math.max(memoryMb, residentMb(cluster.processOf(name)!.pid!))
       const now = [...answers.values()].reduce((sum, each) => sum + each, 0)
@@ -46,9 +58,14 @@ t.test(
     t.comment(
       `${JSON.stringify(Object.fromEntries(answers))}, ${memoryMb} MB, no answer in ${unanswered.length} of ${bursts} rounds`
     )
-    t.ok((answers.get('done') ?? 0) > 0, 'some are served meanwhile')
+    const plainCodes = await Promise.all(plainAnswers)
+    const plainServed = plainCodes.filter(code => code === 'done').length
+    t.ok((answers.get('done') ?? 0) >= burst / 2, `${answers.get('done')} calls are served meanwhile, at least half a burst`)
+    t.ok(plainServed >= plainBurst / 2, `and so are ${plainServed} plain requests`)
     t.strictSame(
-      [...answers.keys()].filter(answer => !['done', 'overloaded', 'timeout', 'not_found'].includes(answer)),
+      [...new Set([...answers.keys(), ...plainCodes])].filter(
+        answer => !['done', 'overloaded', 'timeout', 'not_found'].includes(answer)
+      ),
       [],
       'the others are refused or time out'
     )

@@ -1,4 +1,4 @@
-// test: soak, own process, seconds 400
+// test: own process, seconds 400
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { fits, including } from '../patterns.ts'

@@ -9,6 +9,7 @@ import { readConfiguration } from '../../deploy/configuration/configuration.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { openIdentity } from '../../storage/directory/host-identity.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
+import { tool } from '../deploy/tool.ts'
 import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
@@ -98,19 +99,17 @@ t.test("carillon dev: its configuration names a nats-server → its hosts use th
   t.match(started.err, /\/nowhere\/nats-server does not run as nats-server/)
 })
 
-t.test(
-  'a data directory that this user may not write to → one sentence that names it',
-  { skip: process.getuid?.() === 0 && 'SKIPPED: root may write anywhere' },
-  async t => {
-    const data = join(temporaryDirectory(t), 'data')
-    mkdirSync(data)
-    chmodSync(data, 0o500)
-    const { words } = await hostWords(data)
-    const started = new CarillonProcess(t, words)
-    t.same(await started.ended, { status: 1, signal: null })
-    t.match(started.err, new RegExp(`^carillon: host a cannot start: this user may not write to ${data}: [^\\n]*\\n$`))
-  }
-)
+t.test('a data directory that this user may not write to → one sentence that names it', async t => {
+  const data = join(temporaryDirectory(t), 'data')
+  mkdirSync(data)
+  chmodSync(data, 0o500)
+  const { words } = await hostWords(data)
+  // Without this capability, root is bound by permissions too.
+  const asUser = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override', '--inh-caps=-all'] : []
+  const started = await tool('env', [...asUser, process.execPath, carillonPath, ...words])
+  t.equal(started?.status, 1)
+  t.match(started?.err, new RegExp(`^carillon: host a cannot start: this user may not write to ${data}: [^\\n]*\\n$`))
+})
 
 t.test(
   'a host under `ulimit -v`: 8 GB → it serves; 3 GB → one sentence with what it needs',

@@ -28,6 +28,9 @@ const violations: readonly [setting: string, rule: string, where: string, files:
     'model/a.ts:1',
     { 'model/a.ts': "import type { Store } from '../storage/store.ts'\nexport const a: Store | 1 = 1\n" }
   ],
+  ['an empty list as a pattern', 'pattern', 'test/a.ts:2', { 'test/a.ts': 't.match(a, /b/)\nt.match(a, { b: [] })\n' }],
+  ['a pattern in a variable', 'pattern', 'test/a.ts:1', { 'test/a.ts': 't.has(a, b)\n' }],
+  ['a code as a pattern', 'pattern', 'test/a.ts:2', { 'test/a.ts': "t.rejects(a, B)\nt.rejects(a, { code: 'c' })\n" }],
   ['bus imports storage', 'direction', 'bus/a.ts:2', { 'bus/a.ts': "// why\nimport '../storage/b.ts'\n" }],
   ['storage imports bus', 'direction', 'storage/a.ts:1', { 'storage/a.ts': "import '../bus/bus.ts'\n" }],
   [
