@@ -50,6 +50,7 @@ async function runInside(options: ChaosOptions, { directory, ground, seed }: Ins
   report.say(`seed ${seed}, ${options.hosts} hosts, Node ${process.version}`)
   if (ground.network !== undefined) report.skip('a network for each host', ground.network)
   if (ground.disks !== undefined) report.skip('a disk for each host', ground.disks)
+  if (options.needsAll && report.skipped.length > 0) return 1
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => void report.end().then(() => process.exit(1)))
   const limit = setTimeout(
     () => {

@@ -60,6 +60,8 @@ export interface ChaosOptions {
   /** Whether logs, ledger and data are kept even after a successful run. */
   readonly keep: boolean
   readonly json: boolean
+  /** Whether the run fails if this machine does not allow one of its faults. */
+  readonly needsAll: boolean
   /** Whether all hosts share one network, without namespaces. Cuts are not possible then. */
   readonly plain: boolean
 }
@@ -79,6 +81,7 @@ export const usage = `npm run chaos -- [options]
   --kills          for resize: also kill a host every 20 to 40 s
   --plain          run all hosts on the loopback network; faults that need separate networks are skipped
   --keep           keep logs, ledger and data even after a successful run
+  --no-skips       fail if this machine does not allow all faults
   --json           print the summary as JSON`
 
 /** An error in the command line: exit status 2. */
@@ -108,6 +111,7 @@ export function readOptions(args: readonly string[]): ChaosOptions {
         plain: flag,
         keep: flag,
         json: flag,
+        'no-skips': flag,
         help: flag
       }
     }).values
@@ -152,6 +156,7 @@ export function readOptions(args: readonly string[]): ChaosOptions {
     rounds: Math.floor(number('rounds', rounds, 1, 100_000)),
     plain: values['plain'] === true,
     keep: values['keep'] === true,
+    needsAll: values['no-skips'] === true,
     json: values['json'] === true
   }
 }

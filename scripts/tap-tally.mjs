@@ -89,6 +89,8 @@ export class TapTally {
     if (closed !== undefined || isSkipped) block.hasBlocks = true
     if (isSkipped) {
       if (!closed?.hasBlocks) counts.skipped++
+      if (!closed?.hasBlocks && result.skip)
+        counts.skips.push(failure(result.skip === true ? 'skipped' : `skipped: ${result.skip}`))
     } else if (closed === undefined) {
       if (path.length === 0) counts[result.ok ? 'passed' : 'failed']++
       if (!result.ok) counts.failures.push(failure())
@@ -107,7 +109,14 @@ export class TapTally {
 }
 
 function noCounts() {
-  return { passed: 0, failed: 0, skipped: 0, failures: [], output: '' }
+  return { passed: 0, failed: 0, skipped: 0, failures: [], skips: [], output: '' }
+}
+
+/** Turns skipped tests into failures, unless their reason begins with `optional`. */
+export function withSkipsFailed(counts) {
+  const needed = counts.skips.filter(({ message }) => !message.startsWith('skipped: optional'))
+  const [failed, skipped] = [counts.failed + needed.length, counts.skipped - needed.length]
+  return { ...counts, failed, skipped, failures: [...counts.failures, ...needed] }
 }
 
 /** `N passed, N failed`, with `, N skipped` if there are any. */

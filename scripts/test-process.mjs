@@ -12,8 +12,9 @@ const sharedProgram = fileURLToPath(new URL('./shared-test-process.mjs', import.
 const filesMax = 40
 /** How long a shared process may take to exit after its last file. */
 const exitSecondsMax = 10
-/** In the background, a process may have to wait this many times as long as it runs. */
+/** A background file is limited by its CPU time. One that hangs is killed after this many times as long on the clock. */
 const backgroundSlowness = 20
+const cpuPollMs = 500
 /** At a time limit, tap prints what it was waiting for. A process that hangs completely is killed this much later. */
 const overtimeMs = 2_000
 const drainMs = 1_000
@@ -35,12 +36,16 @@ export async function runFiles(next, completed, { env, isInBackground }) {
   }
   for (let file = next(); file !== undefined; file = next()) {
     const startedMs = performance.now()
-    const seconds = file.seconds * slowness
+    const seconds = file.seconds * (file.background ? backgroundSlowness : 1)
     if (!file.ownProcess) shared ??= new TestProcess([sharedProgram, fileEnd], { ...env, TAP_TIMEOUT: '0' }, isInBackground)
-    const counts = file.ownProcess
-      ? await new TestProcess([file.path], { ...env, TAP_TIMEOUT: String(seconds) }, isInBackground).runToExit(seconds)
-      : await shared.runFile(file, seconds)
-    completed({ name: file.name, ...counts, seconds: (performance.now() - startedMs) / 1000 })
+    const runner = file.ownProcess
+      ? new TestProcess([file.path], { ...env, TAP_TIMEOUT: String(seconds) }, isInBackground)
+      : shared
+    const cpuSecondsMax = file.background ? file.seconds : Number.POSITIVE_INFINITY
+    const counts = await runner.withinCpu(cpuSecondsMax, () =>
+      file.ownProcess ? runner.runToExit(seconds) : runner.runFile(file, seconds)
+    )
+    completed({ name: file.name, background: file.background, ...counts, seconds: (performance.now() - startedMs) / 1000 })
     if (file.ownProcess) continue
     if (counts.failed > 0) shared = undefined
     else if (shared.files.length >= filesMax) await endShared()
@@ -80,6 +85,24 @@ class TestProcess {
     this.#exit = exitOf(this.#child)
   }
 
+  /** Kills the process if `work` takes more CPU time than this. @returns the counts of `work`, with its CPU time */
+  async withinCpu(secondsMax, work) {
+    const before = cpuSecondsOf(this.#child.pid)
+    let last = before
+    // A process that has ended has no figure any more.
+    const used = () => (last = cpuSecondsOf(this.#child.pid) || last) - before
+    const timer = setInterval(() => {
+      if (used() > secondsMax) this.#kill(`it used over ${secondsMax} s of CPU and was killed`)
+    }, cpuPollMs)
+    const counts = await work().finally(() => clearInterval(timer))
+    return { ...counts, cpuSeconds: used() }
+  }
+
+  #kill(problem) {
+    this.#problem = problem
+    void endTree(this.#tree)
+  }
+
   /** For a process that runs a single file. */
   async runToExit(seconds) {
     await this.#within(seconds, this.#exit)
@@ -90,12 +113,10 @@ class TestProcess {
   /** Runs one more file in a shared process. If the file fails, the process ends: a failed test may have left something open. */
   async runFile({ name, path }, seconds) {
     this.files.push(name)
-    const cpuBefore = cpuSecondsOf(this.#child.pid)
     const completed = this.#tally.nextFile()
     this.#child.stdin.write(`${seconds}\t${path}\n`)
     const counts = await this.#within(seconds, Promise.race([completed, this.#exit.then(() => undefined)]))
-    const cpuSeconds = cpuSecondsOf(this.#child.pid) - cpuBefore
-    if (counts?.failed === 0) return { ...counts, cpuSeconds }
+    if (counts?.failed === 0) return counts
     await endTree(this.#tree)
     running.delete(this.#tree)
     return (
@@ -113,11 +134,7 @@ class TestProcess {
 
   /** Awaits a promise that settles when the process exits, at the latest. */
   #within(seconds, promise, problem = `it did not end within ${seconds} s and was killed`) {
-    const kill = () => {
-      this.#problem = problem
-      void endTree(this.#tree)
-    }
-    const timer = setTimeout(kill, seconds * 1000 + overtimeMs)
+    const timer = setTimeout(() => this.#kill(problem), seconds * 1000 + overtimeMs)
     return promise.finally(() => clearTimeout(timer))
   }
 

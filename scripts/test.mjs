@@ -2,18 +2,22 @@
 import './node-version.mjs'
 import { appendFileSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, relative, resolve } from 'node:path'
+import { join, posix, relative, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { root } from './build.mjs'
 import { attempt } from './command.mjs'
 import { readIfThere } from './optional-file.mjs'
+import { Phases } from './phases.mjs'
 import { fail, SetUpError } from './set-up-error.mjs'
 import { setUp } from './setup.mjs'
 
-const usage = `npm test -- [words] [options]
+const usage = `npm test -- [words] [folders] [options]
   words         run the files whose path contains one of the words, slow ones too: npm test -- model bus
+  folders       run the files of a folder, slow ones too, but no long tests: npm test -- test/model test/actors/feed
   --all         also run the slow files: most of those with real clusters, simulations and benchmarks
   --soak        like --all, and also run the long tests
+  --soak-only   run only the long tests
+  --no-skips    fail a test that would be skipped, such as for a missing program
   --coverage    print the code coverage, and write a detailed report to coverage/
   --bail        stop after the first file that fails
   --jobs N      number of files to run at the same time (default 2); from 2 on, simulations run beside them
@@ -32,6 +36,7 @@ const folderMarks = {
 }
 const knownMark = /^(?:slow|quick|soak|alone|background|own process|seconds \d+)$/
 const fileSecondsDefault = 120
+const slowestShown = 10
 
 try {
   process.exitCode = await main(readOptions(process.argv.slice(2)))
@@ -41,7 +46,17 @@ try {
 
 function readOptions(args) {
   const [flag, text] = [{ type: 'boolean' }, { type: 'string' }]
-  const options = { all: flag, soak: flag, coverage: flag, bail: flag, help: flag, jobs: text, build: text }
+  const options = {
+    all: flag,
+    soak: flag,
+    'soak-only': flag,
+    'no-skips': flag,
+    coverage: flag,
+    bail: flag,
+    help: flag,
+    jobs: text,
+    build: text
+  }
   let parsed
   try {
     parsed = parseArgs({ args, options, allowPositionals: true })
@@ -66,7 +81,7 @@ async function main(options) {
   if (options.coverage) env.NODE_V8_COVERAGE = mkdtempSync(join(tmpdir(), 'carillon-coverage-'))
   // Import these only now, since they need packages that the set-up installs.
   const { killTests, runFiles } = await import('./test-process.mjs')
-  const { countsText, failureHeading, failureReport } = await import('./tap-tally.mjs')
+  const { countsText, failureHeading, failureReport, withSkipsFailed } = await import('./tap-tally.mjs')
   const buildFolder = resolve(root, options.build ?? 'build')
   const { chosen, slowLeft } = choose(findFiles(buildFolder), options)
 
@@ -81,12 +96,12 @@ async function main(options) {
   const failuresFile = join(buildFolder, 'test-failures.txt')
   const total = { passed: 0, failed: 0, skipped: 0 }
   const headings = []
-  const completed = result => {
-    const { name, failed, seconds = 0, cpuSeconds } = result
-    const cpu = cpuSeconds >= 1 ? `, ${cpuSeconds.toFixed(1)} s of CPU` : ''
-    console.log(
-      `${failed > 0 ? 'FAIL' : 'ok  '} ${name}  ${countsText(result).replace(', 0 failed', '')}  ${seconds.toFixed(1)} s${cpu}`
-    )
+  const results = []
+  const completed = counts => {
+    const result = options['no-skips'] ? withSkipsFailed(counts) : counts
+    const { name, failed } = result
+    results.push(result)
+    console.log(`${failed > 0 ? 'FAIL' : 'ok  '} ${name}  ${countsText(result).replace(', 0 failed', '')}  ${timeText(result)}`)
     if (failed > 0) {
       // Report at once, so that an interrupted run shows failures too. The file keeps them until another run fails.
       const report = failureReport(result)
@@ -98,17 +113,28 @@ async function main(options) {
     }
     for (const field of Object.keys(total)) total[field] += result[field]
   }
-  await runInLanes(chosen, options.jobs, (queue, isInBackground) =>
+  const phases = await runInLanes(chosen, options.jobs, (queue, isInBackground) =>
     runFiles(() => (stopped ? undefined : queue.shift()), completed, { env, isInBackground })
   )
 
+  if (results.length > slowestShown) console.log(`\nThe slowest files:\n${slowestText(results)}\n\n${phases}`)
   if (options.coverage) await reportCoverage(env.NODE_V8_COVERAGE)
   if (total.failed > 0) console.log(`\nFailed (details above, and in ${relative(root, failuresFile)}):\n${headings.join('\n')}`)
   if (slowLeft > 0) console.log(`\nSlow files that did not run: ${slowLeft}. To run them too: npm test -- --all`)
-  if (total.passed + total.failed === 0)
-    console.log(`\nNo test ran${options.words.length > 0 ? `: no file path contains ${options.words.join(' or ')}` : ''}.`)
+  if (total.passed + total.failed === 0) console.log('\nNo test ran.')
   console.log(`\n${countsText(total)}`)
   return total.failed > 0 || total.passed === 0 || stopped ? 1 : 0
+}
+
+function timeText({ seconds = 0, cpuSeconds }) {
+  return `${seconds.toFixed(1)} s${cpuSeconds >= 1 ? `, ${cpuSeconds.toFixed(1)} s of CPU` : ''}`
+}
+
+/** A background file counts by its CPU time, since it mostly waits for a core. */
+function slowestText(results) {
+  const costOf = ({ background, cpuSeconds, seconds = 0 }) => (background && cpuSeconds >= 0 ? cpuSeconds : seconds)
+  const slowest = results.toSorted((a, b) => costOf(b) - costOf(a)).slice(0, slowestShown)
+  return slowest.map(result => `  ${result.name}  ${timeText(result)}`).join('\n')
 }
 
 /** @returns all test files with their marks, sorted by the name of their source, such as `test/model/ring.test.ts` */
@@ -139,33 +165,43 @@ function findFiles(buildFolder) {
 }
 
 /** @returns the files to run, and how many more `--all` would run */
-function choose(files, { words, all, soak }) {
-  if (words.length > 0) return { chosen: files.filter(file => words.some(word => file.name.includes(word))), slowLeft: 0 }
-  const suite = files.filter(file => soak || !file.soak)
-  const chosen = suite.filter(file => all || soak || !file.slow)
-  return { chosen, slowLeft: suite.length - chosen.length }
+function choose(files, { words, all, soak, 'soak-only': isSoakOnly }) {
+  const candidates = files.filter(file => file.soak || !isSoakOnly)
+  const suite = candidates.filter(file => soak || isSoakOnly || !file.soak)
+  if (words.length === 0) {
+    const chosen = suite.filter(file => all || soak || isSoakOnly || !file.slow)
+    return { chosen, slowLeft: suite.length - chosen.length }
+  }
+  const named = words.flatMap(word => {
+    const isInFolder = file => file.name.startsWith(posix.join(word, '/'))
+    const found = files.some(isInFolder)
+      ? suite.filter(isInFolder)
+      : candidates.filter(file => file.name.includes(posix.normalize(word)))
+    if (found.length === 0) throw new SetUpError(`No test ran: no file path contains ${word}.`)
+    return found
+  })
+  return { chosen: files.filter(file => named.includes(file)), slowLeft: 0 }
 }
 
 /**
- * Tests with real hosts mostly wait. Background files use the time that they leave, at the lowest priority, so that they delay
- * nothing. Simulations are kept for the core that a file leaves idle when it runs alone, the longest first.
+ * Tests on real time often wait. Background files use the CPU that they leave, at the lowest priority. Each queue begins with the
+ * files that have the highest time limits, so that no lane is left with a long file at the end.
  * @param work runs the files of a queue one after another, which it empties
+ * @returns the times of the phases
  */
 async function runInLanes(files, jobs, work) {
-  const isSimulation = file => file.name.startsWith('test/simulation/')
-  const background = files.filter(file => file.background && !isSimulation(file))
-  const simulations = files.filter(file => file.background && isSimulation(file)).sort((a, b) => b.seconds - a.seconds)
-  const together = files.filter(file => !file.background && !file.alone)
-  const alone = files.filter(file => file.alone)
-  if (jobs === 1) {
-    await work([...background, ...simulations, ...together, ...alone])
-    return
-  }
-  const inBackground = [work(background, true)]
-  await Promise.all(Array.from({ length: jobs }, () => work(together)))
-  inBackground.push(work(simulations, true))
-  await work(alone)
-  await Promise.all([...inBackground, ...Array.from({ length: jobs - 1 }, () => work(simulations))])
+  const queueOf = isWanted => files.filter(isWanted).sort((a, b) => b.seconds - a.seconds)
+  const together = queueOf(file => !file.background && !file.alone)
+  const [alone, background] = [queueOf(file => file.alone), queueOf(file => file.background)]
+  const lanes = (count, queue, isInBackground) => Array.from({ length: count }, () => work(queue, isInBackground))
+  const yielding = lanes(jobs > 1 && background.length < files.length ? 1 : 0, background, true)
+  const phases = new Phases()
+  await phases.run('files side by side', () => Promise.all(lanes(jobs, together)))
+  await phases.run('files that run alone', () => work(alone))
+  await phases.run('the remaining background files', () =>
+    Promise.all([...yielding, ...lanes(jobs - yielding.length, background)])
+  )
+  return phases
 }
 
 async function reportCoverage(folder) {

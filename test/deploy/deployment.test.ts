@@ -124,18 +124,20 @@ t.test('systemd-analyze verify: the units → no warnings', { skip: unless('syst
   t.same([verified?.status, verified?.err], [0, ''])
 })
 
-const hasCompose = (await tool('docker', ['compose', 'version']))?.status === 0
+const isPlugin = (await tool('docker', ['compose', 'version']))?.status === 0
+const compose = (...words: string[]) => (isPlugin ? tool('docker', ['compose', ...words]) : tool('docker-compose', words))
+const composeVersion = Number.parseInt((await compose('version', '--short'))?.out.replace('v', '') ?? '0', 10)
 
 t.test(
   'docker compose config: the Compose files → accepted',
-  { skip: !hasCompose && 'docker compose is not installed' },
+  { skip: composeVersion < 2 && 'Docker Compose 2 is not installed' },
   async t => {
     const file = (name: string): string => join(folder, 'compose', name)
     for (const files of [
       ['-f', file('compose.yaml')],
       ['-f', file('compose.yaml'), '-f', file('compose.birth.yaml')]
     ]) {
-      const outcome = await tool('docker', ['compose', ...files, 'config', '--quiet'])
+      const outcome = await compose(...files, 'config', '--quiet')
       t.equal(outcome?.status, 0, String(outcome?.err))
     }
   }

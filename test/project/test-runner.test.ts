@@ -102,7 +102,7 @@ t.test('runner: files of one process → counted for each file; a crash or hang 
       'model/a': file('a', 't.ok(true)'),
       'model/b': file('b', 't.equal(1, 2)'),
       'model/c': file('c', "process.kill(process.pid, 'SIGKILL')"),
-      'model/d': `// test: seconds 1\n${file('d', 'await new Promise(resolve => setTimeout(resolve, 60_000))')}`,
+      'bus/d': `// test: seconds 1\n${file('d', 'await new Promise(resolve => setTimeout(resolve, 60_000))')}`,
       'model/e': file('e', 't.ok(true)'),
       'model/f': "import t from 'tap'\nt.teardown(() => {})\n",
       'model/g': file('g', 't.ok(true)')
@@ -113,7 +113,7 @@ t.test('runner: files of one process → counted for each file; a crash or hang 
   t.match(stdout, /^ok {3}test\/model\/a\.test\.ts {2}1 passed/m)
   t.match(stdout, 'test/model/b.test.ts › b › should be equal')
   t.match(stdout, /✗ test\/model\/c\.test\.ts[^]*it ended the process/)
-  t.match(stdout, /^FAIL test\/model\/d\.test\.ts/m)
+  t.match(stdout, /^FAIL test\/bus\/d\.test\.ts/m)
   t.match(stdout, /^ok {3}test\/model\/e\.test\.ts {2}1 passed/m)
   t.match(stdout, /begin the file with "\/\/ test: own process"/)
   t.match(last, /^3 passed, \d failed$/)
@@ -171,10 +171,9 @@ t.test('runner: only skipped tests, or no matching file → no test ran, exit 1'
   t.equal(skipped.status, 1)
   t.equal(skipped.last, '0 passed, 0 failed, 1 skipped')
   t.match(skipped.stdout, 'No test ran.')
-  const none = await runSuite(t.testdir(), { a: passing }, ['nowhere'])
+  const none = await runSuite(t.testdir(), { a: passing }, ['a.test', 'nowhere'])
   t.equal(none.status, 1)
-  t.match(none.stdout, 'No test ran: no file path contains nowhere.')
-  t.equal(none.last, '0 passed, 0 failed')
+  t.match(none.stderr, 'No test ran: no file path contains nowhere.')
 })
 
 t.test('runner: slow files and long ones → left to --all and --soak, unless a word names them', async t => {
@@ -195,7 +194,28 @@ t.test('runner: slow files and long ones → left to --all and --soak, unless a 
   t.strictSame(await ran('--all'), ['bus/plain bus/slow cluster/plain cluster/quick', undefined])
   t.strictSame(await ran('--soak'), ['bus/plain bus/slow cluster/long cluster/plain cluster/quick', undefined])
   t.strictSame(await ran('long', 'slow'), ['bus/slow cluster/long', undefined])
+  t.strictSame(await ran('./test/cluster/'), ['cluster/plain cluster/quick', undefined])
+  t.strictSame(await ran('--soak-only'), ['cluster/long', undefined])
 })
+
+t.test('runner: --no-skips → a skipped test fails with its reason, unless it is optional', async t => {
+  const a = say('TAP version 14', 'ok 1 - a', 'ok 2 - b # SKIP zsh is missing', 'ok 3 - c # SKIP optional: rare', '1..3')
+  const { status, last, stdout } = await runSuite(t.testdir(), { a }, ['--no-skips'])
+  t.strictSame([status, last], [1, '1 passed, 1 failed, 1 skipped'])
+  t.match(stdout, /✗ test\/a\.test\.ts › b\n +skipped: zsh is missing/)
+})
+
+t.test(
+  'runner: a background file computes for ever → it is killed by its CPU time, and is the slowest',
+  { skip: !hasProc },
+  async t => {
+    const quick = Object.fromEntries(Array.from({ length: 10 }, (_, at) => [`model/${at}`, passing]))
+    const { last, stdout } = await runSuite(t.testdir(), { ...quick, 'model/busy': '// test: seconds 1\nfor (;;);' })
+    t.equal(last, '10 passed, 1 failed')
+    t.match(stdout, 'it used over 1 s of CPU and was killed')
+    t.match(stdout, /The slowest files:\n {2}test\/model\/busy[^]*\d s +\d+ % {2}total\n/)
+  }
+)
 
 t.test('runner: a misspelled mark → named with its file, exit 1', async t => {
   const { status, stderr } = await runSuite(t.testdir(), { a: `// test: quik\n${passing}` })

@@ -30,7 +30,8 @@ function missing(name: PeerName): string | false {
     try {
       programPath(program)
     } catch (error) {
-      return (error as Error).message
+      // No distribution has a package of Dynomite.
+      return `${program === dynomiteProgram ? 'optional: ' : ''}${(error as Error).message}`
     }
   }
   return false

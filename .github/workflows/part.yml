@@ -1,0 +1,40 @@
+# Runs one part of .ci/run on each supported line of Node. The other workflows call it.
+name: part
+
+on:
+  workflow_call:
+    inputs:
+      part:
+        type: string
+        required: true
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    name: Node ${{ matrix.node }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [20, 24]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The tests of earlier releases build them from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: ${{ matrix.node }}
+          cache: npm
+      - name: Install micromamba, which installs Kubernetes
+        if: inputs.part == 'units'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/run "$PART"
+        env:
+          PART: ${{ inputs.part }}

@@ -1,0 +1,55 @@
+// Installs the programs that tests use, for .ci/run.
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { root } from './build.mjs'
+import { run } from './command.mjs'
+
+/** The package of each program, in Debian and Ubuntu. */
+const fromApt = {
+  'nats-server': 'nats-server',
+  chromium: 'chromium',
+  'redis-server': 'redis-server',
+  etcd: 'etcd-server',
+  promtool: 'prometheus',
+  'systemd-analyze': 'systemd',
+  zsh: 'zsh',
+  fish: 'fish',
+  openssl: 'openssl',
+  python3: 'python3',
+  tc: 'iproute2',
+  'mkfs.ext4': 'e2fsprogs'
+}
+
+/** The packages of conda-forge, for programs that Debian lacks. */
+const fromConda = {
+  'kube-apiserver': ['kubernetes-server=1.34', 'kubernetes-client=1.34', 'etcd'],
+  'docker-compose': ['docker-compose']
+}
+
+export const allPrograms = Object.keys({ ...fromApt, ...fromConda })
+
+/** The words that run a command as root, with this process's environment. */
+export function asRoot(words) {
+  return process.getuid() === 0 ? words : ['sudo', '--preserve-env', '--set-home', 'env', `PATH=${process.env.PATH}`, ...words]
+}
+
+/**
+ * Installs those of the programs that are missing, and puts them on this process's PATH.
+ * @throws {SetUpError} if one cannot be installed
+ */
+export async function installPrograms(programs) {
+  const prefix = join(root, '.setup', 'programs')
+  const folders = [...process.env.PATH.split(delimiter), '/usr/sbin', '/sbin', join(prefix, 'bin')]
+  process.env.PATH = folders.join(delimiter)
+  const missing = programs.filter(program => !folders.some(folder => existsSync(join(folder, program))))
+  const install = async (packages, [installer, ...words], needs) => {
+    const wanted = missing.filter(program => program in packages)
+    if (wanted.length === 0) return
+    console.log(`Installing ${wanted.join(', ')} …`)
+    const advice = `This step needs ${needs}. Or put these programs on PATH yourself: ${wanted.join(', ')}.`
+    await run(installer, [...words, ...wanted.flatMap(program => packages[program])], advice, { cwd: root })
+  }
+  const conda = ['micromamba', 'create', '--yes', '--prefix', prefix, '--override-channels', '--channel', 'conda-forge']
+  await install(fromApt, asRoot(['bash', '.ci/install-packages']), 'apt, and root or sudo')
+  await install(fromConda, conda, 'micromamba')
+}

@@ -1,0 +1,135 @@
+// .ci/run: installs what its parts need, and runs them. A test or a fault that would be skipped fails here.
+import './node-version.mjs'
+import { spawn } from 'node:child_process'
+import { randomInt } from 'node:crypto'
+import { once } from 'node:events'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { root } from './build.mjs'
+import { allPrograms, asRoot, installPrograms } from './ci-programs.mjs'
+import { attempt } from './command.mjs'
+import { Phases } from './phases.mjs'
+import { fail, SetUpError } from './set-up-error.mjs'
+import { setUp } from './setup.mjs'
+
+const testFolders = readdirSync(join(root, 'test'), { withFileTypes: true }).flatMap(each =>
+  each.isDirectory() ? each.name : []
+)
+const firstSeed = randomInt(1_000, 1_000_000_000)
+const seeds = process.env.CARILLON_CI_SEEDS ?? `${firstSeed}..${firstSeed + 199}`
+const forHosts = ['promtool', 'openssl', 'python3', 'tc', 'mkfs.ext4']
+const testCommand = 'scripts/test.mjs --no-skips'
+/** Ends a command that hangs. Each test file has a shorter limit of its own. */
+const commandSecondsMax = 4_500
+
+/** A part has `commands` for Node, or `folders` of tests. The folders of several parts share one run, so that no core idles. */
+const parts = {
+  lint: { about: 'types, linter, formatting and structure', commands: ['scripts/lint.mjs'] },
+  frameworks: { about: 'the package in the quick projects of test/frameworks', commands: ['scripts/frameworks.mjs --quick'] },
+  chaos: {
+    about: 'two short runs of real hosts under faults',
+    programs: forHosts,
+    needsRoot: true,
+    commands: [
+      'scripts/chaos.mjs --no-skips --minutes 0.25 --seed 21',
+      'scripts/chaos.mjs --no-skips --scenario power-loss --rounds 1 --seed 1'
+    ]
+  },
+  units: {
+    about: 'the tests outside of the next two parts',
+    programs: allPrograms,
+    needsRoot: true,
+    folders: testFolders.filter(folder => !['cluster', 'simulation', 'frameworks'].includes(folder))
+  },
+  clusters: { about: 'the tests with real hosts', programs: forHosts, needsRoot: true, folders: ['cluster'] },
+  simulations: { about: 'the tests of whole clusters on virtual time', folders: ['simulation'] },
+  soak: {
+    about: 'the long tests, or those that CARILLON_SOAK_FILES names',
+    isScheduled: true,
+    programs: forHosts,
+    commands: [`${testCommand} --soak-only ${process.env.CARILLON_SOAK_FILES ?? ''}`]
+  },
+  seeds: {
+    about: '200 fresh seeds of each kind of simulation, or those that CARILLON_CI_SEEDS names',
+    isScheduled: true,
+    commands: ['--minutes 0.25', '--consumers'].map(kind => `build/deploy/carillon.js simulate ${kind} --seeds ${seeds}`)
+  },
+  'all-frameworks': {
+    about: 'the package in all projects of test/frameworks',
+    isScheduled: true,
+    commands: ['scripts/frameworks.mjs']
+  }
+}
+
+const usage = `.ci/run [parts]
+${Object.entries(parts)
+  .map(([name, { about, isScheduled }]) => `  ${name.padEnd(16)}${about}${isScheduled ? ' (only if named)' : ''}`)
+  .join('\n')}`
+
+try {
+  const names = process.argv.slice(2)
+  if (names.includes('--help')) console.log(usage)
+  else process.exitCode = await main(choose(names))
+} catch (error) {
+  fail(error)
+}
+
+function choose(names) {
+  const unknown = names.find(name => !Object.hasOwn(parts, name))
+  if (unknown !== undefined) throw new SetUpError(`There is no part ${unknown}.\n\n${usage}`)
+  const all = Object.entries(parts).map(([name, part]) => ({ name, ...part }))
+  return all.filter(({ name, isScheduled }) => (names.length > 0 ? names.includes(name) : !isScheduled))
+}
+
+/** @returns the exit status */
+async function main(chosen) {
+  process.env.CI = 'true'
+  const phases = new Phases()
+  await phases.run('programs', () =>
+    installPrograms([...new Set(['nats-server', ...chosen.flatMap(part => part.programs ?? [])])])
+  )
+  await phases.run('set-up', async () => {
+    await fetchHistory()
+    await setUp()
+  })
+  const failed = []
+  for (const part of withTestsJoined(chosen)) if (!(await phases.run(part.name, () => passes(part)))) failed.push(part.name)
+  console.log(`\n${phases}\n\n${failed.length === 0 ? 'All parts passed.' : `FAILED: ${failed.join('; ')}`}`)
+  return failed.length === 0 ? 0 : 1
+}
+
+/** The tests of earlier releases build them from the history, and fail without it. */
+async function fetchHistory() {
+  const { output } = await attempt('git', ['rev-parse', '--is-shallow-repository'], { cwd: root })
+  if (output.trim() === 'true') await succeeds(['git', 'fetch', '--quiet', '--unshallow'])
+}
+
+function withTestsJoined(chosen) {
+  const tests = chosen.filter(part => part.folders !== undefined)
+  if (tests.length === 0) return chosen
+  const joined = {
+    name: tests.map(part => part.name).join(', '),
+    needsRoot: tests.some(part => part.needsRoot),
+    commands: [[testCommand, ...tests.flatMap(part => part.folders).map(folder => `test/${folder}`)].join(' ')]
+  }
+  return [...chosen.filter(part => !tests.includes(part)), joined]
+}
+
+/** Runs the commands of a part side by side. */
+async function passes({ name, commands, needsRoot }) {
+  console.log(`\n== ${name}\n${commands.map(command => `node ${command}`).join('\n')}`)
+  const limited = ['timeout', '--foreground', '--kill-after=30', String(commandSecondsMax), process.execPath]
+  const calls = commands.map(command => [...limited, ...command.trim().split(/\s+/)])
+  const results = await Promise.all(calls.map(words => succeeds(needsRoot ? asRoot(words) : words)))
+  // Files that root has made in the checkout would stop the user's next build.
+  if (needsRoot && process.getuid() !== 0)
+    await succeeds(asRoot(['chown', '-Rh', '--from=0', `${process.getuid()}:${process.getgid()}`, root]))
+  return results.every(Boolean)
+}
+
+async function succeeds([program, ...args]) {
+  const [status] = await once(spawn(program, args, { cwd: root, stdio: 'inherit' }), 'exit').catch(error => {
+    throw new SetUpError(`${program} cannot be started (${error.code}): install it`)
+  })
+  return status === 0
+}

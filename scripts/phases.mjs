@@ -1,0 +1,34 @@
+import { cpus } from 'node:os'
+
+/** Measures the phases of a long run: how long each takes, and how much of the machine's CPU is idle meanwhile. */
+export class Phases {
+  #rows = []
+  #start = reading()
+
+  /** @returns the result of `work` */
+  async run(name, work) {
+    const start = reading()
+    try {
+      return await work()
+    } finally {
+      this.#rows.push(rowSince(start, name))
+    }
+  }
+
+  toString() {
+    return ['    time  idle CPU  phase', ...this.#rows, rowSince(this.#start, 'total')].join('\n')
+  }
+}
+
+function reading() {
+  const cores = cpus()
+  const busyMs = cores.reduce((sum, { times }) => sum + times.user + times.nice + times.sys + times.irq, 0)
+  return { atMs: performance.now(), busyMsPerCore: busyMs / Math.max(1, cores.length) }
+}
+
+function rowSince(start, name) {
+  const end = reading()
+  const ms = end.atMs - start.atMs
+  const idle = Math.max(0, 1 - (end.busyMsPerCore - start.busyMsPerCore) / ms)
+  return `${(ms / 1000).toFixed(0).padStart(6)} s  ${(idle * 100).toFixed(0).padStart(6)} %  ${name}`
+}
