@@ -21,6 +21,8 @@ import { publish } from './gossip-view.ts'
 
 /** Number of hosts that are told of a plan at once. The others hear of it through gossip. */
 const planFanOut = 32
+/** For this long, a host tells of a plan that has ended. A script may ask for the result only afterwards. */
+const endedKnownMs = 60_000
 
 /** Handles an operator's request about the plan, or forwards it to the host that keeps the plan. */
 export function takePlanOrder(state: GossipState, message: Gossip<'plan'>, context: GossipContext): void {
@@ -270,13 +272,16 @@ function replyWithPlan(state: GossipState, replyTo: Ref<PlanReply>, context: Gos
   const members = ringRowsOf(state)
   if (state.cluster === undefined) return
   const healing = healingStatusOf(state, context)
+  const last = planIn(members) === undefined ? state.lastPlan : undefined
+  const hasJustEnded = last !== undefined && last.plan.by === undefined && context.now() - last.seenMs < endedKnownMs
   context.send(replyTo, {
     kind: 'plan-told',
     cluster: state.cluster,
     hostsNeeded: hostsNeeded(state),
     members,
     waitsFor: waitsFor(state),
-    ...(healing && { healing })
+    ...(healing && { healing }),
+    ...(hasJustEnded && { ended: last.plan.changes })
   })
 }
 

@@ -6,6 +6,7 @@ import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { Brief } from '../../model/membership/member-list.ts'
 import type { HostState, Member } from '../../model/membership/membership.ts'
 import type { Promised } from '../../model/moves/ring-change.ts'
+import type { StagedChange } from '../../model/moves/staged-plan.ts'
 import type { DescribeReach } from './reach-protocol.ts'
 import type { HintsListed, Refused } from '../coordinator/coordinator-protocol.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
@@ -316,6 +317,8 @@ export type PlanReply =
       /** What the current change is waiting for, in sentences. */
       readonly waitsFor: readonly string[]
       readonly healing?: HealingStatus
+      /** The changes of an operator's plan that was completed or aborted a moment ago. */
+      readonly ended?: readonly StagedChange[]
     }
   | Refused
 

@@ -9,6 +9,7 @@ import { type Brief, briefOf, type MemberList } from '../../model/membership/mem
 import { isGone, type Member, withState } from '../../model/membership/membership.ts'
 import type { ProbeOrder } from '../../model/membership/probe-order.ts'
 import type { Promised } from '../../model/moves/ring-change.ts'
+import type { Plan } from '../../model/moves/staged-plan.ts'
 import type { Suspicion, LocalHealth } from '../../model/membership/suspicion.ts'
 import { wireOfAll } from '../../model/wire-version.ts'
 import type { Context, TimerId } from '../../runtime/actor.ts'
@@ -161,6 +162,8 @@ export interface GossipState {
   gathering: { taken: number; untilMs?: number }
   /** While this host gives up its place: the epoch under which its threads stop serving reads; otherwise ''. */
   closing: string
+  /** The latest plan that this host has seen, and when. */
+  lastPlan?: { readonly plan: Plan; readonly seenMs: number }
   drain: Drain
   /** Uids of the hosts that know that this one has left. */
   readonly farewells: Set<number>

@@ -1,4 +1,5 @@
 import { membersIn } from '../../model/ring/datacenter.ts'
+import { planIn } from '../../model/moves/plan.ts'
 import { lacksJoinedRows } from '../../model/moves/joint-join.ts'
 import { type HostState, isGone, type Member, successorOf, ringMembers } from '../../model/membership/membership.ts'
 import { beingRemoved, membershipEpoch } from '../../model/moves/ring-change.ts'
@@ -27,6 +28,8 @@ export function publish(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
   const seen = context.resources.isAside?.() === true ? '' : hasSettled(state, state.epoch, context) ? state.epoch : self.seen
   if (seen !== self.seen) setSelf(state, { ...self, seen }, context)
+  const plan = planIn(ringRowsOf(state))?.plan
+  if (plan !== undefined) state.lastPlan = { plan, seenMs: context.now() }
   // Changes made just now are included in this message.
   state.isRingStale = false
   const keeper = ringKeeperOf(context.thread)

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { StoreError } from '../../api/client/errors.ts'
 import { bytesText } from '../../api/wording.ts'
 import type { HostShown } from '../../ops/cluster/cluster.ts'
-import type { PlanBrief, PlanShown } from '../../ops/plans/plan.ts'
+import type { PlanBrief } from '../../ops/plans/plan.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { describeCluster } from '../connection/cluster-shapes.ts'
@@ -17,7 +17,6 @@ type Flags = AdminFlags & WaitFlags
 type Change = PlanBrief['changes'][number]
 
 const pollMs = 1_000
-const firstPollsMax = 3
 const finalPollsMax = 5
 const withinSecondsDefault = 86_400
 
@@ -25,8 +24,7 @@ export const notes = `
 With --wait, the exit status is 1 if a change failed, and --json prints {seconds, moved: {replicas, bytes}, changes}. If you
 interrupt the command, the hosts continue.
 
---wait also follows a plan that is already in progress. If there is no plan, it warns, changes is empty, and the exit status is 0.
-Hosts do not remember whether an earlier plan was completed or aborted, so check carillon hosts before you turn a machine off.`
+--wait also follows a plan that is already in progress, and reports the result of one that ended within the last minute.`
 
 /** With `--wait`, exits with status 1 if a change did not complete. */
 export function define(command: Command, terminal: Terminal): void {
@@ -42,47 +40,40 @@ export function define(command: Command, terminal: Terminal): void {
 }
 
 async function commitAndWait(terminal: Terminal, flags: Flags, cluster: Cluster): Promise<void> {
-  const { clock, errors, output } = terminal
-  const before = await findPlan(terminal, flags, cluster)
-  if (before === null) {
-    await errors.write('warning: nothing is staged or in progress: if a plan has just ended, carillon hosts shows its result\n')
-    const nothing = { seconds: 0, moved: { replicas: 0, bytes: 0 }, changes: [] }
-    return output.write(flags.json === true ? jsonLine(cluster, nothing) : 'nothing to wait for\n')
-  }
-  const plan = (await commit(flags, cluster, before)) ?? before
+  const { clock, output } = terminal
+  const { plan: before } = await describePlan(cluster, flags.timeout)
+  const plan = await commit(flags, cluster, before)
   const beganMs = clock.now()
-  const isInterrupted = await follow(terminal, flags, cluster, plan)
+  const isInterrupted = 'id' in plan && (await follow(terminal, flags, cluster, plan))
   if (isInterrupted) throw new CommandFailure('interrupted, but the hosts continue: carillon abort cancels the plan')
-  const undone = await undoneOf(terminal, flags, cluster, plan)
+  const undone = await undoneOf(terminal, flags, cluster, plan.changes)
   const seconds = Math.round((clock.now() - beganMs) / 100) / 10
-  const moved = { replicas: before.replicas_to_move, bytes: before.bytes_to_move }
+  const moved = before === null ? {} : { replicas: before.replicas_to_move, bytes: before.bytes_to_move }
   if (flags.json === true) {
     const changes = plan.changes.map(change => ({ ...change, stands: undone.includes(change) ? 'undone' : 'done' }))
     await output.write(jsonLine(cluster, { seconds, moved, changes }))
-  } else if (undone.length === 0)
-    await output.write(`done in ${seconds} s: ${moved.replicas} replicas, about ${bytesText(moved.bytes)}\n`)
+  } else if (undone.length === 0) {
+    const what =
+      before === null
+        ? plan.changes.map(changeText).join(', ')
+        : `${before.replicas_to_move} replicas, about ${bytesText(before.bytes_to_move)}`
+    await output.write(`done ${'id' in plan ? `in ${seconds} s` : 'already'}: ${what}\n`)
+  }
   if (undone.length > 0)
     throw new CommandFailure(`not done: ${undone.map(changeText).join(', ')}; the plan was aborted, or a host is gone`)
 }
 
-/** Polls a few times, because the answering host may not know yet of a change that was just staged at another. */
-async function findPlan({ clock }: Terminal, flags: Flags, cluster: Cluster): Promise<PlanShown | null> {
-  for (let poll = 1; ; poll++) {
-    const { plan } = await describePlan(cluster, flags.timeout)
-    if (plan !== null || poll === firstPollsMax) return plan
-    await pause(clock, pollMs)
-  }
-}
-
-/** @returns null if the plan has ended meanwhile */
-async function commit(flags: Flags, cluster: Cluster, { state }: PlanBrief): Promise<PlanBrief | null> {
+/** @returns the running plan, or only the changes of one that has just ended */
+async function commit(flags: Flags, cluster: Cluster, before: PlanBrief | null): Promise<PlanBrief | Pick<PlanBrief, 'changes'>> {
   try {
-    return await orderPlan(cluster, 'commit', {}, flags.timeout)
+    return (await orderPlan(cluster, 'commit', {}, flags.timeout)) ?? { changes: before?.changes ?? [] }
   } catch (error) {
     if (!(error instanceof StoreError) || error.code !== 'not_found') throw error
-    // If the plan is still there and has not begun, the refusal is about one of its changes.
-    if (state !== 'under way' && (await briefPlan(cluster, flags.timeout)) !== null) throw error
-    return null
+    // The answering host may not have heard of the end yet.
+    const { plan, ended } = await describePlan(cluster, flags.timeout)
+    if (plan?.state === 'under way') return plan
+    if (ended === undefined) throw error
+    return { changes: ended }
   }
 }
 
@@ -113,10 +104,15 @@ function textOf(changes: readonly Change[], waitsFor: readonly string[]): string
 }
 
 /** The changes that did not complete. Polls a few times, because the answering host may not know yet that the last one has. */
-async function undoneOf(terminal: Terminal, flags: Flags, cluster: Cluster, plan: PlanBrief): Promise<readonly Change[]> {
+async function undoneOf(
+  terminal: Terminal,
+  flags: Flags,
+  cluster: Cluster,
+  changes: readonly Change[]
+): Promise<readonly Change[]> {
   for (let poll = 1; ; poll++) {
     const { hosts } = await describeCluster(cluster, flags.timeout)
-    const undone = plan.changes.filter(change => !isDone(change, hosts))
+    const undone = changes.filter(change => !isDone(change, hosts))
     if (undone.length === 0 || poll === finalPollsMax) return undone
     await pause(terminal.clock, pollMs)
   }

@@ -16,9 +16,9 @@ import { labelled } from './wrapping.ts'
 const planTimeoutMsMin = 20_000
 
 export async function describePlan(cluster: Cluster, timeoutMs: number): Promise<Outlook<PlanShown>> {
-  const { plan, healing } = await askAdmin(cluster, 'plan', {}, planTimeoutMs(timeoutMs), 'plan')
+  const { plan, healing, ended } = await askAdmin(cluster, 'plan', {}, planTimeoutMs(timeoutMs), 'plan')
   // Only a request with `brief` gets less.
-  return { plan: plan as PlanShown | null, ...(healing && { healing }) }
+  return { plan: plan as PlanShown | null, ...(healing && { healing }), ...(ended && { ended }) }
 }
 
 /** A line about healing, if there is anything to say. */

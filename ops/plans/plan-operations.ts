@@ -81,7 +81,7 @@ export const planOperations = {
       route({
         route: 'GET /api/v1/plan',
         notes:
-          'A `quorum_margin` below 0 means that some keys are unavailable for a time. Bytes are estimated unless `bytes_are_exact`. If the cluster has something to heal, or healing is postponed, the reply also has `healing`.',
+          'A `quorum_margin` below 0 means that some keys are unavailable for a time. Bytes are estimated unless `bytes_are_exact`. If the cluster has something to heal, or healing is postponed, the reply also has `healing`. For a minute after the end of a plan, `ended` lists its changes.',
         reply: planReply(),
         errors,
         handle: admin => admin.plans.shown()

@@ -61,6 +61,8 @@ export interface HealingShown {
 export interface Outlook<P extends PlanBrief = PlanBrief> {
   readonly plan: P | null
   readonly healing?: HealingShown
+  /** The changes of an operator's plan that was completed or aborted within the last minute. */
+  readonly ended?: readonly ChangeStaged[]
 }
 
 export interface StepShown {
@@ -134,7 +136,8 @@ export class PlanAdmin {
   /** The plan with its computed effect. */
   async shown(): Promise<Outlook<PlanShown>> {
     const reply = await this.#order({ what: 'tell' })
-    return { plan: await this.#shown(reply), ...healingOf(reply) }
+    const ended = reply.ended?.map(change => changeShown(change, reply.members))
+    return { plan: await this.#shown(reply), ...healingOf(reply), ...(ended && { ended }) }
   }
 
   /** @param time as a user sent it, such as `2h` */
