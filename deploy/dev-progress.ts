@@ -58,6 +58,6 @@ async function stateOf({ httpPort, data }: StartingHost, token: string): Promise
   } catch {
     // The host recovers the log of the last run before it accepts requests.
     const bytes = bytesIn([logDirectory(data)])
-    return bytes < longLogBytes ? 'is starting' : `is reading its log, ${Math.ceil(bytes / 1024 / 1024)} MB left`
+    return bytes < longLogBytes ? 'is starting' : `is reading its log, ${Math.ceil(bytes / 1024 / 1024)} MiB left`
   }
 }

@@ -37,7 +37,7 @@ export async function checkRoom(host: HostSettings, log: Log, spelling: Spelling
   const needed = addressBytesOf(threads)
   const left = addressSpaceLeft()
   if (left < needed) {
-    const [has, takes] = [left, needed].map(bytes => `${(bytes / 2 ** 30).toFixed(1)} GB`)
+    const [has, takes] = [left, needed].map(bytes => `${(bytes / 2 ** 30).toFixed(1)} GiB`)
     throw new HostStartError(
       'address_space',
       `${has} of address space are left to this process, but a host with ${threads === 1 ? 'one data thread' : `${threads} data threads`} needs ${takes}: raise the limit (ulimit -v)${threads === 1 ? '' : `, or set ${spelled('threads')} lower`}`

@@ -61,7 +61,8 @@ export function epochSource(port: MessagePort, log: Log): (take: (epoch: Epoch) 
       takenMs = systemClock.now()
       return take?.(answer.epoch)
     }
-    if (!isErrorLogged) log.error({ error: answer.error }, 'a new epoch cannot be saved: single dots are minted until it can')
+    if (!isErrorLogged)
+      log.error({ error: answer.error }, 'a new epoch cannot be saved: writes continue, with larger contexts, until it can')
     isErrorLogged = true
     setTimeout(() => port.postMessage('take'), retryMs).unref()
   })

@@ -3,7 +3,7 @@ type Costs = readonly (readonly [size: number, cost: number])[]
 
 /**
  * CPU of a request, summed over all hosts, relative to three hosts with one data thread each. The figures suit busy TypeScript
- * clients; performance.md has the measurements.
+ * clients; decision 53 has a measurement.
  */
 export const measuredCosts: Readonly<Record<'hosts' | 'threads', Costs>> = Object.freeze({
   hosts: [

@@ -67,7 +67,7 @@ export function mapProblem(
   // In the worst case, each pair is on a page of its own, which is copied along with the page above it.
   const copied = Math.min(used, 2 * pairs * pageSize)
   if (used + copied + 3 * bytes < mapSize) return undefined
-  const gigabytes = (size: number): string => `${(size / 2 ** 30).toFixed(1)} GB`
+  const gigabytes = (size: number): string => `${(size / 2 ** 30).toFixed(1)} GiB`
   return `the table has ${gigabytes(used)} and a map of ${gigabytes(mapSize)}, since address space is short: restart the host, which then maps it in pieces, or raise the limit (ulimit -v)`
 }
 

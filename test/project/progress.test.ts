@@ -80,6 +80,6 @@ t.test('local cluster: a slow start → it prints how many hosts are ready, and 
   t.teardown(() => progress.end())
   await output.says(/^ {2}\d+ s, 0 of 2 hosts ready: host-1 is up, but host-1 is still joining the ring\n$/)
   missing = undefined
-  await output.says(/^ {2}\d+ s, 1 of 2 hosts ready: host-2 is reading its log, 20 MB left\n$/)
+  await output.says(/^ {2}\d+ s, 1 of 2 hosts ready: host-2 is reading its log, 20 MiB left\n$/)
   progress.end()
 })
