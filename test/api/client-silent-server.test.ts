@@ -1,11 +1,11 @@
 // test: slow
 import type { Socket } from 'node:net'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { ClusterConnection } from '../../api/client/cluster-connection.ts'
 import { natsServerFor } from '../bus/nats-fixture.ts'
 import { unsteadyFront } from '../bus/unsteady-front.ts'
-import { until } from '../runtime/until.ts'
 import { rejectsWith } from '../patterns.ts'
 import { natsRig } from './nats-rig.ts'
 

@@ -1,10 +1,10 @@
 // test: slow, seconds 180
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { ClusterConnection } from '../../api/client/cluster-connection.ts'
 import type { WatchGap } from '../../api/client/watch.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { natsServerFor, ownPorts } from '../bus/nats-fixture.ts'
-import { until } from '../runtime/until.ts'
 import { fits } from '../patterns.ts'
 import { natsRig, type NatsRig } from './nats-rig.ts'
 
@@ -61,7 +61,7 @@ async function watchRig(t: Test, others: 'all' | 'none' = 'all'): Promise<WatchR
     })
     return names
   }
-  const untilEvents = (): Promise<void> =>
+  const untilEvents = (): Promise<unknown> =>
     until('events arrive', async () => {
       const [key = ''] = await write(1)
       await connection.ring(5_000).catch(() => {})

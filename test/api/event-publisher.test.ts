@@ -1,7 +1,7 @@
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { addressOf, type Message, refTo } from '../../bus/bus.ts'
 import { ownPorts } from '../bus/nats-fixture.ts'
-import { until } from '../runtime/until.ts'
 import { fits } from '../patterns.ts'
 import { natsRig } from './nats-rig.ts'
 import { header } from './raw-nats-client.ts'

@@ -1,9 +1,9 @@
 import { connect, type AddressInfo, type Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { HttpSettings } from '../../api/http/settings.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
-import { until } from '../runtime/until.ts'
 import { httpRig, rawAnswer } from './http-rig.ts'
 
 const whole = 'GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n'

@@ -1,5 +1,6 @@
 // test: own process
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { ClusterConnection } from '../../api/client/cluster-connection.ts'
 import { EventLedger } from '../../api/client/event-ledger.ts'
 import { EventQueue } from '../../api/client/event-queue.ts'
@@ -7,7 +8,6 @@ import { ServerConnection } from '../../api/client/server-connection.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import type { StoreWatch, WatchOptions } from '../../api/client/watch.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
-import { until } from '../runtime/until.ts'
 import { natsRig } from './nats-rig.ts'
 
 const count = 640

@@ -1,12 +1,12 @@
 import { deepStrictEqual } from 'node:assert'
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { ValueOperation } from '../../api/client/apply-operation.ts'
 import type { Operation, Outcome } from '../../api/client/batch.ts'
 import type { Bucket, Found, Store, StoreError } from '../../index.ts'
 import type { PropertyChanges } from '../../model/bucket-properties.ts'
 import fc from '../properties.ts'
-import { until } from '../runtime/until.ts'
 import { hour, type KeyCall, MapModel, type Range, shown } from './map-model.ts'
 
 /*

@@ -1,6 +1,7 @@
 // test: slow
 import { connect, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { HostView } from '../../actors/ring/ring-view.ts'
 import { RequestQueue } from '../../api/nats/request-queue.ts'
 import { RequestRelay } from '../../api/nats/request-relay.ts'
@@ -9,7 +10,6 @@ import { kvWildcard, ownRequests, presenceSubject, queueGroup, ringSubject } fro
 import { silentLog } from '../../runtime/log.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { natsServerFor } from '../bus/nats-fixture.ts'
-import { until } from '../cluster/cluster-rig.ts'
 import { fits } from '../patterns.ts'
 
 const served = 'b carillon.kv.get.users.alice'

@@ -1,8 +1,8 @@
 import { connect } from 'nats'
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { Interest } from '../../bus/nats/interest.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
-import { until } from '../runtime/until.ts'
 import { natsServerFor, ownPorts } from './nats-fixture.ts'
 
 function interestAt(t: Test, { leaf }: NatsServer): Interest {

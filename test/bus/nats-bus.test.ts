@@ -2,6 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { connect, type NatsConnection } from 'nats'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { addressOf, type Bus, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { NatsBus, type NatsBusStatus } from '../../bus/nats/nats-bus.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
@@ -18,7 +19,6 @@ import {
   numberedMessage,
   Recorder
 } from '../contract/bus-harness.ts'
-import { until } from '../runtime/until.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { natsServerFor, ownPorts } from './nats-fixture.ts'
 

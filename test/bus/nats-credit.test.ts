@@ -1,10 +1,10 @@
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { NatsBus } from '../../bus/nats/nats-bus.ts'
 import { subjectScheme } from '../../bus/subjects/subject.ts'
 import { limits } from '../../model/limits.ts'
 import { contractCodec, envelopeTo, type Numbered, numberedMessage, Recorder } from '../contract/bus-harness.ts'
-import { until } from '../runtime/until.ts'
 import { natsServerFor } from './nats-fixture.ts'
 
 const a = threadAddressOf('a', 'data-0')

@@ -1,7 +1,8 @@
 // test: slow
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
-import { freeBasePort, until } from '../cluster/cluster-rig.ts'
+import { freeBasePort } from '../cluster/cluster-rig.ts'
 import { proxyTo } from './proxies.ts'
 import { natsServerFor } from './nats-fixture.ts'
 

@@ -1,9 +1,9 @@
 import { connect, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { NatsGateway } from '../../bus/server/nats-gateway.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { ownRequests, passedOnRequests, requestKinds, requestWildcard } from '../../bus/subjects/subject.ts'
-import { until } from '../cluster/cluster-rig.ts'
 import { natsServerFor } from './nats-fixture.ts'
 
 const requests = ['carillon.kv.get.users.alice', 'carillon.ring', 'carillon.admin.status'] as const

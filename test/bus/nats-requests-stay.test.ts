@@ -1,9 +1,9 @@
 import { connect, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { adminWildcard, kvWildcard, queueGroup, ringSubject } from '../../bus/subjects/subject.ts'
 import { freeBasePort } from '../cluster/cluster-rig.ts'
-import { until } from '../runtime/until.ts'
 import { natsServerFor } from './nats-fixture.ts'
 
 async function open(t: Test, server: NatsServer, as: { user: string; password: string } | undefined): Promise<NatsConnection> {

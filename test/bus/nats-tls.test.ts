@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { connect as connectByTls } from 'node:tls'
 import { connect, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { natsTls, type ServerTlsFiles, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import { makeCertificates } from '../../deploy/security/certificates.ts'
-import { until } from '../runtime/until.ts'
 import { folderFor, natsServerFor, peersOf } from './nats-fixture.ts'
 
 interface Authority {

@@ -1,12 +1,12 @@
 // test: alone
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { Writer } from '../../bus/codec.ts'
 import { HomeConnection } from '../../bus/nats/home-connection.ts'
 import { NatsBus } from '../../bus/nats/nats-bus.ts'
 import { clientThread, subjectScheme } from '../../bus/subjects/subject.ts'
 import { contractCodec, envelopeTo, numberedMessage, numberOf, Recorder, untilHeard } from '../contract/bus-harness.ts'
-import { until } from '../runtime/until.ts'
 import { natsServerFor } from './nats-fixture.ts'
 
 const door = subjectScheme('carillon', 'c')

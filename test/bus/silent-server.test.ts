@@ -1,11 +1,11 @@
 // test: slow
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { NatsBus, type NatsBusOptions } from '../../bus/nats/nats-bus.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { clientThread, subjectScheme } from '../../bus/subjects/subject.ts'
 import { contractCodec, envelopeTo, numberedMessage, numberOf, Recorder } from '../contract/bus-harness.ts'
-import { until } from '../runtime/until.ts'
 import { natsServerFor } from './nats-fixture.ts'
 import { slowRelayTo } from './proxies.ts'
 

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { LogLineShown, LogShown } from '../../ops/log/log.ts'
 import { fits } from '../patterns.ts'
 import { MemoryCluster } from './memory-cluster.ts'
@@ -44,13 +45,9 @@ t.test('carillon log --follow --json: → each line once, until it is interrupte
   cluster.say('a', 'one')
   const terminal = new TestTerminal(cluster)
   const running = run(terminal, 'log', '--follow', '--json')
-  const until = async (holds: () => boolean): Promise<void> => {
-    for (const endMs = performance.now() + 10_000; !holds(); await new Promise(resolve => setTimeout(resolve, 10)))
-      if (performance.now() > endMs) throw new Error(`not within 10 s: ${terminal.out}`)
-  }
-  await until(() => cluster.asked.length === 1)
+  await until('the command goes on', () => cluster.asked.length === 1)
   cluster.say('b', 'two')
-  await until(() => terminal.out.includes('two'))
+  await until('the command goes on', () => terminal.out.includes('two'))
   terminal.interrupt()
   t.equal(await running, 0)
   fits(

@@ -1,10 +1,11 @@
 // test: soak, alone, seconds 300
 import t from 'tap'
 import { connect as connectNats } from 'nats'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { scaleSubject } from '../../deploy/scale/actuators.ts'
 import { fits } from '../patterns.ts'
-import { ask, startCluster, until } from './cluster-rig.ts'
+import { ask, startCluster } from './cluster-rig.ts'
 
 /** @returns '' if the host has ended */
 async function readMetrics(httpPort: number): Promise<string> {

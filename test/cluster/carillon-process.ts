@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { inheritedEnvironment } from '../../bench/targets/processes.ts'
 import { carillonPath, isRunning } from '../../deploy/host-process.ts'
-import { until } from './cluster-rig.ts'
 
 export interface Exit {
   readonly status: number | null

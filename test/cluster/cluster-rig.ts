@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { claimBasePort } from '../../bench/peers/free-ports.ts'
+import { until } from '../../bench/targets/waiting.ts'
 import { DevCluster, type DevOptions } from '../../deploy/dev.ts'
 import type { Fault } from '../../deploy/threads/fault-injection.ts'
 import { hasProc, processesWith } from './processes.ts'
@@ -76,22 +77,9 @@ export function inject(cluster: DevCluster, host: string, thread: string, fault:
 
 /** Pause between the operations of a client, so that its load leaves CPU time for hosts and other tests. */
 const loadPauseMs = 30
-/** Pause between two checks, each of which may send a request to every host. It grows, so that long waits cost little. */
-const pollMsMin = 30
-const pollMsMax = 250
-const pollGrowth = 1.3
 
 export function pauseLoad(): Promise<void> {
   return new Promise(resolve => setTimeout(resolve, loadPauseMs))
-}
-
-/** Waits until `holds` returns true. @throws if it does not within `timeoutMs` */
-export async function until(what: string, holds: () => boolean | Promise<boolean>, timeoutMs = 20_000): Promise<void> {
-  const deadline = performance.now() + timeoutMs
-  for (let pollMs = pollMsMin; !(await holds()); pollMs = Math.min(pollMsMax, pollMs * pollGrowth)) {
-    if (performance.now() > deadline) throw new Error(`not within ${timeoutMs} ms: ${what}`)
-    await new Promise(resolve => setTimeout(resolve, pollMs))
-  }
 }
 
 /** How many hosts a reply of `/api/v1/cluster` shows as up. Until a host knows the ring, its reply is a problem without hosts. */

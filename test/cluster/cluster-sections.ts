@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
-import { ask, startCluster, until } from './cluster-rig.ts'
+import { ask, startCluster } from './cluster-rig.ts'
 
 /** A test that leaves the cluster running, for the next one. */
 export type Section = (t: Test, cluster: DevCluster) => Promise<void>

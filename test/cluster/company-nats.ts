@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { nkeys } from 'nats'
+import { until } from '../../bench/targets/waiting.ts'
 import { natsBinary } from '../bus/nats-fixture.ts'
 import { root } from '../project/checkout.ts'
-import { until } from './cluster-rig.ts'
 import { type Example, examplesOf } from './document-examples.ts'
 
 type KeyPair = ReturnType<typeof nkeys.createUser>

@@ -2,7 +2,8 @@
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { ask, startCluster, until } from './cluster-rig.ts'
+import { until } from '../../bench/targets/waiting.ts'
+import { ask, startCluster } from './cluster-rig.ts'
 
 const keys = 60
 

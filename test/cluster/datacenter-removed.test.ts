@@ -1,9 +1,10 @@
 // test: soak, seconds 240
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
-import { ask, startCluster, until } from './cluster-rig.ts'
+import { ask, startCluster } from './cluster-rig.ts'
 
 interface Cluster {
   readonly hosts: readonly { readonly name: string; readonly dc: string; readonly state: string }[]

@@ -1,12 +1,13 @@
 // test: seconds 240
 import { connect as natsConnect } from 'nats'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { ReplicationShown } from '../../ops/cluster/replication.ts'
 import type { OwedKeysPage } from '../../ops/cluster/replication.ts'
 import { CarillonProcess } from './carillon-process.ts'
-import { ask, startCluster, until } from './cluster-rig.ts'
+import { ask, startCluster } from './cluster-rig.ts'
 
 const keys = Array.from({ length: 60 }, (_, index) => `k${index}`)
 

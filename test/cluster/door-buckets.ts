@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { fits } from '../patterns.ts'
-import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
 /** Bucket properties that are set at one host hold at all others. */

@@ -1,8 +1,8 @@
 import { get } from 'node:http'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { StoreChange } from '../../api/client/change-feed.ts'
 import { fits, rejectsWith } from '../patterns.ts'
-import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
 interface Frame {

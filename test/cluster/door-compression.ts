@@ -1,7 +1,7 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { header } from '../api/raw-nats-client.ts'
 import { fits } from '../patterns.ts'
-import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
 /** A bucket with compressed values behaves like any other. Only its records are smaller. */

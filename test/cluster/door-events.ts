@@ -1,7 +1,7 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { StoreEvent } from '../../api/client/watch.ts'
 import { fits, rejectsWith } from '../patterns.ts'
-import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
 const writes = 60

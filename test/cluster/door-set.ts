@@ -1,7 +1,7 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { header } from '../api/raw-nats-client.ts'
 import { fits, rejectsWith } from '../patterns.ts'
-import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
 /** Set, touch and the forms of a time to live, at each door. */

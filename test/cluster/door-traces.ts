@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { fits } from '../patterns.ts'
-import { until } from './cluster-rig.ts'
 import type { DoorRig } from './door-rig.ts'
 
 const caller = 'b7ad6b7169203331'
@@ -9,7 +9,7 @@ const contextOf = (number: number): string => `00-${traceOf(number)}-${caller}-0
 
 export async function traces(t: Test, { http, kv, stores, receiver }: DoorRig): Promise<void> {
   /** Waits for a span whose path fits, and until the whole trace hangs below the caller's span. */
-  const arrived = (number: number, path: RegExp): Promise<void> =>
+  const arrived = (number: number, path: RegExp): Promise<unknown> =>
     until(`trace ${number} has ${path} below the caller`, () => {
       const ids = new Set(receiver.spans.map(({ spanId }) => spanId))
       const tops = receiver.spans.filter(span => span.traceId === traceOf(number) && !ids.has(span.parentSpanId ?? ''))

@@ -1,13 +1,14 @@
 // test: seconds 600
 import { join } from 'node:path'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { Bucket } from '../../api/client/bucket.ts'
 import { connect } from '../../api/client/client.ts'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import type { BucketSizes } from '../../ops/buckets/bucket-sizes.ts'
 import { fits } from '../patterns.ts'
-import { temporaryDirectory, until } from './cluster-rig.ts'
+import { temporaryDirectory } from './cluster-rig.ts'
 import { buildOf, lastRelease, unlessInHistory } from './earlier-build.ts'
 
 /** The first commit of each format, the last release without stored summaries, the first with them, and the last two releases. */

@@ -6,10 +6,11 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { startHost } from '../../index.ts'
 import { root } from '../project/checkout.ts'
 import { fits } from '../patterns.ts'
-import { temporaryDirectory, until } from './cluster-rig.ts'
+import { temporaryDirectory } from './cluster-rig.ts'
 import { examplesOf, ofThisBuild, patternOf, run } from './document-examples.ts'
 
 /** Other programs may use the default ports. */

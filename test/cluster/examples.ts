@@ -4,17 +4,17 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { connect } from '../../index.ts'
 import { keyvContract, rateLimitContract, sessionContract } from '../api/adapter-contract.ts'
 import { root } from '../project/checkout.ts'
-import { until } from './cluster-rig.ts'
 import { run } from './document-examples.ts'
 
 const compiled = (name: string): string => fileURLToPath(new URL(`../../examples/${name}.js`, import.meta.url))
 
 /** The adapters, with each app at another host. */
-export async function adapters(t: Test, cluster: DevCluster): Promise<void> {
+export async function adapters(t: Test, cluster: DevCluster): Promise<unknown> {
   const at = (host: number) => connect({ servers: cluster.servers[host]!, timeoutMs: 30_000 })
   const stores = [await at(0), await at(1)] as const
   t.teardown(() => Promise.all(stores.map(store => store.close())))

@@ -1,8 +1,9 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { followThroughFaults } from '../../chaos/feed-consumer.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
-import { ask, until } from './cluster-rig.ts'
+import { ask } from './cluster-rig.ts'
 
 /** `node build/chaos/feeds.js --minutes 10` does the same for longer. */
 export async function killedHosts(t: Test, cluster: DevCluster): Promise<void> {

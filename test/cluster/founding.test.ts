@@ -1,9 +1,10 @@
 // test: seconds 150
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { type Host, type HostOptions, startHost } from '../../deploy/host.ts'
 import { fits } from '../patterns.ts'
-import { temporaryDirectory, until } from './cluster-rig.ts'
+import { temporaryDirectory } from './cluster-rig.ts'
 import { ask } from './door-rig.ts'
 
 const anyPorts = { httpPort: 0, natsPort: 0, routePort: 0, monitorPort: 0 }

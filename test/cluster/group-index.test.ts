@@ -7,12 +7,13 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { Bucket } from '../../api/client/bucket.ts'
 import { connect } from '../../api/client/client.ts'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import { isRunning } from '../../deploy/host-process.ts'
 import { CarillonProcess } from './carillon-process.ts'
-import { pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
+import { pauseLoad, temporaryDirectory } from './cluster-rig.ts'
 
 const consumerPath = fileURLToPath(new URL('index-consumer.js', import.meta.url))
 const patient = { timeoutMs: 30_000 }

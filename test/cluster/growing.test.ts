@@ -4,6 +4,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { Bucket } from '../../api/client/bucket.ts'
 import { connect } from '../../api/client/client.ts'
 import { claimBasePort } from '../../bench/peers/free-ports.ts'
@@ -11,7 +12,7 @@ import { inheritedEnvironment } from '../../bench/targets/processes.ts'
 import { devHosts } from '../../deploy/dev.ts'
 import { endProcess, isRunning, launchHost } from '../../deploy/host-process.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
-import { ask, pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
+import { ask, pauseLoad, temporaryDirectory } from './cluster-rig.ts'
 import { processesWith } from './processes.ts'
 
 const most = Number(process.env['CARILLON_SOAK_HOSTS'] ?? 5)
@@ -87,7 +88,7 @@ t.test(
 
     const writer = new Writer()
     let saidMs = 0
-    const untilCluster = (what: string, holds: (cluster: ClusterShown) => boolean): Promise<void> =>
+    const untilCluster = (what: string, holds: (cluster: ClusterShown) => boolean): Promise<unknown> =>
       until(
         what,
         async () => {

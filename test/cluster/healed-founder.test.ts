@@ -3,11 +3,12 @@ import { randomBytes } from 'node:crypto'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { startHost } from '../../deploy/host.ts'
 import { isGone } from '../../model/membership/membership.ts'
 import { CarillonProcess } from './carillon-process.ts'
-import { temporaryDirectory, until } from './cluster-rig.ts'
+import { temporaryDirectory } from './cluster-rig.ts'
 import { securedFiles, startHosts } from './secured-rig.ts'
 
 t.test(

@@ -1,9 +1,10 @@
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { BusiestOfHosts } from '../../ops/busiest/busiest.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import { fits } from '../patterns.ts'
-import { ask, startCluster, until } from './cluster-rig.ts'
+import { ask, startCluster } from './cluster-rig.ts'
 
 /** Two intervals, on a machine that is busy with other tests. */
 const sampledMs = 60_000

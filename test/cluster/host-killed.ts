@@ -1,7 +1,8 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { connect } from '../../api/client/client.ts'
-import { ask, pauseLoad, until } from './cluster-rig.ts'
+import { ask, pauseLoad } from './cluster-rig.ts'
 
 interface Explanation {
   readonly agree: boolean

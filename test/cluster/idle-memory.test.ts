@@ -1,7 +1,8 @@
 // test: alone, seconds 150
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import t from 'tap'
-import { startCluster, until } from './cluster-rig.ts'
+import { until } from '../../bench/targets/waiting.ts'
+import { startCluster } from './cluster-rig.ts'
 
 const limitMb = 150
 

@@ -1,8 +1,9 @@
 // test: seconds 180
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { type Host, startHost } from '../../deploy/host.ts'
-import { hostsUpIn, pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
+import { hostsUpIn, pauseLoad, temporaryDirectory } from './cluster-rig.ts'
 
 const pairs = 400
 

@@ -1,10 +1,10 @@
 // test: seconds 120
 import type { Test } from 'tap'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { limits } from '../../model/limits.ts'
 import { header } from '../api/raw-nats-client.ts'
 import { fits } from '../patterns.ts'
-import { until } from './cluster-rig.ts'
 import { type DoorRig, doorRig } from './door-rig.ts'
 
 const others = 30

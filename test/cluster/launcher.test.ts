@@ -2,8 +2,9 @@
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { hasProc, processesWith } from './processes.ts'
-import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
+import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 
 const carillon = fileURLToPath(new URL('../../deploy/carillon.js', import.meta.url))
 

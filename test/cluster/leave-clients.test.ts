@@ -1,8 +1,9 @@
 // test: soak, seconds 180
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { CarillonProcess } from './carillon-process.ts'
-import { pauseLoad, startCluster, until } from './cluster-rig.ts'
+import { pauseLoad, startCluster } from './cluster-rig.ts'
 
 const stores = 12
 const loops = 2

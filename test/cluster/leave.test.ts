@@ -1,10 +1,11 @@
 // test: seconds 180
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
-import { ask, pauseLoad, startCluster, until } from './cluster-rig.ts'
+import { ask, pauseLoad, startCluster } from './cluster-rig.ts'
 import { incompleteKeys } from './replicas-of.ts'
 
 interface Cluster {

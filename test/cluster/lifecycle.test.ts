@@ -1,6 +1,7 @@
 // test: alone, seconds 150
 import { connect as connectNats } from 'nats'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { portProblem } from '../../deploy/machine/port-check.ts'
 import { devHosts } from '../../deploy/dev.ts'
@@ -8,7 +9,7 @@ import { RawNatsClient } from '../api/raw-nats-client.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { hasProc, processesWith } from './processes.ts'
-import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
+import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 import { ask } from './door-rig.ts'
 
 const offsets = [0, 350, 550, 750]

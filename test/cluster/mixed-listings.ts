@@ -1,7 +1,7 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { Store } from '../../api/client/store.ts'
 import { wireOfAll, wireOfGroupsAndRanges, wireOfOrderedKeys } from '../../model/wire-version.ts'
-import { until } from './cluster-rig.ts'
 
 const timeoutMs = 30_000
 const keys = Array.from({ length: 30 }, (_, at) => `k${10 + at}`)

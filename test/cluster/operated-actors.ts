@@ -1,10 +1,10 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { connect } from '../../api/client/client.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { fits } from '../patterns.ts'
-import { until } from './cluster-rig.ts'
 
 export async function operatedActors(t: Test, cluster: DevCluster): Promise<void> {
   const [host] = cluster.hosts

@@ -5,13 +5,14 @@ import { isDeepStrictEqual } from 'node:util'
 import { jetstream } from '@nats-io/jetstream'
 import { connect } from 'nats'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { Ledger, type Payment } from '../../examples/backend/ledger.ts'
 import { connect as connectStore } from '../../index.ts'
 import { loggedMax } from '../../model/mergeable/mutation-log.ts'
 import { natsBinary } from '../bus/nats-fixture.ts'
 import { fits } from '../patterns.ts'
-import { temporaryDirectory, until } from './cluster-rig.ts'
+import { temporaryDirectory } from './cluster-rig.ts'
 
 interface Total {
   readonly totalCents: number

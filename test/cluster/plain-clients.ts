@@ -1,7 +1,8 @@
 import { connect } from 'nats'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
-import { inject, until } from './cluster-rig.ts'
+import { inject } from './cluster-rig.ts'
 import { clients, freeze, PlainLoad } from './plain-load.ts'
 
 const frozenMs = 6_000

@@ -1,8 +1,9 @@
 import { connect, headers, type NatsConnection } from 'nats'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import type { DevHost } from '../../deploy/dev.ts'
-import { ask, pauseLoad, until } from './cluster-rig.ts'
+import { ask, pauseLoad } from './cluster-rig.ts'
 
 export const clients = 8
 

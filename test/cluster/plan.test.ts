@@ -1,9 +1,10 @@
 // test: seconds 180
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
-import { ask, freeBasePort, startCluster, temporaryDirectory, until } from './cluster-rig.ts'
+import { ask, freeBasePort, startCluster, temporaryDirectory } from './cluster-rig.ts'
 import { incompleteKeys } from './replicas-of.ts'
 
 interface Host {
@@ -63,6 +64,7 @@ t.test(
       t.equal((await refused.ended).status, 1)
     }
     t.equal((await shown()).plan, null)
+    t.match((await run('commit', '--wait')).err, /not done: leave host-4/)
 
     t.match((await run('replace', second!.name, 'host-5')).out, /replace host-2 by host-5/)
     t.equal((await ask<{ plan: unknown }>(fourth!.httpPort, '/api/v1/plan')).plan !== null, true, 'every host shows it')
@@ -89,6 +91,7 @@ t.test(
     t.equal((await commit.ended).status, 0, commit.out + commit.err)
     await until('the replaced host has ended', () => replaced.exitCode !== null, 60_000)
     t.equal(replaced.exitCode, 0)
+    t.match((await run('commit', '--wait')).out, /^done /m, 'a script that asks late still gets the result')
 
     const { hosts, plan: left } = await shown()
     t.equal(left, null)

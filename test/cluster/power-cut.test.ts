@@ -1,7 +1,8 @@
 // test: quick, seconds 180
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { CarillonProcess } from './carillon-process.ts'
-import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
+import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 
 t.test('two hosts are killed and started at once → both are ready; one is killed again → the other takes requests', async t => {
   const data = temporaryDirectory(t)

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import type { ProfileShown } from '../../ops/profile/profile.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
@@ -8,7 +9,7 @@ import { connect } from '../../api/client/client.ts'
 import type { CpuProfile } from '../../runtime/inspection/cpu-profile.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { fits } from '../patterns.ts'
-import { temporaryDirectory, until } from './cluster-rig.ts'
+import { temporaryDirectory } from './cluster-rig.ts'
 
 export async function profiledHost(t: Test, cluster: DevCluster): Promise<void> {
   const [host] = cluster.hosts

@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
-import { ask, until } from './cluster-rig.ts'
+import { ask } from './cluster-rig.ts'
 
 interface Problem {
   readonly status: number

@@ -1,8 +1,9 @@
 import { connect } from 'nats'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { fits } from '../patterns.ts'
-import { ask, inject, until } from './cluster-rig.ts'
+import { ask, inject } from './cluster-rig.ts'
 
 interface Cluster {
   readonly hosts: readonly { readonly name: string; readonly ready: boolean | null }[]

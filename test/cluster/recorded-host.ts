@@ -1,12 +1,13 @@
 import { statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { connect } from '../../api/client/client.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { fits } from '../patterns.ts'
-import { temporaryDirectory, until } from './cluster-rig.ts'
+import { temporaryDirectory } from './cluster-rig.ts'
 
 export async function recordedHost(t: Test, cluster: DevCluster): Promise<void> {
   const [host] = cluster.hosts

@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
-import { ask, until } from './cluster-rig.ts'
+import { ask } from './cluster-rig.ts'
 import { type RecoverySite, stepMsMax } from './recovery-site.ts'
 
 const types = { orders: 'plain', sessions: 'plain', visits: 'counter', tags: 'set', accounts: 'consistent' } as const
@@ -117,7 +118,7 @@ export class Shop {
   }
 }
 
-function untilOwners(site: RecoverySite, bucket: string, key: string, haveRecord: boolean): Promise<void> {
+function untilOwners(site: RecoverySite, bucket: string, key: string, haveRecord: boolean): Promise<unknown> {
   const holds = async (): Promise<boolean> => {
     const path = `/api/v1/explain/${bucket}/${key}`
     const reply = await ask<{ agree?: boolean; preference: { found: boolean }[] }>(site.httpPorts[0]!, path).catch(

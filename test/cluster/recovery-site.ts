@@ -3,10 +3,11 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { inheritedEnvironment } from '../../bench/targets/processes.ts'
 import { carillonPath, endProcess, isRunning, portsAt } from '../../deploy/host-process.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
-import { ask, freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
+import { ask, freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 
 export const stepMsMax = 120_000
 const hostNumbers = [1, 2, 3, 4, 5]
@@ -112,7 +113,7 @@ export class RecoverySite {
     this.#hosts.delete(host)
   }
 
-  untilLogged(host: number, text: string): Promise<void> {
+  untilLogged(host: number, text: string): Promise<unknown> {
     return until(`host-${host} logs: ${text}`, () => this.#outputs.get(this.#hosts.get(host)!)!.includes(text), stepMsMax)
   }
 

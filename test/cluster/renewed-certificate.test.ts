@@ -1,10 +1,11 @@
 // test: seconds 180
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import type { Host } from '../../deploy/host.ts'
 import { issue, type Issued, TlsFiles } from '../deploy/certificate-files.ts'
-import { freeBasePort, hostsUpIn, until } from './cluster-rig.ts'
+import { freeBasePort, hostsUpIn } from './cluster-rig.ts'
 import { askTls, startHosts } from './secured-rig.ts'
 import { serialAt, serialOf } from './shown-certificate.ts'
 

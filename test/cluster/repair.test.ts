@@ -1,13 +1,14 @@
 // test: seconds 180
 import { spawn } from 'node:child_process'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { openTableForWriting, tablePrefix } from '../../storage/table/table.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { fits } from '../patterns.ts'
-import { ask, freeBasePort, hastenHosts, startCluster, temporaryDirectory, until } from './cluster-rig.ts'
+import { ask, freeBasePort, hastenHosts, startCluster, temporaryDirectory } from './cluster-rig.ts'
 import { replicasOf } from './replicas-of.ts'
 
 const keys = 600

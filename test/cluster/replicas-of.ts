@@ -1,5 +1,6 @@
+import { until } from '../../bench/targets/waiting.ts'
 import type { Explanation } from '../../ops/keys/explain.ts'
-import { ask, until } from './cluster-rig.ts'
+import { ask } from './cluster-rig.ts'
 
 const keysAtOnce = 50
 

@@ -1,8 +1,8 @@
 // test: own process, seconds 400
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { fits, including } from '../patterns.ts'
-import { until } from './cluster-rig.ts'
 import { RecoverySite } from './recovery-site.ts'
 
 t.test('healing: a frozen host is replaced, and wakes up → its process joins again, and deleted keys stay deleted', async t => {

@@ -1,10 +1,11 @@
 import { join } from 'node:path'
 import { connect as connectToNats, headers } from 'nats'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import type { TargetHost } from '../../bench/targets/target-host.ts'
-import { pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
+import { pauseLoad, temporaryDirectory } from './cluster-rig.ts'
 
 const writers = 6
 const timeoutMs = 10_000

@@ -3,9 +3,10 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { hasProc, processesWith } from './processes.ts'
-import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
+import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 import { askTls, securedFiles } from './secured-rig.ts'
 
 /** An address at which other machines reach this one, if it has any. */

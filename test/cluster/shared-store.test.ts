@@ -5,6 +5,7 @@ import { closeSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { createConnection } from 'node:net'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { openSettings } from '../../deploy/embedded/open-options.ts'
 import { packetBytes } from '../../deploy/embedded/packets.ts'
@@ -16,7 +17,7 @@ import { type OpenOptions, openStore, type Store, type StoreError } from '../../
 import { silentLog } from '../../runtime/log.ts'
 import { PortExchange } from '../../runtime/threads/port-bus.ts'
 import { rejectsWith } from '../patterns.ts'
-import { temporaryDirectory, until } from './cluster-rig.ts'
+import { temporaryDirectory } from './cluster-rig.ts'
 
 const index = new URL('../../index.js', import.meta.url).href
 const timeoutMs = 60_000

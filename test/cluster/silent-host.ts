@@ -1,4 +1,5 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { LogShown } from '../../ops/log/log.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import type { SlowShown } from '../../ops/slow/slow.ts'
@@ -6,7 +7,7 @@ import { RawNatsClient } from '../api/raw-nats-client.ts'
 import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { hasProc, processesWith } from './processes.ts'
-import { ask, until } from './cluster-rig.ts'
+import { ask } from './cluster-rig.ts'
 
 /** Far more than a command takes, and far less than the time-outs of three hosts in a row. */
 const boundMs = 15_000

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { chmodSync, cpSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { clusterFileIn, mayResumeEpochs, renamingOf } from '../../deploy/disk/cluster-file.ts'
 import { readConfiguration } from '../../deploy/configuration/configuration.ts'
 import type { Member } from '../../model/membership/membership.ts'
@@ -12,7 +13,7 @@ import { carillonPath } from '../../deploy/host-process.ts'
 import { tool } from '../deploy/tool.ts'
 import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
-import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
+import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 import { fillDisk, mounted, needsRoot } from './full-disk.ts'
 import { ask } from './door-rig.ts'
 
@@ -130,7 +131,7 @@ t.test(
     t.same(await refused.ended, [1, null])
     t.match(
       refused.err,
-      /^carillon: host a cannot start: [\d.]+ GB of address space are left to this process, but a host with one data thread needs [\d.]+ GB: raise the limit \(ulimit -v\)\n$/
+      /^carillon: host a cannot start: [\d.]+ GiB of address space are left to this process, but a host with one data thread needs [\d.]+ GiB: raise the limit \(ulimit -v\)\n$/
     )
     const host = start(8_000_000)
     await until('it is ready', () => isReady(port), 40_000)

@@ -3,9 +3,10 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { fits } from '../patterns.ts'
 import { fillDisk, needsRoot } from './full-disk.ts'
-import { startCluster, temporaryDirectory, until } from './cluster-rig.ts'
+import { startCluster, temporaryDirectory } from './cluster-rig.ts'
 
 const diskBytes = 48 * 1024 * 1024
 

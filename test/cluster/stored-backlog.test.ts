@@ -1,8 +1,9 @@
 // test: own process, seconds 240
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { openStore, type Store } from '../../index.ts'
 import { backlogOf, pausedPosition } from './backlog.ts'
-import { temporaryDirectory, until } from './cluster-rig.ts'
+import { temporaryDirectory } from './cluster-rig.ts'
 import { libraryOf, unlessInHistory } from './earlier-build.ts'
 import { program } from './store-program.ts'
 

@@ -1,10 +1,11 @@
 // test: alone, seconds 180
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { Store } from '../../api/client/store.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
-import { ask, inject, startCluster, until } from './cluster-rig.ts'
+import { ask, inject, startCluster } from './cluster-rig.ts'
 import { allActors } from './door-shapes.ts'
 
 /** Set CARILLON_SOAK_SECONDS=60 to run for a minute. */

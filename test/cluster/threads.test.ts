@@ -1,8 +1,9 @@
 // test: alone, seconds 180
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
-import { ask, freeBasePort, inject, startCluster, until } from './cluster-rig.ts'
+import { ask, freeBasePort, inject, startCluster } from './cluster-rig.ts'
 import { allActors } from './door-shapes.ts'
 
 interface Tree {

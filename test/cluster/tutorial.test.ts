@@ -5,10 +5,11 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { inheritedEnvironment } from '../../bench/targets/processes.ts'
 import { carillonPath, isRunning } from '../../deploy/host-process.ts'
 import { read, root } from '../project/checkout.ts'
-import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
+import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 import { examplesOf } from './document-examples.ts'
 
 const stepMsMax = 120_000

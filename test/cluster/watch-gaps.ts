@@ -1,9 +1,10 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { connect } from '../../api/client/client.ts'
 import type { WatchGap } from '../../api/client/watch.ts'
 import { fits } from '../patterns.ts'
-import { pauseLoad, inject, until } from './cluster-rig.ts'
+import { pauseLoad, inject } from './cluster-rig.ts'
 
 export async function watchGaps(t: Test, cluster: DevCluster): Promise<void> {
   await t.test(

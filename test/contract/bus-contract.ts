@@ -1,8 +1,8 @@
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { refTo, addressOf, type Bus, type Envelope, everyHost, type Message, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
 import { bodyOf, type BusHarness, envelopeTo, frameOf, type Numbered, numberedMessage, Recorder } from './bus-harness.ts'
-import { until } from '../runtime/until.ts'
 import { fits } from '../patterns.ts'
 
 /** What the port promises of every bus. */

@@ -1,6 +1,6 @@
+import { until } from '../../bench/targets/waiting.ts'
 import { addressOf, type Bus, type Envelope, type Message, type Receiver, type Ref, type ThreadAddress } from '../../bus/bus.ts'
 import { type Codec, codecRegistry, type MessageCodec, Writer } from '../../bus/codec.ts'
-import { until } from '../runtime/until.ts'
 
 /** What the contract suite needs of a bus adapter. */
 export interface BusHarness {

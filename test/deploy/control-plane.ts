@@ -3,9 +3,10 @@ import { randomUUID } from 'node:crypto'
 import { chmodSync, cpSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { carillonPath, endProcess, isRunning } from '../../deploy/host-process.ts'
 import { makeCertificates } from '../../deploy/security/certificates.ts'
-import { freeBasePort, temporaryDirectory, until } from '../cluster/cluster-rig.ts'
+import { freeBasePort, temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { writeTree } from '../project/checkout.ts'
 import { folder } from './deployment-files.ts'
 import { folderOf, unless } from './tool.ts'
@@ -59,7 +60,7 @@ PATH='${path}' exec kubectl --kubeconfig "$KUBECONFIG" --warnings-as-errors="\${
     child.stderr.on('data', text => void (log = `${log}${text}`.slice(-4_000)))
     children.push(child)
   }
-  const untilSucceeds = (commands: string): Promise<void> =>
+  const untilSucceeds = (commands: string): Promise<unknown> =>
     until(
       commands,
       () => {

@@ -4,10 +4,10 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'n
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
+import { until } from '../../bench/targets/waiting.ts'
 import { findNatsServer, ownNatsFolder } from '../../bus/server/nats-binary.ts'
 import { programRunner } from '../../deploy/machine/program-run.ts'
 import { type InstallWay, readyNatsServer, installRelease, releaseFor } from '../../deploy/nats/nats-setup.ts'
-import { until } from '../cluster/cluster-rig.ts'
 
 import t, { type Test } from 'tap'
 import { fits, rejectsWith } from '../patterns.ts'

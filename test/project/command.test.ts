@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process'
 import { pathToFileURL } from 'node:url'
 import { join } from 'node:path'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { hasProc, processesWith } from '../cluster/processes.ts'
-import { until } from '../cluster/cluster-rig.ts'
 import { root } from './checkout.ts'
 
 const command = pathToFileURL(join(root, 'scripts', 'command.mjs')).href

@@ -2,9 +2,9 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { watchGarbageCollection } from '../../runtime/metrics/garbage-collection.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
-import { until } from './until.ts'
 
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void
@@ -18,7 +18,7 @@ t.test(
     t.same(seriesOf('heap_bytes').labels, { thread: 'data' })
     let collectedMs = Number.NEGATIVE_INFINITY
     /** Collects now and then, since the figure follows a moment after the last collection. */
-    const untilCollected = (what: string, holds: () => boolean): Promise<void> =>
+    const untilCollected = (what: string, holds: () => boolean): Promise<unknown> =>
       until(what, () => {
         if (performance.now() - collectedMs > 250) {
           collectedMs = performance.now()

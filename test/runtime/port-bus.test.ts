@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import {
   refTo,
   addressOf,
@@ -10,7 +11,6 @@ import {
 } from '../../bus/bus.ts'
 import { PortBus, PortExchange, portUnconfirmedMax } from '../../runtime/threads/port-bus.ts'
 import { fits } from '../patterns.ts'
-import { until } from './until.ts'
 
 const a = threadAddressOf('h', 'a')
 const b = threadAddressOf('h', 'b')

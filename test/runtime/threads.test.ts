@@ -1,5 +1,6 @@
 // test: slow
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { type Log, type LogFields, silentLog } from '../../runtime/log.ts'
 import { SharedLogLevel } from '../../runtime/threads/shared-log-level.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
@@ -12,7 +13,6 @@ import {
 import type { ThreadEnd, ThreadSpec, WorkerHost } from '../../runtime/threads/worker-host.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import type { ThreadFixtureConfig } from './fixtures/thread.ts'
-import { until } from './until.ts'
 
 const module = new URL('./fixtures/thread.js', import.meta.url)
 

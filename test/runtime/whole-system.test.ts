@@ -1,9 +1,9 @@
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { silentLog as log, startSystem, type SystemOptions } from '../../runtime/index.ts'
 import { natsServerFor } from '../bus/nats-fixture.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import type { Order } from './fixtures/system-thread.ts'
-import { until } from './until.ts'
 
 const module = new URL('./fixtures/system-thread.js', import.meta.url)
 const timeoutMs = 60_000

@@ -1,11 +1,11 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { keyOfText } from '../../model/key.ts'
 import type { LmdbStore } from '../../storage/lmdb-store.ts'
 import type { TableWriterReply } from '../../storage/table/table-writer-protocol.ts'
 import { Outcome, put } from '../contract/store-harness.ts'
-import { until } from '../runtime/until.ts'
 import { fits } from '../patterns.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
 

@@ -2,8 +2,8 @@ import { mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
-import { until } from '../runtime/until.ts'
 
 t.test('I3: the data directory cannot be reached for a while → the table writer reports it, retries, and completes', async t => {
   const top = mkdtempSync(join(tmpdir(), 'carillon-table-writer-'))
