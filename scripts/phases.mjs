@@ -11,7 +11,9 @@ export class Phases {
     try {
       return await work()
     } finally {
-      this.#rows.push(rowSince(start, name))
+      // Such as a phase without any file.
+      const isEmpty = performance.now() - start.atMs < 100
+      if (!isEmpty) this.#rows.push(rowSince(start, name))
     }
   }
 

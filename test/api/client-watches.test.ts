@@ -21,7 +21,7 @@ interface WatchRig {
   /** Writes `count` new keys again and again. Counts pauses of 10 ms, because a stall of the machine gives the client no time. */
   writeOn(what: string, count: number, pauses: number): Promise<string[]>
   /** Writes until an event arrives. */
-  untilEvents(): Promise<void>
+  untilEvents(): Promise<unknown>
 }
 
 async function watchRig(t: Test, others: 'all' | 'none' = 'all'): Promise<WatchRig> {

@@ -14,12 +14,12 @@ import { run } from './document-examples.ts'
 const compiled = (name: string): string => fileURLToPath(new URL(`../../examples/${name}.js`, import.meta.url))
 
 /** The adapters, with each app at another host. */
-export async function adapters(t: Test, cluster: DevCluster): Promise<unknown> {
+export async function adapters(t: Test, cluster: DevCluster): Promise<void> {
   const at = (host: number) => connect({ servers: cluster.servers[host]!, timeoutMs: 30_000 })
   const stores = [await at(0), await at(1)] as const
   t.teardown(() => Promise.all(stores.map(store => store.close())))
   for (const contract of [sessionContract, rateLimitContract, keyvContract])
-    await contract(t, { stores, after: (_, what, holds) => until(what, holds) })
+    await contract(t, { stores, after: async (_, what, holds) => void (await until(what, holds)) })
 }
 
 /** Programs of `examples/` that use a running cluster. */
