@@ -27,7 +27,7 @@ const usage = `npm test -- [words] [folders] [options]
 const folderMarks = {
   actors: ['background'],
   bench: ['slow'],
-  browser: ['own process'],
+  browser: ['alone', 'own process'],
   cluster: ['slow'],
   console: ['background'],
   fuzz: ['own process'],

@@ -222,7 +222,10 @@ t.test('plan: no options → the defaults; a wrong option → refused by name', 
     zipf: { zipf: 4 },
     rate: { rate: Number.NaN }
   })) {
-    throwsWith(t, () => benchPlan(options as unknown as BenchOptions), { code: 'bad_request', message: name })
+    throwsWith(t, () => benchPlan(options as unknown as BenchOptions), {
+      code: 'bad_request',
+      message: new RegExp(`^${name} is `)
+    })
   }
   await rejectsWith(t, runBench({}), { code: 'bad_request' })
 })

@@ -123,9 +123,9 @@ t.test('trial: functions in modules → what they return; one that never ends is
     await run(tried(good!)),
     ['a', 'b'].map(key => ({ key, values: [['bread'], ['milk']], merged: ['bread', 'milk'] }))
   )
-  fits(t, await run(tried(random!)), [{ problem: /another value each time/ }, {}])
-  fits(t, await run(tried(first!)), [{ merged: ['bread'], problem: /another order/ }, {}])
-  fits(t, await run(tried(endless!, 2_000)), [{ problem: /did not end within 2000 ms/ }, {}])
+  fits(t, await run(tried(random!)), [{ problem: /another value each time/ }, { key: 'b' }])
+  fits(t, await run(tried(first!)), [{ merged: ['bread'], problem: /another order/ }, { key: 'b' }])
+  fits(t, await run(tried(endless!, 2_000)), [{ problem: /did not end within 2000 ms/ }, { key: 'b' }])
   t.ok(cluster.requests.every(({ request }) => request.kind === 'get'))
   await store.close()
 })

@@ -71,7 +71,7 @@ t.test('update: the key has siblings → merged by `merge`; refused without it, 
   let calls = 0
   const error = await errorOf(bucket.update('k', value => [...value!, ++calls]))
   t.ok(error instanceof errors.TooManySiblings)
-  fits(t, error, { limit: 1, size: 2, outcome: 'refused', message: 'merge' })
+  fits(t, error, { limit: 1, size: 2, outcome: 'refused', message: /pass { merge }/ })
   t.equal(calls, 0)
   t.same(
     (await run(bucket.get('k')))?.siblings.map(each => each.value),

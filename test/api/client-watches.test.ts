@@ -1,4 +1,5 @@
 // test: slow, seconds 180
+import { setTimeout as wait } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { ClusterConnection } from '../../api/client/cluster-connection.ts'
@@ -19,7 +20,7 @@ interface WatchRig {
   /** Writes `count` new keys. */
   write(count: number): Promise<string[]>
   /** Writes `count` new keys again and again. Counts pauses of 10 ms, because a stall of the machine gives the client no time. */
-  writeOn(what: string, count: number, pauses: number): Promise<string[]>
+  writeOn(count: number, pauses: number): Promise<string[]>
   /** Writes until an event arrives. */
   untilEvents(): Promise<unknown>
 }
@@ -52,13 +53,9 @@ async function watchRig(t: Test, others: 'all' | 'none' = 'all'): Promise<WatchR
     for (const name of names) await rig.client.request(`carillon.kv.put.pens.${name}`, { payload: 'x' })
     return names
   }
-  const writeOn = async (what: string, count: number, pauses: number): Promise<string[]> => {
+  const writeOn = async (count: number, pauses: number): Promise<string[]> => {
     const names: string[] = []
-    let turns = 0
-    await until(what, async () => {
-      names.push(...(await write(count)))
-      return ++turns > pauses
-    })
+    for (let turn = 0; turn <= pauses; turn++, await wait(10)) names.push(...(await write(count)))
     return names
   }
   const untilEvents = (): Promise<unknown> =>
@@ -112,7 +109,8 @@ t.test(
   async t => {
     const { own, gaps, keys, write, writeOn } = await watchRig(t)
     own.announceEnd()
-    const before = [...(await write(50)), ...(await writeOn('the client had time to move', 5, 150))]
+    // This gives the client time to move.
+    const before = [...(await write(50)), ...(await writeOn(5, 150))]
     await own.stop()
     const after = await write(50)
     await until('all events have arrived', () => after.every(key => keys.includes(key)))
@@ -158,7 +156,8 @@ t.test('watch: begun while the client changes its nats-server, or has none → i
 
 t.test('watch: another host’s nats-server restarts → a gap that names the host', async t => {
   const { rig, gaps, writeOn } = await watchRig(t)
-  await writeOn('the client had time to learn the host’s name', 1, 150)
+  // This gives the client time to learn the host’s name.
+  await writeOn(1, 150)
   await rig.server.restart()
   await until('a gap is reported', () => gaps.length > 0)
   fits(t, gaps, [{ bucket: 'pens', hosts: ['a'] }])
@@ -167,7 +166,8 @@ t.test('watch: another host’s nats-server restarts → a gap that names the ho
 t.test('watch: another host stops answering → one gap that names it', async t => {
   const { rig, gaps, writeOn } = await watchRig(t)
   const { pid } = rig.server
-  await writeOn('the client had time to learn the host’s name', 1, 150)
+  // This gives the client time to learn the host’s name.
+  await writeOn(1, 150)
   process.kill(pid!, 'SIGSTOP')
   try {
     await until('a gap is reported', () => gaps.length > 0)

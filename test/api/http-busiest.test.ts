@@ -19,7 +19,10 @@ t.test('busiest: all hosts, or one → the clients with their shares, and the ho
   ])
   store.kill('c')
   fits(t, (await ask('GET', '/api/v1/busiest')).json(), { hosts: ['a', 'b'], silent: ['c'], total: { minute: { requests: 40 } } })
-  fits(t, (await ask('GET', '/api/v1/busiest?host=b')).json(), { hosts: ['b'], clients: [{ minute: { requests: 15 } }, {}] })
+  fits(t, (await ask('GET', '/api/v1/busiest?host=b')).json(), {
+    hosts: ['b'],
+    clients: [{ minute: { requests: 15 } }, { minute: { requests: 5 } }]
+  })
   const unknown = await ask('GET', '/api/v1/busiest?host=zz')
   t.equal(unknown.statusCode, 404)
   t.match(problemOf(unknown)['detail'], /a, b, c/)

@@ -287,7 +287,10 @@ t.test('health: two of three hosts down → /healthz says alive, /readyz says wh
   store.core.setView(withHostChanges(store.view, { b: { state: 'down' }, c: { state: 'down' } }))
   const notReady = await ask('GET', '/readyz')
   t.equal(notReady.statusCode, 503)
-  fits(t, notReady.json(), { status: 'not ready', missing: [/partition 0 has 1 of 3 reachable owners, but needs 2/] })
+  fits(t, notReady.json(), {
+    status: 'not ready',
+    missing: [/partition 0 has 1 of 3 reachable owners, but needs 2/, /^partition 1/, /^partition 2/, 'and 13 more partitions']
+  })
   const metrics = await ask('GET', '/metrics')
   t.match(metrics.headers['content-type'], /^text\/plain/)
   t.match(metrics.body, /^carillon_up 1$/m)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { sinkOf } from '../../cli/process-terminal.ts'
 import { painted } from '../../cli/terminal.ts'
-import { fits } from '../patterns.ts'
+import { fits, including } from '../patterns.ts'
 import { MemoryCluster, putBlind, valuesOf } from './memory-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
 
@@ -292,7 +292,7 @@ t.test('keys: a prefix, a limit and a key that is not text → the right keys, w
   t.equal(rest.out, 'a3\n')
   const asked = t.capture(cluster, 'admin', cluster.admin.bind(cluster))
   await run(new TestTerminal(cluster), 'keys', '--reverse', '--consistency', 'quorum')
-  fits(t, asked()[0]!.args, ['keys', { reverse: true, consistency: 'quorum' }])
+  fits(t, asked()[0]!.args, ['keys', { reverse: true, consistency: 'quorum' }, 10_000])
 })
 
 t.test('watch: a prefix and a limit of 2 → two events with this prefix, one a line', async t => {
@@ -516,6 +516,6 @@ t.test('an option that would have no effect → exit 2 with its name, before any
   for (const [line, text] of Object.entries(lines)) {
     const terminal = new TestTerminal(new MemoryCluster())
     const status = await run(terminal, ...line.split(' '))
-    fits(t, [status, terminal.err, terminal.connections.length], [2, `carillon: ${text}`, 0], line)
+    fits(t, [status, terminal.err, terminal.connections.length], [2, including(`carillon: ${text}`), 0], line)
   }
 })

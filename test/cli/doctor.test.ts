@@ -249,7 +249,10 @@ t.test(
     t.match(terminal.err, /^carillon: \d problems?, \d warnings?\n$/)
     const json = new TestTerminal(new MemoryCluster())
     t.equal(await run(json, 'doctor', '--json'), 1)
-    fits(t, JSON.parse(json.out), { ok: false, findings: [{ severity: 'problem', code: 'host_away', hosts: ['b'] }] })
+    fits(t, JSON.parse(json.out), {
+      ok: false,
+      findings: [{ severity: 'problem', code: 'host_away', hosts: ['b'] }, { code: 'quorum_at_risk' }, { code: 'not_checked' }]
+    })
   }
 )
 

@@ -21,7 +21,7 @@ import { AbortError, BadRequest, openStore, Unavailable } from '../../index.ts'
 import { withState } from '../../model/membership/membership.ts'
 import { browserPath, openBrowser, visit } from '../browser/browser-rig.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
-import { fits } from '../patterns.ts'
+import { fits, including } from '../patterns.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const newKey = (): string => randomBytes(32).toString('base64')
@@ -88,7 +88,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
     const renamed = () => readdirSync(copy).filter(name => name.endsWith('.state'))
     t.not(renamed().length, 0)
     for (const name of renamed()) renameSync(join(copy, name), join(copy, name.replace('.state', '.json')))
-    fits(t, await carillon(copy, ['get', 'large'], newKey()), { status: 0, out: large, err: /is not encrypted/ })
+    fits(t, await carillon(copy, ['get', 'large'], newKey()), { status: 0, out: including(large), err: /is not encrypted/ })
     t.same(new NeededKeys(copy).newestFirst, [])
     t.same(renamed(), [])
   })
@@ -159,7 +159,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
       await until('the metrics show it', async () => String(await store.admin('metrics')).includes(series))
       fits(t, await groups('reset', 'mail', '--to', 'now', '-y'), { status: 0 })
       fits(t, JSON.parse((await groups('--json')).out), { groups: [{ group: 'mail', behind: 0 }] })
-      fits(t, await groups('remove', 'mail', '-y'), { status: 0, out: 'the group mail of jobs was removed' })
+      fits(t, await groups('remove', 'mail', '-y'), { status: 0, out: 'the group mail of jobs was removed\n' })
       t.equal((await groups()).out, 'no groups\n')
     })
 
@@ -213,7 +213,8 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
         await pages.getByText('Log').waitFor()
         t.same(await pages.allInnerTexts(), ['Overview', 'Load', 'Data', 'Groups and locks', 'Actors', 'Log'])
         await visit(page, 'Data')
-        await page.getByText('An embedded store has one replica').waitFor()
+        await page.getByText(/^Requests are counted for the busiest buckets/).waitFor()
+        t.equal(await page.getByRole('columnheader', { name: 'Replicas' }).count(), 0)
       })
       terminal.interrupt()
       t.equal(await status, 0)

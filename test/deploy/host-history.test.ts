@@ -163,7 +163,7 @@ t.test('history: the disk cannot be read for a moment → no value there, and th
   await pass(intervalMs)
   isRead = true
   await pass(intervalMs)
-  fits(t, history.shown(3).figures, { disk_bytes: [1e11, null, 1e11], disk_used_bytes: [/./, null, /./] })
+  fits(t, history.shown(3).figures, { disk_bytes: [1e11, null, 1e11], disk_used_bytes: [5.7e9, null, 5.71e9] })
   t.ok(Math.abs(history.diskFullSeconds / before - 1) < 0.01, `${before} s, then ${history.diskFullSeconds} s`)
 })
 

@@ -210,8 +210,8 @@ t.test('renewed: any writes, touches and merges at three replicas → equal cont
 })
 
 t.test('write: at a vnode that may have lost its earlier writes → those survive on other replicas', async t => {
-  const elsewhere = write(emptySiblings, emptyContext, sibling(1, 1))
-  t.strictSame(dotsOf(merge(elsewhere, write(emptySiblings, emptyContext, sibling(1, 2), false))), ['1:1', '1:2'])
+  const remote = write(emptySiblings, emptyContext, sibling(1, 1))
+  t.strictSame(dotsOf(merge(remote, write(emptySiblings, emptyContext, sibling(1, 2), false))), ['1:1', '1:2'])
 })
 
 t.test('contextForClient: a context of 300 entries → cut to the current versions, and covers nothing unseen', async t => {

@@ -13,7 +13,7 @@ import {
   propertiesOf
 } from '../../../actors/ring/bucket-table.ts'
 import fc from '../../properties.ts'
-import { fits } from '../../patterns.ts'
+import { fits, including } from '../../patterns.ts'
 
 const marks = fc
   .uniqueArray(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.integer({ min: 1, max: 2 }), fc.constantFrom('', 'r1', 'r2')), {
@@ -129,7 +129,12 @@ t.test('bucket change: each property of the schema → its default and its limit
     const allowed = type.kind === 'choice' ? type.values : type.kind === 'whole' ? [1, max] : ['a-name']
     for (const value of [...allowed, usual ?? null]) t.notOk(isFault(change(name, value)), `${name}=${value}`)
     for (const value of [-1, 1.5, max + 1, 'no such', true, []])
-      fits(t, change(name, value), { code: 'bad_request', detail: `bucket property ${name}` }, `${name}=${JSON.stringify(value)}`)
+      fits(
+        t,
+        change(name, value),
+        { code: 'bad_request', detail: including(`bucket property ${name}`) },
+        `${name}=${JSON.stringify(value)}`
+      )
   }
 })
 

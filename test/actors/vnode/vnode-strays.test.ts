@@ -198,11 +198,11 @@ t.test(
 
 t.test('I12: the source of a takeover drops its floors between two pages → the intake starts over', async t => {
   const rig = rigWithRecord()
-  fits(t, ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), {})
-  fits(t, ask(rig, 'intake-lost', take({ after: key, floors: [] })), {})
-  fits(t, ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), {})
+  fits(t, ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), { kind: 'taken' })
+  fits(t, ask(rig, 'intake-lost', take({ after: key, floors: [] })), { kind: 'intake-lost' })
+  fits(t, ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), { kind: 'taken' })
   const raised = { ...floor, vector: [floor.vector[0]!, 60] }
-  fits(t, ask(rig, 'taken', take({ after: key, floors: [raised] })), {}, 'a raised floor is accepted')
+  fits(t, ask(rig, 'taken', take({ after: key, floors: [raised] })), { kind: 'taken' }, 'a raised floor is accepted')
 })
 
 t.test('strays: a record with a dot of this vnode id is erased → the vnode no longer claims to know all its dots', async t => {
@@ -251,7 +251,7 @@ t.test('I12: a record arrives after the roots of a takeover were found equal →
   const rig = rigWithRecord()
   const root = rootOf(new MemoryStore({ disk: rig.disk, schedule() {}, commitMs: 0, flushMs: 0 }), 0)
   ask(rig, 'stored', replicate(recordBy('h2', 4)))
-  fits(t, ask(rig, 'intake-changed', take({ sameRoot: root, floors: [floor] })), {})
+  fits(t, ask(rig, 'intake-changed', take({ sameRoot: root, floors: [floor] })), { kind: 'intake-changed' })
   t.equal(ask(rig, 'record', read).floor, undefined)
 })
 

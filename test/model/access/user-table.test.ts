@@ -86,15 +86,15 @@ t.test('users: access that expires → not current from that moment on', async t
 
 const whole = { bucket: 'x', prefix: '' }
 const part = { bucket: 'x', prefix: 'a/' }
-const elsewhere = { bucket: 'y', prefix: '' }
+const otherBucket = { bucket: 'y', prefix: '' }
 
 t.test('users: access is taken away → the digest changes, and neither a stale host nor a backup brings it back', async t => {
-  const start = changed({}, 'h2', { ...first, grants: [whole, part, elsewhere], expiresMs: 900 })
+  const start = changed({}, 'h2', { ...first, grants: [whole, part, otherBucket], expiresMs: 900 })
   const [before] = currentUsers(start, 0)
-  const readOnly = { ...elsewhere, readOnly: true } as const
+  const readOnly = { ...otherBucket, readOnly: true } as const
   for (const [change, difference] of [
-    [{ what: 'revoke', grants: [whole] }, { grants: [part, elsewhere] }],
-    [{ what: 'revoke', grants: [whole, part] }, { grants: [elsewhere] }],
+    [{ what: 'revoke', grants: [whole] }, { grants: [part, otherBucket] }],
+    [{ what: 'revoke', grants: [whole, part] }, { grants: [otherBucket] }],
     [{ what: 'grant', grants: [readOnly] }, { grants: [whole, part, readOnly] }],
     [
       { what: 'change', role: 'reader' },
@@ -132,13 +132,13 @@ t.test('users: a change would take no access away → refused, so that the admin
     ['writer', [whole, part], { what: 'grant', grants: [{ ...part, readOnly: true }] }, /can still write x:a\//],
     ['writer', [whole, { ...part, prefix: 'a/b' }], { what: 'grant', grants: [{ ...part, readOnly: true }] }, /can still write/],
     ['admin', [whole], { what: 'revoke', grants: [whole] }, /through the role admin: change the role/],
-    ['writer', [whole], { what: 'revoke', grants: [elsewhere] }, /has no grant for y:/]
+    ['writer', [whole], { what: 'revoke', grants: [otherBucket] }, /has no grant for y:/]
   ] as const)
     fits(t, changedUser(changed({}, 'h1', { ...first, role, grants }), 'ann', change, 'h1'), { code: 'bad_request', detail })
 })
 
 t.test('users: a bucket is revoked, but a grant for a part of it stays → reported as a change, with a warning', async t => {
-  const after = { role: 'writer', grants: [part, elsewhere] } as const
+  const after = { role: 'writer', grants: [part, otherBucket] } as const
   const before = { ...after, grants: [whole, ...after.grants] }
   t.strictSame([isSameAccess(before, after), isSameAccess(after, before), isSameAccess(after, after)], [false, false, true])
   t.strictSame(keptWarnings('ann', after, { what: 'revoke', grants: [whole] }), [
