@@ -24,6 +24,7 @@ import { defaultsIn, propertiesOf } from '../ring/bucket-table.ts'
 import { epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
 import { allBuckets, type BucketChoice } from '../ring/key-classes.ts'
 import type { RingNews } from '../ring/ring-news.ts'
+import { participantsOf } from '../ring/participants.ts'
 import { type HostView, hostsOfAll, vnodeAddressOf, vnodeNameOf } from '../ring/ring-view.ts'
 import { bucketsWith } from '../vnode/scans/chosen-keys.ts'
 import type { ErasureList, ErasureListView } from '../vnode/shared/erasure-lists.ts'
@@ -214,7 +215,7 @@ class Eraser {
   /** Asks every host for its time, and whether it keeps hints of the partition. */
   #askAll(pass: Pass, context: EraserContext): void {
     const { view } = pass.ring
-    const hosts = hostsOfAll(view).filter(({ isWaiting }) => isWaiting !== true)
+    const hosts = participantsOf(view)
     const answers: { wallMs: number; steadyMs: number; hints: boolean }[] = []
     const onReply = (reply: Reply): void => {
       if (reply.kind === 'floor-guarded' && reply.clock !== undefined) answers.push({ ...reply.clock, hints: reply.hints })

@@ -1,4 +1,5 @@
-import { type HostView, hostsOfAll, ownersOf, type RingView } from './ring-view.ts'
+import { awayOf } from './participants.ts'
+import { type HostView, ownersOf, type RingView } from './ring-view.ts'
 
 /** The owners of a partition in all datacenters. Each must know a tombstone before it can be purged. */
 export function ownersOfAll(view: RingView, partition: number, n: number): readonly HostView[] {
@@ -24,8 +25,4 @@ export function leaderOf(view: RingView, partition: number): HostView | undefine
 export function isStable(view: RingView): boolean {
   if ((view.others ?? []).some(({ isMoving, owners }) => isMoving || owners.some(own => own.length === 0))) return false
   return view.moving === 0 && view.future.length === 0 && awayOf(view).length === 0
-}
-
-export function awayOf(view: RingView): HostView[] {
-  return hostsOfAll(view).filter(host => host.state !== 'up' && host.isWaiting !== true)
 }

@@ -2,7 +2,8 @@ import { hash32 } from '../../model/hash.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { epochOfAll } from './floor-owners.ts'
-import { type HostView, hostsOfAll, type RingView } from './ring-view.ts'
+import { participantsOf } from './participants.ts'
+import { type HostView, type RingView } from './ring-view.ts'
 
 /** A number of replicas, and its quorums; 0 means a majority. */
 export interface Replication {
@@ -78,7 +79,7 @@ export interface ResizeProgress {
 }
 
 export function progressOf({ marks }: Resize, view: RingView): ResizeProgress {
-  const hosts = hostsOfAll(view).filter(({ isWaiting }) => isWaiting !== true)
+  const hosts = participantsOf(view)
   const filled = new Map(marks.map(([uid, , filledFor]) => [uid, filledFor]))
   const ring = ringNameOf(view)
   return {

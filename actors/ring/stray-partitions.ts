@@ -1,6 +1,7 @@
 import { bucketOf, type Key } from '../../model/key.ts'
 import { type BucketTable, keyClassesOf, propertiesOf, type ServedProperties } from './bucket-table.ts'
 import { type BucketChoice, bucketsOfClasses } from './key-classes.ts'
+import { takesPart } from './participants.ts'
 import { type HostView, isReachableDirectly, ownersOf, preferenceOf, type RingView } from './ring-view.ts'
 
 /** The current ring and the bucket properties, which together determine the owners of a key. */
@@ -13,7 +14,7 @@ export interface Placement {
 /** Whether no host is joining or leaving, and all members are up and write to this ring only. */
 export function isSettled({ epoch, future, hosts }: RingView): boolean {
   if (future.length > 0) return false
-  const members = hosts.filter(host => host.isWaiting !== true)
+  const members = hosts.filter(takesPart)
   return members.every(host => host.state === 'up' && host.standing === 'up' && !host.isReplaced && host.seen === epoch)
 }
 

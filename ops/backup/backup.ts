@@ -2,6 +2,7 @@ import type { CoordinatorMessage, HintsListed } from '../../actors/coordinator/c
 import type { BucketEntry } from '../../actors/ring/bucket-entry.ts'
 import { bucketsWithProperties, chosenProperties, keyClassesOf, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { holdsWrites, isOnRing, takesPart } from '../../actors/ring/participants.ts'
 import { type HostView, isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import { classesHash, classesIn } from '../../actors/ring/key-classes.ts'
 import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
@@ -81,7 +82,7 @@ export async function beginCut(core: StoreCore, described: RingKeeperReply): Pro
     hosts: view.hosts.map(({ name, uid }) => ({ name, uid })),
     buckets: Object.fromEntries(bucketsWithProperties(table).map(bucket => [bucket, ownPropertiesOf(table[bucket]!, described)])),
     unread_max: leastW(described) - 1,
-    silent: view.hosts.filter((_, index) => kept[index] === undefined).map(({ name }) => name),
+    silent: view.hosts.filter((host, index) => holdsWrites(host) && kept[index] === undefined).map(({ name }) => name),
     hints
   }
 }
@@ -97,7 +98,7 @@ function ownPropertiesOf(entry: BucketEntry, { defaults }: RingKeeperReply): Par
 /** The lowest w of any bucket. Requests can still ask for less. */
 export function leastW({ view, table, defaults }: RingKeeperReply): number {
   const all = [defaults, ...Object.keys(table).map(bucket => propertiesOf(table, bucket, defaults))]
-  const hosts = Math.max(1, view.hosts.length)
+  const hosts = Math.max(1, view.hosts.filter(isOnRing).length)
   const inUse = all.flatMap(properties => [properties, ...(properties.smaller ?? [])])
   return Math.min(...inUse.map(({ n, w }) => (w === 0 ? quorumOf(Math.min(n, hosts)) : Math.min(w, hosts))))
 }
@@ -165,7 +166,9 @@ export function rootText({ high, low }: { readonly high: number; readonly low: n
 
 /** Refuses while a member's place on the ring is changing, or is about to. */
 function checkQuiet({ hosts, future, moving }: RingView): void {
-  const changing = hosts.filter(({ standing, isReplaced, uid }) => (standing !== 'up' && !isReplaced) || uid === moving)
+  const changing = hosts
+    .filter(takesPart)
+    .filter(({ standing, isReplaced, uid }) => (standing !== 'up' && !isReplaced) || uid === moving)
   if (changing.length === 0 && future.length === 0 && moving === 0) return
   const names = changing.map(({ name, state, standing }) => `${name} is ${state === 'down' ? state : standing}`).join(', ')
   throw errorOf(fault('unavailable', `the ring is changing (${names || 'a host joins or leaves'}): retry when that is complete`))

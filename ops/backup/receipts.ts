@@ -1,4 +1,5 @@
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { holdsWrites } from '../../actors/ring/participants.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { RestoreMessage } from '../../actors/vnode/deletes/floor-protocol.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
@@ -20,7 +21,7 @@ const askMs = 5_000
  */
 export async function leaveReceipt(core: StoreCore, described: RingKeeperReply, cut: string, bucket: string): Promise<boolean> {
   // Any acknowledged write is on one of that many hosts.
-  const needed = described.view.hosts.length - leastW(described) + 1
+  const needed = described.view.hosts.filter(holdsWrites).length - leastW(described) + 1
   const receipt = { bucket, needed, lost: described.view.lost ?? 0 }
   const replies = await askAll(core, described.view, { kind: 'keep-receipt', cut, receipt })
   return replies.filter(reply => reply?.kind === 'stored').length >= needed
@@ -43,6 +44,6 @@ export async function heldBuckets(core: StoreCore, described: RingKeeperReply, c
 }
 
 function askAll(core: StoreCore, { hosts }: RingView, message: WithoutReplyTo<RestoreMessage>) {
-  const able = hosts.filter(host => wireOfAll([host]) >= wireOfRecovery)
+  const able = hosts.filter(host => holdsWrites(host) && wireOfAll([host]) >= wireOfRecovery)
   return Promise.all(able.map(host => tryVnode(core, host, partition, message, askMs)))
 }

@@ -2,6 +2,7 @@ import { changedAt } from '../../actors/ring/bucket-entry.ts'
 import { chosenProperties, entryOf, highestN, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type ReplicaSet, RingIndex } from '../../actors/ring/ring-index.ts'
+import { takesPart } from '../../actors/ring/participants.ts'
 import { type HostView, hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
 import { encodeParcel } from '../../actors/vnode/moves/parcel.ts'
 import type { OfferOutcome } from '../../actors/vnode/vnode-protocol.ts'
@@ -238,5 +239,5 @@ export async function closeRestore(
     const some = partitions.slice(from, from + atOnce)
     await Promise.all(some.flatMap(partition => hosts.map(host => close(partition, host))))
   }
-  return [...unreached].sort()
+  return hosts.flatMap(host => (takesPart(host) && unreached.has(host.name) ? host.name : [])).sort()
 }

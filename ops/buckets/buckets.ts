@@ -2,7 +2,8 @@ import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-
 import { type RingKeeperReply, ringKeeperOf } from '../../actors/membership/ring-keeper-protocol.ts'
 import { bucketsWithProperties, chosenProperties, entryOf, keptProperties } from '../../actors/ring/bucket-table.ts'
 import { progressOf } from '../../actors/ring/resize.ts'
-import { type HostView, hostsOfAll, isReachable } from '../../actors/ring/ring-view.ts'
+import { awayOf, takesPart } from '../../actors/ring/participants.ts'
+import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { bucketChangeOf, type BucketProperties } from '../../model/bucket-properties.ts'
 import { fault, isFault } from '../../model/fault.ts'
@@ -124,12 +125,12 @@ export class BucketAdmin {
     })
     if ((properties.type ?? properties.writes ?? properties.resolver) !== undefined)
       await this.#waitUntilKnown(bucket, properties, hostsOfAll(view))
-    return this.#shownAfter(bucket, hostsOfAll(view))
+    return this.#shownAfter(bucket, view)
   }
 
   /** The bucket after a change. With little data a change of n takes moments, so it is worth waiting for. */
-  async #shownAfter(bucket: string, hosts: readonly HostView[]): Promise<BucketShown> {
-    const untilMs = hosts.every(({ state }) => state === 'up') ? this.#core.now() + spreadMsMax : 0
+  async #shownAfter(bucket: string, view: RingView): Promise<BucketShown> {
+    const untilMs = awayOf(view).length === 0 ? this.#core.now() + spreadMsMax : 0
     for (;;) {
       const shown = await this.properties(bucket)
       if (shown.resizing === undefined || this.#core.now() >= untilMs) return shown
@@ -160,7 +161,7 @@ export class BucketAdmin {
     hosts: readonly HostView[]
   ): Promise<void> {
     const untilMs = this.#core.now() + spreadMsMax
-    const unconfirmed = new Set(hosts)
+    const unconfirmed = new Set(hosts.filter(takesPart))
     const isConsistent = type === 'consistent'
     const isKnownBy = async (host: HostView): Promise<boolean> => {
       if (isConsistent) return isKnownToAll(this.#core, host, bucket)
@@ -196,7 +197,7 @@ export class BucketAdmin {
     if (isMergeable(before.type)) await this.#checkType(bucket, before, hostsOfAll(view))
     if (before.n !== defaults.n) await this.#checkResize(bucket, hostsOfAll(view))
     await this.removeProperties(bucket)
-    return this.#shownAfter(bucket, hostsOfAll(view))
+    return this.#shownAfter(bucket, view)
   }
 
   /** As `reset`, without its checks: for a bucket whose keys were deleted. */

@@ -1,3 +1,4 @@
+import { awayOf } from '../../actors/ring/participants.ts'
 import { type HostView, hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import type { BucketChange, BucketProperties } from '../../model/bucket-properties.ts'
@@ -16,7 +17,7 @@ export function notYetConsistent(view: RingView): Fault | undefined {
   const hosts = hostsOfAll(view)
   if ((wireSpoken(hosts.map(({ version }) => version)) ?? 0) < wireOfVotes)
     return fault('bad_request', 'some hosts run a release without consistent buckets: upgrade all hosts first')
-  const away = hosts.filter(({ state }) => state !== 'up')
+  const away = awayOf(view)
   if (away.length === 0 && view.moving === 0) return undefined
   const which = away.map(({ name, state }) => `${name} (${state})`).join(', ')
   const why = away.length === 0 ? 'the ring is changing' : `not all hosts are up: ${which}`

@@ -1,5 +1,6 @@
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import { blockedJoinText } from '../../actors/ring/blocked-join.ts'
+import { takesPart } from '../../actors/ring/participants.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { ProbeFault } from './host-probe.ts'
 import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
@@ -30,14 +31,14 @@ function ownMissing({ hosts }: RingView, host: string, probed: Probed | undefine
   const self = hosts.find(({ name }) => name === host)
   if (self === undefined) return [`${host} is not on the ring`]
   // A host that waits for an operator forwards requests meanwhile, and its plan may need other hosts to start first.
-  if (self.state === 'joining' && self.isWaiting !== true) return [`${host} is still joining the ring`]
+  if (self.state === 'joining' && takesPart(self)) return [`${host} is still joining the ring`]
   if (probed === undefined) return []
   const faults = probed.faults.filter(({ isOwn }) => isOwn).map(textOf)
   return faults.length > 0 || probed.isTried ? faults : [`${host} has not answered a request yet`]
 }
 
 function ringMissing(view: RingView, host: string): string[] {
-  const isWaiting = view.hosts.some(({ name, isWaiting }) => name === host && isWaiting === true)
+  const isWaiting = view.hosts.some(each => each.name === host && !takesPart(each))
   const missing = isWaiting ? [`${host} is waiting for a plan that lets it join`] : []
   const self = view.hosts.find(({ name }) => name === host)
   const blocked = self && blockedJoinText(view, self)

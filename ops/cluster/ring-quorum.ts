@@ -1,3 +1,4 @@
+import { holdsWrites } from '../../actors/ring/participants.ts'
 import { isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { quorumOf } from '../../model/quorum.ts'
 
@@ -44,6 +45,6 @@ export function partitionsAtRisk(ring: Owned): number {
 /** Progress of founding the cluster; undefined if it is complete, or no number of hosts was set. */
 export function foundingText({ hosts, foundingHosts }: RingView): string | undefined {
   if (foundingHosts === undefined) return undefined
-  const joined = hosts.filter(({ standing }) => standing !== 'joining').length
+  const joined = hosts.filter(holdsWrites).length
   return `${joined} of the ${foundingHosts} hosts that found this cluster ${joined === 1 ? 'has' : 'have'} joined`
 }
