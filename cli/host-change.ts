@@ -1,9 +1,10 @@
 import type { Command } from 'commander'
 import type { ChangeOrder } from '../actors/membership/gossip-protocol.ts'
-import type { ChangeShown, DatacenterRemoved } from '../ops/admin.ts'
+import type { ChangeShown } from '../ops/admin.ts'
 import { pause } from '../runtime/time/clock.ts'
 import type { Cluster } from './connection/cluster.ts'
 import { describeCluster, askAdmin } from './connection/cluster-shapes.ts'
+import { removeDatacenter } from './datacenter-removal.ts'
 import { interruptible } from './interruption.ts'
 import { refuseUnused, withCluster, type AdminFlags, type WaitFlags, addAdminOptions, addWaitOptions } from './options.ts'
 import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
@@ -47,13 +48,13 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
   addWaitOptions(command, 'wait until the change is complete, and report what it waits for', withinSecondsDefault)
   addAdminOptions(command).action((named: string | undefined, flags: Flags) => {
     const { datacenter } = flags
-    if (datacenter !== undefined && (named !== undefined || flags.abort === true || flags.wait === true))
-      throw new UsageError('--datacenter takes no HOST, --abort or --wait: it takes effect at once and cannot be undone')
+    if (datacenter !== undefined && (named !== undefined || flags.wait === true))
+      throw new UsageError('--datacenter takes no HOST or --wait: it removes all hosts there, and always waits')
     if (named === undefined && datacenter === undefined)
       throw new UsageError('the host is missing: give its name, or --datacenter NAME')
-    if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
+    if (flags.wait !== true && datacenter === undefined) refuseUnused(command, ['--within'], 'without --wait')
     if (flags.abort === true) refuseUnused(command, ['--wait'], 'with --abort')
-    if (flags.acceptLoss === true) refuseUnused(command, ['--abort', '--datacenter'], 'with --accept-loss')
+    if (flags.acceptLoss === true) refuseUnused(command, ['--abort'], 'with --accept-loss')
     const host = named ?? ''
     return withCluster(terminal, flags, async cluster => {
       if (datacenter !== undefined) return removeDatacenter(terminal, flags, cluster, datacenter)
@@ -85,18 +86,6 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
         throw new CommandFailure(`${host} stays in the cluster: see the hosts' logs for the reason`)
     })
   })
-}
-
-async function removeDatacenter(
-  { output }: Terminal,
-  { json, timeout }: Flags,
-  cluster: Cluster,
-  datacenter: string
-): Promise<void> {
-  const shown: DatacenterRemoved = await askAdmin(cluster, 'remove-datacenter', { datacenter }, timeout, 'removed')
-  const { removed } = shown
-  const text = `datacenter ${datacenter} was removed from the cluster, with ${removed.join(', ')}`
-  await output.write(json === true ? jsonLine(cluster, shown) : `${text}\n`)
 }
 
 /** A host that has left no longer answers. So if a poll fails, the list of members decides: a missing host has left. */

@@ -147,6 +147,10 @@ type OptionalName = { [P in keyof Values]: Schema[P] extends { isOptional: true 
 export interface BucketProperties extends Omit<Values, OptionalName>, Partial<Pick<Values, OptionalName>> {
   /** Set with the type `consistent`: the datacenter whose hosts vote. Users neither set it nor see it. */
   readonly home?: string
+  /** Only in the table's `handoverEntry`: uids of the hosts of the datacenter that is closed to writes. */
+  readonly closed?: readonly number[]
+  /** Only there, too: the version of the last handover that was completed. */
+  readonly handedOver?: number
 }
 
 /** Properties to change; null resets one to the cluster's default. */

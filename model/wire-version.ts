@@ -19,7 +19,7 @@ export interface WireRange {
  * 12: hosts can be declared dead, a restore learns what was purged and can mirror, and buckets have eras.
  * 13: groups keep their positions, threads list ranges of keys, and clients choose an inbox prefix.
  * 14: hosts join together, and the cluster heals itself.
- * 15: lists of changes are stored and move with their partitions, and groups lend keys to their consumers.
+ * 15: lists of changes are stored and move with their partitions, groups lend keys, and datacenters hand over.
  */
 export const wireRange: WireRange = Object.freeze({ least: 1, most: 15 })
 
@@ -79,6 +79,9 @@ export const wireOfJointJoinsAndHealing = 14
 
 /** First version in which lists of changes are stored, and groups lend keys. */
 export const wireOfStoredLists = 15
+
+/** First version in which a datacenter can be closed to writes, to hand its data over. */
+export const wireOfHandovers = 15
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })

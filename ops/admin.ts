@@ -1,4 +1,4 @@
-import type { ChangeOrder, ChangeReply, DatacenterReply, GossipMessage } from '../actors/membership/gossip-protocol.ts'
+import type { ChangeOrder, ChangeReply, GossipMessage } from '../actors/membership/gossip-protocol.ts'
 import type { CompactionState } from '../actors/membership/host-protocol.ts'
 import type { RingKeeperMessage, RingKeeperReply } from '../actors/membership/ring-keeper-protocol.ts'
 import { propertiesOf } from '../actors/ring/bucket-table.ts'
@@ -28,6 +28,7 @@ import { type CheckupShown, checkupOf } from './cluster/checkup.ts'
 import { clocksShown } from './cluster/clock-offsets.ts'
 import { type ClusterShown, clusterShown, type PlaceShown, type RingShown, ringShown } from './cluster/cluster.ts'
 import { type OwedKeysPage, owedKeys, type ReplicationShown, replicationOf } from './cluster/replication.ts'
+import { DatacenterAdmin } from './datacenters/datacenters.ts'
 import { GroupAdmin } from './groups/groups.ts'
 import { type HistoryQuery, type HostHistoryShown, historyOf } from './history/history.ts'
 import { askHost } from './host-questions.ts'
@@ -42,13 +43,6 @@ import { beginRepair, onlyRepair, type WorkShown, workOfHosts } from './repair/w
 import type { JsonText, Members } from '../api/request-members.ts'
 import { type SlowQuery, type SlowShown, slowRequestsOf } from './slow/slow.ts'
 import { UserAdmin } from './users/users.ts'
-
-/** A datacenter that was removed from the cluster. */
-export interface DatacenterRemoved {
-  readonly datacenter: string
-  /** Names of its hosts. */
-  readonly removed: readonly string[]
-}
 
 export interface ChangeShown {
   readonly host: string
@@ -97,6 +91,7 @@ export class Admin {
   readonly audit: AuditAdmin
   readonly users: UserAdmin
   readonly groups: GroupAdmin
+  readonly datacenters: DatacenterAdmin
 
   /** @param host the door's own host, whose ring keeper, gossip agent and inspector are asked */
   constructor(options: {
@@ -124,6 +119,7 @@ export class Admin {
     this.audit = new AuditAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
     this.log = new LogAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
     const { core, host, isOpen = false } = options
+    this.datacenters = new DatacenterAdmin(core, host, this.#timeoutMs, () => this.#describe())
     this.groups = new GroupAdmin(core, host)
     this.users = new UserAdmin(core, { host, timeoutMs: this.#timeoutMs, isOpen }, () => this.#describe())
     this.backup = new BackupAdmin(core, this.users, () => this.#describe())
@@ -216,8 +212,8 @@ export class Admin {
   }
 
   /** The writes that each datacenter still owes the others. */
-  replication(): Promise<ReplicationShown> {
-    return replicationOf(this.#core, this.#view(), this.#surveyMs)
+  async replication(): Promise<ReplicationShown> {
+    return replicationOf(this.#core, await this.#describe(), this.#surveyMs)
   }
 
   /** The keys of all writes that a datacenter lacks, one page at a time. */
@@ -284,14 +280,6 @@ export class Admin {
    */
   remove(host: string, order: ChangeOrder, acceptsLoss = false): Promise<ChangeShown> {
     return this.#change(this.#host, { kind: 'remove', name: host, order, acceptsLoss })
-  }
-
-  /** Removes a datacenter that is lost for good. Its hosts must not come back. */
-  async removeDatacenter(dc: string): Promise<DatacenterRemoved> {
-    const message = { kind: 'remove-datacenter', dc } as const
-    const reply = await this.#ask<GossipMessage, DatacenterReply>(this.#host, 'system', 'gossip-agent', message, this.#timeoutMs)
-    if (reply.kind !== 'datacenter-removed') throw unexpected(reply)
-    return { datacenter: reply.dc, removed: reply.hosts }
   }
 
   async #change(host: string, message: WithoutReply<GossipMessage>): Promise<ChangeShown> {

@@ -17,10 +17,12 @@ import { repairOperations } from './repair/repair-operations.ts'
 import type { JsonText, Members } from '../api/request-members.ts'
 import { slowOperations } from './slow/slow-operations.ts'
 import { userOperations } from './users/user-operations.ts'
+import { datacenterOperations } from './datacenters/datacenter-operations.ts'
 
 const table = {
   ...clusterOperations,
   ...planOperations,
+  ...datacenterOperations,
   ...repairOperations,
   ...bucketOperations,
   ...keyOperations,

@@ -228,6 +228,8 @@ export interface HintsListed {
   readonly hints: readonly { readonly partition: number; readonly target: number; readonly pending: number }[]
   /** Number of keys whose latest write this thread still owes to other datacenters. */
   readonly owed?: number | undefined
+  /** Version of the handover for which this thread is closed to writes, once the earlier ones have ended. */
+  readonly drainedFor?: number
   /** Counts since the thread started: created = delivered + superseded + pending. */
   readonly figures: HintFigures
 }

@@ -41,6 +41,7 @@ import type { CoordinatorResources } from '../vnode/shared/store-resources.ts'
 import type { ReplicaReader } from '../vnode/shared/replica-reader.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { ValueCompression } from './writes/value-compression.ts'
+import type { WriteGate } from './datacenters/write-gate.ts'
 
 export type CoordinatorContext = Context<CoordinatorMessage, CoordinatorResources>
 
@@ -77,6 +78,7 @@ export interface CoordinatorState {
   readonly fullHosts: FullHosts
   /** Records in transit to other datacenters. */
   readonly shipments: Shipments
+  readonly gate: WriteGate
   /** How long reads take, which decides when a further replica is asked. */
   readonly replyTimes: ReplyTimes
   readonly writeTimes: WriteTimes

@@ -35,6 +35,7 @@ import { TracedRequests } from './tracing/traced-requests.ts'
 import { DecisionQueue } from './votes/decision-queue.ts'
 import { RecentWrites } from './writes/recent-writes.ts'
 import { ValueCompression } from './writes/value-compression.ts'
+import { WriteGate } from './datacenters/write-gate.ts'
 
 export interface CoordinatorArguments {
   /** How to start the vnode of a partition, under the supervisor `vnodes`. */
@@ -82,6 +83,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       silent: new SilentThreads(),
       fullHosts: new FullHosts(),
       shipments: new Shipments(metrics, slotsMax),
+      gate: new WriteGate(),
       replyTimes: new ReplyTimes(context.resources.settings.hedgeMs),
       writeTimes: new WriteTimes(),
       late: new LateThreads(),
@@ -252,6 +254,7 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   state.defaults = defaultsIn(view.replicas, context.resources.settings.defaults)
   state.lastBucket = undefined
   state.shipments.takeRing(view)
+  state.gate.takeRing(state.buckets, view, context.now())
   state.threads = self?.threads ?? 1
   // Set before vnodes start: a host that is joining, or has lost its disk, serves no reads until it has its data. A host that has
   // left or was removed serves none either: writes under the next ring do not reach it.
@@ -322,7 +325,7 @@ function reportHints(context: CoordinatorContext): void {
  * lose them. The caller retries.
  */
 function listHints(
-  { ring }: CoordinatorState,
+  { ring, gate, operations }: CoordinatorState,
   message: Extract<CoordinatorMessage, { kind: 'list-hints' }>,
   context: CoordinatorContext
 ): void {
@@ -333,7 +336,14 @@ function listHints(
     if (ledger.partition(partition) === undefined || !owedLedger.isOpen(partition)) return
   const owed = owedLedger.figures.pending
   const hints = [...ledger.pending()]
-  context.send(message.replyTo, { kind: 'hints-listed', hints, ...(owed === 0 ? {} : { owed }), figures: ledger.figures })
+  const drainedFor = gate.drainedFor(operations.size === 0, context.now())
+  context.send(message.replyTo, {
+    kind: 'hints-listed',
+    hints,
+    ...(owed === 0 ? {} : { owed }),
+    ...(drainedFor !== undefined && { drainedFor }),
+    figures: ledger.figures
+  })
 }
 
 /** Stops waiting for a host that is down, or for one of its threads. */

@@ -73,6 +73,7 @@ export function clearKey(state: CoordinatorState, { key, clears, replyTo }: Clea
 function start(state: CoordinatorState, request: StoreRequest, context: CoordinatorContext): Fault | undefined {
   const route = routeOf(state, request, context)
   if (route === undefined || 'code' in route) return route
+  if (state.gate.refusal !== undefined && request.kind !== 'get' && !isInternalKey(request.key)) return state.gate.refusal
   const excess =
     state.limits.excess(request, route.properties, state.threads, context) ??
     state.admission.excess(request, state) ??

@@ -12,6 +12,7 @@ import {
   defaultsIn,
   droppedOf,
   entryOf,
+  handoverEntry,
   keptProperties,
   lastRemovalOf,
   mergeTables,
@@ -68,7 +69,7 @@ function change(state: GossipState, message: Omit<SetBucket, 'kind' | 'replyTo'>
     const mayBeOutdated = state.run.held !== undefined || state.members.members.some(member => isAway(state, member, context))
     if (cleared === 'all' || !mayBeOutdated || typeof dropped !== 'number') return undefined
   }
-  const why = typeof dropped === 'number' ? bucketLimitFault(state, known, isRemoval) : dropped
+  const why = typeof dropped === 'number' ? bucketLimitFault(state, known, isRemoval || bucket === handoverEntry) : dropped
   if (why !== undefined) return why
   const version = Math.max((known?.version ?? 0) + 1, Math.floor(context.wallMs()))
   // A reset removes only the properties that this host knows, and leaves those whose change it has missed.
@@ -184,8 +185,8 @@ function advance(state: GossipState, next: (resize: Resize) => Resize | undefine
   if (entries.length > 0) announce(state, Object.fromEntries(entries), context)
 }
 
-function bucketLimitFault(state: GossipState, known: BucketEntry | undefined, isRemoval: boolean): Fault | undefined {
-  const needsNoRoom = isRemoval || (known !== undefined && known.removal === undefined)
+function bucketLimitFault(state: GossipState, known: BucketEntry | undefined, isUncounted: boolean): Fault | undefined {
+  const needsNoRoom = isUncounted || (known !== undefined && known.removal === undefined)
   if (needsNoRoom || bucketsWithProperties(state.table).length < bucketsMax) return undefined
   const detail = `the limit of ${bucketsMax} buckets with their own properties is reached: use the defaults, or remove the properties of another bucket`
   return fault('bad_request', detail, { limit: bucketsMax })

@@ -9,6 +9,7 @@ import { epochOfAll } from '../ring/floor-owners.ts'
 import { awayOf } from '../ring/participants.ts'
 import { type HostView, hostsOfAll, isReachableDirectly, type RingView } from '../ring/ring-view.ts'
 import { clearerName, type ClearOrder, clearPasses, type ClearReply } from './clearer-protocol.ts'
+import { homelessFault } from '../ring/handover.ts'
 
 /** How far a clear or a drop has come. Any host can continue from it. */
 export interface ClearProgress {
@@ -81,7 +82,10 @@ export function clearStep(
   const needsAll = before.needsAll || (isDrop && type === 'consistent')
   const start = { pass: 0, terms, away, tickets: {}, starts: before.starts + 1, version: isDrop ? version : 0, needsAll }
   const progress = holds ? before : { ...before, ...start }
-  const why = obstacle(progress, view) ?? rings.map(ring => shortage(ring, progress.away, properties)).find(Boolean)
+  const why =
+    homelessFault(bucketOf(keys), home, view) ??
+    obstacle(progress, view) ??
+    rings.map(ring => shortage(ring, progress.away, properties)).find(Boolean)
   if (why !== undefined) return { ...why, outcome: before.starts === 0 ? 'refused' : 'indeterminate' }
   // If this step is late and the name is in use again, the terms have changed.
   if (progress.pass >= clearPasses.length)

@@ -22,6 +22,9 @@ export interface ServedProperties extends BucketProperties {
 /** One entry for each bucket that has properties of its own, or whose properties were removed. */
 export type BucketTable = Readonly<Record<string, BucketEntry>>
 
+/** The entry that holds a `Handover`, which has to reach every coordinator and survive restarts. No bucket can have this name. */
+export const handoverEntry = '_handover'
+
 /** Limit on buckets with their own properties, not counting removals. */
 export const bucketsMax = 1024
 
@@ -166,7 +169,9 @@ export function keptProperties(
 
 /** Buckets that users have given properties of their own. */
 export function bucketsWithProperties(table: BucketTable): string[] {
-  return Object.keys(table).filter(bucket => table[bucket]?.removal === undefined && bucket !== lockBucket)
+  return Object.keys(table).filter(
+    bucket => table[bucket]?.removal === undefined && bucket !== lockBucket && bucket !== handoverEntry
+  )
 }
 
 /** Number of the latest removal; 0 if there was none. */

@@ -111,7 +111,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
       repair: new VnodeRepair(partition, records, tree, repairNote, context),
       intake: new VnodeIntake(partition, records, floors),
       strays: new VnodeStrays(partition, records, floors, owed, context),
-      voter: new VnodeVoter(partition, records, floors),
+      voter: new VnodeVoter(partition, records, floors, owed),
       owed,
       reader: context.resources.shared.reader,
       writes: 0,

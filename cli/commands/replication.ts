@@ -14,6 +14,7 @@ interface Flags extends AdminFlags {
 const keysPerPage = 1_000
 
 export const notes = `
+0 means that nothing is missing. If more may be missing than the hosts have noted, the table says so, and --json adds a doubt.
 --json prints {pairs: [{from, to, keys, oldest_seconds}], hosts: [{host, dc, reached, created, delivered, superseded,
 pending}]}, or with --keys a line {host, bucket, key_base64, seconds} for each key.`
 
@@ -31,15 +32,14 @@ async function show({ output }: Terminal, flags: Flags, cluster: Cluster): Promi
   const shown = await askAdmin(cluster, 'replication', {}, flags.timeout, 'pairs')
   if (flags.json === true) return output.write(jsonLine(cluster, shown))
   if (shown.pairs.length === 0) return output.write('There is only one datacenter: nothing is replicated.\n')
-  const rows = shown.pairs.map(({ from, to, keys, oldest_seconds: oldest }) => [
+  const rows = shown.pairs.map(({ from, to, keys, oldest_seconds: oldest, doubt }) => [
     from,
     to,
-    keys,
+    doubt === undefined ? keys : keys === 0 ? 'unknown' : `${keys} or more`,
     oldest === null ? '–' : `${oldest} s`
   ])
   await output.write(await tableOf(output, ['FROM', 'TO', 'KEYS MISSING', 'OLDEST'], rows))
-  const away = shown.hosts.filter(({ reached }) => !reached).map(({ host }) => host)
-  if (away.length > 0) await output.write(`These hosts do not answer, so their keys are not counted: ${away.join(', ')}\n`)
+  for (const { from, to, doubt } of shown.pairs) if (doubt !== undefined) await output.write(`From ${from} to ${to}: ${doubt}.\n`)
 }
 
 /** Prints one key per line, as pages arrive. */

@@ -14,6 +14,7 @@ import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { askVnode } from '../backup/backup.ts'
 import { type BucketShown, bucketShown, type ResizeShown } from '../buckets/buckets.ts'
 import { answered } from '../host-questions.ts'
+import { handoverEntry } from '../../actors/ring/bucket-table.ts'
 
 /** What one host reports about itself, for `carillon doctor`. */
 export interface HostCheckup {
@@ -84,6 +85,7 @@ export async function checkupOf(
     hosts: await Promise.all(view.hosts.map(host => checkupOfHost(core, view, host, timeoutMs, wallMs))),
     defaults: needsOf(defaults),
     buckets: Object.keys(table)
+      .filter(bucket => bucket !== handoverEntry)
       .filter(bucket => table[bucket]?.removal === undefined || table[bucket].resize !== undefined)
       .sort()
       .map(bucket => ({ bucket, ...needsOf(bucketShown(known, bucket)) }))

@@ -1,21 +1,25 @@
-import type { CoordinatorMessage } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import type { OwedListed } from '../../actors/coordinator/datacenters/adopt-protocol.ts'
 import type { OwedMessage, OwedReply } from '../../actors/vnode/repair/owed-protocol.ts'
+import { takesPart } from '../../actors/ring/participants.ts'
 import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
-import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
+import { refTo, addressOf, type Message, threadAddressOf } from '../../bus/bus.ts'
 import { bucketOf, type Key, keyBytesOf } from '../../model/key.ts'
 import { owedTagOf } from '../../model/repair/owed.ts'
 import { badRequest, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { surveyRoots, unmatchedIn } from '../datacenters/root-survey.ts'
 
 /** The writes that one datacenter still owes another. */
 export interface ReplicationPair {
   readonly from: string
   readonly to: string
-  /** Number of keys whose latest write `to` lacks. */
+  /** Number of keys whose latest write is noted as missing in `to`. */
   readonly keys: number
   /** Age of the oldest missing write; null if none is missing. */
   readonly oldest_seconds: number | null
+  /** Why more may be missing than `keys` says. Nothing is missing if `keys` is 0 and this is absent. */
+  readonly doubt?: string
 }
 
 /** The ledger of one host since its threads started: created = delivered + superseded + pending. */
@@ -56,10 +60,11 @@ interface Cursor {
 }
 
 /** Asks every host of every datacenter. Hosts that do not answer are shown as such. */
-export async function replicationOf(core: StoreCore, view: RingView, timeoutMs: number): Promise<ReplicationShown> {
-  const hosts = hostsOfAll(view)
+export async function replicationOf(core: StoreCore, described: RingKeeperReply, timeoutMs: number): Promise<ReplicationShown> {
+  const untilMs = core.now() + 1.5 * timeoutMs
+  const hosts = hostsOfAll(described.view)
   const names = [...new Set(hosts.map(({ dc }) => dc))].sort()
-  const lists = await Promise.all(hosts.map(host => listsOf(core, host, timeoutMs)))
+  const lists = await Promise.all(hosts.map(host => askCoordinators<OwedListed>(core, host, 'list-owed', timeoutMs)))
   const owes = new Map<string, { keys: number; oldestMs: number }>()
   const shown = hosts.map((host, index): HostReplication => {
     const threads = lists[index]!
@@ -74,11 +79,21 @@ export async function replicationOf(core: StoreCore, view: RingView, timeoutMs: 
     }
     return { host: host.name, dc: host.dc, reached: threads.every(list => list !== undefined), ...sum }
   })
+  const silent = hosts.filter((host, index) => !shown[index]!.reached && takesPart(host))
+  const roots = names.length < 2 ? [] : await surveyRoots(core, described, new Set(silent), untilMs - core.now())
+  const doubtOf = (from: string, to: string, keys: number): string | undefined => {
+    const unheard = silent.filter(({ dc }) => dc === from).map(({ name }) => name)
+    if (unheard.length > 0) return `there is no answer from ${unheard.join(', ')}`
+    const unmatched = keys === 0 ? unmatchedIn(roots, from, to) : 0
+    return unmatched === 0 ? undefined : `${unmatched} of ${roots.length} partitions differ, or could not be compared`
+  }
   const pairs = names.flatMap(from =>
     names.flatMap((to): ReplicationPair[] => {
       if (from === to) return []
       const { keys, oldestMs } = owedBy(owes, from, owedTagOf(to))
-      return [{ from, to, keys, oldest_seconds: keys === 0 || oldestMs === Infinity ? null : secondsSince(oldestMs) }]
+      const oldest = keys === 0 || oldestMs === Infinity ? null : secondsSince(oldestMs)
+      const doubt = doubtOf(from, to, keys)
+      return [{ from, to, keys, oldest_seconds: oldest, ...(doubt !== undefined && { doubt }) }]
     })
   )
   return { pairs, hosts: shown }
@@ -121,7 +136,7 @@ export async function owedKeys(
   const first = start === undefined ? 0 : hosts.findIndex(({ name }) => name === start.host)
   if (first < 0) throw badRequest('the cursor refers to a host that has left the cluster: start again without a cursor')
   for (const host of hosts.slice(first)) {
-    const lists = await listsOf(core, host, timeoutMs)
+    const lists = await askCoordinators<OwedListed>(core, host, 'list-owed', timeoutMs)
     const partitions = lists.flatMap(list => list?.owed ?? []).filter(each => each.tag === tag)
     for (const partition of partitions.map(each => each.partition).sort((a, b) => a - b)) {
       const isStart = host.name === start?.host
@@ -150,12 +165,16 @@ export async function owedKeys(
 }
 
 /** One list for each data thread; undefined if it did not answer. */
-async function listsOf(core: StoreCore, host: HostView, timeoutMs: number): Promise<(OwedListed | undefined)[]> {
+export async function askCoordinators<List extends Message>(
+  core: StoreCore,
+  host: HostView,
+  kind: 'list-owed' | 'list-hints',
+  timeoutMs: number
+): Promise<(List | undefined)[]> {
   const threads = Array.from({ length: host.threads }, async (_, thread) => {
     const to = refTo(addressOf(threadAddressOf(host.name, `data-${thread}`), 'coordinator'))
-    const question: WithoutReplyTo<Extract<CoordinatorMessage, { kind: 'list-owed' }>> = { kind: 'list-owed' }
     try {
-      return await core.ask<OwedListed>(to, question, timeoutMs)
+      return await core.ask<List>(to, { kind }, timeoutMs)
     } catch (error) {
       if (!(error instanceof StoreError)) throw error
       return undefined

@@ -164,15 +164,5 @@ export const planOperations = {
     begin: 'Remove a host that is down for good: others take its place, and it must not come back',
     'give-up': 'Cancel the removal; possible until the ring has changed',
     tell: 'Progress of the removal, and what it waits for'
-  }),
-  'remove-datacenter': operation({
-    summary: 'Remove a datacenter whose hosts are all down for good; they must not come back',
-    route: 'POST /api/v1/datacenters/:datacenter/removal',
-    right: 'operator',
-    effect: 'changes',
-    parameters: { datacenter: parameter.requiredText('Name of the datacenter') },
-    reply: json('Removed', { datacenter: text(), removed: texts() }),
-    errors,
-    handle: (admin, { datacenter }) => admin.removeDatacenter(datacenter)
   })
 }

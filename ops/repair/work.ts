@@ -37,7 +37,7 @@ export function onlyRepair({ hosts }: WorkShown): WorkShown {
 
 type Question = WithoutReplyTo<Extract<WorkMessage, { kind: 'run' | 'describe-work' }>>
 
-async function askKeepers(
+export async function askKeepers(
   core: StoreCore,
   hosts: readonly HostView[],
   question: Question,

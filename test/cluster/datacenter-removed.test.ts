@@ -2,7 +2,7 @@
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
-import { fits } from '../patterns.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { ask, startCluster } from './cluster-rig.ts'
 
@@ -49,5 +49,37 @@ t.test(
     await until('its hosts have ended', () => frozen.every(({ exitCode }) => exitCode !== null), 60_000)
     for (const { exitCode } of frozen) t.equal(exitCode, 3, 'so systemd does not start it again')
     t.equal((await bucket.get('missed', { consistency: 'each_quorum' }))?.value, 'two')
+  }
+)
+
+t.test(
+  'two datacenters, the one that decides a bucket is removed during writes → the other serves all acknowledged ones',
+  async t => {
+    const cluster = await startCluster(t, { datacenters: 2, hosts: 1 })
+    const [leaving, staying] = cluster.hosts.map(({ natsPort }) => `nats://127.0.0.1:${natsPort}`)
+    const [before, after] = [await connect({ servers: leaving! }), await connect({ servers: staying! })]
+    t.teardown(() => Promise.all([before.close(), after.close()]))
+    const seats = before.bucket<number>('seats')
+    await seats.configure({ type: 'consistent' })
+    await seats.set('0', 0)
+    const command = new CarillonProcess(t, ['remove', '--datacenter', 'dc1', '--servers', staying!, '--timeout', '10000'])
+    let count = 1
+    const write = async (): Promise<void> => {
+      for (; command.err === ''; count++) await seats.set(`${count}`, count)
+    }
+    await rejectsWith(t, write(), { message: /dc1 is being removed/ })
+    await until('dc1 has handed over', () => command.out.includes('stop its hosts now') || command.err !== '', 90_000)
+    const pairs = async () => (await after.admin('replication', {})).pairs
+    await until(
+      'nothing is missing',
+      async () => (await pairs()).every(({ keys, doubt }) => keys === 0 && doubt === undefined),
+      30_000
+    )
+    const child = cluster.processOf(cluster.hosts[0]!.name)!
+    t.teardown(() => void child.kill('SIGCONT'))
+    child.kill('SIGSTOP')
+    t.equal((await command.ended).status, 0, command.err)
+    t.match(command.out, /dc2 now decides its consistent keys/)
+    for (let at = 0; at < count; at++) t.equal((await after.bucket('seats').get(`${at}`))?.value, at)
   }
 )

@@ -31,6 +31,7 @@ import { answerEffect, refuseDecided, release } from './decision-reply.ts'
 import { type LeaseTime, lockHomeOf, lockMisuseOf } from './lock-leases.ts'
 import { SentValues } from './sent-values.ts'
 import { VoteRound } from './vote-round.ts'
+import { homelessFault } from '../../ring/handover.ts'
 
 /** Delays the next attempt of a decision, because another host is deciding the same key or the ring is changing. */
 export class DecisionPause implements RequestInFlight {
@@ -236,10 +237,12 @@ export class Decision {
     const { dots } = context.resources
     const { vnode } = dots
     // The rounds of locks follow the clock, so that fences also rise in a cluster that replaces this one.
-    const round = (this.#round = Math.max(this.#round + 1, this.#isLock ? Math.floor(context.wallMs()) : 0))
+    // So do all rounds once a datacenter is removed: its last value may be on one owner only, and must not outrank a new one.
+    const followsClock = this.#isLock || this.#route.view.gone !== undefined
+    const round = (this.#round = Math.max(this.#round + 1, followsClock ? Math.floor(context.wallMs()) : 0))
     // Once a value has been sent, the intent is sent alone, so that the replies show whether the owners had seen that value.
     const intent = withIntent(this.#sent.isAny ? emptySiblings : this.#known, round, { vnode, counter: dots.next() })
-    this.#ask(this.#voteOn(intent), 'read', state, context, (votes, state, context) => {
+    this.#ask(this.#voteOn(encodeSiblings(intent)), 'read', state, context, (votes, state, context) => {
       if (votes.result !== 'won') return this.#onVoteLost(votes, state, context)
       this.#known = [intent, ...votes.records].reduce(mergeHeld, this.#known)
       // The id is part of the ballot. Under a new one, the value could rank below versions that the promise was to rule out.
@@ -274,18 +277,29 @@ export class Decision {
     const { value, contentType, modifiedMs, expiresMs, tombstone } =
       after ?? neverWritten(this.#isLock ? round : context.wallMs())
     const version = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
-    const record = withValue(this.#known, round, version, dots.hasNoGaps)
+    const record = encodeSiblings(withValue(this.#known, round, version, dots.hasNoGaps))
     this.#ask(this.#voteOn(record), 'write', state, context, (votes, state, context) => {
       const { result, slots } = votes
       state.decisions.settled.counted(this.#key, result === 'won' && slots.is(slots.ownSlot, 'answered'), dots)
-      if (result === 'won') return this.#answer(votes, state, context)
+      if (result === 'won') {
+        this.#ship(record, state, context)
+        return this.#answer(votes, state, context)
+      }
       this.#sent.add({ vnode, counter }, this.#effects, this.#known)
       this.#onVoteLost(votes, state, context)
     })
   }
 
-  #voteOn(record: Siblings): (replyTo: Ref<VnodeReply>) => VnodeMessage {
-    const [key, ring, siblings] = [this.#key, this.#ring, encodeSiblings(record)]
+  /** Sends a chosen value to the other datacenters. This host's replica noted it as owed when it voted. */
+  #ship(siblings: Uint8Array, state: CoordinatorState, context: CoordinatorContext): void {
+    if (state.shipments.tags === undefined) return
+    const { partition, set } = this.#route
+    const what = { key: this.#key, partition, siblings, deadlineMs: Number.POSITIVE_INFINITY }
+    state.shipments.ship(state.nextOperation++, what, set.replicas[set.selfSlot]!.host, undefined, context)
+  }
+
+  #voteOn(siblings: Uint8Array): (replyTo: Ref<VnodeReply>) => VnodeMessage {
+    const [key, ring] = [this.#key, this.#ring]
     return replyTo => ({ kind: 'vote', key, siblings, ring, replyTo })
   }
 
@@ -372,6 +386,9 @@ export function decide(
   const lockMisuse = isForLock ? lockMisuseOf(request, state.ring!) : undefined
   let { home } = route.properties
   if (isForLock && lockMisuse === undefined) home = settleLockHome(home, state, context)
+  // A closed datacenter serves no consistent reads either: if it is cut off, another may have taken its buckets over.
+  const unserved = state.gate.refusal ?? (isForLock ? undefined : homelessFault(route.bucket, home, route.view))
+  if (unserved !== undefined) return unserved
   const misuse = lockMisuse ?? misuseOf(routed, home, state)
   if (misuse !== undefined) return fault('bad_request', `the bucket ${route.bucket} ${misuse}`, { outcome: 'refused' })
   const decided: DecidedRequest = {

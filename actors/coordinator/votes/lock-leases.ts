@@ -8,6 +8,7 @@ import type { RingIndex } from '../../ring/ring-index.ts'
 import { hostsOfAll } from '../../ring/ring-view.ts'
 import type { StoreRequest } from '../coordinator-protocol.ts'
 import { type DecidedRequest, type Effect, effectsOf } from './decided-request.ts'
+import { firstDatacenterOf } from '../../ring/handover.ts'
 
 /** An expiry that has passed on every host's clock. */
 const longAgoMs = 1
@@ -101,8 +102,7 @@ export function lockMisuseOf(request: StoreRequest, { view }: RingIndex): string
  * The datacenter that decides locks: the saved one, unless it was removed; otherwise the first one by name.
  * @param saved the home in the bucket's properties
  */
-export function lockHomeOf(saved: string | undefined, { view, self }: RingIndex): string {
+export function lockHomeOf(saved: string | undefined, { view }: RingIndex): string {
   if (saved !== undefined && view.gone?.includes(saved) !== true) return saved
-  const founded = (view.others ?? []).filter(({ owners }) => owners.some(hosts => hosts.length > 0))
-  return [self!.dc, ...founded.map(({ dc }) => dc)].sort()[0]!
+  return firstDatacenterOf(view)
 }

@@ -1,4 +1,4 @@
-import type { Ref } from '../../../bus/bus.ts'
+import { hostOf, type Ref } from '../../../bus/bus.ts'
 import { assert, costlyAssertions } from '../../../model/assertion.ts'
 import { bucketOf, type Key } from '../../../model/key.ts'
 import { type Ballot, compareBallots, noBallot, roundsId } from '../../../model/consistent/ballot.ts'
@@ -14,6 +14,8 @@ import type { VnodeFloors } from '../deletes/vnode-floor.ts'
 import type { VnodeReply } from '../vnode-protocol.ts'
 import type { VnodeRecords } from './vnode-records.ts'
 import type { VoteMessage, VoteReply } from './vote-protocol.ts'
+import { owedTagOf } from '../../../model/repair/owed.ts'
+import type { VnodeOwed } from '../repair/vnode-owed.ts'
 
 type Vote = Extract<VoteMessage, { kind: 'vote' }>
 type Confirm = Extract<VoteMessage, { kind: 'confirm' }>
@@ -30,14 +32,16 @@ export class VnodeVoter {
   readonly #partition: number
   readonly #records: VnodeRecords
   readonly #floors: VnodeFloors
+  readonly #owed: VnodeOwed
   /** Number of votes that are not flushed yet. */
   readonly #votes: { readonly partition: number; unsettled: number }
 
-  constructor(partition: number, records: VnodeRecords, floors: VnodeFloors) {
+  constructor(partition: number, records: VnodeRecords, floors: VnodeFloors, owed: VnodeOwed) {
     this.#partition = partition
     this.#votes = { partition, unsettled: 0 }
     this.#records = records
     this.#floors = floors
+    this.#owed = owed
   }
 
   get isIdle(): boolean {
@@ -101,6 +105,12 @@ export class VnodeVoter {
   ): void {
     if (costlyAssertions.areOn && before !== undefined) assertMayVote(before, siblings, record)
     const done = new Acknowledgement(replyTo as Ref<VnodeReply>, key, this.#votes, context, reply)
+    const others = context.resources.shared.ring.news?.view.others
+    // As with other writes, the host that made a value owes it to the other datacenters. They need no intents.
+    if (others !== undefined && hostOf(replyTo.address) === context.host && !heldIn(decodeSiblings(siblings)).isOpen) {
+      const tags = others.map(({ dc }) => owedTagOf(dc))
+      this.#owed.owe(key, tags, siblings, true, 'siblings', context)
+    }
     // Feeds have to read the key, since a single vote does not decide its value.
     this.#records.commit({ key, before, after: record, outline, origin: 'merged', durability: 'flushed' }, done, context)
   }

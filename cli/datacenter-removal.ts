@@ -1,0 +1,71 @@
+import { StoreError } from '../api/client/errors.ts'
+import type { DatacenterRemoved, HandoverShown } from '../ops/datacenters/datacenters.ts'
+import { pause } from '../runtime/time/clock.ts'
+import type { Cluster } from './connection/cluster.ts'
+import { askAdmin, describeCluster } from './connection/cluster-shapes.ts'
+import { interruptible } from './interruption.ts'
+import type { AdminFlags, WaitFlags } from './options.ts'
+import { CommandFailure, type Terminal } from './terminal.ts'
+import { jsonLine } from './text/silent-host.ts'
+
+interface Flags extends AdminFlags, WaitFlags {
+  readonly abort?: boolean
+  readonly acceptLoss?: boolean
+}
+
+const pollMs = 500
+
+/** `carillon remove --datacenter`. Unless it cancels, it succeeds only if the datacenter is removed. */
+export async function removeDatacenter(terminal: Terminal, flags: Flags, cluster: Cluster, datacenter: string): Promise<void> {
+  const print = (shown: object, text: string) =>
+    terminal.output.write(flags.json === true ? jsonLine(cluster, shown) : `${text}\n`)
+  if (flags.abort === true) {
+    const shown = await askAdmin(cluster, 'handover-abort', { datacenter }, flags.timeout, 'stands')
+    return print(shown, `datacenter ${datacenter} stays, and takes writes`)
+  }
+  const request = { datacenter, ...(flags.acceptLoss === true && { accept_loss: true }) }
+  const remove = (): Promise<DatacenterRemoved> => askAdmin(cluster, 'remove-datacenter', request, flags.timeout, 'removed')
+  const shown = await remove().catch(async (error: unknown) => {
+    const isRefused = error instanceof StoreError && error.code === 'bad_request'
+    if (!isRefused || flags.acceptLoss === true || !(await isRunning(cluster, datacenter, flags))) throw error
+    await interruptible(terminal, signal => retire(terminal, flags, cluster, datacenter, signal))
+    return remove()
+  })
+  const hosts = shown.removed.length === 0 ? '' : `, with ${shown.removed.join(', ')}`
+  const heir = shown.heir === undefined ? '' : `; ${shown.heir} now decides its consistent keys`
+  await print(shown, `datacenter ${datacenter} was removed from the cluster${hosts}${heir}`)
+}
+
+/** Drives the handover, then waits until the operator has stopped the hosts. */
+async function retire(
+  terminal: Terminal,
+  flags: Flags,
+  cluster: Cluster,
+  datacenter: string,
+  signal: AbortSignal
+): Promise<void> {
+  const { clock } = terminal
+  const endMs = clock.now() + flags.within * 1_000
+  let shown: HandoverShown = await askAdmin(cluster, 'handover', { datacenter }, flags.timeout, 'stands')
+  let lastText = ''
+  while (await isRunning(cluster, datacenter, flags)) {
+    const { cursor, waits_for: waitsFor } = shown
+    const text =
+      cursor === null
+        ? `${datacenter} has handed everything over: stop its hosts now, and it will be removed`
+        : `${datacenter} takes no more writes; keep it running. Waiting for ${waitsFor.join(', ')}`
+    if (text !== lastText) await (flags.json === true ? terminal.errors : terminal.output).write(`${text}\n`)
+    lastText = text
+    if (signal.aborted || clock.now() >= endMs)
+      throw new CommandFailure(`${datacenter} is not removed yet, and takes no writes: run this again, or cancel with --abort`)
+    await pause(clock, pollMs)
+    if (cursor !== null) shown = await askAdmin(cluster, 'handover', { datacenter, cursor }, flags.timeout, 'stands')
+  }
+  // Another operator may have cancelled the handover meanwhile. The datacenter is down, so this cannot begin a new one.
+  await askAdmin(cluster, 'handover', { datacenter }, flags.timeout, 'stands')
+}
+
+async function isRunning(cluster: Cluster, datacenter: string, { timeout }: Flags): Promise<boolean> {
+  const { hosts } = await describeCluster(cluster, timeout)
+  return hosts.some(({ dc, state }) => dc === datacenter && state !== 'down')
+}

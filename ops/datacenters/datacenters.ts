@@ -1,0 +1,124 @@
+import { type DatacenterReply, gossipAgentOf } from '../../actors/membership/gossip-protocol.ts'
+import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { handoverEntry } from '../../actors/ring/bucket-table.ts'
+import { firstDatacenterOf, handoverIn } from '../../actors/ring/handover.ts'
+import { hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
+import { badRequest, errorOf } from '../../api/client/errors.ts'
+import type { StoreCore } from '../../api/client/store-core.ts'
+import type { BucketProperties } from '../../model/bucket-properties.ts'
+import { fault } from '../../model/fault.ts'
+import { wireOfAll, wireOfHandovers } from '../../model/wire-version.ts'
+import { cursorOf, handoverStep, obstaclesToBegin, progressOf } from './handover-step.ts'
+
+/** A datacenter that was removed from the cluster. */
+export interface DatacenterRemoved {
+  readonly datacenter: string
+  /** Names of its hosts. */
+  readonly removed: readonly string[]
+  /** The datacenter that now decides its consistent buckets and locks; absent if it decided none. */
+  readonly heir?: string
+}
+
+export interface HandoverShown {
+  readonly datacenter: string
+  readonly stands: 'open' | 'handing over' | 'handed over'
+  readonly waits_for: readonly string[]
+  /** For the next request; null unless the datacenter is handing over. */
+  readonly cursor: string | null
+}
+
+/**
+ * Retires and removes datacenters. It keeps no state between requests, so any host that stays can answer the next one.
+ * @see docs/decisions/0027-removing-a-datacenter.md
+ */
+export class DatacenterAdmin {
+  readonly #core: StoreCore
+  readonly #host: string
+  readonly #timeoutMs: number
+  readonly #describe: () => Promise<RingKeeperReply>
+
+  constructor(core: StoreCore, host: string, timeoutMs: number, describe: () => Promise<RingKeeperReply>) {
+    this.#core = core
+    this.#host = host
+    this.#timeoutMs = timeoutMs
+    this.#describe = describe
+  }
+
+  /** Takes one step of a handover. Without a cursor, it first closes the datacenter to writes. */
+  async handOver(dc: string, cursor: string): Promise<HandoverShown> {
+    const before = progressOf(cursor)
+    if (cursor === '') await this.#close(dc)
+    const { view, table } = await this.#describe()
+    const handover = handoverIn(table, view)
+    if (handover?.dc !== dc) throw badRequest(`${this.#host} knows of no such handover, so it was cancelled: begin it again`)
+    if (!handover.isComplete) {
+      const next = await handoverStep(this.#core, view, handover, before, this.#timeoutMs / 3)
+      if (next !== 'complete')
+        return { datacenter: dc, stands: 'handing over', waits_for: next.waitsFor, cursor: cursorOf(next.progress) }
+      await this.#set(handoverEntry, { handedOver: handover.version })
+    }
+    return { datacenter: dc, stands: 'handed over', waits_for: [], cursor: null }
+  }
+
+  /** Cancels a handover, even a complete one. */
+  async reopen(dc: string): Promise<HandoverShown> {
+    const { view, table } = await this.#describe()
+    // A datacenter may open itself only if it is the last one. Otherwise it may be cut off, and removed already.
+    if (view.others !== undefined || view.hosts[0]?.dc !== dc) this.#uidsOf(dc, view)
+    if (handoverIn(table, view)?.dc === dc) await this.#set(handoverEntry, { closed: [] })
+    return { datacenter: dc, stands: 'open', waits_for: [], cursor: null }
+  }
+
+  /** Removes a datacenter whose hosts are all down, then gives its consistent buckets a new home. A repetition completes that. */
+  async remove(dc: string, acceptsLoss: boolean): Promise<DatacenterRemoved> {
+    const before = await this.#describe()
+    const handover = handoverIn(before.table, before.view)
+    if (handover?.dc === dc && !handover.isComplete && !acceptsLoss)
+      throw badRequest(`datacenter ${dc} has not handed everything over: try again while its hosts run, or add --accept-loss`)
+    const removed = homelessIn(before, dc).length > 0 ? [] : await this.#removeHosts(dc)
+    const after = await this.#describe()
+    const buckets = homelessIn(after, dc)
+    const heir = firstDatacenterOf(after.view)
+    for (const bucket of buckets) await this.#set(bucket, { home: heir })
+    return { datacenter: dc, removed, ...(buckets.length > 0 && { heir }) }
+  }
+
+  async #removeHosts(dc: string): Promise<readonly string[]> {
+    const order = { kind: 'remove-datacenter', dc }
+    const reply = await this.#core.ask<DatacenterReply>(gossipAgentOf(this.#host), order, this.#timeoutMs)
+    if (reply.kind === 'refused') throw errorOf(reply.fault)
+    return reply.hosts
+  }
+
+  async #close(dc: string): Promise<void> {
+    const { view, table } = await this.#describe()
+    const closed = this.#uidsOf(dc, view)
+    const running = handoverIn(table, view)?.dc
+    if (running === dc) return
+    if (running !== undefined) throw badRequest(`datacenter ${running} is being removed: complete or cancel that first`)
+    if (wireOfAll(hostsOfAll(view)) < wireOfHandovers)
+      throw badRequest('some hosts run a release that cannot hand a datacenter over: upgrade all hosts first')
+    const obstacles = await obstaclesToBegin(this.#core, view, this.#timeoutMs / 2)
+    if (obstacles.length > 0) throw badRequest(`datacenter ${dc} cannot hand its data over now: wait for ${obstacles.join(', ')}`)
+    await this.#set(handoverEntry, { closed })
+  }
+
+  /** @throws {StoreError} unless `dc` is another datacenter than this host's */
+  #uidsOf(dc: string, { hosts, others = [] }: RingView): number[] {
+    if (dc === hosts[0]?.dc)
+      throw badRequest(`${this.#host} is in datacenter ${dc} itself: send the request to a host of another datacenter`)
+    const ring = others.find(other => other.dc === dc)
+    if (ring !== undefined) return ring.hosts.map(({ uid }) => uid)
+    throw errorOf(fault('not_found', `there is no datacenter ${JSON.stringify(dc.slice(0, 64))}: see carillon hosts`))
+  }
+
+  async #set(bucket: string, properties: Partial<BucketProperties>): Promise<void> {
+    const order = { kind: 'set-bucket', bucket, properties }
+    await this.#core.ask(gossipAgentOf(this.#host), order, this.#timeoutMs)
+  }
+}
+
+/** The buckets that `dc` decided, if it is removed. */
+function homelessIn({ view, table }: RingKeeperReply, dc: string): string[] {
+  return view.gone?.includes(dc) === true ? Object.keys(table).filter(bucket => table[bucket]!.properties.home === dc) : []
+}
