@@ -19,6 +19,7 @@ const asked: readonly (readonly [name: string, members: object])[] = [
   ['keys', { bucket: 'users', to: 'b', reverse: true, consistency: 'quorum', records: true }],
   ['keys', { bucket: 'users', prefix_base64: 'YQ==', strict: true }],
   ['replication-keys', { to: 'dc2', cursor, limit: '5' }],
+  ['handover', { datacenter: 'dc2', cursor: '7.1.9.3.0' }],
   ['explain', { bucket: 'users', key: 'k' }],
   ['bucket-get', { bucket: 'users' }],
   ['bucket-set', { bucket: 'users', properties: { n: 3, r: 2, ttl_seconds: 60 } }],
