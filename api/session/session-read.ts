@@ -4,10 +4,10 @@ import { covers } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { hash32 } from '../../model/hash.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
-import { anyOwner, hostNumber, type Keeper, markOf, type SeenKey, type Session } from '../../model/session/session.ts'
+import { anyOwner, hostNumber, type Keeper, markOf, quorum, type SeenKey, type Session } from '../../model/session/session.ts'
 import { emptySiblings, type Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import { epochOf, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
+import { type Dot, epochOf, standInEpochs, uidOf } from '../../model/versions/version-vector.ts'
 
 /** Pause before the owners are asked again, in milliseconds. It doubles each time. */
 const pauseMsMin = 50
@@ -22,6 +22,11 @@ interface Owner {
 /** The number that identifies a datacenter in sessions. */
 export function datacenterOf({ hosts }: RingView): number {
   return 1 + (hash32(Buffer.from(hosts[0]?.dc ?? '', 'utf8'), 0) % 0xfffe)
+}
+
+/** Undefined if there is only one datacenter, which saves room in tokens. */
+function datacenterAmongOthers(view: RingView): number | undefined {
+  return view.others === undefined ? undefined : datacenterOf(view)
 }
 
 function ownersOf({ hosts, owners, partitions }: RingView, key: Key): readonly Owner[] {
@@ -39,7 +44,7 @@ export class SessionRead {
   readonly #seen: SeenKey | undefined
   readonly #owners: readonly Owner[]
   readonly #datacenter: number
-  readonly #replicas: number
+  readonly #view: RingView
   readonly #clientOptions: QuorumOptions
   readonly #firstOptions: QuorumOptions
   /** Owners whose answers are required. */
@@ -56,7 +61,7 @@ export class SessionRead {
     this.#seen = session.keys.get(this.#mark)
     this.#owners = ownersOf(view, key)
     this.#datacenter = datacenterOf(view)
-    this.#replicas = view.replicas
+    this.#view = view
     this.#clientOptions = asked
     this.#requiredOwners =
       this.#hasAllDots || this.#spansDatacenters ? [] : this.#owners.filter(owner => this.#mayBeSoleHolder(owner))
@@ -116,10 +121,25 @@ export class SessionRead {
     if (needsQuorum && !this.#isQuorum(got) && !this.#isWeakBucket(got)) return false
     // Only the receipt, which lists the hosts that answered, shows whether an owner has a version written by a stand-in.
     if (strength !== 'strong' && receipt === undefined && versions.some(isFromStandIn)) return false
-    const dots = this.#seen?.dots ?? []
-    if (dots.every(({ vnode, counter }) => covers(context, vnode, counter))) return true
-    // Deletes are forgotten once all owners have seen them.
-    return got.siblings.length === 0 && this.#seen?.isAway !== true && this.#owners.every(hasAnswered)
+    const seen = this.#seen
+    if (seen === undefined) return true
+    const isComplete = haveAllAnswered && strength !== 'sloppy'
+    return seen.dots.every(dot => covers(context, dot.vnode, dot.counter) || (isComplete && this.#wasPurged(dot, seen, got)))
+  }
+
+  /**
+   * Judges a dot that no owner in this datacenter knows. Owners forget a dot only after all of them have seen its delete. So if one
+   * of them had it, it was purged, and what the key holds now is not older.
+   */
+  #wasPurged({ vnode }: Dot, { host, isAway, datacenter }: SeenKey, { siblings }: Got): boolean {
+    const { hosts, others = [], lost = 0 } = this.#view
+    if (isAway) return false
+    if (hosts.some(({ uid }) => uid === uidOf(vnode))) return true
+    // It may still be on its way from another datacenter.
+    if (others.length > 0 && datacenter !== this.#datacenter) return false
+    // If its only copy was lost with a host, the others may have the value that it replaced.
+    const mayBeLost = lost > 0 && host !== quorum && !hosts.some(({ uid }) => hostNumber(uid) === host)
+    return !mayBeLost || siblings.length === 0
   }
 
   get #hasAllDots(): boolean {
@@ -130,7 +150,7 @@ export class SessionRead {
   #isQuorum({ strength }: Got): boolean {
     const { level, replicas } = this.options
     if (strength !== 'strong' || (this.#spansDatacenters && level !== 'each_quorum')) return false
-    return replicas === undefined ? level !== 'one' : replicas > this.#replicas / 2
+    return replicas === undefined ? level !== 'one' : replicas > this.#view.replicas / 2
   }
 
   /** In a bucket with R + W ≤ N, replies never promise that a quorum has the write. */
@@ -158,11 +178,15 @@ export class SessionRead {
     return isAnywhere || (hosts & (1 << hostNumber(uid))) !== 0
   }
 
-  #keeperOf({ receipt, differed }: Got, { versions }: Siblings): Keeper {
+  #keeperOf({ receipt, differed, strength }: Got, { versions }: Siblings): Keeper {
     const isAway = receipt?.acks.every(isOwner) !== true && versions.some(isFromStandIn)
-    if (differed === true || receipt === undefined) return { host: writerOf(versions, this.#owners), isAway }
+    // A stand-in, or another datacenter, may have contributed versions that no owner here has.
+    const isFromOwners = strength !== 'sloppy' && this.options.level !== 'each_quorum'
+    const isOnOwner = isFromOwners || (differed !== true && receipt?.acks.some(isOwner) === true)
+    const datacenter = isOnOwner ? datacenterAmongOthers(this.#view) : undefined
+    if (differed === true || receipt === undefined) return { host: writerOf(versions, this.#owners), isAway, datacenter }
     const first = this.#owners.find(({ name }) => receipt.acks.some(({ host }) => host === name))
-    return { host: first === undefined ? anyOwner : hostNumber(first.uid), isAway }
+    return { host: first === undefined ? anyOwner : hostNumber(first.uid), isAway, datacenter }
   }
 }
 
@@ -181,15 +205,17 @@ export function noteWrite(
 ): Written {
   const { context, receipt, strength } = written
   const isHeld = strength === 'strong' && asked.replicas === undefined && asked.level !== 'one'
-  const keeper = isHeld ? undefined : coordinatorOf(receipt, ownersOf(view, write.key))
+  const keeper = isHeld ? undefined : coordinatorOf(receipt, view, write.key)
   session.wrote(markOf(write.key), write.context, context, keeper, datacenterOf(view))
   return asked.receipt === true || receipt === undefined ? written : { ...written, receipt: undefined }
 }
 
 /** The coordinator has the write, even if other hosts acknowledged it first. */
-function coordinatorOf(receipt: Receipt | undefined, owners: readonly Owner[]): Keeper {
-  const owner = owners.find(({ name }) => name === receipt?.coordinator)
-  return owner === undefined ? { host: anyOwner, isAway: true } : { host: hostNumber(owner.uid), isAway: false }
+function coordinatorOf(receipt: Receipt | undefined, view: RingView, key: Key): Keeper {
+  const owner = ownersOf(view, key).find(({ name }) => name === receipt?.coordinator)
+  return owner === undefined
+    ? { host: anyOwner, isAway: true }
+    : { host: hostNumber(owner.uid), isAway: false, datacenter: datacenterAmongOthers(view) }
 }
 
 function isOwner({ role }: Receipt['acks'][number]): boolean {

@@ -26,6 +26,8 @@ const flagAnywhere = 2
 const flagAway = 4
 const flagHosts = 8
 const flagForgot = 16
+/** The first in the list of vnodes is the datacenter of all keys. No dot refers to it, so earlier releases skip it. */
+const flagDatacenter = 32
 const flagAllDots = 0x80
 const flagKeyAway = 0x40
 
@@ -63,7 +65,8 @@ export function tokenOf(session: Session, datacenter: number): string {
     (isAnywhere ? flagAnywhere : 0) |
     (isAway ? flagAway : 0) |
     (hosts === 0 ? 0 : flagHosts) |
-    (session.isComplete ? 0 : flagForgot)
+    (session.isComplete ? 0 : flagForgot) |
+    (datacenterOfKeys(session) === undefined ? 0 : flagDatacenter)
   let at = 2
   if (!session.isComplete) at = bytes.writeUInt16LE(forgotten.datacenter, at)
   if (hosts !== 0) at = bytes.writeUInt32LE(hosts, at)
@@ -99,9 +102,17 @@ function lengthOf(session: Session): number {
   return length + vnodesOf(session).length * vnodeBytes
 }
 
-function vnodesOf({ keys }: Session): readonly number[] {
-  const vnodes: number[] = []
-  for (const { dots } of keys.values()) for (const { vnode } of dots) if (!vnodes.includes(vnode)) vnodes.push(vnode)
+/** The datacenter in which all listed keys were seen, if there is one. */
+function datacenterOfKeys({ keys }: Session): number | undefined {
+  const [first] = keys.values()
+  for (const { datacenter } of keys.values()) if (datacenter !== first?.datacenter) return undefined
+  return first?.datacenter
+}
+
+function vnodesOf(session: Session): readonly number[] {
+  const datacenter = datacenterOfKeys(session)
+  const vnodes = datacenter === undefined ? [] : [datacenter]
+  for (const { dots } of session.keys.values()) for (const { vnode } of dots) if (!vnodes.includes(vnode)) vnodes.push(vnode)
   return vnodes
 }
 
@@ -144,6 +155,7 @@ function readSession(bytes: Buffer, end: number): Session {
     vnodes.push(vnode)
     cursor.at += vnodeBytes
   }
+  const datacenter = (flags & flagDatacenter) === 0 ? undefined : vnodes[0]
   while (cursor.at < end) {
     const mark = bytes.readUIntLE(cursor.at, markBytes)
     const hostAndFlags = bytes[cursor.at + markBytes]!
@@ -157,7 +169,13 @@ function readSession(bytes: Buffer, end: number): Session {
     }
     const host = hostAndFlags & hostBits
     if (host > anyOwner) throw new RangeError('there is no such host')
-    keys.set(mark, { dots, host, hasAllDots: (hostAndFlags & flagAllDots) !== 0, isAway: (hostAndFlags & flagKeyAway) !== 0 })
+    keys.set(mark, {
+      dots,
+      host,
+      datacenter,
+      hasAllDots: (hostAndFlags & flagAllDots) !== 0,
+      isAway: (hostAndFlags & flagKeyAway) !== 0
+    })
   }
   return session
 }

@@ -16,7 +16,7 @@ export function markOf(key: Key): number {
 /** Host number for an unknown owner. Known hosts have numbers from 0 to 31. */
 export const anyOwner = 32
 /** Host number for a quorum of the owners. Tokens do not list such keys. */
-const quorum = 33
+export const quorum = 33
 
 /** The number by which sessions refer to a host. If two hosts share a number, both are asked. */
 export function hostNumber(uid: number): number {
@@ -29,6 +29,8 @@ export interface Keeper {
   readonly host: number
   /** Whether the version may so far be only on a stand-in, and not on any owner. */
   readonly isAway: boolean
+  /** The datacenter of that owner. Undefined if it is unknown; it may be left out if there is only one. */
+  readonly datacenter?: number | undefined
 }
 
 /** The versions of one key that a session has seen and that are not known to be on a quorum of its owners. */
@@ -54,7 +56,9 @@ export interface Forgotten {
 
 export const severalDatacenters = 0xffff
 
-const onQuorum: Keeper = Object.freeze({ host: quorum, isAway: false })
+function onQuorum(datacenter: number): Keeper {
+  return { host: quorum, isAway: false, datacenter }
+}
 
 /**
  * What one client has written and read, to the extent that a later read could miss it. For a `strong` reply, the session only
@@ -91,7 +95,7 @@ export class Session {
     if (versions.length === 0) return
     if (keeper === undefined && !this.#listsQuorumKeys) return this.#noteOnQuorum(datacenter)
     const dots = versions.map(({ vnode, counter }) => ({ vnode, counter }))
-    this.keys.set(mark, { ...(keeper ?? onQuorum), dots, hasAllDots: true })
+    this.keys.set(mark, { dots, hasAllDots: true, ...(keeper ?? onQuorum(datacenter)) })
   }
 
   /**
@@ -117,7 +121,7 @@ export class Session {
     }
     const own = dotsOf(context).filter(({ vnode, counter }) => given === undefined || !covers(given, vnode, counter))
     const { hasAllDots } = before ?? { hasAllDots: this.isComplete }
-    const place = keeper ?? onQuorum
+    const place = keeper ?? onQuorum(datacenter)
     const replacesAll = before === undefined || uncovered.length === 0
     this.keys.set(mark, { ...(replacesAll ? place : combinedKeeper(before, place)), dots: [...uncovered, ...own], hasAllDots })
   }
@@ -185,7 +189,11 @@ export class Session {
 
 /** A single keeper that covers two versions of a key. */
 function combinedKeeper(one: Keeper, other: Keeper): Keeper {
-  return { host: one.host === other.host ? one.host : anyOwner, isAway: one.isAway || other.isAway }
+  return {
+    host: one.host === other.host ? one.host : anyOwner,
+    isAway: one.isAway || other.isAway,
+    datacenter: one.datacenter === other.datacenter ? one.datacenter : undefined
+  }
 }
 
 /** The latest dot of each vnode, plus all single dots. */

@@ -1,4 +1,5 @@
 import type { Got, QuorumOptions, Strength, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { RingView } from '../../actors/ring/ring-view.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import type { KeyStore, PutOf } from '../../api/client/store-core.ts'
 import { emptyContext } from '../../model/causal-context.ts'
@@ -20,7 +21,7 @@ const n = 3
  * reached, the first other host stands in.
  */
 export class LooseStore implements KeyStore {
-  readonly view = ringOfHosts(names)
+  view: RingView
   /** Hosts that cannot be reached at present. */
   away: readonly string[] = []
   /** Requests of the doors, as they were sent. */
@@ -31,17 +32,32 @@ export class LooseStore implements KeyStore {
   #counter = 0
 
   /** @param usual the bucket's R and W */
-  constructor(usual: number, random: () => number) {
+  constructor(usual: number, random: () => number, datacenter = 1) {
+    const view = ringOfHosts(names)
+    const firstUid = 1 + (datacenter - 1) * names.length
+    this.view = { ...view, hosts: view.hosts.map((host, at) => ({ ...host, uid: firstUid + at, dc: `dc${datacenter}` })) }
     this.#usual = usual
     this.#random = random
   }
 
-  /** Lets all owners have what any host has of their keys. */
-  repair(): void {
+  /** Lets all owners have what any host of `source` has of their keys. */
+  repair(source: LooseStore = this): void {
     const merged = new Map<Key, Siblings>()
-    for (const records of this.#records.values())
+    for (const records of [...this.#records.values(), ...source.#records.values()])
       for (const [key, record] of records) merged.set(key, merge(merged.get(key) ?? emptySiblings, record))
-    for (const [key, record] of merged) for (const owner of this.#ownersOf(key)) this.#records.get(owner)!.set(key, record)
+    for (const [key, record] of merged) for (const owner of this.ownersOf(key)) this.#records.get(owner)!.set(key, record)
+  }
+
+  /** Leaves no trace of the key, as a delete does once all owners have seen it. */
+  purge(key: Key): void {
+    for (const records of this.#records.values()) records.delete(key)
+  }
+
+  /** The host returns empty, under a new identity. */
+  loseDisk(name: string): void {
+    this.#records.get(name)!.clear()
+    const hosts = this.view.hosts.map(host => (host.name === name ? { ...host, uid: host.uid + 20 } : host))
+    this.view = { ...this.view, hosts, lost: 1 }
   }
 
   holdersOf(key: Key): readonly string[] {
@@ -64,7 +80,7 @@ export class LooseStore implements KeyStore {
   async put({ key, context = emptyContext, value, contentType }: PutOf, options: QuorumOptions): Promise<Written> {
     const { asked, needed, grade } = this.#choose(key, options, 'write')
     const [first] = asked
-    const own = vnodeIdOf(1 + names.indexOf(first!), 1)
+    const own = vnodeIdOf(this.view.hosts[names.indexOf(first!)]!.uid, 1)
     const vnode = this.#roleOf(first!, key) === 'primary' ? own : standInIdOf(own)
     const dot = { vnode, counter: ++this.#counter }
     const version = { ...dot, value, contentType, modifiedMs: this.#counter, expiresMs: 0, tombstone: false }
@@ -87,7 +103,7 @@ export class LooseStore implements KeyStore {
     const needs = resolveQuorum(options, n, kind, this.#usual)
     if (isFault(needs)) throw errorOf(needs)
     const { needed } = needs
-    const owners = this.#ownersOf(key)
+    const owners = this.ownersOf(key)
     const isThere = (name: string): boolean => !this.away.includes(name)
     const here = owners.filter(isThere)
     const start = Math.floor(this.#random() * here.length)
@@ -98,11 +114,11 @@ export class LooseStore implements KeyStore {
     return { asked, needed, grade: strength(needed, this.#usual, n, primaries < needed) }
   }
 
-  #ownersOf(key: Key): readonly string[] {
+  ownersOf(key: Key): readonly string[] {
     return this.view.owners[partitionOf(positionOf(key), this.view.partitions)]!.map(index => names[index]!)
   }
 
   #roleOf(host: string, key: Key): 'primary' | 'fallback' {
-    return this.#ownersOf(key).includes(host) ? 'primary' : 'fallback'
+    return this.ownersOf(key).includes(host) ? 'primary' : 'fallback'
   }
 }
