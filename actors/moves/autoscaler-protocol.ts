@@ -15,6 +15,8 @@ export interface ScaleOrder {
   readonly present: number
   /** Names of all members, including those that wait to join. None of them may be stopped. */
   readonly members: readonly string[]
+  /** Names of hosts that were taken out as dead, and have not returned. Their machines may still be listed, but do not run. */
+  readonly lost?: readonly string[]
   /** The reason, as the second half of a sentence. */
   readonly why: string
   /** Name of the host to stop: it has already left the ring. '' if hosts are to be started. */

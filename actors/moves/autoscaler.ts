@@ -10,12 +10,14 @@ import {
 } from '../../model/autoscale/autoscale.ts'
 import { type HostLoad, loadBetween, type LoadSample } from '../../model/autoscale/load.ts'
 import { type Fate, fateOf, planSeen, type Submitted } from '../../model/autoscale/plan-watch.ts'
+import { hostToReplace, lostNames } from '../../model/autoscale/replacement.ts'
 import { assert } from '../../model/assertion.ts'
+import { countedIn } from '../../model/moves/healing.ts'
 import type { Counter } from '../../runtime/metrics/metrics.ts'
 import { gossipAgentOf, type PlanOrder, type PlanReply } from '../membership/gossip-protocol.ts'
 import type { HostMessage, HostReply } from '../membership/host-protocol.ts'
 import { selfIn, workerBehaviour, type WorkerContext, type WorkerState } from '../repair/worker.ts'
-import { highestN } from '../ring/bucket-table.ts'
+import { highestN, replicaCountsIn } from '../ring/bucket-table.ts'
 import { type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
 import type { ScaleOrder, ScaleSettings } from './autoscaler-protocol.ts'
 
@@ -75,6 +77,10 @@ interface ScaleState extends WorkerState {
   readonly departed: Map<string, string | undefined>
   /** The host whose order to stop is in flight. */
   stopping: { readonly name: string; readonly correlation: number; readonly untilMs: number } | undefined
+  /** For how long each member has been seen down, by uid. */
+  downMs: ReadonlyMap<number, number>
+  /** No newcomer for healing is requested before this time. */
+  nextReplacementMs: number
   last: Decision | undefined
   readonly steps: Readonly<Record<'grow' | 'join' | 'shrink', Counter>>
   readonly failed: Counter
@@ -111,6 +117,8 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
       plans: planWatch(context),
       departed: new Map(),
       stopping: undefined,
+      downMs: new Map(),
+      nextReplacementMs: 0,
       last: undefined,
       steps: { grow: steps('grow'), join: steps('join'), shrink: steps('shrink') },
       failed: context.metrics.counter('autoscaler_failures_total', 'Requests of the autoscaler that were refused or not answered')
@@ -205,6 +213,7 @@ function judge(state: ScaleState, context: ScaleContext): void {
   stopDepartedHost(state, view, context)
   const silent = new Set(state.asked.values())
   const { defaults } = context.resources
+  requestReplacement(state, view, replicaCountsIn(table, defaults.n), context)
   const seen: Observation = {
     atMs: context.now(),
     hosts: view.hosts.map(({ name, state: stands, standing, isReplaced, isRemoving, isWaiting }) => ({
@@ -223,6 +232,24 @@ function judge(state: ScaleState, context: ScaleContext): void {
   carryOut(state, decision, view, context)
 }
 
+/** `decide` waits while a host is down, and healing may wait for a newcomer. This requests one, whatever the load and the maximum. */
+function requestReplacement(state: ScaleState, view: RingView, replicaCounts: readonly number[], context: ScaleContext): void {
+  if (state.plans.status === undefined) return
+  const { members, healing } = state.plans.status
+  const { periodMs, waitMs } = state.settings
+  const downMs = new Map(countedIn(members).map(({ uid }) => [uid, (state.downMs.get(uid) ?? -periodMs) + periodMs]))
+  state.downMs = downMs
+  if (downMs.size === 0) state.nextReplacementMs = 0
+  if (healing?.stands !== 'blocked' || context.now() < state.nextReplacementMs) return
+  const dead = hostToReplace({ members, downMs, postponedMs: healing.postponedMs, replicaCounts, promised: undefined })
+  if (dead === undefined) return
+  state.nextReplacementMs = context.now() + waitMs
+  state.steps.grow.add()
+  const why = `${dead.name} stays down, and healing needs a newcomer in zone ${dead.zone}`
+  context.log.info({ job: state.args.job, present: view.hosts.length }, `requesting another host: ${why}`)
+  order(state, view, { hosts: view.hosts.length + 1, why, left: '' }, orderCorrelation, context)
+}
+
 function carryOut(state: ScaleState, { step, why, hosts, memory }: Decision, view: RingView, context: ScaleContext): void {
   if (step === 'hold') return
   const present = view.hosts.length
@@ -235,7 +262,7 @@ function carryOut(state: ScaleState, { step, why, hosts, memory }: Decision, vie
       { job, present },
       `requesting ${wanted - present === 1 ? 'another host' : `${wanted - present} more hosts`}: ${why}`
     )
-    return order(view, { hosts: wanted, why, left: '' }, orderCorrelation, context)
+    return order(state, view, { hosts: wanted, why, left: '' }, orderCorrelation, context)
   }
   const kind = step === 'join' ? 'join' : 'leave'
   const names = hosts.join(', ')
@@ -281,7 +308,7 @@ function stopDepartedHost(state: ScaleState, view: RingView, context: ScaleConte
   // If this host is cut off, it may not know that the other has joined again.
   if (selfIn(state, context) === undefined || !view.hosts.every(isReachable)) return
   state.stopping = { name, correlation: ++state.correlation, untilMs: context.now() + orderMs }
-  order(view, { hosts: view.hosts.length, why: `${name} has left`, left: name }, state.correlation, context)
+  order(state, view, { hosts: view.hosts.length, why: `${name} has left`, left: name }, state.correlation, context)
 }
 
 /** A failure causes no cooldown, so that a host that cannot be stopped does not keep the cluster from growing. */
@@ -299,6 +326,7 @@ function endStop(state: ScaleState, failure: string | undefined, context: ScaleC
 }
 
 function order(
+  { plans }: ScaleState,
   view: RingView,
   wish: Pick<ScaleOrder, 'hosts' | 'why' | 'left'>,
   correlation: number,
@@ -306,7 +334,8 @@ function order(
 ): void {
   const members = view.hosts.map(({ name }) => name)
   assert(!members.includes(wish.left), 'the autoscaler stops no member')
-  const message = { present: members.length, members, cluster: context.resources.clusterName, ...wish }
+  const lost = lostNames(plans.status?.members ?? [])
+  const message = { present: members.length, members, lost, cluster: context.resources.clusterName, ...wish }
   context.send(
     inspectorOf(context.host),
     { kind: 'scale', order: message, replyTo: context.replyRef<HostReply>(correlation) },
@@ -326,6 +355,7 @@ function refused(state: ScaleState, why: string, context: ScaleContext): void {
 
 function coolDown(state: ScaleState, context: ScaleContext): void {
   state.memory = { ...state.memory, wanted: undefined, restUntilMs: context.now() + state.settings.cooldownMs }
+  state.nextReplacementMs = state.memory.restUntilMs
 }
 
 function planWatch({ metrics }: ScaleContext): PlanWatch {

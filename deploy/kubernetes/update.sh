@@ -27,18 +27,56 @@ await() {
 is_observed() {
   generations=$(of_set '{.metadata.generation} {.status.observedGeneration}') && [ "${generations% *}" = "${generations#* }" ]
 }
-# A pod that is shutting down may still be ready. Its line then also has the time of its deletion.
+# in_pod POD WORD… runs a command of carillon.
+in_pod() {
+  asked=$1
+  shift
+  kube exec "$asked" --container host -- carillon "$@" --servers "tls://$asked.carillon.$namespace.svc:7420"
+}
+# Whether each pod is ready or lost. A pod is lost if it has no node or is being deleted, and its host is no member. Sets `lost`.
 are_ready() {
-  lines=$(of_pods '' '{range .items[*]}{.metadata.deletionTimestamp}{.status.conditions[?(@.type=="Ready")].status}{"\n"}{end}') &&
-    [ "$(echo "$lines" | grep -cx True)" = "$(of_set '{.spec.replicas}')" ]
+  replicas=$(of_set '{.spec.replicas}') || return 1
+  fields='{.metadata.name},{.spec.nodeName},{.metadata.deletionTimestamp},{.status.conditions[?(@.type=="Ready")].status}'
+  lines=$(of_pods '' "{range .items[*]}$fields{\"\\n\"}{end}") || return 1
+  lost='' ready=''
+  for ordinal in $(seq 0 $((replicas - 1))); do
+    # A pod that is shutting down may still be ready.
+    case $(echo "$lines" | grep "^carillon-$ordinal,") in
+      *,*,,True) ready="$ready carillon-$ordinal" ;;
+      *,,*,* | *,*,?*,*) lost="$lost carillon-$ordinal" ;;
+      *) return 1 ;;
+    esac
+  done
+  [ -n "$lost" ] || return 0
+  [ -n "$ready" ] && members=$(in_pod "${ready##* }" hosts --json) || return 1
+  # If hosts are not named after their pods, a missing name proves nothing.
+  is_member "${ready##* }" || return 1
+  for pod in $lost; do ! is_member "$pod" || return 1; done
+}
+is_member() { printf '%s\n' "$members" | grep -q "\"name\":\"$1\""; }
+set_budget() {
+  generation=$(kube patch pdb carillon --type merge --patch "{\"spec\":{\"maxUnavailable\":$1}}" --output 'jsonpath={.metadata.generation}') &&
+    kube wait pdb/carillon --for "jsonpath={.status.observedGeneration}=$generation" > /dev/null
+}
+# Lost pods use up the disruption budget, so it is raised by their number until the shell ends.
+allow_for() {
+  budget=$(kube get pdb carillon --output 'jsonpath={.spec.maxUnavailable}') || return 1
+  case $budget in '' | *%) return 0 ;; esac
+  trap 'set_budget "$budget"' EXIT
+  trap 'exit 1' HUP INT TERM
+  set_budget $((budget + $#))
 }
 # Unlike a deletion, an eviction keeps to the disruption budget, even if a node is drained at the same moment.
 evict() {
-  kube exec "$1" --container host -- carillon wait --within "$within" --servers "tls://$1.carillon.$namespace.svc:7420" ||
-    fail "the cluster cannot spare $1: fix the cause, then run this again"
-  printf '{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"%s"}}' "$1" |
-    kube create --raw "/api/v1/namespaces/$namespace/pods/$1/eviction" --filename - > /dev/null
+  in_pod "$1" wait --within "$within" || fail "the cluster cannot spare $1: fix the cause, then run this again"
+  are_ready && (
+    [ -z "$lost" ] || allow_for $lost || exit 1
+    printf '{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"%s"}}' "$1" |
+      kube create --raw "/api/v1/namespaces/$namespace/pods/$1/eviction" --filename - > /dev/null
+  )
 }
+# Prints those of the named pods that are outdated.
+outdated_of() { of_pods " in ($(echo "$@" | tr ' ' ,)),controller-revision-hash!=$revision" '{.items[*].metadata.name}'; }
 
 [ $# = 1 ] && [ -d "$1" ] || fail "usage: $0 FOLDER, the kustomization that the cluster runs, such as deploy/kubernetes/base" 2
 case $within in 0* | *[!0-9]*) fail "WITHIN is $within: use a number of seconds, from 1" 2 ;; esac
@@ -55,8 +93,12 @@ await 'Kubernetes has seen the change' is_observed
 while :; do
   await 'all pods are ready' are_ready
   revision=$(of_set '{.status.updateRevision}')
-  outdated=$(of_pods ",controller-revision-hash!=$revision" '{.items[*].metadata.name}')
+  outdated=$(outdated_of $ready)
   [ -n "$outdated" ] || break
   await "${outdated##* } can be replaced" evict "${outdated##* }"
 done
-echo 'all pods are up to date'
+for pod in $lost; do
+  echo "$pod does not run and is no member: it will be up to date when it starts"
+  [ -z "$(outdated_of "$pod")" ] || kube delete pod "$pod" --wait=false
+done
+echo "all ${lost:+other }pods are up to date"

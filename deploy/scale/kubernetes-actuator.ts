@@ -68,19 +68,26 @@ export function kubernetesActuator(options: () => KubernetesOptions): Actuator {
 
 /**
  * A StatefulSet removes its highest pods, perhaps with their volumes. So the number of hosts does not tell how many replicas
- * there should be: they are lowered only by one, and only if the highest pod is the host that has left.
+ * there should be: they are lowered only if the highest pod is the host that has left. A pod that was lost with its node keeps
+ * its number and is never replaced, so it is passed over in both directions.
  * @returns undefined if nothing is left to do
  * @throws {Error} no number of replicas carries out the order
  */
-function replicasFor({ hosts, present, members, left }: ScaleOrder, set: string, replicas: number): number | undefined {
+export function replicasFor(
+  { hosts, present, members, lost = [], left }: ScaleOrder,
+  set: string,
+  replicas: number
+): number | undefined {
   const ordinalOf = (name: string): number => Number(/(?<=-)\d{1,9}$/.exec(name)?.[0] ?? -1)
   const isPod = (name: string): boolean => name === `${set}-${ordinalOf(name)}`
   // Hosts may have other names than their pods. But if some have their pods' names, the others run elsewhere.
   const ordinals = (members.some(isPod) ? members.filter(isPod) : members).map(ordinalOf)
   const needed = Math.max(-1, ...ordinals) + 1
   const rejoin = (pod: string): string => `delete the claim data-${pod} and then the pod, so that it joins as a new host`
+  const lostOrdinals = new Set((members.some(isPod) ? lost.filter(isPod) : lost).map(ordinalOf))
+  const lostFrom = (first: number): number => [...lostOrdinals].filter(each => each >= first && each < replicas).length
   if (left === '') {
-    const wanted = members.some(isPod) ? needed + hosts - present : hosts
+    const wanted = members.some(isPod) ? needed + lostFrom(needed) + hosts - present : hosts + lostFrom(0)
     if (wanted > replicas) return wanted
     const pod = `${set}-${wanted - 1}`
     throw new Error(`the pod ${pod} was requested already, but has not joined: if it has left before, ${rejoin(pod)}`)
@@ -89,7 +96,8 @@ function replicasFor({ hosts, present, members, left }: ScaleOrder, set: string,
   if (ordinal >= replicas || (members.some(isPod) && !isPod(left))) return undefined
   if (ordinal < 0 || ordinals.includes(-1))
     throw new Error(`it is not known which pod runs ${left}: lower the replicas yourself, and name each host after its pod`)
-  if (ordinal === replicas - 1 && needed <= ordinal) return ordinal
+  if (ordinal + lostFrom(ordinal + 1) === replicas - 1 && needed <= ordinal) return ordinal
+  if (lost.includes(left)) return undefined
   throw new Error(`a StatefulSet can remove only its highest pod, which ${left} is not: ${rejoin(`${set}-${ordinal}`)}`)
 }
 

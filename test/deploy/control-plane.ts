@@ -16,7 +16,7 @@ export const unlessKubernetes =
 
 /**
  * A real API server with its controllers, on loopback. It has no nodes, so the test sets the status of pods. `kubectl exec` only
- * appends its words to the file `executed`, and fails if the file `unsafe` exists.
+ * appends its words to the file `executed`, and fails if the file `unsafe` exists. For `carillon hosts` it prints the file `hosts`.
  */
 export async function startControlPlane(t: Test) {
   const home = temporaryDirectory(t)
@@ -37,6 +37,7 @@ export async function startControlPlane(t: Test) {
     }),
     'bin/carillon': `#!/bin/sh\nexec '${process.execPath}' '${carillonPath}' "$@"\n`,
     'bin/kubectl': `#!/bin/sh
+if [ "$3 $9" = "exec hosts" ]; then cat hosts; exit; fi
 if [ "$3" = exec ]; then echo "$*" >> executed; [ ! -e unsafe ]; exit; fi
 PATH='${path}' exec kubectl --kubeconfig "$KUBECONFIG" --warnings-as-errors="\${STRICT:-false}" "$@"\n`
   })

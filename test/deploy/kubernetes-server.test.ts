@@ -1,4 +1,4 @@
-// test: slow, seconds 400
+// test: slow, seconds 600
 import { join } from 'node:path'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import t from 'tap'
@@ -31,11 +31,16 @@ await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async 
     const patch = { status: { phase: 'Running', conditions: [{ type: 'Ready', status }] } }
     return shell(`kubectl patch pod ${pod} --subresource status --patch '${JSON.stringify(patch)}'`)
   }
+  const setMembers = (ordinals: number[]): Promise<string> =>
+    shell(`echo '${JSON.stringify({ hosts: ordinals.map(each => ({ name: `carillon-${each}` })) })}' > hosts`)
+  await setMembers([0, 1, 2])
   /** Runs commands, and meanwhile makes each new pod ready. @returns the most pods that were starting at once */
-  const withKubelet = async (commands: string): Promise<number> => {
+  const withKubelet = async (commands: string, unscheduled = ''): Promise<number> => {
     let [isDone, most] = [false, 0]
     const startPods = async (): Promise<boolean> => {
-      const starting = (await all('pods')).filter(({ status }) => status.phase === 'Pending')
+      const starting = (await all('pods')).filter(
+        ({ status, metadata }) => status.phase === 'Pending' && metadata.name !== unscheduled
+      )
       most = Math.max(most, starting.length)
       for (const { metadata } of starting) await setReady(metadata.name, 'True')
       return isDone
@@ -109,6 +114,35 @@ await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async 
       t.equal(await scale([0, 1, 2], 'carillon-3'), undefined)
       await until('its pod and claim are gone', async () => (await uids()).length <= before.length, 90_000)
       t.same(await uids(), before)
+    }
+  )
+
+  await t.test(
+    'pod 0 is lost with its node, and pod 4 finds none → once healed, the others are updated one at a time',
+    async t => {
+      const binding = { apiVersion: 'v1', kind: 'Binding', metadata: { name: 'carillon-0' }, target: { name: 'lost-node' } }
+      await shell(`echo '${JSON.stringify(binding)}' | kubectl create --filename -`)
+      await setReady('carillon-0', 'False')
+      await shell('kubectl delete pod carillon-0 --wait=false; kubectl scale sts carillon --replicas 5')
+      await untilSucceeds('kubectl get pod/carillon-3 pod/carillon-4')
+      await setReady('carillon-3', 'True')
+      await shell('kubectl rollout restart sts/carillon')
+      const before = await uids()
+      await setMembers([0, 1, 2, 3])
+      await t.rejects(shell(`WITHIN=2 ${update}`), /waiting until all pods are ready: fix/)
+      t.same(await uids(), before, 'no pod is taken while the lost one is a member')
+      await setMembers([1, 2, 3])
+      t.equal(await withKubelet(update, 'carillon-4'), 1)
+      const kept = (await uids()).filter(each => each.startsWith('carillon-') && before.includes(each))
+      t.strictSame(kept, before.slice(0, 1))
+      t.equal(await shell('kubectl get pdb carillon --output jsonpath={.spec.maxUnavailable}'), '1')
+
+      await shell(documented('deployment', '--force').replaceAll('carillon-1', 'carillon-0'))
+      await until(
+        'the manual’s commands have brought a new pod and a new claim',
+        async () => (await uids()).filter(each => each.includes('carillon-0 ') && !before.includes(each)).length === 2,
+        90_000
+      )
     }
   )
 })

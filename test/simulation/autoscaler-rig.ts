@@ -32,8 +32,8 @@ export class AutoscalerRig {
   readonly failures: ('refused' | 'lost')[] = []
   readonly #used = new Map<string, { seconds: number; atMs: number }>()
 
-  constructor(seed: number, hosts: number) {
-    this.cluster = new SimulatedCluster({ seed, hosts, partitions: 16, threads: 1, autoscale: settings })
+  constructor(seed: number, hosts: number, healAfterMs = 0) {
+    this.cluster = new SimulatedCluster({ seed, hosts, partitions: 16, threads: 1, autoscale: settings, healAfterMs })
     for (const { name } of this.cluster.machines) this.start(name)
   }
 
@@ -43,6 +43,10 @@ export class AutoscalerRig {
 
   start(name: string): void {
     this.cluster.start(name)
+    this.reportLoadOf(name)
+  }
+
+  reportLoadOf(name: string): void {
     this.cluster.host(name).thread('main', { resources: () => this, tree: inspectorTree })
   }
 
