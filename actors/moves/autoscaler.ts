@@ -232,7 +232,7 @@ function judge(state: ScaleState, context: ScaleContext): void {
   carryOut(state, decision, view, context)
 }
 
-/** `decide` waits while a host is down, and healing may wait for a newcomer. This requests one, whatever the load and the maximum. */
+/** `decide` waits while a host is down, and healing may wait for a newcomer. This requests one, even at the maximum. */
 function requestReplacement(state: ScaleState, view: RingView, replicaCounts: readonly number[], context: ScaleContext): void {
   if (state.plans.status === undefined) return
   const { members, healing } = state.plans.status

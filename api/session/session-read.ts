@@ -65,7 +65,8 @@ export class SessionRead {
     this.#clientOptions = asked
     this.#requiredOwners =
       this.#hasAllDots || this.#spansDatacenters ? [] : this.#owners.filter(owner => this.#mayBeSoleHolder(owner))
-    this.#firstOptions = isCoordinated || this.#requiredOwners.length > 0 ? withReceipt(asked) : asked
+    const mayBeWeakAbroad = view.others !== undefined && (asked.level === 'one' || asked.replicas === 1)
+    this.#firstOptions = isCoordinated || mayBeWeakAbroad || this.#requiredOwners.length > 0 ? withReceipt(asked) : asked
   }
 
   /** Options for the next read. */
@@ -119,8 +120,8 @@ export class SessionRead {
     if (this.#isOutOfReach || !this.#requiredOwners.every(hasAnswered)) return false
     const needsQuorum = !this.#hasAllDots && this.#session.forgotten.isOnQuorum
     if (needsQuorum && !this.#isQuorum(got) && !this.#isWeakBucket(got)) return false
-    // Only the receipt, which lists the hosts that answered, shows whether an owner has a version written by a stand-in.
-    if (strength !== 'strong' && receipt === undefined && versions.some(isFromStandIn)) return false
+    // Only the receipt, which lists the hosts that answered, shows whether an owner has a version written elsewhere.
+    if (strength !== 'strong' && receipt === undefined && versions.some(dot => this.#isFromOutsider(dot))) return false
     const seen = this.#seen
     if (seen === undefined) return true
     const isComplete = haveAllAnswered && strength !== 'sloppy'
@@ -128,8 +129,8 @@ export class SessionRead {
   }
 
   /**
-   * Judges a dot that no owner in this datacenter knows. Owners forget a dot only after all of them have seen its delete. So if one
-   * of them had it, it was purged, and what the key holds now is not older.
+   * Judges a dot that no owner in this datacenter knows. Owners forget a dot only after all of them have seen its delete. So if
+   * one of them had it, it was purged, and what the key holds now is not older.
    */
   #wasPurged({ vnode }: Dot, { host, isAway, datacenter }: SeenKey, { siblings }: Got): boolean {
     const { hosts, others = [], lost = 0 } = this.#view
@@ -140,6 +141,12 @@ export class SessionRead {
     // If its only copy was lost with a host, the others may have the value that it replaced.
     const mayBeLost = lost > 0 && host !== quorum && !hosts.some(({ uid }) => hostNumber(uid) === host)
     return !mayBeLost || siblings.length === 0
+  }
+
+  /** Whether a stand-in or another datacenter has written the version. */
+  #isFromOutsider(dot: Dot): boolean {
+    const { hosts, others } = this.#view
+    return isFromStandIn(dot) || (others !== undefined && !hosts.some(({ uid }) => uid === uidOf(dot.vnode)))
   }
 
   get #hasAllDots(): boolean {
@@ -181,7 +188,7 @@ export class SessionRead {
   #keeperOf({ receipt, differed, strength }: Got, { versions }: Siblings): Keeper {
     const isAway = receipt?.acks.every(isOwner) !== true && versions.some(isFromStandIn)
     // A stand-in, or another datacenter, may have contributed versions that no owner here has.
-    const isFromOwners = strength !== 'sloppy' && this.options.level !== 'each_quorum'
+    const isFromOwners = (receipt?.acks.every(isOwner) ?? strength === 'strong') && this.options.level !== 'each_quorum'
     const isOnOwner = isFromOwners || (differed !== true && receipt?.acks.some(isOwner) === true)
     const datacenter = isOnOwner ? datacenterAmongOthers(this.#view) : undefined
     if (differed === true || receipt === undefined) return { host: writerOf(versions, this.#owners), isAway, datacenter }

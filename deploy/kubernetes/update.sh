@@ -55,7 +55,8 @@ are_ready() {
 }
 is_member() { printf '%s\n' "$members" | grep -q "\"name\":\"$1\""; }
 set_budget() {
-  generation=$(kube patch pdb carillon --type merge --patch "{\"spec\":{\"maxUnavailable\":$1}}" --output 'jsonpath={.metadata.generation}') &&
+  generation=$(kube patch pdb carillon --type merge --patch "{\"spec\":{\"maxUnavailable\":$1}}" \
+    --output 'jsonpath={.metadata.generation}') &&
     kube wait pdb/carillon --for "jsonpath={.status.observedGeneration}=$generation" > /dev/null
 }
 # Lost pods use up the disruption budget, so it is raised by their number until the shell ends.

@@ -65,10 +65,10 @@ for (const form of ['a token', 'a client'] as const) {
         let hasForeignValues = false
         for (const [turn, [what, hosts]] of drawn.entries()) {
           if (what === 'away' || what === 'back') home.away = what === 'away' ? hosts : []
-          // The session cannot tell whether owners have a version that only a stand-in has written, or shown from abroad.
+          // The session cannot tell whether owners have a version that a stand-in wrote, or may have got from abroad.
           const owners = home.ownersOf(key).filter(owner => !home.away.includes(owner))
           hasForeignValues ||= what === 'replicate'
-          mayBeOnStandIn ||= owners.length < (hasForeignValues ? usual : 1)
+          mayBeOnStandIn ||= owners.length < (hasForeignValues && what.startsWith('get') ? 3 : 1)
           if (what === 'another puts' || what === 'put abroad') await put(what === 'put abroad' ? abroad : home, `${turn}`)
           if (what === 'put') await put(at(home), `${turn}`).then(() => seen.push(`${turn}`))
           if (what === 'replicate') home.repair(abroad)

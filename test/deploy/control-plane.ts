@@ -16,7 +16,7 @@ export const unlessKubernetes =
 
 /**
  * A real API server with its controllers, on loopback. It has no nodes, so the test sets the status of pods. `kubectl exec` only
- * appends its words to the file `executed`, and fails if the file `unsafe` exists. For `carillon hosts` it prints the file `hosts`.
+ * appends its words to the file `executed`, and fails if the file `unsafe` exists. `carillon hosts` prints the file `hosts`.
  */
 export async function startControlPlane(t: Test) {
   const home = temporaryDirectory(t)
