@@ -122,7 +122,7 @@ export class Admin {
     this.datacenters = new DatacenterAdmin(core, host, this.#timeoutMs, () => this.#describe())
     this.groups = new GroupAdmin(core, host)
     this.users = new UserAdmin(core, { host, timeoutMs: this.#timeoutMs, isOpen }, () => this.#describe())
-    this.backup = new BackupAdmin(core, this.users, () => this.#describe())
+    this.backup = new BackupAdmin(core, this.#host, this.users, () => this.#describe())
   }
 
   async cluster(): Promise<ClusterShown> {

@@ -62,7 +62,9 @@ export class GroupOrderRun {
 
   #restore(name: GroupName, seen: CausalContext, done: Changed): void {
     this.#records.list(all => {
-      const why = isFault(all) ? all : this.#records.excess(all)
+      if (isFault(all)) return done(all)
+      if (all.some(other => groupIdOf(other) === groupIdOf(name))) return done(undefined)
+      const why = this.#records.excess(all)
       if (why !== undefined) return done(why)
       this.#records.write(name, { position: sinceGap, mayRepeat: true, generation: Math.floor(this.#ports.wallMs()) }, seen, done)
     })
@@ -131,7 +133,10 @@ export class GroupOrderRun {
   #list(namesOnly: boolean, done: (reply: GroupsListed | Fault) => void): void {
     this.#records.list(all => {
       if (isFault(all)) return done(all)
-      const records = all.filter(({ dc }) => dc === this.#records.dc).sort((a, b) => (groupIdOf(a) < groupIdOf(b) ? -1 : 1))
+      const wanted = all.filter(({ dc }) => namesOnly || dc === this.#records.dc)
+      const records = [...new Map(wanted.map(each => [groupIdOf(each), each])).values()].sort((a, b) =>
+        groupIdOf(a) < groupIdOf(b) ? -1 : 1
+      )
       const groups = records.map(record => statusOf(record, this.#ports.wallMs()))
       const measure = (at: number): void => {
         const record = records[at]

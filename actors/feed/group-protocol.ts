@@ -11,7 +11,7 @@ export interface GroupName {
 
 /** Handled by any feed server. The caller checks the user's rights. A refusal is `unavailable` unless a kind names others. */
 export type GroupOrder =
-  /** Lists the groups of this datacenter. With `namesOnly`, their consumers and lag are not measured. */
+  /** Lists the groups of this datacenter. With `namesOnly`, it lists those of all datacenters, and measures nothing. */
   | { readonly kind: 'list-groups'; readonly namesOnly?: boolean; readonly replyTo: Ref<GroupsListed | Refused> }
   /** Moves a group to `now`, `first` or a position. Refused with `not_found`, or `bad_request` for an invalid position. */
   | (GroupName & { readonly kind: 'reset-group'; readonly to: string; readonly replyTo: Ref<GroupChanged | Refused> })
@@ -19,7 +19,7 @@ export type GroupOrder =
   | (GroupName & { readonly kind: 'remove-group'; readonly replyTo: Ref<GroupChanged | Refused> })
   /** Gives up on the failing change of a key, which is given as in `FailingKey`. Refused with `not_found` if there is none. */
   | (GroupName & { readonly kind: 'skip-group-key'; readonly key: string; readonly replyTo: Ref<GroupChanged | Refused> })
-  /** Adds a group of a backup, unless it exists. It begins with a gap. Refused with `overloaded` at the limit. */
+  /** Adds a group of a backup, unless a datacenter has it. It begins with a gap. Refused with `overloaded` at the limit. */
   | (GroupName & { readonly kind: 'restore-group'; readonly replyTo: Ref<GroupChanged | Refused> })
 
 export interface GroupsListed {

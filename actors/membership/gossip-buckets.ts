@@ -80,6 +80,7 @@ function change(state: GossipState, message: Omit<SetBucket, 'kind' | 'replyTo'>
     properties,
     changed: changesAfter(known, [...removed, ...Object.keys(message.properties)], version),
     ...(hasEras(state, known, properties, context) && { hasEras: true }),
+    ...(properties.type === 'consistent' && (message.isUnconfirmed ?? known?.isUnconfirmed) && { isUnconfirmed: true }),
     ...(isRemoval ? { removal: lastRemovalOf(state.table) + 1 } : {}),
     ...(dropped === 0 ? {} : { dropped: dropped as number }),
     ...resizeFor(state, cluster.replicas, [known], properties, context)

@@ -188,6 +188,8 @@ export type GossipMessage =
       readonly bucket: string
       readonly properties: Partial<BucketProperties>
       readonly cleared?: readonly (keyof BucketProperties)[] | 'all'
+      /** See `BucketEntry`. Default: as before. */
+      readonly isUnconfirmed?: boolean
       readonly replyTo: Ref<BucketReply>
     }
   /** From a coordinator of this host: saves the datacenter that decides locks. There is no reply. */

@@ -16,6 +16,8 @@ export interface BucketEntry {
   readonly changed?: Readonly<Record<string, number>>
   /** Set once the bucket has stopped discarding concurrent values. From then on its writes name their era: see `Era`. */
   readonly hasEras?: true
+  /** Set from when the bucket becomes consistent until all hosts have confirmed that. A change by an earlier release drops it. */
+  readonly isUnconfirmed?: true
   /**
    * Set if the bucket's properties were removed. The entry is kept, or a host that was away would bring them back. Each removal
    * has a higher number than any removal known to its writer.

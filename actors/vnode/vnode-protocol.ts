@@ -98,6 +98,8 @@ export type VnodeMessage =
       readonly durability: Durability
       /** Set by an exchange: the floor that the sending vnode keeps for the key's class. */
       readonly floor?: VersionVector | undefined
+      /** Set by a restore: as in `write`. Earlier releases ignore it. */
+      readonly owes?: readonly number[] | undefined
       /** Set by background work: the message waits for the thread's budget. Earlier releases ignore it. */
       readonly work?: string
       readonly replyTo: Ref<VnodeReply>
@@ -111,6 +113,8 @@ export type VnodeMessage =
       readonly frame: Uint8Array
       /** Whether to report the outcomes only, and write nothing. */
       readonly isDry: boolean
+      /** Set by a restore: as in `write`. Earlier releases ignore it. */
+      readonly owes?: readonly number[] | undefined
       readonly work: 'backup' | 'strays'
       readonly replyTo: Ref<VnodeReply>
     }

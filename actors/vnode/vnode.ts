@@ -342,6 +342,7 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   const isPlain = purged === undefined && newerMs === undefined
   const reply: VnodeReply = isPlain ? stored[durability] : { kind: 'stored', durability, purged, newerMs }
   const done = new Acknowledgement(message.replyTo, message.key, state, context, reply)
+  if (message.owes !== undefined) state.owed.owe(key, message.owes, merged, true, message.resolver, context)
   const isRepair = message.work !== undefined
   if (merged === incoming)
     state.records.commit({ key, before, after: merged, outline, origin: 'copied', durability, isRepair }, done, context)

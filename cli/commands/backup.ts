@@ -3,7 +3,7 @@ import { bytesText, printable, counted } from '../../api/wording.ts'
 import { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import { backupDefaults, type BackupFigures, type BackupOptions, BackupRun } from '../../ops/backup/backup-run.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
-import type { Manifest } from '../../ops/backup/manifest.ts'
+import { awayDuring, type Manifest } from '../../ops/backup/manifest.ts'
 import { Interrupted } from '../../ops/backup/part-backup.ts'
 import type { Damage } from '../../ops/backup/part-check.ts'
 import { planPrune, prune } from '../../ops/backup/prune.ts'
@@ -45,7 +45,7 @@ If a partition could not be read, or the command was interrupted, there is no ba
 record the time of a backup for their metrics, unless it is partial, holds one bucket, or fails --verify.
 
 --json prints {id, parent, cluster, cluster_id, bucket, began, ended, partitions, records, tombstones, bytes, proven_partitions,
-unread, is_partial, users, unchanged_partitions, records_read, bytes_read}.`,
+unread, away_datacenters, is_partial, users, unchanged_partitions, records_read, bytes_read}.`,
   verify: `
 --json prints {cuts, segments, records, bytes, unused_segments, damages: [{cut, partition, file, what}], interrupted}.`,
   list: '--json prints {cuts}, each as carillon backup create prints it, without the counts of what was read.',
@@ -216,6 +216,7 @@ export function shownOf(cut: Manifest) {
     bytes: sum(part => part.bytes),
     proven_partitions: sum(part => (part.isProven ? 1 : 0)),
     unread: [...new Set(cut.parts.flatMap(part => part.unread))].sort(),
+    away_datacenters: awayDuring(cut),
     is_partial: cut.isPartial,
     users: cut.users === undefined ? null : Object.values(cut.users).filter(({ isRemoved }) => isRemoved !== true).length
   }
@@ -274,7 +275,11 @@ async function listCuts(terminal: Terminal, directory: BackupDirectory, { json }
     cut.began,
     String(cut.records),
     bytesText(cut.bytes),
-    cut.is_partial ? `partial: without ${cut.unread.join(', ')}` : 'complete'
+    cut.is_partial
+      ? `partial: without ${cut.unread.join(', ')}`
+      : cut.away_datacenters.length > 0
+        ? `may lack writes of ${printable(cut.away_datacenters.join(', '))}`
+        : 'complete'
   ])
   await terminal.output.write(
     await tableOf(terminal.output, ['BACKUP', 'PARENT', 'CLUSTER', 'BUCKET', 'BEGAN', 'RECORDS', 'SIZE', 'STATE'], rows)

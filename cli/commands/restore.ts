@@ -44,7 +44,8 @@ Standard error names the first hundred keys of each kind that were not restored,
 status is 1 if a record failed or is doubtful, the backup is damaged, a mirror was not confirmed, or the command was interrupted.
 
 --json prints {cut, bucket, dry_run, records, bytes, merged, known, deleted, obsolete, doubtful, minted, replaced, removed, failed,
-new, buckets_set, buckets_kept, unreached, users: {restored, known, taken, unneeded}}, or with --close {closed, unreached}.`
+new, buckets_set, buckets_kept, unreached, away_datacenters, users: {restored, known, taken, unneeded}}, or with --close
+{closed, unreached}.`
 
 /** Counts go to standard output; keys that are not restored and progress go to standard error. */
 export function define(command: Command, terminal: Terminal): void {
@@ -184,16 +185,21 @@ async function restore(
     else if (refusals === refusalsShown + 1) progress.say('… and more, which are only counted')
   })
   const { figures } = run
-  const { records, is_partial: isPartial, unread } = shownOf(cut)
+  const { records, is_partial: isPartial, unread, away_datacenters: away } = shownOf(cut)
   const progress = await startProgress(terminal, 'restore', records, () => ({
     doneUnits: figures.records,
     text: `${figures.records} of ${records} records, ${figures.failed} failed`
   }))
   if (isPartial) progress.say(`backup ${cut.id} is partial: ${unread.join(', ')} could not be read when it was made`)
+  const warn = (warning: string): void =>
+    progress.say(flags.json === true ? JSON.stringify({ warning }) : `warning: ${printable(warning)}`)
+  for (const dc of away) warn(`backup ${cut.id} may lack writes of the datacenter ${dc}, whose hosts did not all answer`)
   if (cut.users === undefined && cut.bucket === null && flags.users && flags.bucket === undefined && flags.json !== true)
     progress.say(`backup ${cut.id} was made without users: if the cluster had any, add them with carillon user add`)
   try {
     await run.run(cut, signal)
+    for (const dc of run.unseenDatacenters)
+      warn(`the datacenter ${dc} is away or behind, so its latest writes outlive the mirror: mirror again once they have arrived`)
     if (run.groupsFailure !== undefined)
       progress.say(
         `warning: consumer groups are missing, and will begin without a gap unless you restore again: ${printable(run.groupsFailure)}`
@@ -230,6 +236,7 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, run: Resto
       buckets_set: bucketsSet,
       buckets_kept: bucketsKept,
       unreached,
+      away_datacenters: run.unseenDatacenters,
       users: users ?? null
     }
     return terminal.output.write(`${JSON.stringify(text)}\n`)

@@ -1,5 +1,7 @@
-import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
-import { hostsOfAll, isReachable } from '../../actors/ring/ring-view.ts'
+import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { isOnRing } from '../../actors/ring/participants.ts'
+import { hostsOfAll, isReachable, isReachableDirectly } from '../../actors/ring/ring-view.ts'
+import { threadAddressOf } from '../../bus/bus.ts'
 import { isUserTable } from '../../model/access/user-backup.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import { ordinaryBucketFault, bucketOf, type Key, keyBase64Of, keyFault, keyLengthOf, systemKeysEnd } from '../../model/key.ts'
@@ -13,7 +15,7 @@ import type { StoreCore } from '../../api/client/store-core.ts'
 import { answered, askHost } from '../host-questions.ts'
 import { flagOf, type Members, requiredTextOf, textOf, valid } from '../../api/request-members.ts'
 import type { UserAdmin, UsersRestored } from '../users/users.ts'
-import { beginCut, childrenOf, type CutBegun, openPartition, type PartitionOpened } from './backup.ts'
+import { beginCut, childrenOf, type CutBegun, openPartition, type PartitionOpened, placementOf } from './backup.ts'
 import { cutPage } from './cut-page.ts'
 import { groupsPage, restoreGroup } from './group-backup.ts'
 import { leaveReceipt } from './receipts.ts'
@@ -23,6 +25,7 @@ import type { CutHistory, RestoreRecord } from './restore-outcome.ts'
 const hintSourcesMax = 4_096
 /** How long a host may take to record a backup. Earlier releases never answer. */
 const noteMs = 2_000
+const describeMs = 5_000
 
 /**
  * A host's part in `carillon backup` and `carillon restore`. It keeps no state between requests, so any host can answer the next
@@ -30,22 +33,26 @@ const noteMs = 2_000
  */
 export class BackupAdmin {
   readonly #core: StoreCore
+  readonly #host: string
   readonly #users: UserAdmin
   readonly #describe: () => Promise<RingKeeperReply>
 
-  constructor(core: StoreCore, users: UserAdmin, describe: () => Promise<RingKeeperReply>) {
+  constructor(core: StoreCore, host: string, users: UserAdmin, describe: () => Promise<RingKeeperReply>) {
     this.#core = core
+    this.#host = host
     this.#users = users
     this.#describe = describe
   }
 
   async begin(): Promise<CutBegun> {
-    return beginCut(this.#core, await this.#describe())
+    return beginCut(this.#core, await this.#describedByOwner())
   }
 
   async open(request: Members): Promise<PartitionOpened> {
     const partition = wholeOf(request, 'partition')
-    return openPartition(this.#core, await this.#described([partition]), partition)
+    const opened = await openPartition(this.#core, await this.#described([partition]), partition)
+    await this.#unmoved(partition, opened.epoch)
+    return opened
   }
 
   async nodes(request: Members): Promise<{ readonly children: string }> {
@@ -62,14 +69,17 @@ export class BackupAdmin {
   async page(request: Members) {
     const query = {
       partition: wholeOf(request, 'partition'),
-      epoch: stringOf(request, 'epoch'),
       after: request['after'] === undefined ? undefined : keyOfText(stringOf(request, 'after')),
       from: listOf(request, 'from').map(String),
       hints: listOf(request, 'hints').map(hintOf),
+      owing: stringsOf(request, 'owing'),
       bucket: request['bucket'] === undefined ? undefined : stringOf(request, 'bucket'),
       below: wordsOf(request, 'below')
     }
-    const page = await cutPage(this.#core, await this.#described([query.partition]), query)
+    const placement = stringOf(request, 'epoch')
+    const page = await cutPage(this.#core, await this.#unmoved(query.partition, placement), query)
+    // A former owner may have erased its records before it read the page.
+    await this.#unmoved(query.partition, placement)
     return {
       pairs: page.pairs.flatMap(({ key, siblings }) => [keyBase64Of(key), Buffer.from(siblings).toString('base64')]),
       next: page.next === undefined ? null : keyBase64Of(page.next),
@@ -138,12 +148,12 @@ export class BackupAdmin {
   }
 
   async groups(request: Members) {
-    return groupsPage(this.#core, (await this.#describe()).view, textOf(request, 'after') ?? '')
+    return groupsPage(this.#core, (await this.#describe()).view, this.#host, textOf(request, 'after') ?? '')
   }
 
   async restoreGroup(request: Members) {
     const name = { bucket: stringOf(request, 'bucket'), prefix: stringOf(request, 'prefix'), group: stringOf(request, 'group') }
-    return restoreGroup(this.#core, (await this.#describe()).view, name)
+    return restoreGroup(this.#core, (await this.#describe()).view, this.#host, name)
   }
 
   async closeRestore(request: Members): Promise<{ readonly unreached: readonly string[] }> {
@@ -152,9 +162,32 @@ export class BackupAdmin {
     return { unreached: await closeRestore(this.#core, view, id, partitions) }
   }
 
+  /**
+   * The cluster as a host of the ring knows it. No change ends without such a host, so the ring in use is its present or its
+   * future one. A spare may be further behind.
+   */
+  async #describedByOwner(): Promise<RingKeeperReply> {
+    const isOwnerIn = ({ view }: RingKeeperReply, name: string) => view.hosts.some(host => host.name === name && isOnRing(host))
+    const own = await this.#describe()
+    if (isOwnerIn(own, this.#host)) return own
+    for (const { name } of own.view.hosts.filter(isOnRing).filter(isReachableDirectly)) {
+      const keeper = ringKeeperOf(threadAddressOf(name, 'system'))
+      const theirs = await answered(this.#core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, describeMs))
+      if (theirs !== undefined && isOwnerIn(theirs, name)) return theirs
+    }
+    throw errorOf(fault('unavailable', `${this.#host} reaches no host of the ring: try again, or use another host`))
+  }
+
+  /** @throws {StoreError} unavailable: the partition has other owners than when it was opened */
+  async #unmoved(partition: number, placement: string): Promise<RingKeeperReply> {
+    const described = await this.#described([partition])
+    if (placementOf(described, partition) === placement) return described
+    throw errorOf(fault('unavailable', 'the ring has changed: open the partition again'))
+  }
+
   /** @throws {StoreError} bad_request: the partition does not exist */
   async #described(partitions: readonly number[]): Promise<RingKeeperReply> {
-    const described = await this.#describe()
+    const described = await this.#describedByOwner()
     const beyond = partitions.find(partition => partition >= described.view.partitions)
     if (beyond === undefined) return described
     throw badRequest(`there is no partition ${beyond}: the cluster has ${described.view.partitions}, from 0`)

@@ -7,8 +7,8 @@ import { WorkFailure } from '../work-failure.ts'
 import { BackupJournal } from './backup-journal.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { nextCutId } from './cut-choice.ts'
-import { type CutRequests, isPassing } from './cut-requests.ts'
-import type { Manifest, PartCut } from './manifest.ts'
+import { type CutRequests, isPassing, pauseBetween } from './cut-requests.ts'
+import { awayDuring, type Manifest, type PartCut } from './manifest.ts'
 import { backUpPart, Interrupted, type PartTerms } from './part-backup.ts'
 import { classesOfCut } from './record-trees.ts'
 
@@ -35,6 +35,9 @@ export const backupDefaults: BackupOptions = Object.freeze({
   bytesPerSecond: 32 * 1024 * 1024,
   patienceMs: 60_000
 })
+
+/** For the requests before the first partition. */
+const attemptsMax = 6
 
 export interface BackupFigures {
   /** Partitions that are complete. */
@@ -79,13 +82,13 @@ export class BackupRun {
     const { bucket, isResumed } = this.#options
     await this.#directory.prepare()
     const beganMs = this.#clock.wallMs()
-    const begun = await this.#requests.begin()
+    const begun = await this.#retried(() => this.#requests.begin(), signal)
     this.figures.partitions = begun.partitions
     const wantsUsers = bucket === undefined && this.#options.withUsers === true
-    const users = wantsUsers ? await this.#requests.users() : undefined
+    const users = wantsUsers ? await this.#retried(() => this.#requests.users(), signal) : undefined
     if (wantsUsers && users === undefined)
       this.#say('warning: the backup will have no users, because a host runs an earlier release')
-    const groups = await this.#groups()
+    const groups = await this.#groups(signal)
     const journal = isResumed ? await this.#resume(begun) : undefined
     const parent = journal === undefined ? await this.#parentFor(begun) : await this.#parentOf(journal)
     const head = {
@@ -128,6 +131,10 @@ export class BackupRun {
     }
     await this.#directory.writeManifest(cut)
     await own.remove()
+    for (const dc of awayDuring(cut))
+      this.#say(
+        `warning: hosts of the datacenter ${printable(dc)} do not answer, so the backup may lack writes that were made there`
+      )
     // The cluster may have lost data while a backup was interrupted.
     if (!isResumed && !(await this.#requests.leaveReceipt(cut)))
       this.#say(
@@ -136,10 +143,25 @@ export class BackupRun {
     return cut
   }
 
+  /** Any host may get a request, also one that is just starting or stopping. */
+  async #retried<T>(ask: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const endMs = this.#clock.now() + this.#options.patienceMs
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await ask()
+      } catch (error) {
+        if (!isPassing(error) || attempt === attemptsMax || this.#clock.now() >= endMs) throw error
+      }
+      if (signal.aborted) throw new Interrupted()
+      await pauseBetween(this.#clock, attempt)
+    }
+  }
+
   /** Groups need a quorum, but a cut of the records is still worth having without one. */
-  async #groups(): Promise<readonly GroupName[]> {
+  async #groups(signal: AbortSignal): Promise<readonly GroupName[]> {
     try {
-      return (await this.#requests.groups()).filter(({ bucket }) => bucket === (this.#options.bucket ?? bucket))
+      const groups = await this.#retried(() => this.#requests.groups(), signal)
+      return groups.filter(({ bucket }) => bucket === (this.#options.bucket ?? bucket))
     } catch (error) {
       if (!isPassing(error)) throw error
       this.#say(`warning: the backup will have no consumer groups: ${error.message}`)
@@ -186,11 +208,17 @@ export class BackupRun {
   #terms(begun: CutBegun, parent: Manifest | undefined, signal: AbortSignal): PartTerms {
     const { bucket, isPartial, inFlightMax, bytesPerSecond, patienceMs } = this.#options
     let hasWaited = false
+    let latest = begun
+    let renewal: Promise<CutBegun> | undefined
     return {
       requests: this.#requests,
       directory: this.#directory,
       clock: this.#clock,
       begun,
+      survey: async outdated => {
+        if (outdated === latest) latest = await (renewal ??= this.#requests.begin().finally(() => (renewal = undefined)))
+        return latest
+      },
       classes: classesOfCut(begun),
       parent,
       bucket,

@@ -1,22 +1,22 @@
-import type { CoordinatorMessage, HintsListed } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { BucketEntry } from '../../actors/ring/bucket-entry.ts'
-import { bucketsWithProperties, chosenProperties, keyClassesOf, propertiesOf } from '../../actors/ring/bucket-table.ts'
+import { bucketsWithProperties, chosenProperties, highestN, keyClassesOf, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
-import { holdsWrites, isOnRing, takesPart } from '../../actors/ring/participants.ts'
-import { type HostView, isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
+import { isOnRing, takesPart } from '../../actors/ring/participants.ts'
+import { type HostView, hostsOfAll, isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import { classesHash, classesIn } from '../../actors/ring/key-classes.ts'
 import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
-import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
+import { refTo } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { fault } from '../../model/fault.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import { quorumOf } from '../../model/quorum.ts'
-import { badRequest, errorOf } from '../../api/client/errors.ts'
+import { errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { answered } from '../host-questions.ts'
+import { surveyWrites, type WriteSurvey } from './write-survey.ts'
 
 /** What a backup has to know before it reads any data. */
-export interface CutBegun {
+export interface CutBegun extends WriteSurvey {
   readonly cluster: string
   readonly cluster_id: string
   readonly partitions: number
@@ -26,10 +26,8 @@ export interface CutBegun {
   readonly buckets: Readonly<Record<string, Partial<BucketProperties>>>
   /** How many hosts may stay unread without the cut missing a write that was acknowledged at its bucket's w. */
   readonly unread_max: number
-  /** Hosts that did not report which hints they hold. */
-  readonly silent: readonly string[]
-  /** Each entry: a host with hints, the uid of their target, and their partitions. Hints must be read before the owners. */
-  readonly hints: readonly (readonly [host: string, target: number, partitions: readonly number[]])[]
+  /** Hosts whose place on the ring is changing, or is about to. Earlier releases do not send this. */
+  readonly changing?: readonly string[]
 }
 
 /** Merkle root of one class of a partition. */
@@ -44,8 +42,9 @@ export interface TreeShown {
 
 /** How the replicas of one partition compare. */
 export interface PartitionOpened {
+  /** See `placementOf`. */
   readonly epoch: string
-  /** Owners for the largest n, in order of preference. */
+  /** Owners for the largest n, in order of preference. During a change of the ring, the future ones follow. */
   readonly owners: readonly string[]
   /** Owners that did not answer. */
   readonly unread: readonly string[]
@@ -56,24 +55,11 @@ export interface PartitionOpened {
 }
 
 const rootsMs = 15_000
-/** Shorter than the request's own timeout, so that vnodes that answered earlier do not wait for the others. */
-const listMs = 5_000
+const nodesMs = 5_000
 
-/** Describes the cluster, and finds hints that are not delivered yet. */
+/** Describes the cluster, and finds writes that are not delivered yet. */
 export async function beginCut(core: StoreCore, described: RingKeeperReply): Promise<CutBegun> {
   const { view, table, cluster } = described
-  const kept = await Promise.all(view.hosts.map(host => hintsOf(core, host)))
-  const hints: [string, number, number[]][] = []
-  for (const [index, listed] of kept.entries()) {
-    const targets = new Map<number, number[]>()
-    for (const { partition, target, pending } of listed ?? []) {
-      if (pending === 0) continue
-      const partitions = targets.get(target)
-      if (partitions === undefined) targets.set(target, [partition])
-      else partitions.push(partition)
-    }
-    for (const [target, partitions] of targets) hints.push([view.hosts[index]!.name, target, partitions])
-  }
   return {
     cluster: view.cluster,
     cluster_id: cluster.id,
@@ -82,8 +68,8 @@ export async function beginCut(core: StoreCore, described: RingKeeperReply): Pro
     hosts: view.hosts.map(({ name, uid }) => ({ name, uid })),
     buckets: Object.fromEntries(bucketsWithProperties(table).map(bucket => [bucket, ownPropertiesOf(table[bucket]!, described)])),
     unread_max: leastW(described) - 1,
-    silent: view.hosts.filter((host, index) => holdsWrites(host) && kept[index] === undefined).map(({ name }) => name),
-    hints
+    changing: changingHosts(view).map(({ name }) => name),
+    ...(await surveyWrites(core, view))
   }
 }
 
@@ -103,31 +89,31 @@ export function leastW({ view, table, defaults }: RingKeeperReply): number {
   return Math.min(...inUse.map(({ n, w }) => (w === 0 ? quorumOf(Math.min(n, hosts)) : Math.min(w, hosts))))
 }
 
-async function hintsOf(core: StoreCore, host: HostView): Promise<HintsListed['hints'] | undefined> {
-  const message: WithoutReplyTo<Extract<CoordinatorMessage, { kind: 'list-hints' }>> = { kind: 'list-hints' }
-  const threads = Array.from({ length: host.threads }, (_, thread) => threadAddressOf(host.name, `data-${thread}`))
-  const lists = await Promise.all(
-    threads.map(thread => {
-      const to = refTo(addressOf(thread, 'coordinator'))
-      return answered(core.ask<HintsListed>(to, message, listMs))
-    })
-  )
-  return lists.every(list => list?.kind === 'hints-listed') ? lists.flatMap(list => list?.hints ?? []) : undefined
+/**
+ * The present owners, and then the future ones. Other hosts may have ended the change already, and write to those alone.
+ * @see docs/decisions/0022-backup-and-restore.md
+ */
+export function ownersInBothRings(view: RingView, partition: number, n: number): HostView[] {
+  return [...new Set([view.owners, view.future].flatMap(owners => ownersOf({ hosts: view.hosts, owners }, partition, n)))]
 }
 
 /**
- * Compares the owners of a partition by the roots of their trees.
- * @throws {StoreError} unavailable while a host joins or leaves, because hints may then move between hosts unnoticed
+ * A text that changes with the owners of a partition, whose reading then starts over. During a change it is not the epoch, since
+ * that changes more often, and since earlier releases must not serve such a page.
  */
-export async function openPartition(
-  core: StoreCore,
-  { view, table }: RingKeeperReply,
-  partition: number
-): Promise<PartitionOpened> {
-  checkQuiet(view)
+export function placementOf({ view, table }: RingKeeperReply, partition: number): string {
+  if (view.future.length === 0) return view.epoch
+  const n = highestN(table, view.replicas)
+  const lists = [view.owners, view.future].map(owners => ownersOf({ hosts: view.hosts, owners }, partition, n))
+  return lists.map(hosts => hosts.map(({ name, uid }) => `${name}:${uid}`).join()).join(' ')
+}
+
+/** Compares the owners of a partition by the roots of their trees. */
+export async function openPartition(core: StoreCore, described: RingKeeperReply, partition: number): Promise<PartitionOpened> {
+  const { view, table } = described
   const classes = keyClassesOf(table, view.replicas)
   const hash = classesHash(classes)
-  const owners = ownersOf(view, partition, Math.max(...classesIn(classes)))
+  const owners = ownersInBothRings(view, partition, Math.max(...classesIn(classes)))
   const message: WithoutReplyTo<Extract<VnodeMessage, { kind: 'roots' }>> = { kind: 'roots', classes }
   const replies = await Promise.all(owners.map(host => tryVnode(core, host, partition, message, rootsMs)))
   const names = owners.map(({ name }) => name)
@@ -135,7 +121,8 @@ export async function openPartition(
   const trees: TreeShown[] = []
   let areEqual = true
   for (const n of classesIn(classes)) {
-    const shown = replies.slice(0, n).flatMap(reply => {
+    const shown = ownersInBothRings(view, partition, n).flatMap(host => {
+      const reply = replies[owners.indexOf(host)]
       if (reply?.kind !== 'roots') return []
       const tree = reply.trees.find(each => each.n === n)
       const isSound = reply.classes === hash && reply.corrupt === 0 && tree !== undefined
@@ -145,7 +132,7 @@ export async function openPartition(
     if (first === undefined || shown.some(tree => tree?.root !== first.root)) areEqual = false
     else trees.push(first)
   }
-  return { epoch: view.epoch, owners: names, unread, trees: areEqual ? trees : null }
+  return { epoch: placementOf(described, partition), owners: names, unread, trees: areEqual ? trees : null }
 }
 
 /** Children of inner nodes in one owner's tree, in the format of `encodeChildren`. @throws {StoreError} */
@@ -155,7 +142,7 @@ export async function childrenOf(
   query: { readonly partition: number; readonly n: number; readonly host: string; readonly nodes: readonly number[] }
 ): Promise<Uint8Array> {
   const { partition, n, nodes } = query
-  const reply = await askVnode(core, hostNamed(view, query.host), partition, { kind: 'nodes', n, nodes }, listMs)
+  const reply = await askVnode(core, hostNamed(view, query.host), partition, { kind: 'nodes', n, nodes }, nodesMs)
   if (reply.kind === 'nodes') return reply.children
   throw errorOf(reply.kind === 'failed' ? reply.fault : fault('internal', `a vnode answered ${reply.kind} to nodes`))
 }
@@ -164,14 +151,8 @@ export function rootText({ high, low }: { readonly high: number; readonly low: n
   return hexWord(high) + hexWord(low)
 }
 
-/** Refuses while a member's place on the ring is changing, or is about to. */
-function checkQuiet({ hosts, future, moving }: RingView): void {
-  const changing = hosts
-    .filter(takesPart)
-    .filter(({ standing, isReplaced, uid }) => (standing !== 'up' && !isReplaced) || uid === moving)
-  if (changing.length === 0 && future.length === 0 && moving === 0) return
-  const names = changing.map(({ name, state, standing }) => `${name} is ${state === 'down' ? state : standing}`).join(', ')
-  throw errorOf(fault('unavailable', `the ring is changing (${names || 'a host joins or leaves'}): retry when that is complete`))
+function changingHosts({ hosts, moving }: RingView): HostView[] {
+  return hosts.filter(takesPart).filter(({ standing, isReplaced, uid }) => (standing !== 'up' && !isReplaced) || uid === moving)
 }
 
 /** A host that lost its disk or is declared dead has no data to read. */
@@ -179,10 +160,10 @@ export function isReadable(host: HostView): boolean {
   return isReachable(host) && !host.isReplaced && !host.isRemoving
 }
 
-/** @throws {StoreError} bad_request */
-export function hostNamed({ hosts }: RingView, name: string): HostView {
-  const host = hosts.find(each => each.name === name)
-  if (host === undefined) throw badRequest(`there is no host ${JSON.stringify(name.slice(0, 64))}`)
+/** @throws {StoreError} unavailable, since the host may have left after the caller heard of it */
+export function hostNamed(view: RingView, name: string): HostView {
+  const host = hostsOfAll(view).find(each => each.name === name)
+  if (host === undefined) throw errorOf(fault('unavailable', `there is no host ${JSON.stringify(name.slice(0, 64))}`))
   return host
 }
 

@@ -1,30 +1,31 @@
 import { propertiesOf, keyClassesOf } from '../../actors/ring/bucket-table.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
-import { type HostView, preferenceOf } from '../../actors/ring/ring-view.ts'
+import { type HostView, ownersOf, type RingView } from '../../actors/ring/ring-view.ts'
 import type { KeptFloor } from '../../actors/ring/floor-codec.ts'
-import { ClassLookup } from '../../actors/ring/key-classes.ts'
+import { classesIn, ClassLookup } from '../../actors/ring/key-classes.ts'
 import { type LookedUpFloor, vectorIn, withLookup } from '../../actors/vnode/deletes/kept-floors.ts'
 import { fault } from '../../model/fault.ts'
 import { type FloorAnswer, withoutPurged } from '../../model/deletes/floor.ts'
 import { bucketOf, isReservedBucket, type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { owedTagOf } from '../../model/repair/owed.ts'
 import { emptySiblings, merge, resolveLastWriteWins } from '../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
-import { askVnode, hostNamed, isReadable } from './backup.ts'
+import { askVnode, hostNamed, isReadable, ownersInBothRings } from './backup.ts'
 import { answered } from '../host-questions.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 
 export interface CutPageQuery {
   readonly partition: number
-  /** Epoch of the ring for which the partition was opened. */
-  readonly epoch: string
   /** Last key of the previous page. */
   readonly after: Key | undefined
   /** Owners to read: one if all are equal, otherwise all. */
   readonly from: readonly string[]
   /** Holders of hints for the partition, with the target of each. */
   readonly hints: readonly (readonly [host: string, target: number])[]
+  /** Hosts of other datacenters that owe writes of the partition. */
+  readonly owing: readonly string[]
   /** Restricts the page to keys of this bucket. */
   readonly bucket: string | undefined
   /** Restricts the page to keys below these nodes. */
@@ -42,8 +43,8 @@ export interface CutPage {
 }
 
 interface Source {
-  /** Index in the order of preference; −1 for hints. */
-  readonly place: number
+  /** Undefined for hints and owed writes. */
+  readonly owner: HostView | undefined
   readonly records: ReadonlyMap<Key, Uint8Array>
   readonly next: Key | undefined
   readonly floors: readonly LookedUpFloor[]
@@ -56,16 +57,16 @@ const pairsMax = 512
 const pageBytesMax = 384 * 1024
 
 /**
- * One page of a partition in key order: the merged knowledge of its owners and the hints for it. Hints are read before the
- * owners, so that a hint delivered meanwhile is seen in one of the two places.
- * @throws {StoreError} unavailable if a source does not answer, or the ring has changed: the partition has to be opened again
+ * One page of a partition in key order: the merged knowledge of its owners, its hints and what other datacenters owe. These are
+ * read in the order in which a write travels, so that one delivered meanwhile is seen in one of the places.
+ * @throws {StoreError} unavailable if a source does not answer: the partition has to be opened again
  */
 export async function cutPage(core: StoreCore, described: RingKeeperReply, query: CutPageQuery): Promise<CutPage> {
   const { view } = described
   const { partition, bucket } = query
-  if (view.epoch !== query.epoch) throw errorOf(fault('unavailable', 'the ring has changed: open the partition again'))
   const after = query.after ?? (bucket === undefined ? systemKeysEnd : (`${bucket}\0` as Key))
-  const owners = preferenceOf(view.owners, partition, view.hosts.length)
+  const tag = owedTagOf(view.hosts[0]!.dc)
+  const owed = await Promise.all(query.owing.map(name => owedPage(core, hostNamed(view, name), partition, tag, after)))
   const hints = await Promise.all(
     query.hints.map(([keeper, target]) => hintsPage(core, hostNamed(view, keeper), partition, target, after))
   )
@@ -75,13 +76,13 @@ export async function cutPage(core: StoreCore, described: RingKeeperReply, query
       const host = hostNamed(view, name)
       const page = await ownerPage(core, host, partition, after, query.below)
       if ((page.corrupt ?? 0) > 0) corrupt.push(name)
-      return sourceOf(owners.indexOf(view.hosts.indexOf(host)), page.pairs, page.next, page.floors ?? [])
+      return sourceOf(host, page.pairs, page.next, page.floors ?? [])
     })
   )
-  const sources = [...hints, ...pages]
+  const sources = [...owed, ...hints, ...pages]
   const end = leastOf(sources.map(source => source.next))
   const keys = keysUpTo(sources, end)
-  const merger = new PageMerger(described, sources)
+  const merger = new PageMerger(described, partition, sources)
   const pairs: { key: Key; siblings: Uint8Array }[] = []
   const oversized: Key[] = []
   let bytes = 0
@@ -107,7 +108,15 @@ async function hintsPage(core: StoreCore, host: HostView, partition: number, tar
     askVnode(core, host, partition, { kind: 'hints-page', target, after: from, pairsMax, work }, sourceMs)
   )
   if (reply?.kind !== 'hints') throw errorOf(silent(host, partition))
-  return sourceOf(-1, reply.pairs, reply.next, [])
+  return sourceOf(undefined, reply.pairs, reply.next, [])
+}
+
+async function owedPage(core: StoreCore, host: HostView, partition: number, tag: number, after: Key): Promise<Source> {
+  const from = after === systemKeysEnd ? undefined : after
+  const message = { kind: 'owed-page', tag, after: from, pairsMax, keysOnly: false, work } as const
+  const reply = await answered(askVnode(core, host, partition, message, sourceMs))
+  if (reply?.kind !== 'owed') throw errorOf(silent(host, partition))
+  return sourceOf(undefined, reply.pairs, reply.next, [])
 }
 
 async function ownerPage(core: StoreCore, host: HostView, partition: number, after: Key, below: readonly number[] | undefined) {
@@ -123,12 +132,12 @@ function silent({ name }: HostView, partition: number) {
 }
 
 function sourceOf(
-  place: number,
+  owner: HostView | undefined,
   pairs: readonly { readonly key: Key; readonly siblings: Uint8Array }[],
   next: Key | undefined,
   floors: readonly KeptFloor[]
 ): Source {
-  return { place, records: new Map(pairs.map(({ key, siblings }) => [key, siblings])), next, floors: floors.map(withLookup) }
+  return { owner, records: new Map(pairs.map(({ key, siblings }) => [key, siblings])), next, floors: floors.map(withLookup) }
 }
 
 /** The key up to which all sources have been read. */
@@ -144,23 +153,33 @@ function keysUpTo(sources: readonly Source[], end: Key | undefined): Key[] {
   return [...keys].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0))
 }
 
+/** The sources that count for keys with this n. */
+function sourcesFor(view: RingView, partition: number, n: number, sources: readonly Source[]): Source[] {
+  const [present, all] = [ownersOf(view, partition, n), ownersInBothRings(view, partition, n)]
+  return sources.flatMap(source => {
+    if (source.owner === undefined || present.includes(source.owner)) return source
+    // A future owner may lack a record without having purged it. Any other host may still have one that the owners have purged.
+    return all.includes(source.owner) ? { ...source, floors: [] } : []
+  })
+}
+
 /** Merges what all sources know about a key. */
 class PageMerger {
   readonly #described: RingKeeperReply
-  readonly #sources: readonly Source[]
+  /** By the n of a key. */
+  readonly #sources: ReadonlyMap<number, readonly Source[]>
   readonly #classes: ClassLookup
 
-  constructor(described: RingKeeperReply, sources: readonly Source[]) {
+  constructor(described: RingKeeperReply, partition: number, sources: readonly Source[]) {
     this.#described = described
-    this.#sources = sources
-    this.#classes = new ClassLookup(keyClassesOf(described.table, described.view.replicas))
+    const classes = keyClassesOf(described.table, described.view.replicas)
+    this.#sources = new Map(classesIn(classes).map(n => [n, sourcesFor(described.view, partition, n, sources)]))
+    this.#classes = new ClassLookup(classes)
   }
 
   /** Undefined if there is no record, or only one that was deleted and purged. */
   recordOf(key: Key): Uint8Array | undefined {
-    const n = this.#classes.nOf(key)
-    // Skip hosts that no longer own the key: the owners may have purged the record that such a host still has.
-    const sources = this.#sources.filter(({ place }) => place < n)
+    const sources = this.#sources.get(this.#classes.nOf(key))!
     const [only, ...others] = sources
     if (only !== undefined && others.length === 0) return only.records.get(key)
     const answers = sources.map(({ records, floors }): FloorAnswer => {

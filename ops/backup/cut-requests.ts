@@ -31,6 +31,7 @@ export interface PageWanted {
   readonly after: Key | undefined
   readonly from: readonly string[]
   readonly hints: readonly (readonly [string, number])[]
+  readonly owing: readonly string[]
   readonly bucket: string | undefined
   readonly below: readonly number[] | undefined
 }

@@ -1,12 +1,15 @@
 import { feedServerOf } from '../../actors/feed/feed-protocol.ts'
 import type { GroupChanged, GroupName, GroupOrder, GroupsListed } from '../../actors/feed/group-protocol.ts'
 import { groupIdOf, keepsGroups } from '../../actors/feed/group-records.ts'
-import { isReachableDirectly, type RingView } from '../../actors/ring/ring-view.ts'
+import type { RingView } from '../../actors/ring/ring-view.ts'
 import { badRequest } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { refTo, threadAddressOf } from '../../bus/bus.ts'
 
-/* A cut has the names of the consumer groups. Without them, a group would begin now in a new cluster, and skip its backlog. */
+/*
+ * A cut has the names of the consumer groups of all datacenters. Without them, a group would begin now in a new cluster, and skip
+ * its backlog. It is enough to restore a group in one datacenter: it then begins with a gap in the others, too.
+ */
 
 /** With the longest prefixes, this many names still fit into one message. */
 const pageMax = 64
@@ -16,26 +19,26 @@ const timeoutMs = 8_000
 export async function groupsPage(
   core: StoreCore,
   view: RingView,
+  host: string,
   after: string
 ): Promise<{ readonly groups: readonly GroupName[]; readonly next: string | null }> {
   if (!keepsGroups(view)) return { groups: [], next: null }
-  const listed = await ask<GroupsListed>(core, view, { kind: 'list-groups', namesOnly: true })
+  const listed = await ask<GroupsListed>(core, host, { kind: 'list-groups', namesOnly: true })
   const rest = listed.groups.filter(each => groupIdOf(each) > after)
   const groups = rest.slice(0, pageMax).map(({ bucket, prefix, group }) => ({ bucket, prefix, group }))
   return { groups, next: rest.length > pageMax ? groupIdOf(groups.at(-1)!) : null }
 }
 
-export async function restoreGroup(core: StoreCore, view: RingView, name: GroupName): Promise<GroupName> {
+export async function restoreGroup(core: StoreCore, view: RingView, host: string, name: GroupName): Promise<GroupName> {
   if (!keepsGroups(view)) throw badRequest('a host runs a release that does not store groups: upgrade all hosts first')
-  await ask<GroupChanged>(core, view, { kind: 'restore-group', ...name })
+  await ask<GroupChanged>(core, host, { kind: 'restore-group', ...name })
   return name
 }
 
 function ask<R extends GroupsListed | GroupChanged>(
   core: StoreCore,
-  { hosts }: RingView,
+  host: string,
   order: WithoutReplyTo<GroupOrder>
 ): Promise<R> {
-  const { name } = hosts.find(isReachableDirectly) ?? hosts[0]!
-  return core.ask<R>(refTo(feedServerOf(threadAddressOf(name, 'data-0'))), order, timeoutMs)
+  return core.ask<R>(refTo(feedServerOf(threadAddressOf(host, 'data-0'))), order, timeoutMs)
 }

@@ -3,7 +3,7 @@ import { propertiesOf, type ServedProperties } from '../../actors/ring/bucket-ta
 import { ownersOfAll } from '../../actors/ring/floor-owners.ts'
 import { type ReplicaSet, RingIndex } from '../../actors/ring/ring-index.ts'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
-import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
+import type { Offer, Replicate, VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { errorOf, type StoreError } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { covers as isSeen } from '../../model/causal-context.ts'
@@ -11,6 +11,7 @@ import { fault } from '../../model/fault.ts'
 import { type Floor, type FloorAnswer, withoutPurged } from '../../model/deletes/floor.ts'
 import { bucketOf, type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
+import { owedTagOf } from '../../model/repair/owed.ts'
 import { emptySiblings, merge, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { covers, emptyVector, join } from '../../model/versions/version-vector.ts'
@@ -107,7 +108,11 @@ export class KeyOwners {
 
   async #replicate(hosts: readonly HostView[], record: Siblings, floor: Floor | undefined): Promise<Replies> {
     const [key, siblings, { resolver }] = [this.#key, encodeSiblings(record), this.properties]
-    const replies = await this.#ask(hosts, { kind: 'replicate', key, siblings, resolver, durability: 'flushed', floor })
+    const message = { kind: 'replicate', key, siblings, resolver, durability: 'flushed', floor } as const
+    // With a floor, the hosts include the owners in all datacenters.
+    const replies = await (floor === undefined
+      ? storeOwing(this.#core, this.#view, hosts, this.#partition, message, askMs)
+      : this.#ask(hosts, message))
     if (replies.some(reply => reply?.kind === 'obsolete' || (reply?.kind === 'stored' && reply.purged !== undefined)))
       throw errorOf(fault('unavailable', 'an owner has purged tombstones meanwhile: try again'))
     return replies
@@ -116,6 +121,29 @@ export class KeyOwners {
   #ask(hosts: readonly HostView[], message: WithoutReplyTo<VnodeMessage>): Promise<Replies> {
     return Promise.all(hosts.map(host => tryVnode(this.#core, host, this.#partition, message, askMs)))
   }
+}
+
+/**
+ * Sends restored records to owners. If there are other datacenters, one owner stores them first, and notes them as owed. So they
+ * are counted and delivered once, and an interrupted restore leaves no record without a note.
+ */
+export async function storeOwing(
+  core: StoreCore,
+  { others = [] }: RingView,
+  hosts: readonly HostView[],
+  partition: number,
+  message: WithoutReplyTo<Offer | Replicate>,
+  timeoutMs: number
+): Promise<Replies> {
+  const owes = others.map(({ dc }) => owedTagOf(dc))
+  const replies: (VnodeReply | undefined)[] = []
+  for (const host of owes.length === 0 ? [] : hosts) {
+    const reply = await tryVnode(core, host, partition, { ...message, owes }, timeoutMs)
+    replies.push(reply)
+    if (reply?.kind === 'stored' || reply?.kind === 'offer-taken') break
+  }
+  const rest = hosts.slice(replies.length).map(host => tryVnode(core, host, partition, message, timeoutMs))
+  return [...replies, ...(await Promise.all(rest))]
 }
 
 /** Whether there is a majority of each list of owners that is in use. */

@@ -27,6 +27,8 @@ export interface PartCut {
   readonly isUnchanged: boolean
   /** Hosts that were not read, or only in part. */
   readonly unread: readonly string[]
+  /** Other datacenters whose undelivered writes could not all be read; missing if there are none. */
+  readonly away?: readonly string[]
   /** Whether the only copies of some writes may be missing, or records were too large to transfer. */
   readonly isPartial: boolean
 }
@@ -63,6 +65,11 @@ export interface Manifest {
   /** Whether hosts were omitted that may have held the only copy of a write. */
   readonly isPartial: boolean
   readonly parts: readonly PartCut[]
+}
+
+/** The datacenters whose latest writes the cut may lack. */
+export function awayDuring({ parts }: Manifest): string[] {
+  return [...new Set(parts.flatMap(({ away = [] }) => away))].sort()
 }
 
 /** A manifest is missing, damaged, or not a manifest at all. */
@@ -147,14 +154,25 @@ function areProperties(value: unknown): boolean {
 
 /** Also used for a line of a journal. */
 export function isPart(value: unknown): value is PartCut {
-  const { partition, records, tombstones, bytes, trees, segments, isProven, isUnchanged, unread, isPartial } = membersOf(value)
+  const {
+    partition,
+    records,
+    tombstones,
+    bytes,
+    trees,
+    segments,
+    isProven,
+    isUnchanged,
+    unread,
+    away = [],
+    isPartial
+  } = membersOf(value)
   return (
     [partition, records, tombstones, bytes].every(each => isWholeNumber(each, 0, Number.MAX_SAFE_INTEGER)) &&
     typeof isProven === 'boolean' &&
     typeof isUnchanged === 'boolean' &&
     typeof isPartial === 'boolean' &&
-    Array.isArray(unread) &&
-    unread.every(name => typeof name === 'string') &&
+    [unread, away].every(names => Array.isArray(names) && names.every(name => typeof name === 'string')) &&
     Array.isArray(trees) &&
     trees.every(isTree) &&
     Array.isArray(segments) &&

@@ -10,11 +10,12 @@ import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { CutBegun, PartitionOpened, TreeShown } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
-import { type CutRequests, isPassing, pauseBetween } from './cut-requests.ts'
+import { type CutRequests, isPassing, type PageWanted, pauseBetween } from './cut-requests.ts'
 import type { Manifest, PartCut } from './manifest.ts'
 import { recordsOfPart } from './part-records.ts'
 import { type PartBase, PartWriter } from './part-writer.ts'
 import { areRootsEqual, classesOfCut, RecordTrees, rootOf } from './record-trees.ts'
+import type { WriteSurvey } from './write-survey.ts'
 
 /** With more differing nodes than this, a partition is read completely. */
 const nodesMax = 4_096
@@ -52,6 +53,8 @@ export interface PartTerms {
   readonly directory: BackupDirectory
   readonly clock: Clock
   readonly begun: CutBegun
+  /** The latest survey of the run; a new one if that is `outdated`. */
+  readonly survey: (outdated: WriteSurvey | undefined) => Promise<WriteSurvey>
   readonly classes: KeyClasses
   /** Undefined: read and write everything. */
   readonly parent: Manifest | undefined
@@ -84,21 +87,28 @@ const quietAttempts = 3
 export async function backUpPart(terms: PartTerms, partition: number): Promise<PartCut> {
   const endMs = terms.clock.now() + terms.patienceMs
   let rechecks = 0
+  let survey: WriteSurvey | undefined
+  let outdated: WriteSurvey | undefined
   for (let attempt = 1; ; attempt++) {
     let why: string
     const isLast = terms.clock.now() >= endMs
     try {
+      survey = await terms.survey(outdated)
+      const undelivered = undeliveredIn(survey, partition)
       const opened = await terms.requests.open(partition)
-      const unread = [...new Set([...opened.unread, ...terms.begun.silent])]
+      const unread = [...new Set([...opened.unread, ...survey.silent])]
       // Writes in flight make owners differ for a moment.
-      const isBusy = opened.trees === null && unread.length === 0 && !hasHints(terms.begun, partition)
+      const isBusy = opened.trees === null && unread.length === 0 && isEmpty(undelivered)
       if (isBusy && rechecks++ < rechecksMax) {
         await pauseBetween(terms.clock, 1)
         continue
       }
       const tooMany = unread.length > terms.begun.unread_max
-      if (!tooMany || (isLast && terms.isPartial && opened.unread.length < opened.owners.length))
-        return await readPart(terms, partition, opened, unread)
+      if (!tooMany || (isLast && terms.isPartial && opened.unread.length < opened.owners.length)) {
+        const { away: _, ...part } = await readPart(terms, partition, opened, undelivered, unread)
+        const { away = [] } = survey
+        return away.length === 0 ? part : { ...part, away }
+      }
       why = `${unread.join(', ')} cannot be read, and may have the only copy of a write: start them, or use --partial`
     } catch (error) {
       if (!isPassing(error)) throw error
@@ -106,13 +116,24 @@ export async function backUpPart(terms: PartTerms, partition: number): Promise<P
     }
     if (terms.signal.aborted) throw new Interrupted()
     if (isLast) throw new WorkFailure(`partition ${partition} could not be read: ${why}`)
+    // Silent hosts may be back or removed by now, and those with hints may have left.
+    outdated = survey
     if (attempt > quietAttempts) terms.waits(why)
     await pauseBetween(terms.clock, attempt)
   }
 }
 
-function hasHints({ hints }: CutBegun, partition: number): boolean {
-  return hints.some(([, , partitions]) => partitions.includes(partition))
+type Undelivered = Pick<PageWanted, 'hints' | 'owing'>
+
+function undeliveredIn({ hints, owed = [] }: WriteSurvey, partition: number): Undelivered {
+  return {
+    hints: hints.flatMap(([keeper, target, partitions]) => (partitions.includes(partition) ? [[keeper, target] as const] : [])),
+    owing: owed.flatMap(({ host, partitions }) => (partitions.includes(partition) ? host : []))
+  }
+}
+
+function isEmpty({ hints, owing }: Undelivered): boolean {
+  return hints.length + owing.length === 0
 }
 
 /** The work was interrupted by its signal. */
@@ -127,14 +148,12 @@ async function readPart(
   terms: PartTerms,
   partition: number,
   opened: PartitionOpened,
+  undelivered: Undelivered,
   unread: readonly string[]
 ): Promise<PartCut> {
   const { begun, parent, bucket } = terms
-  const hints = begun.hints.flatMap(([keeper, target, partitions]) =>
-    partitions.includes(partition) && !begun.silent.includes(keeper) ? [[keeper, target] as const] : []
-  )
   const readable = opened.owners.filter(owner => !opened.unread.includes(owner))
-  const trees = hints.length === 0 ? opened.trees : null
+  const trees = isEmpty(undelivered) ? opened.trees : null
   const held = parent?.parts[partition]
   // If segments of the parent cut were deleted, the partition is read from the cluster again.
   const before = held !== undefined && (await terms.directory.has(held.segments)) ? held : undefined
@@ -154,7 +173,15 @@ async function readPart(
     do {
       if (terms.signal.aborted) throw new Interrupted()
       const startMs = terms.clock.now()
-      const page = await terms.requests.page({ partition, epoch: opened.epoch, after, from, hints, bucket, below: base?.below })
+      const page = await terms.requests.page({
+        partition,
+        epoch: opened.epoch,
+        after,
+        from,
+        bucket,
+        below: base?.below,
+        ...undelivered
+      })
       checkPage(terms, page.oversized)
       oversized += page.oversized.length
       // The roots agreed without the damaged record: compare again, and read the other owners as well.

@@ -1,4 +1,5 @@
-import { StoreError } from '../../api/client/errors.ts'
+import { errorOf, StoreError } from '../../api/client/errors.ts'
+import { fault } from '../../model/fault.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { emptySiblings } from '../../model/versions/siblings.ts'
@@ -78,6 +79,8 @@ export class RestoreRun {
   readonly steps: BucketStep[] = []
   /** Hosts that did not learn that the restore is over. */
   unreached: readonly string[] = []
+  /** Other datacenters that may have writes which a mirror has not seen. */
+  unseenDatacenters: readonly string[] = []
   /** Undefined unless the users of the cut were restored. */
   users: UsersRestored | undefined
   /** Why consumer groups of the cut were not restored; undefined if all were. */
@@ -135,9 +138,13 @@ export class RestoreRun {
     return this.#retried(async () => {
       const begun = await this.#requests.begin()
       if (this.#options.isMirror !== true) return begun
-      // Both refuse if the keys of the cluster cannot be listed now.
+      const { changing = [], away = [], owed = [] } = begun
+      if (changing.length > 0)
+        throw errorOf(fault('unavailable', `the ring is changing for ${changing.join(', ')}: mirror when that is complete`))
       checkReadable(begun)
+      // Earlier releases refuse this instead while the ring changes.
       await this.#requests.open(0)
+      this.unseenDatacenters = [...new Set([...away, ...owed.map(({ dc }) => dc)])]
       return begun
     })
   }

@@ -19,7 +19,7 @@ import { wireOfAll, wireOfParcels, wireOfRecovery } from '../../model/wire-versi
 import { answered } from '../host-questions.ts'
 import { askVnode, tryVnode } from './backup.ts'
 import { isPassing } from './cut-requests.ts'
-import { askMs, isQuorum, KeyOwners, tooFew } from './key-owners.ts'
+import { askMs, isQuorum, KeyOwners, storeOwing, tooFew } from './key-owners.ts'
 import { heldBuckets } from './receipts.ts'
 import { mergeRecord } from './record-merge.ts'
 import { mirrorRecord } from './record-mirror.ts'
@@ -125,6 +125,7 @@ export async function historyOf(
 
 /** Records of one partition and bucket, which therefore have the same owners. */
 interface Parcel {
+  readonly view: RingView
   readonly partition: number
   readonly set: ReplicaSet
   readonly records: RestoreRecord[]
@@ -137,7 +138,7 @@ function parcelsOf({ view, table, defaults }: RingKeeperReply, records: readonly
     const [partition, bucket] = [partitionOf(positionOf(record.key), view.partitions), bucketOf(record.key)]
     let parcel = parcels.get(`${partition}/${bucket}`)
     if (parcel === undefined) {
-      parcel = { partition, set: ring.replicasOf(partition, propertiesOf(table, bucket, defaults)), records: [] }
+      parcel = { view, partition, set: ring.replicasOf(partition, propertiesOf(table, bucket, defaults)), records: [] }
       parcels.set(`${partition}/${bucket}`, parcel)
     }
     parcel.records.push(record)
@@ -168,13 +169,16 @@ async function restoreParcel(
 /** @returns the outcomes at each owner that answered; undefined if these are not a quorum */
 async function offer(
   core: StoreCore,
-  { partition, set }: Parcel,
+  { view, partition, set }: Parcel,
   records: readonly RestoreRecord[],
   isDry: boolean
 ): Promise<(readonly OfferOutcome[])[] | undefined> {
   const parcel = encodeParcel(records.map(({ key, bytes }) => ({ key, siblings: bytes })))
   const message = { kind: 'offer', frame: parcel, isDry, work: 'backup' } as const
-  const replies = await Promise.all(set.replicas.map(({ host }) => tryVnode(core, host, partition, message, offerMs)))
+  const hosts = set.replicas.map(({ host }) => host)
+  const replies = await (isDry
+    ? Promise.all(hosts.map(host => tryVnode(core, host, partition, message, offerMs)))
+    : storeOwing(core, view, hosts, partition, message, offerMs))
   if (!isQuorum(set, index => replies[index]?.kind === 'offer-taken')) return undefined
   return replies.flatMap(reply => (reply?.kind === 'offer-taken' ? [reply.outcomes] : []))
 }

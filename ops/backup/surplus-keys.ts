@@ -45,7 +45,7 @@ async function pageOf({ requests, begun, bucket }: SurplusTerms, partition: numb
   checkReadable(begun, unread)
   const readable = owners.filter(owner => !unread.includes(owner))
   const from = trees === null ? readable : readable.slice(0, 1)
-  const page = await requests.page({ partition, epoch, after, from, hints: [], bucket, below: undefined })
+  const page = await requests.page({ partition, epoch, after, from, hints: [], owing: [], bucket, below: undefined })
   if (page.corrupt.length === 0) return page
   throw errorOf(fault('unavailable', `${page.corrupt.join(', ')} hold damaged records: run carillon repair --wait first`))
 }

@@ -2,9 +2,9 @@ import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-
 import { type RingKeeperReply, ringKeeperOf } from '../../actors/membership/ring-keeper-protocol.ts'
 import { bucketsWithProperties, chosenProperties, entryOf, keptProperties } from '../../actors/ring/bucket-table.ts'
 import { progressOf } from '../../actors/ring/resize.ts'
-import { awayOf, takesPart } from '../../actors/ring/participants.ts'
+import { awayOf, participantsOf } from '../../actors/ring/participants.ts'
 import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
-import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { bucketChangeOf, type BucketProperties } from '../../model/bucket-properties.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import { bucketFault, ordinaryBucketFault } from '../../model/key.ts'
@@ -14,6 +14,7 @@ import { wireOfAll, wireOfSetsAndLocks, wireOfResizes, wireOfTypes, wireSpoken }
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { hasKeys } from '../../api/listing/listing-page.ts'
+import { answered } from '../host-questions.ts'
 import { type BucketSizes, sizesOfBuckets } from './bucket-sizes.ts'
 import { isKnownToAll, misfitOf, unconfirmedFault, notYetConsistent, withoutHome } from './consistent-bucket.ts'
 
@@ -52,6 +53,8 @@ export function bucketShown({ table, defaults, view }: RingKeeperReply, bucket: 
 /** How long to wait until other hosts know a bucket's type or have changed its n, and how often to ask them. */
 const spreadMsMax = 2_000
 const spreadPauseMs = 20
+/** The wait if nothing changes. Another caller may just have made the change, but a silent host must not hold up this one. */
+const repeatMsMax = 250
 
 /** Properties of buckets. Every method may reject with a `StoreError`. */
 export class BucketAdmin {
@@ -116,15 +119,18 @@ export class BucketAdmin {
       await this.#checkType(bucket, before, hostsOfAll(view))
     }
     if (all.n !== before.n) await this.#checkResize(bucket, hostsOfAll(view))
-    const home = properties.type === 'consistent' && before.type !== 'consistent' ? { home: view.hosts[0]!.dc } : {}
+    const becomesConsistent = properties.type === 'consistent' && before.type !== 'consistent'
+    const home = becomesConsistent ? { home: view.hosts[0]!.dc } : {}
     await this.#change({
       kind: 'set-bucket',
       bucket,
       properties: { ...properties, ...home },
+      ...(becomesConsistent && { isUnconfirmed: true }),
       ...(cleared.length === 0 ? {} : { cleared })
     })
-    if ((properties.type ?? properties.writes ?? properties.resolver) !== undefined)
-      await this.#waitUntilKnown(bucket, properties, hostsOfAll(view))
+    if (becomesConsistent || (properties.type === 'consistent' && entryOf(table, bucket)?.isUnconfirmed === true))
+      await this.#confirmConsistent(bucket, view)
+    else await this.#waitUntilKnown(bucket, properties, before, view)
     return this.#shownAfter(bucket, view)
   }
 
@@ -153,35 +159,43 @@ export class BucketAdmin {
   /**
    * Waits until all hosts that answer know `type`, `writes` and `resolver`. Otherwise they would refuse the first operations, or
    * treat concurrent values in the former way.
-   * @throws {StoreError} a host has not confirmed that the bucket is consistent
    */
   async #waitUntilKnown(
     bucket: string,
-    { type, writes, resolver }: Partial<BucketProperties>,
-    hosts: readonly HostView[]
+    properties: Partial<BucketProperties>,
+    before: BucketProperties,
+    view: RingView
   ): Promise<void> {
-    const untilMs = this.#core.now() + spreadMsMax
-    const unconfirmed = new Set(hosts.filter(takesPart))
-    const isConsistent = type === 'consistent'
-    const isKnownBy = async (host: HostView): Promise<boolean> => {
-      if (isConsistent) return isKnownToAll(this.#core, host, bucket)
-      const keeper = ringKeeperOf(threadAddressOf(host.name, 'system')) as Ref<never>
-      const { table, defaults } = await this.#core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, spreadMsMax)
-      const known = { ...defaults, ...entryOf(table, bucket)?.properties }
-      return (
-        known.type === (type ?? known.type) &&
-        known.writes === (writes ?? known.writes) &&
-        known.resolver === (resolver ?? known.resolver)
-      )
-    }
+    const names = (['type', 'writes', 'resolver'] as const).filter(name => name in properties)
+    if (names.length === 0) return
+    const areIn = (known: BucketProperties): boolean => names.every(name => known[name] === properties[name])
+    const waitMs = areIn(before) ? repeatMsMax : spreadMsMax
+    await this.#unawareAfter(waitMs, view, async ({ name }) => {
+      const keeper = ringKeeperOf(threadAddressOf(name, 'system'))
+      const theirs = await answered(this.#core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, waitMs))
+      return theirs === undefined || areIn({ ...theirs.defaults, ...entryOf(theirs.table, bucket)?.properties })
+    })
+  }
+
+  /** Records the result, so that setting the type again needs no other host. @throws {StoreError} a host has not confirmed it */
+  async #confirmConsistent(bucket: string, view: RingView): Promise<void> {
+    const unaware = await this.#unawareAfter(spreadMsMax, view, host => isKnownToAll(this.#core, host, bucket))
+    if (unaware.length > 0) throw errorOf(unconfirmedFault(bucket, unaware))
+    await this.#change({ kind: 'set-bucket', bucket, properties: {}, isUnconfirmed: false })
+  }
+
+  /** Asks each reachable host until it knows of a change. @returns the participants that do not know in time */
+  async #unawareAfter(waitMs: number, view: RingView, knows: (host: HostView) => Promise<boolean>): Promise<HostView[]> {
+    const untilMs = this.#core.now() + waitMs
+    const unaware = new Set(participantsOf(view))
     const waitFor = async (host: HostView): Promise<void> => {
       while (this.#core.now() < untilMs) {
-        if (await isKnownBy(host).catch(() => !isConsistent)) return void unconfirmed.delete(host)
+        if (await knows(host)) return void unaware.delete(host)
         await this.#core.pause(spreadPauseMs)
       }
     }
-    await Promise.all(hosts.filter(isReachable).map(waitFor))
-    if (isConsistent && unconfirmed.size > 0) throw errorOf(unconfirmedFault(bucket, [...unconfirmed]))
+    await Promise.all(hostsOfAll(view).filter(isReachable).map(waitFor))
+    return [...unaware]
   }
 
   /**

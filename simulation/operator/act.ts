@@ -26,6 +26,8 @@ export interface Act {
   readonly seed: number
   /** For `restarts`: how many; omitted: enough to tell growth from a limit. */
   readonly times?: number
+  /** What is started before the act, and stays with that cluster: a waiting host, or a second datacenter of one host. */
+  readonly beside?: 'spare' | 'datacenter'
 }
 
 const actsPerRun = 5

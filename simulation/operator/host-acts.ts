@@ -64,7 +64,8 @@ export async function putBack(operator: Operator): Promise<void> {
   for (const key of endangered) expected.mix(key, earlier)
   if (chosen.length < hosts.length) return
   for (const bucket of operator.buckets) expected.buckets.set(bucket, [expected.properties(bucket), earlier.properties(bucket)])
-  if (stopsAllFirst) operator.expected = new Expected(earlier)
+  // Another datacenter brings back what came later.
+  if (stopsAllFirst && cluster.present.every(({ dc }) => dc === 'dc1')) operator.expected = new Expected(earlier)
 }
 
 /** One or two machines are gone for good. Each is replaced, removed, or set up again under its name. */
@@ -131,6 +132,16 @@ export async function launch(operator: Operator, dies = operator.chance(0.3)): P
   }
   await way.awaitService()
   checkLoad?.()
+}
+
+export async function startBystander(operator: Operator, kind: NonNullable<Act['beside']>): Promise<void> {
+  const { site, ports } = operator
+  const { name } = site.cluster.add(kind === 'spare' ? { asksFirst: true } : { dc: 'dc2' })
+  ports.say(`${name} is launched as a ${kind}`)
+  site.bystanders.add(name)
+  site.cluster.start(name)
+  site.wait(noticeMs)
+  await operator.awaitService()
 }
 
 /** Lets hosts in that wait for a plan. */

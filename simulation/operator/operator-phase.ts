@@ -1,6 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { takesPart } from '../../actors/ring/participants.ts'
 import type { Key } from '../../model/key.ts'
 import { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import { answered } from '../../ops/host-questions.ts'
@@ -10,7 +11,7 @@ import type { SimulatedCluster } from '../simulated-cluster.ts'
 import type { Act, ActKind } from './act.ts'
 import { backUp, moveToNewCluster, restoreHere } from './backup-acts.ts'
 import { clear, purge, read, returnStale } from './bucket-acts.ts'
-import { admit, launch, loseHosts, putBack, restartOften, takeSnapshots } from './host-acts.ts'
+import { admit, launch, loseHosts, putBack, restartOften, startBystander, takeSnapshots } from './host-acts.ts'
 import { Operator, type OperatorPorts } from './operator.ts'
 import { DeadEnd } from './way-back.ts'
 
@@ -52,6 +53,7 @@ export async function playOperatorPhase(
       if (ports.check.violations.length > 0) break
       ports.say(`act ${index + 1}: ${act.kind}`)
       operator.dice = new SeededRandom(act.seed)
+      if (act.beside !== undefined) await startBystander(operator, act.beside)
       await plays[act.kind](operator, act)
       await operator.verify(`act ${index + 1} (${act.kind})`)
       await operator.write()
@@ -69,12 +71,12 @@ export async function playOperatorPhase(
 async function endPlans(operator: Operator): Promise<void> {
   const { site } = operator
   const { view } = await site.describe(operator.anyHost())
-  const at = view.hosts.find(({ isWaiting }) => isWaiting !== true)!.name
+  const at = view.hosts.find(takesPart)!.name
   await answered(site.admin(at, 'plan.abort', {}))
   await admit(
     operator,
     at,
-    view.hosts.flatMap(({ name, isWaiting }) => (isWaiting === true ? name : []))
+    view.hosts.flatMap(host => (takesPart(host) ? [] : host.name))
   )
   await operator.awaitService()
 }

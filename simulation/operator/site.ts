@@ -36,6 +36,8 @@ export class Site {
   readonly clock: Clock
   /** Hosts whose machines are gone for good. */
   readonly lost = new Set<string>()
+  /** Spares and hosts of other datacenters. They run, but no act chooses them. */
+  readonly bystanders = new Set<string>()
   readonly #core: StoreCore
   /** The rejections of the calls that wait. */
   readonly #waiting = new Set<(error: unknown) => void>()
@@ -78,7 +80,7 @@ export class Site {
 
   /** Names of the hosts that should serve. */
   get hosts(): string[] {
-    return this.cluster.present.map(({ name }) => name).filter(name => !this.lost.has(name))
+    return this.cluster.present.map(({ name }) => name).filter(name => !this.lost.has(name) && !this.bystanders.has(name))
   }
 
   get running(): string[] {

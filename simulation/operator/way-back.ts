@@ -1,3 +1,4 @@
+import { participantsOf, takesPart } from '../../actors/ring/participants.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import { answered } from '../../ops/host-questions.ts'
 import { hintsOnDisk } from '../hint-check.ts'
@@ -91,12 +92,14 @@ export class WayBack {
     const [wrong] = checkRings(views, hosts)
     if (wrong !== undefined) return wrong
     const view = views.get(hosts[0]!)!
-    const unsettled = view.hosts.find(
+    const waiting = view.hosts.find(host => !takesPart(host) && !site.bystanders.has(host.name))
+    if (waiting !== undefined) return `${waiting.name} still waits for a plan`
+    const unsettled = participantsOf(view).find(
       ({ name, uid, state }) => state !== 'up' || site.lost.has(name) || cluster.machine(name).uid !== uid
     )
     if (unsettled !== undefined) return `${unsettled.name} is still in the ring as ${unsettled.state}`
     if (view.moving !== 0 || resizingBuckets(cluster).length > 0) return 'data is still moving'
     if (hosts.some(host => hintsOnDisk(cluster, host) > 0)) return 'hints are not delivered'
-    return disagreements(cluster, [view], view.replicas)[0]?.text
+    return disagreements(cluster, [view, ...(view.others ?? []).map(other => ({ ...view, ...other }))], view.replicas)[0]?.text
   }
 }

@@ -27,6 +27,14 @@ t.test('I36, I37, I38, I39: an operator carries out every kind of act → no vio
   t.same((await runWithOperator(scenarioOf(1, actKinds))).violations, [])
 })
 
+for (const beside of ['spare', 'datacenter'] as const)
+  t.test(`I36, I37, I38, I39: every kind of act beside a ${beside} → no violations`, async t => {
+    // A new cluster has neither, so it comes last.
+    const scenario = scenarioOf(2, [...actKinds.filter(kind => kind !== 'new-cluster'), 'new-cluster'])
+    const acts = scenario.acts!.with(0, { ...scenario.acts![0]!, beside })
+    t.same((await runWithOperator({ ...scenario, acts })).violations, [])
+  })
+
 t.test('I39: one of 5 hosts crashes every 4 s, and the others hear late of each start → its records stop growing', async t => {
   const scenario = drawScenario({ seed: 512, hosts: 5, minutes: 0.02, faults: [], acts: ['restarts'] })
   t.same((await runWithOperator({ ...scenario, acts: scenario.acts!.slice(0, 1) })).violations, [])

@@ -5,6 +5,7 @@ import { damagedParcel, decodeParcel } from './parcel.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { VnodeFloors } from '../deletes/vnode-floor.ts'
 import type { VnodeHints } from '../repair/vnode-hints.ts'
+import type { VnodeOwed } from '../repair/vnode-owed.ts'
 import type { Offer, OfferOutcome } from '../vnode-protocol.ts'
 import type { VnodeRecords } from '../writes/vnode-records.ts'
 
@@ -13,10 +14,11 @@ interface Offered {
   readonly floors: VnodeFloors
   readonly records: VnodeRecords
   readonly hints: VnodeHints
+  readonly owed: VnodeOwed
 }
 
 /** Stores those records of a parcel whose keys are unknown here, and confirms those that are here already. It never merges. */
-export function takeOffer({ partition, floors, records, hints }: Offered, offer: Offer, context: VnodeContext): void {
+export function takeOffer({ partition, floors, records, hints, owed }: Offered, offer: Offer, context: VnodeContext): void {
   const { frame: parcel, isDry, replyTo } = offer
   if (context.postpone(offer.work, offer)) return
   const pairs = decodeParcel(parcel)
@@ -42,6 +44,7 @@ export function takeOffer({ partition, floors, records, hints }: Offered, offer:
     const outline = outlineOf(siblings)
     if (outline.dots.length === 0 || !floors.admitsAll(key, outline.dots)) return 'other'
     if (isDry) return 'new'
+    if (offer.owes !== undefined) owed.owe(key, offer.owes, siblings, true, 'siblings', context)
     if (!commit(key, undefined, siblings, outline)) return 'other'
     hasWritten = true
     return 'new'
