@@ -20,6 +20,7 @@ import { ReadCheck } from './read-check.ts'
 import { type Disagreement, disagreements, resizingBuckets, straysAt, wrongSummaries } from './replica-check.ts'
 import { checkRings } from './ring-check.ts'
 import { ringObserver, type RingViews } from './ring-observer.ts'
+import { RingWatch } from './ring-watch.ts'
 import { type CourseOutcome, newcomersOfResize, ResizeOperator } from './resize-course.ts'
 import type { Scenario } from './scenario.ts'
 import { SetCrew } from './set-crew.ts'
@@ -119,6 +120,7 @@ class Run {
   readonly #expiry: ExpiryCrew
   readonly #locks: LockCrew
   readonly #clears: ClearCrew
+  readonly #rings: RingWatch
 
   constructor(scenario: Scenario, observer: RunObserver) {
     this.#scenario = scenario
@@ -138,7 +140,11 @@ class Run {
     this.#injector = new FaultInjector(this.#cluster, text => observer.onFault?.(this.#cluster.clock.now(), text))
     this.#course = this.#courseOf(scenario)
     observer.onCluster?.(this.#cluster)
-    this.#cluster.simulation.watch(observer.onMessage)
+    this.#rings = new RingWatch(this.#cluster, (invariant, text) => this.#check.report(invariant, undefined, text))
+    this.#cluster.simulation.watch(seen => {
+      this.#rings.see(seen)
+      observer.onMessage?.(seen)
+    })
   }
 
   #clusterOf(scenario: Scenario, more: Partial<SimulationOptions> = {}): SimulatedCluster {
@@ -176,6 +182,8 @@ class Run {
     const { acts = [] } = this.#scenario
     if (acts.length === 0 || this.#check.violations.length > 0) return
     this.#storeCheck.allowsRewrites = true
+    // The operator loses majorities on purpose, and has a model of its own for what must remain.
+    this.#rings.end()
     // Observers and consumers of feeds would poll for ever.
     const { simulation, machines } = this.#cluster
     for (const host of simulation.hosts.values()) if (machines.every(({ name }) => name !== host.name)) host.kill()

@@ -6,7 +6,7 @@ import type { ScenarioOptions } from './scenario.ts'
  * Most objects of a run are short-lived, and a larger young generation collects them early. That gives a third more events per
  * second.
  */
-const youngHeapMbMax = 96
+export const youngHeapMbMax = 96
 
 export interface SeedPoolOptions {
   /** Scenarios in the order in which they run. */

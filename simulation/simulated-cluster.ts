@@ -14,6 +14,7 @@ import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import { isGone } from '../model/membership/membership.ts'
 import { versionWithRange } from '../model/wire-version.ts'
+import type { SupervisorSpec } from '../runtime/actor.ts'
 import type { ActorSystem } from '../runtime/actor-system.ts'
 import type { CrashReport } from '../runtime/supervision/crash.ts'
 import type { SeededRandom } from '../runtime/random.ts'
@@ -60,6 +61,10 @@ export interface SimulationOptions {
   readonly autoscale?: ScaleSettings
   /** Default 0: the cluster does not heal. */
   readonly healAfterMs?: number
+  /** The actors of each system thread; default: the product's own. */
+  readonly systemTree?: SupervisorSpec
+  /** Called whenever a host has saved its members. */
+  readonly onSave?: (machine: Machine) => void
 }
 
 export interface StoreWrite {
@@ -215,8 +220,13 @@ export class SimulatedCluster {
   }
 
   start(name: string): void {
+    if (this.machine(name).hasCome && !this.isGone(name)) this.startAnyway(name)
+  }
+
+  /** Starts a host even if it was removed. */
+  startAnyway(name: string): void {
     const machine = this.machine(name)
-    if (machine.isRunning || !machine.hasCome || this.isGone(name)) return
+    if (machine.isRunning) return
     machine.isRunning = true
     const dice = this.random.fork(`identity/${++this.#starts}`)
     const identity = new HostIdentity(machine.identity, file => (machine.identity = file), {
@@ -389,6 +399,7 @@ export class SimulatedCluster {
         load: () => machine.saved,
         save: state => {
           machine.saved = state
+          this.#options.onSave?.(machine)
         }
       },
       run: this.#runPortOf(machine),
@@ -407,7 +418,7 @@ export class SimulatedCluster {
       ...(this.#options.floors === undefined ? {} : { floors: this.#options.floors }),
       ...(this.#options.autoscale === undefined ? {} : { autoscale: this.#options.autoscale })
     })
-    this.host(machine.name).thread('system', { resources, tree: systemTree(this.#behaviours()) })
+    this.host(machine.name).thread('system', { resources, tree: this.#options.systemTree ?? systemTree(this.#behaviours()) })
   }
 
   /** A host that healing took out starts over with an empty disk. */

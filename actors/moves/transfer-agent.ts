@@ -12,9 +12,9 @@ import type { ListsAdopted } from '../feed/list-protocol.ts'
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import { type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
-import { basisOfCopies, gainsOf, hasSources, isCovered, isLost, isLostSource } from '../ring/gained-partitions.ts'
+import { basisOfCopies, gainsOf, isCovered, isLostSource, mayCopy } from '../ring/gained-partitions.ts'
 import type { RingNews } from '../ring/ring-news.ts'
-import { hostNamed, hostsOfAll, type HostView, isMoving, isReachable, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
+import { hostNamed, hostsOfAll, type HostView, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import {
   type PullMessage,
@@ -203,11 +203,7 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
 function plan(state: TransferState, context: TransferContext): void {
   const { view, table } = state
   const self = view?.hosts.findIndex(host => host.name === context.host) ?? -1
-  if (view === undefined || self < 0 || view.moving === 0) return
-  // Wait until every host writes to the future ring too. Otherwise a write could miss both the copy and the future owners. There
-  // is no way to know which ring an unreachable host writes to.
-  if (view.hosts.some(host => takesPart(host, view) && host.seen !== view.epoch)) return
-  if (!hasSources(view)) return
+  if (view === undefined || self < 0 || view.moving === 0 || !mayCopy(view)) return
   const isStuck = !state.hasArrived && [...state.sources].some(source => isLostSource(view, source))
   const arrival = arrivalOf(view.epoch, view.moving)
   if (state.arrival === arrival && !isStuck) return
@@ -253,12 +249,6 @@ function inTurns(runs: readonly Run[]): Run[] {
 
 function widthOf({ smallPages }: TransferState): number {
   return Math.min(widthMax, Math.max(1, smallPages >> 1))
-}
-
-/** Excludes hosts that own nothing: those that wait to join later, are drained, or are dead and being replaced or removed. */
-function takesPart(host: HostView, view: RingView): boolean {
-  if (isLost(host) || host.standing === 'drained') return false
-  return host.standing !== 'joining' || (isMoving(view, host) && isReachable(host))
 }
 
 function proceed(state: TransferState, context: TransferContext): void {

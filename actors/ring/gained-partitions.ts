@@ -1,7 +1,7 @@
 import { quorumOf } from '../../model/quorum.ts'
 import { wireOfAll, wireOfJointJoinsAndHealing, wireOfRecovery } from '../../model/wire-version.ts'
 import { type BucketTable, keyClassesOf, replicaCountsIn } from './bucket-table.ts'
-import { hostsOfAll, type HostView, isReachable, ownersOf, preferenceOf, type RingView } from './ring-view.ts'
+import { hostsOfAll, type HostView, isMoving, isReachable, ownersOf, preferenceOf, type RingView } from './ring-view.ts'
 
 /**
  * The hosts from which `gainer` takes the partition over in the current ring change. These are the owners that it displaces,
@@ -49,8 +49,22 @@ export function isLostSource(view: RingView, uid: number): boolean {
   return source === undefined || (!view.hosts.includes(source) && !isReachable(source))
 }
 
+/**
+ * Whether every host writes to the future ring too. Before that, a write could miss both the copy and the future owners. There is
+ * no way to know which ring an unreachable host writes to.
+ */
+export function mayCopy(view: RingView): boolean {
+  return view.hosts.every(host => !writesToBoth(host, view) || host.seen === view.epoch) && hasSources(view)
+}
+
+/** Excludes hosts that own nothing: those that wait to join later, are drained, or are dead and being replaced or removed. */
+function writesToBoth(host: HostView, view: RingView): boolean {
+  if (isLost(host) || host.standing === 'drained') return false
+  return host.standing !== 'joining' || (isMoving(view, host) && isReachable(host))
+}
+
 /** For the host that founds the ring of its datacenter: whether every partition can be fetched from another datacenter now. */
-export function hasSources(view: RingView): boolean {
+function hasSources(view: RingView): boolean {
   // If no other datacenter has data, there is nothing to wait for.
   if ((view.others ?? []).every(({ owners }) => owners.every(list => list.length === 0))) return true
   return view.owners.every((owners, partition) => owners.length > 0 || ownersInOthers(view, partition, view.replicas).length > 0)

@@ -38,6 +38,7 @@ interface Flags {
   readonly acts?: readonly ActKind[]
   readonly course?: CourseName
   readonly consumers?: boolean
+  readonly ringChanges?: string
   readonly threads: number
   readonly scenario?: string
   readonly shrink?: boolean
@@ -71,6 +72,8 @@ should be 0. --course adds course: {grown_ms, shrunk_ms, under_load}. Many runs 
 undecided, seconds, failures}, and with --course the count under_load.
 
 --consumers --json prints a line for each run: {seed, events, writes, calls, gaps, trace_hash, violations}.
+
+--ring-changes --json prints {runs, failures: [{case, invariant, text}]}.
 
 --replay --json prints {host, release, began, seconds, ended, steps, skipped, differences, crashes, violations,
 first_differences, first_violations, states}.`
@@ -117,6 +120,7 @@ export function define(command: Command, terminal: Terminal): void {
       ).choices(courseNames)
     )
     .option('--consumers', 'run consumers of feeds and groups instead; the seed draws the hosts, the load and the faults')
+    .option('--ring-changes <SCOPE>', 'try each fault at each step of ring changes instead: small, all, a kind of change, or one case')
     .addOption(wholeOption('--threads <N>', 'runs in parallel', 1, 256).default(availableParallelism(), 'one per core'))
     .addOption(new Option('--scenario <FILE>', 'run a scenario that --shrink printed, instead of one drawn from a seed'))
     .addOption(new Option('--shrink', 'reduce a failing scenario to the smallest that still fails, and print it'))
@@ -132,8 +136,9 @@ export function define(command: Command, terminal: Terminal): void {
 }
 
 function refuseUnusedFlags(command: Command, flags: Flags): void {
-  if (flags.replay !== undefined)
-    refuseUnused(command, [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink', '--consumers'], 'with --replay')
+  const ofSeeds = [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink', '--consumers']
+  if (flags.replay !== undefined) refuseUnused(command, [...ofSeeds, '--ring-changes'], 'with --replay')
+  if (flags.ringChanges !== undefined) refuseUnused(command, ofSeeds, 'with --ring-changes')
   if (flags.consumers === true) {
     const drawn = drawingFlags.filter(flag => flag !== '--seed')
     refuseUnused(command, [...drawn, '--threads', '--scenario', '--shrink'], 'with --consumers')
@@ -157,6 +162,10 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
   }
   if (flags.until !== undefined || flags.actor !== undefined)
     throw new UsageError('--until and --actor are about a recording: name it with --replay')
+  if (flags.ringChanges !== undefined) {
+    const { simulateRingChanges } = await import('../ring-simulation.ts')
+    return simulateRingChanges(terminal, flags.ringChanges, flags)
+  }
   if (flags.course !== undefined && flags.datacenters > 1)
     throw new UsageError('--course supports a single datacenter: remove --datacenters')
   if ((flags.acts ?? []).length > 0 && flags.datacenters > 1)

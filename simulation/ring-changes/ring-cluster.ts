@@ -1,0 +1,212 @@
+import { type ChangeReply, type Gossip, gossipAgentOf, type PlanOrder } from '../../actors/membership/gossip-protocol.ts'
+import { followRing, type RenewRing } from '../../actors/membership/ring-keeper-protocol.ts'
+import { gainsOf, mayCopy } from '../../actors/ring/gained-partitions.ts'
+import type { RingNews } from '../../actors/ring/ring-news.ts'
+import type { RingView } from '../../actors/ring/ring-view.ts'
+import { systemTree } from '../../actors/tree.ts'
+import type { Message } from '../../bus/bus.ts'
+import { isGone, type Member } from '../../model/membership/membership.ts'
+import { arrivalOf } from '../../model/moves/ring-change.ts'
+import type { Behaviour } from '../../runtime/actor.ts'
+import type { ActorSystem } from '../../runtime/actor-system.ts'
+import { treeOf } from '../client-crew.ts'
+import { RingWatch } from '../ring-watch.ts'
+import { type Machine, SimulatedCluster } from '../simulated-cluster.ts'
+import type { Violation } from '../violation.ts'
+
+/** The cluster did not get where it has to. */
+export class Stuck extends Error {
+  override readonly name = 'Stuck'
+}
+
+type Order = { [Kind in 'plan' | 'remove' | 'set-bucket']: Omit<Gossip<Kind>, 'replyTo'> }['plan' | 'remove' | 'set-bucket']
+
+const partitions = 8
+const healAfterMs = 1_000
+const dayMs = 86_400_000
+const replyMsMax = 100
+const patienceMs = 90_000
+const pollMs = 50
+
+interface Transfers {
+  readonly reaches: (host: string, source: number) => boolean
+  view?: RingView
+  arrival?: string
+}
+
+/** Takes the place of the transfer agent. There is no data, so a host has all of it as soon as it reaches its sources. */
+const emptyTransfers: Behaviour<Transfers, RingNews | RenewRing, Transfers['reaches']> = {
+  kind: 'transfer-agent',
+  start(reaches, context) {
+    followRing(context, undefined)
+    return { reaches }
+  },
+  receive(state, message, context) {
+    if (message.kind === 'ring') state.view = message.view
+    else followRing(context, state.view)
+    const { view } = state
+    const self = view?.hosts.findIndex(({ name }) => name === context.host) ?? -1
+    if (view === undefined || self < 0 || view.moving === 0) return
+    const arrival = arrivalOf(view.epoch, view.moving)
+    const isFetched = (): boolean => mayCopy(view) && gainsOf(view, {}, self).every(({ source }) => state.reaches(context.host, source))
+    if (state.arrival === arrival ? message.kind === 'ring' : !isFetched()) return
+    state.arrival = arrival
+    context.signal(gossipAgentOf(context.host), { kind: 'arrived', epoch: arrival })
+  }
+}
+
+const inbox: Behaviour<Message[], Message, Message[]> = {
+  kind: 'inbox',
+  start: replies => replies,
+  receive: (replies, message) => void replies.push(message)
+}
+
+/** The real gossip agents and ring keepers of a cluster without data. It has a consistent bucket, and healing is postponed. */
+export class RingCluster {
+  readonly hosts: SimulatedCluster
+  readonly watch: RingWatch
+  readonly violations: Violation[] = []
+  /** Called whenever a host has saved its rows and its promise, before another hears of them. */
+  onSave: ((machine: Machine) => void) | undefined
+  readonly #operator: ActorSystem<undefined>
+  readonly #replies: Message[] = []
+  readonly #onLine: ((line: string) => void) | undefined
+
+  /** Founds the cluster. @param onLine gets a line for each saved state and each act */
+  constructor(seed: number, owners: number, onLine?: (line: string) => void) {
+    this.#onLine = onLine
+    const tree = systemTree()
+    const real = tree.children.filter(({ name }) => name === 'ring-keeper' || name === 'gossip-agent')
+    const args: Transfers['reaches'] = (host, source) =>
+      this.running.some(({ name, uid }) => uid === source && this.hosts.network.isOpen(host, name))
+    this.hosts = new SimulatedCluster({
+      ...{ seed, hosts: owners, threads: 0, partitions, healAfterMs, encode: false },
+      weather: { delayMinMs: 0.2, delayMaxMs: 2 },
+      systemTree: { ...tree, children: [...real, { type: 'actor', name: 'transfer-agent', behaviour: emptyTransfers, args }] },
+      onSave: machine => {
+        if (onLine !== undefined) this.say(savedText(machine))
+        this.onSave?.(machine)
+      }
+    })
+    this.watch = new RingWatch(this.hosts, (invariant, text) => this.violate(invariant, text))
+    this.hosts.simulation.watch(seen => this.watch.see(seen))
+    this.#operator = this.hosts.simulation.host('operator').thread('main', { tree: treeOf(inbox, this.#replies) })
+    this.hosts.start('h1')
+    this.order('h1', { kind: 'set-bucket', bucket: 'votes', properties: { type: 'consistent' } })
+    this.plan('h1', { what: 'postpone', ms: dayMs })
+    for (const { name } of this.hosts.machines) this.hosts.start(name)
+    this.until('the cluster is founded', () => this.unrest() === undefined)
+  }
+
+  get running(): readonly Machine[] {
+    return this.hosts.machines.filter(({ isRunning }) => isRunning)
+  }
+
+  say(text: string): void {
+    this.#onLine?.(`${(this.hosts.clock.now() / 1_000).toFixed(3).padStart(8)} ${text}`)
+  }
+
+  violate(invariant: string, text: string): void {
+    this.say(`==== VIOLATION ${invariant}: ${text}`)
+    this.violations.push({ invariant, atMs: this.hosts.clock.now(), key: undefined, text })
+  }
+
+  run(ms: number): void {
+    this.hosts.simulation.run(this.hosts.clock.now() + ms)
+  }
+
+  /** @returns whether `holds` became true in time */
+  within(ms: number, holds: () => boolean): boolean {
+    return this.hosts.simulation.runUntil(holds, ms, pollMs)
+  }
+
+  /** @throws {Stuck} */
+  until(what: string, holds: () => boolean): void {
+    if (!this.within(patienceMs, holds)) throw new Stuck(`not within ${patienceMs / 1_000} s: ${what}`)
+  }
+
+  /** Starts a new host. @param asksFirst whether it waits for a plan */
+  launch(asksFirst = false): string {
+    const { name } = this.hosts.add({ asksFirst })
+    this.hosts.start(name)
+    return name
+  }
+
+  /** Starts a host again with an empty disk. */
+  wipe(name: string): void {
+    this.say(`==== ${name} loses its disk`)
+    this.watch.lose(this.hosts.machine(name).uid)
+    this.hosts.kill(name, true)
+    this.hosts.wipe(name)
+    this.hosts.start(name)
+  }
+
+  /** Cuts these groups of hosts off from each other and from the rest, and mends all other links. */
+  split(...groups: readonly (readonly string[])[]): void {
+    const rest = this.hosts.machines.map(({ name }) => name).filter(name => !groups.flat().includes(name))
+    const all = [...groups, rest].filter(group => group.length > 0)
+    this.say(`==== the network is ${all.map(group => group.join(' ')).join(' | ')}`)
+    this.hosts.network.heal()
+    this.hosts.network.partition(all)
+  }
+
+  /** Sends an operator's request. @returns why it is refused, or what it waits for; undefined without a reply */
+  order(at: string, order: Order): { readonly isRefused: boolean; readonly text: string } | undefined {
+    this.#replies.length = 0
+    this.#operator.signal(gossipAgentOf(at), { ...order, replyTo: this.#operator.lookup<never>('main')! })
+    this.hosts.simulation.runUntil(() => this.#replies.length > 0, replyMsMax, 1)
+    const reply = this.#replies[0] as ChangeReply | undefined
+    const text = reply?.kind === 'refused' ? reply.fault.detail : (reply?.waitsFor?.join('; ') ?? '')
+    this.say(`==== at ${at}: ${JSON.stringify(order)} → ${reply?.kind} ${text}`)
+    return reply && { isRefused: reply.kind === 'refused', text }
+  }
+
+  plan(at: string, order: PlanOrder): void {
+    this.order(at, { kind: 'plan', order })
+  }
+
+  /** Whether each host considers exactly those members down that it cannot reach. */
+  isNoticed(): boolean {
+    const { running } = this
+    return running.every(({ name }) =>
+      (this.watch.viewAt(name)?.hosts ?? []).every(({ uid, state }) => {
+        const isReached = running.some(other => other.uid === uid && this.hosts.network.isOpen(name, other.name))
+        return state !== 'suspect' && isReached === (state !== 'down')
+      })
+    )
+  }
+
+  /** @returns undefined if the running hosts are the only members, agree on the ring, and have no change left; else what is amiss */
+  unrest(): string | undefined {
+    const { running } = this
+    for (const { name, saved } of running) {
+      const view = this.watch.viewAt(name)
+      if (view === undefined || saved === undefined) return `${name} has no ring`
+      const odd = view.hosts.find(host => host.state !== (host.isWaiting ? 'joining' : 'up') || host.seen !== view.epoch)
+      if (odd !== undefined) return `at ${name}, ${odd.name} is ${odd.state}${odd.seen === view.epoch ? '' : ' with another ring'}`
+      if (view.hosts.length !== running.length || !running.every(({ uid }) => view.hosts.some(host => host.uid === uid)))
+        return `${name} has other members than those that run`
+      const busy = saved.members.find(row => !isGone(row.state) && announcementsOf(row) !== '')
+      if (busy !== undefined) return `at ${name}, ${busy.name} still announces ${announcementsOf(busy)}`
+      if (saved.promised !== undefined) return `${name} still keeps a promise`
+    }
+    return undefined
+  }
+}
+
+/** What a row says about changes in progress, apart from its standing. */
+export function announcementsOf({ removing, replaces, nextWeight, dead, plan, standing, joinsWith }: Member): string {
+  const group = standing === 'joining' ? joinsWith?.map(({ uid }) => uid) : undefined
+  const said = { removing, replaces, nextWeight, group, dead: dead?.map(each => `${each.uid}:${each.order}`), plan: plan?.id }
+  return Object.entries(said)
+    .flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`))
+    .join(' ')
+}
+
+function savedText({ name, saved }: Machine): string {
+  const rows = saved!.members.map(row => {
+    const words = new Set([`${row.name}#${row.uid}.${row.incarnation}`, row.state, row.standing, announcementsOf(row)])
+    return [...words, row.isWaiting && 'waits', row.isHealed && 'healed'].filter(Boolean).join(' ')
+  })
+  return `${name} saves ${rows.join(' | ')}${saved!.promised ? ` | PROMISED ${JSON.stringify(saved!.promised.announced)}` : ''}`
+}
