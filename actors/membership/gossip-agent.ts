@@ -3,12 +3,13 @@ import { LocalHealth } from '../../model/membership/suspicion.ts'
 import { MemberList } from '../../model/membership/member-list.ts'
 import { isGone, type Member, withStanding, withState } from '../../model/membership/membership.ts'
 import { ProbeOrder } from '../../model/membership/probe-order.ts'
+import { ownStateAtStart } from '../../model/moves/step/draft.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { bucketsWithProperties } from '../ring/bucket-table.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import { ageRemovals, markFilled, markKnown, saveLockHome, setBucket, takeTable } from './gossip-buckets.ts'
-import { takeArrival } from './gossip-changes.ts'
+import { takeRingEvent } from './gossip-changes.ts'
 import { clocksOf, observeClock } from './gossip-clocks.ts'
 import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
@@ -156,11 +157,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     isPublishing: false,
     isSpreading: false,
     epoch: '',
-    promised: known?.promised,
-    ownArrival: '',
-    ledTicket: -1,
-    gathering: { taken: 0 },
-    closing: '',
+    own: ownStateAtStart(known?.promised),
     drain: { unheard: new Set(), hints: 0, epoch: '', untilMs: 0 },
     farewells: new Set(),
     farewellRounds: 0,
@@ -290,7 +287,7 @@ function handle(state: GossipState, message: GossipMessage, context: GossipConte
     case 'save-lock-home':
       return saveLockHome(state, message.home, context)
     case 'arrived':
-      return takeArrival(state, message.epoch, context)
+      return takeRingEvent(state, { kind: 'copied', arrival: message.epoch }, context)
     case 'settled':
       state.settled.set(message.thread, message)
       markKnown(state, context)

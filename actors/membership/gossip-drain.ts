@@ -1,10 +1,10 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
-import { isGone, withState } from '../../model/membership/membership.ts'
+import { isGone } from '../../model/membership/membership.ts'
+import { haveAllSeen } from '../../model/moves/readiness.ts'
 import { membershipEpoch } from '../../model/moves/ring-change.ts'
 import type { CoordinatorMessage, HintsListed } from '../coordinator/coordinator-protocol.ts'
-import { haveAllSeen, renewed } from './gossip-changes.ts'
+import { takeRingEvent } from './gossip-changes.ts'
 import { gossipAgentOf } from './gossip-protocol.ts'
-import { setSelf } from './gossip-rows.ts'
 import { gistOf, type GossipContext, type GossipState, isLivingOther, ringRowsOf, save, selfOf } from './gossip-state.ts'
 
 /** A thread that has not replied within this time is asked again. */
@@ -24,12 +24,12 @@ export function drain(state: GossipState, context: GossipContext): void {
   const members = ringRowsOf(state)
   const epoch = membershipEpoch(members)
   const { drain } = state
-  if (!haveAllSeen(members, epoch)) {
+  if (!haveAllSeen(members)) {
     drain.epoch = ''
     return
   }
   const haveAllReplied = drain.epoch === epoch && drain.unheard.size === 0
-  if (haveAllReplied && drain.hints === 0) return leave(state, context)
+  if (haveAllReplied && drain.hints === 0) return takeRingEvent(state, { kind: 'handed-over' }, context)
   if (!haveAllReplied && drain.epoch === epoch && context.now() < drain.untilMs) return
   drain.epoch = epoch
   drain.untilMs = context.now() + answerMs
@@ -45,12 +45,6 @@ export function drain(state: GossipState, context: GossipContext): void {
 
 export function takeHints({ drain }: GossipState, { hints, owed = 0 }: HintsListed, context: GossipContext): void {
   if (drain.unheard.delete(context.correlation)) drain.hints += hints.length + owed
-}
-
-function leave(state: GossipState, context: GossipContext): void {
-  const self = selfOf(state, context)
-  setSelf(state, withState(renewed(self), 'left'), context)
-  context.log.info({ uid: self.uid }, 'this host has left the cluster')
 }
 
 /**

@@ -1,20 +1,16 @@
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
-import { assert } from '../../model/assertion.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { countedIn, healAfterMsOf, type HealingVerdict, judgeHealing, postponementIn } from '../../model/moves/healing.ts'
 import { keptFreeBytes } from '../../model/load/high-water.ts'
-import { isOwner, removalCommandOf } from '../../model/moves/lost-hosts.ts'
+import { removalCommandOf } from '../../model/moves/lost-hosts.ts'
 import type { DiskFacts } from '../../model/machine-facts.ts'
-import { type HealingTerms, isGone, type Member } from '../../model/membership/membership.ts'
-import { planIn, progressOf } from '../../model/moves/plan.ts'
-import { isHealing, ticketOf } from '../../model/moves/ring-change.ts'
-import type { Plan } from '../../model/moves/staged-plan.ts'
+import { type HealingTerms, isGone } from '../../model/membership/membership.ts'
+import { planIn } from '../../model/moves/plan.ts'
 import { wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
 import { replicaCountsIn } from '../ring/bucket-table.ts'
-import { hostsNeeded, waiting, withoutPlan, withoutRemoval } from './gossip-changes.ts'
-import { dropPlan } from './gossip-plan.ts'
+import { hostsNeeded, postponedMsOf, takeRingEvent } from './gossip-changes.ts'
 import type { HealingStatus } from './gossip-protocol.ts'
-import { removeRow, setSelf } from './gossip-rows.ts'
+import { setSelf } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, ringRowsOf, selfOf, speaks } from './gossip-state.ts'
 import type { HostMessage, HostReply } from './host-protocol.ts'
 
@@ -56,7 +52,9 @@ export function healingRound(state: GossipState, context: GossipContext): void {
   if (status?.host !== undefined && status.text !== healing.status?.text)
     context.log.warn({ member: status.host, leftMs: status.leftMs }, status.text)
   healing.status = status
-  if (verdict?.stands === 'waiting' && verdict.leftMs === 0 && verdict.keeper.uid === state.uid) heal(state, verdict, context)
+  if (verdict?.stands !== 'waiting' || verdict.leftMs > 0 || verdict.keeper.uid !== state.uid) return
+  context.metrics.counter('healing_started_total', 'Times that this host began to take out a member that stayed down').add()
+  takeRingEvent(state, { kind: 'heal', subject: verdict.subject, change: verdict.change }, context)
 }
 
 function isOnAnywhere({ members }: GossipState): boolean {
@@ -76,12 +74,6 @@ function announce(state: GossipState, terms: Partial<HealingTerms>, context: Gos
   if (!speaks(state, wireOfJointJoinsAndHealing)) return
   const self = selfOf(state, context)
   setSelf(state, { ...self, healing: { afterMs: 0, ...self.healing, ...terms } }, context)
-}
-
-function postponedMsOf(state: GossipState): number {
-  const latest = postponementIn(ringRowsOf(state))
-  const { id, passedMs } = state.healing.postponement
-  return latest === undefined ? 0 : Math.max(0, latest.ms - (latest.id === id ? passedMs : 0))
 }
 
 /** Each host counts from when it hears of a postponement. The first to reach its end says so, for hosts that restart. */
@@ -125,7 +117,7 @@ export function takeDisk(state: GossipState, disk: DiskFacts, context: GossipCon
 }
 
 function verdictOf(state: GossipState, { resources }: GossipContext): HealingVerdict | undefined {
-  const { cluster, table, promised, healing } = state
+  const { cluster, table, own: { promised }, healing } = state
   if (state.down.size === 0 || cluster === undefined) return undefined
   if (!resources.healAfterMs && !isOnAnywhere(state)) return undefined
   const members = ringRowsOf(state)
@@ -165,54 +157,4 @@ export function healingStatusOf(
     return { stands: 'under way', host, postponedMs, leftMs: 0, text: `${host} is down, and is being ${fate}` }
   const stands = postponedMs > 0 ? 'postponed' : 'waiting'
   return { stands, host, postponedMs, leftMs: Math.ceil(verdict.leftMs), text: `${host} is down, and will be ${fate}` }
-}
-
-function heal(state: GossipState, { subject, change }: HealingVerdict & { stands: 'waiting' }, context: GossipContext): void {
-  const members = ringRowsOf(state)
-  context.metrics.counter('healing_started_total', 'Times that this host began to take out a member that stayed down').add()
-  if (!isOwner(subject, members)) return removeRow(state, { ...subject, isHealed: true }, context)
-  const id = Math.max(ticketOf(members), ...members.map(({ plan, planned = 0 }) => Math.max(plan?.id ?? 0, planned) + 1))
-  const plan: Plan = { id, isCommitted: true, isPaused: false, bytesPerSecond: 0, changes: [change], by: 'healing' }
-  const self = { ...selfOf(state, context), plan }
-  setSelf(state, change.kind === 'remove' ? takingOut(self, subject, plan, members) : self, context)
-}
-
-/** One row both declares the death and announces the change, so that no other change can end without the subject. */
-function takingOut(self: Member, { uid, incarnation, state }: Member, { id }: Plan, members: readonly Member[]): Member {
-  assert(state === 'down', 'healing takes out only a host that is down')
-  const dead = [...(self.dead?.filter(death => death.uid !== uid) ?? []), { uid, incarnation, order: 'heal' as const }]
-  return { ...self, dead, removing: uid, ticket: ticketOf(members), arrived: '', planned: id }
-}
-
-/** This host's part in a plan that heals. Runs before `proceedWithPlan`, which drops the plan once it is done or void. */
-export function proceedWithHealing(state: GossipState, context: GossipContext): void {
-  const before = selfOf(state, context)
-  if (isGone(before.state) || !isOnAnywhere(state)) return
-  const isPostponed = postponedMsOf(state) > 0
-  if (isPostponed && before.plan?.by === 'healing') dropPlan(state, before, context)
-  const self = selfOf(state, context)
-  const members = ringRowsOf(state)
-  const first = planIn(members)?.plan
-  const plan = first?.by === 'healing' && !isPostponed ? first : undefined
-  if (isHealing(self)) return withdrawIfObsolete(state, self, plan, context)
-  const change = plan?.changes[0]
-  if (plan?.isPaused !== false || change?.kind !== 'replace' || change.uid !== self.uid) return
-  if (progressOf(change, members, plan) !== 'waiting') return
-  const { isWaiting: _, ...row } = takingOut(self, state.members.get(change.replaced)!, plan, members)
-  setSelf(state, { ...row, replaces: change.replaced }, context)
-}
-
-/** Takes the change back if its plan is gone or its subject has returned, unless the ring has already changed. */
-function withdrawIfObsolete(state: GossipState, self: Member, plan: Plan | undefined, context: GossipContext): void {
-  const members = ringRowsOf(state)
-  const subject = members.find(({ uid }) => uid === self.removing)
-  if (subject === undefined || !isOwner(subject, members)) return
-  const isBack = subject.state !== 'down'
-  if (!isBack && plan !== undefined && plan.id === self.planned) return
-  context.log.info({ member: subject.name }, `healing is withdrawn: ${isBack ? 'the host is back' : 'its plan was aborted'}`)
-  if (self.standing !== 'joining') return setSelf(state, withoutPlan(withoutRemoval(self)), context)
-  // The newcomer does what it would do if it arrived now.
-  const { isWaiting: _, ...joining } = waiting(self)
-  const mustWait = members.some(member => member.asksFirst === true && !isGone(member.state))
-  setSelf(state, mustWait ? waiting(self) : { ...joining, ticket: ticketOf(members) }, context)
 }

@@ -1,35 +1,22 @@
 import type { Ref } from '../../bus/bus.ts'
 import { membersIn, otherDatacenters } from '../../model/ring/datacenter.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { isOwner, lossOf, removalCommandOf } from '../../model/moves/lost-hosts.ts'
-import { isDoubted, isGone, type Member, successorOf, withStanding, ringMembers } from '../../model/membership/membership.ts'
+import { deathIn, isFreeToRemove, isOwner, lossOf, removalCommandOf } from '../../model/moves/lost-hosts.ts'
+import { isDoubted, isGone, type Member, successorOf, ringMembers } from '../../model/membership/membership.ts'
 import { planIn } from '../../model/moves/plan.ts'
 import {
   beingRemoved,
   type Change,
   changesOf,
-  membershipEpoch,
-  possibleWitnessesOf,
-  ticketOf
+  possibleWitnessesOf
 } from '../../model/moves/ring-change.ts'
+import { copying, tooFew, unready, unseen, whyNotLeave } from '../../model/moves/readiness.ts'
+import { supportOf } from '../../model/moves/step/draft.ts'
 import { hasVotes } from '../ring/bucket-table.ts'
-import {
-  hostsNeeded,
-  copying,
-  movingIn,
-  renewed,
-  unready,
-  unseen,
-  withoutPlan,
-  withoutRemoval,
-  tooFew,
-  whyNotLeave
-} from './gossip-changes.ts'
-import { passToDatacenter } from './gossip-datacenter.ts'
-import { beginRemoval, canDeclare, deathIn, declareDead, isFreeToRemove, withoutDeaths } from './gossip-dead.ts'
+import { hostsNeeded, movingIn, takeRingEvent } from './gossip-changes.ts'
 import { type ChangeReply, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
-import { removeRow, setSelf } from './gossip-rows.ts'
-import { type GossipContext, type GossipState, refuse, ringRowsOf, selfOf } from './gossip-state.ts'
+import { removeRow } from './gossip-rows.ts'
+import { type GossipContext, type GossipState, isLivingOther, refuse, ringRowsOf, selfOf } from './gossip-state.ts'
 import { publish } from './gossip-view.ts'
 
 /**
@@ -59,12 +46,12 @@ export function takeLeave(state: GossipState, { order, replyTo }: Gossip<'leave'
 function beginLeave(state: GossipState, self: Member, context: GossipContext): Fault | undefined {
   if (self.standing === 'joining') return fault('bad_request', `${self.name} is still joining: wait until it is up`)
   if (self.standing !== 'up') return undefined
-  const why = whyNotLeave(state, self)
+  if (state.cluster === undefined || !state.isSettled)
+    return fault('unavailable', `${self.name} does not know the other hosts yet: try again`)
+  const why = whyNotLeave(self, ringRowsOf(state), hostsNeeded(state))
   if (why !== undefined) return why
-  // An arrival announced for an earlier change must not count for this one.
-  setSelf(state, withStanding({ ...self, ticket: ticketOf(ringRowsOf(state)), arrived: '' }, 'leaving'), context)
+  takeRingEvent(state, { kind: 'leave' }, context)
   publish(state, context)
-  context.log.info({ uid: self.uid }, 'this host has started to leave')
   return undefined
 }
 
@@ -74,7 +61,7 @@ function stay(state: GossipState, self: Member, context: GossipContext): Fault |
   if (self.standing !== 'leaving') return undefined
   if (isStartedByPlan(state, self))
     return fault('bad_request', `${self.name} is leaving as part of a plan: run carillon abort to cancel it`)
-  setSelf(state, withStanding(renewed(self), 'up'), context)
+  takeRingEvent(state, { kind: 'stay' }, context)
   publish(state, context)
   return undefined
 }
@@ -107,8 +94,7 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
   if (order === 'give-up' && responsible === self) {
     if (deathIn(self, subject.uid)?.order === 'heal')
       return refuse(replyTo, fault('bad_request', `${name} is taken out by healing: run carillon abort to cancel that`), context)
-    const row = withoutDeaths(self, ({ uid }) => uid === subject.uid)
-    setSelf(state, self.removing === subject.uid ? withoutRemoval(row) : row, context)
+    takeRingEvent(state, { kind: 'revoke-death', subject }, context)
   } else if (order === 'begin') {
     const why =
       whyNotDead(subject, members) ?? (responsible === self ? undefined : whyNotRemove(state, self, subject, acceptsLoss))
@@ -116,7 +102,7 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
     const remover = responsible ?? removerOf(ringRowsOf(state), self, subject)
     if (remover === undefined) return refuse(replyTo, noOwnerRuns, context)
     if (remover !== self) return passOn(message, remover, context)
-    remove(state, subject, acceptsLoss, context)
+    takeRingEvent(state, { kind: 'declare-dead', subject, order: acceptsLoss ? 'force' : 'remove' }, context)
   }
   if (order !== 'tell') publish(state, context)
   replyWithStatus(state, subject.uid, replyTo, context)
@@ -142,14 +128,25 @@ function passOn(message: Gossip<'remove'>, { name }: Member, context: GossipCont
   refuse(message.replyTo, fault('unavailable', detail), context)
 }
 
-function remove(state: GossipState, subject: Member, acceptsLoss: boolean, context: GossipContext): void {
-  if (subject.standing === 'joining' || subject.standing === 'drained') return beginRemoval(state, subject, context)
-  declareDead(state, subject, acceptsLoss ? 'force' : 'remove', context)
-  const self = selfOf(state, context)
-  // No other host is left to do it, so this one has to stay.
-  if (self.standing === 'leaving') setSelf(state, withStanding(renewed(withoutPlan(self)), 'up'), context)
-  else if (isFreeToRemove(self) || (self.replaces === subject.uid && self.removing === undefined))
-    beginRemoval(state, subject, context)
+/**
+ * Forwards a request about a host of another datacenter to a host there, which knows that ring.
+ * @returns the fault if no host there can take it; undefined if it was forwarded
+ */
+function passToDatacenter(
+  state: GossipState,
+  subject: Member,
+  message: Gossip<'remove'>,
+  context: GossipContext
+): Fault | undefined {
+  const recipient = state.members.members.find(
+    row => row.dc === subject.dc && row.state === 'up' && isLivingOther(state, row.uid, context)
+  )
+  if (recipient === undefined) {
+    const detail = `only a host of datacenter ${subject.dc} can remove ${subject.name}, and none is up: start one, or if all of ${subject.dc} is gone for good, run carillon remove --datacenter ${subject.dc}`
+    return fault('unavailable', detail)
+  }
+  context.signal(gossipAgentOf(recipient.name), message)
+  return undefined
 }
 
 /**
@@ -188,7 +185,7 @@ function whyNotDead(subject: Member, members: readonly Member[]): Fault | undefi
 /** A host that is free for a removal takes it without a confirmation, if enough hosts remain. Its reply warns of a loss. */
 function whyNotRemove(state: GossipState, self: Member, subject: Member, acceptsLoss: boolean): Fault | undefined {
   const { name, standing } = subject
-  const promised = state.promised === undefined ? undefined : movingIn(state)
+  const promised = state.own.promised === undefined ? undefined : movingIn(state)
   // The group may already be on the ring, and the subject an owner.
   if (promised?.companions?.includes(subject) === true)
     return fault('bad_request', `${name} is completing its join with ${promised.by.name}: wait for that host, or remove it first`)
@@ -207,9 +204,9 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member, accepts
       `${self.name} reaches no owner, so it cannot tell whether ${name} has completed its join: send the request to an owner. If all owners are lost, run carillon remove ${name} --accept-loss`
     )
   if (standing === 'joining' || standing === 'drained' || self.replaces === subject.uid) return undefined
-  const few = isOwner(subject, ringRowsOf(state)) ? tooFew(state, subject) : undefined
+  const few = isOwner(subject, ringRowsOf(state)) ? tooFew(subject, ringRowsOf(state), hostsNeeded(state)) : undefined
   if (few === undefined && isFreeToRemove(self)) return undefined
-  if (!canDeclare(state)) {
+  if (!supportOf(state.members.members).deaths) {
     const why = few?.detail ?? `${self.name} is busy with another ring change: send the request to another host`
     return { ...few, ...fault('bad_request', `${why}; or upgrade all running hosts, and then remove it with --accept-loss`) }
   }
@@ -255,7 +252,7 @@ export function waitsOfChange(state: GossipState, member: Member, own: Change | 
     return [...awaited].map(each => waitFor(state, each, 'does not have its new data yet'))
   }
   if (member.standing !== 'drained' || isGone(member.state)) return []
-  const late = unseen(members, membershipEpoch(members)).map(each => waitFor(state, each, 'does not use the new ring yet'))
+  const late = unseen(members).map(each => waitFor(state, each, 'does not use the new ring yet'))
   return late.length > 0 || state.drain.hints === 0
     ? late
     : [`${state.drain.hints} hints on ${member.name} are not delivered yet`]

@@ -7,12 +7,12 @@ import { planIn, progressOf, turnsIn } from '../../model/moves/plan.ts'
 import { type PlanSetting, whyNotPlanned } from '../../model/moves/plan-rules.ts'
 import { beingRemoved, changesOf, ticketOf } from '../../model/moves/ring-change.ts'
 import type { Plan, StagedChange } from '../../model/moves/staged-plan.ts'
+import { whyNotLeave } from '../../model/moves/readiness.ts'
+import { without } from '../../model/moves/step/transitions.ts'
 import { wireOfPlans, wireSpoken } from '../../model/wire-version.ts'
-import { hostsNeeded, whyNotLeave } from './gossip-changes.ts'
-import { declareDead } from './gossip-dead.ts'
+import { hostsNeeded, takeRingEvent } from './gossip-changes.ts'
 import { healingStatusOf, postponeAfterAbort, postponeHealing } from './gossip-healing.ts'
 import { waitFor, waitsOfChange } from './gossip-orders.ts'
-import { dropPlan } from './gossip-plan.ts'
 import { type Gossip, gossipAgentOf, type PlanOrder, type PlanReply, type WantedChange } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, isLivingOther, ringRowsOf, selfOf } from './gossip-state.ts'
@@ -117,7 +117,7 @@ function carryOut(
         isCommitted: true,
         changes: changes.length === 0 ? plan.changes : changes.sort((a, b) => isUrgent(b) - isUrgent(a))
       })
-      for (const member of changes.flatMap(change => deadIn(state, change))) declareDead(state, member, 'replace', context)
+      for (const subject of changes.flatMap(change => deadIn(state, change))) takeRingEvent(state, { kind: 'declare-dead', subject, order: 'replace' }, context)
       return undefined
     }
     case 'pause':
@@ -139,7 +139,7 @@ function carryOut(
     }
     default:
       context.log.info({ plan: plan.id, isCommitted: plan.isCommitted }, 'aborted a plan')
-      dropPlan(state, self, context)
+      setSelf(state, without(self, 'plan'), context)
       if (plan.by === 'healing') postponeAfterAbort(state, context)
       return undefined
   }
@@ -300,7 +300,7 @@ function waitsOfStaged(state: GossipState, turn: StagedChange): readonly string[
   if (member === undefined) return []
   if (progressOf(turn, members) === 'waiting') {
     if (isDoubted(member.state)) return [waitFor(state, member, '')]
-    const why = turn.kind === 'leave' ? whyNotLeave(state, member)?.detail : undefined
+    const why = turn.kind === 'leave' ? whyNotLeave(member, members, hostsNeeded(state))?.detail : undefined
     return [why ?? `${member.name} is about to start`]
   }
   const own = changesOf(members).find(({ subject }) => subject === member)

@@ -1,5 +1,5 @@
 import { assert } from '../../model/assertion.ts'
-import { asJoined, isListed, isNewcomer, joinedGroupOf, withoutGroup } from '../../model/moves/joint-join.ts'
+import { asJoined, isListed, isNewcomer, joinedGroupOf } from '../../model/moves/joint-join.ts'
 import type { Brief } from '../../model/membership/member-list.ts'
 import { memberOf } from '../../model/membership/member-list.ts'
 import {
@@ -11,7 +11,7 @@ import {
   withStanding,
   withState
 } from '../../model/membership/membership.ts'
-import { isBeingHealed } from '../../model/moves/plan.ts'
+import { assertTransition, removedRow, without } from '../../model/moves/step/transitions.ts'
 import { Suspicion, suspicionTimes } from '../../model/membership/suspicion.ts'
 import {
   type GossipContext,
@@ -72,12 +72,13 @@ export function setRow(
 
 /** Changes this host's own row. The heartbeat increases each time, so that the later row wins. */
 export function setSelf(state: GossipState, self: Member, context: GossipContext): void {
+  assertTransition(selfOf(state, context), self)
   state.heartbeat++
   setRow(state, { ...self, heartbeat: state.heartbeat }, undefined, context)
 }
 
 /** Puts all hosts of a group on the ring in one step, whether or not they know of it yet. */
-export function admitGroup(state: GossipState, group: readonly Joiner[], context: GossipContext): void {
+function admitGroup(state: GossipState, group: readonly Joiner[], context: GossipContext): void {
   for (const { uid } of group) {
     const member = state.members.get(uid)
     if (member === undefined || !isNewcomer(member)) continue
@@ -90,9 +91,7 @@ export function admitGroup(state: GossipState, group: readonly Joiner[], context
 
 /** Takes another host out of the cluster for good. */
 export function removeRow(state: GossipState, member: Member, context: GossipContext): void {
-  assert(member.state === 'down' && member.uid !== state.uid, 'only another host that is down is removed')
-  const isHealed = isBeingHealed(member.uid, state.members.members)
-  setRow(state, withState(isHealed ? { ...member, isHealed } : member, 'removed'), undefined, context)
+  setRow(state, removedRow(member, state.members.members), undefined, context)
 }
 
 /** Logs one line for each event in another host's life, whether this host has seen it or heard of it. */
@@ -290,14 +289,14 @@ function takeSelf(state: GossipState, claimed: Member, context: GossipContext): 
     return
   }
   // A row that has passed through an earlier release lacks the list, and is not newer for that.
-  if (compareMembers(withoutGroup(self), withoutGroup(claimed)) >= 0) return
+  if (compareMembers(without(self, 'joinsWith'), without(claimed, 'joinsWith')) >= 0) return
   const isClaim = isDoubted(claimed.state)
   if (isClaim) {
     state.health.add(1)
     state.figures.refutations.add()
   }
   // The others may have declared this host dead and dropped their promises, so its change starts over.
-  if (claimed.state === 'down') state.ledTicket = -1
+  if (claimed.state === 'down') state.own = { ...state.own, mustRestart: true }
   if (!isClaim && claimed.incarnation > self.incarnation && isFirst(state, 'outbid'))
     context.log.warn(
       { uid: self.uid, theirs: claimed.incarnation, ours: self.incarnation },

@@ -8,8 +8,8 @@ import { limits } from '../../model/limits.ts'
 import { type Brief, briefOf, type MemberList } from '../../model/membership/member-list.ts'
 import { isGone, type Member, withState } from '../../model/membership/membership.ts'
 import type { ProbeOrder } from '../../model/membership/probe-order.ts'
-import type { Promised } from '../../model/moves/ring-change.ts'
 import type { Plan } from '../../model/moves/staged-plan.ts'
+import type { OwnState } from '../../model/moves/step/draft.ts'
 import type { Suspicion, LocalHealth } from '../../model/membership/suspicion.ts'
 import { wireOfAll } from '../../model/wire-version.ts'
 import type { Context, TimerId } from '../../runtime/actor.ts'
@@ -152,18 +152,10 @@ export interface GossipState {
   isPublishing: boolean
   isSpreading: boolean
   epoch: string
-  /** The ring to which this host has promised to write. Saved to disk before any other host hears of it. */
-  promised: Promised | undefined
-  /** The latest arrival that this host held back, because other hosts had to announce theirs first; '' if none. */
-  ownArrival: string
-  /** Ticket of this host's own change when its turn came; 0 if no change has had its turn; −1 if it has to start over. */
-  ledTicket: number
-  /** While this host leads a join: how many companions it has taken in, and until when it takes more. */
-  gathering: { taken: number; untilMs?: number }
-  /** While this host gives up its place: the epoch under which its threads stop serving reads; otherwise ''. */
-  closing: string
   /** The latest plan that this host has seen, and when. */
   lastPlan?: { readonly plan: Plan; readonly seenMs: number }
+  /** This host's state in changes of the ring. */
+  own: OwnState
   drain: Drain
   /** Uids of the hosts that know that this one has left. */
   readonly farewells: Set<number>
@@ -288,10 +280,10 @@ export function speaks({ members }: GossipState, wire: number): boolean {
 
 /** Saves the state that this host needs after a restart. */
 export function save(
-  { cluster: own, members, table, promised, run, farewells, present }: GossipState,
+  { cluster: joined, members, table, own: { promised }, run, farewells, present }: GossipState,
   context: GossipContext
 ): void {
-  const cluster = own ?? run.held
+  const cluster = joined ?? run.held
   if (cluster === undefined) return
   const runs = [...run.known].filter(([uid]) => !isGone(members.get(uid)?.state ?? 'up'))
   // A host that has left never starts again. If it died before any other knew, they would wait for it for ever.

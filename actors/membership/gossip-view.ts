@@ -3,11 +3,8 @@ import { planIn } from '../../model/moves/plan.ts'
 import { lacksJoinedRows } from '../../model/moves/joint-join.ts'
 import { type HostState, isGone, type Member, successorOf, ringMembers } from '../../model/membership/membership.ts'
 import { beingRemoved, membershipEpoch } from '../../model/moves/ring-change.ts'
-import { freeSeat, seatsOverlap } from '../../model/ring/seat.ts'
-import { isStalled, movingIn, proceedWithChange, paceOf } from './gossip-changes.ts'
-import { buryDatacenter } from './gossip-datacenter.ts'
-import { proceedWithHealing } from './gossip-healing.ts'
-import { proceedWithPlan } from './gossip-plan.ts'
+import { isStalled, paceOf } from '../../model/moves/readiness.ts'
+import { movingIn, takeRingEvent } from './gossip-changes.ts'
 import type { SeenMember, ClusterShape, ClusterState } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, hasSettled, isDirect, ringRowsOf, save, selfOf } from './gossip-state.ts'
@@ -19,11 +16,7 @@ export function publish(state: GossipState, context: GossipContext): void {
   closeFounding(state)
   const { cluster } = state
   if (cluster === undefined || !state.isSettled || lacksJoinedRows(ringRowsOf(state))) return
-  keepSeatApart(state, context)
-  buryDatacenter(state, context)
-  proceedWithHealing(state, context)
-  proceedWithPlan(state, context)
-  proceedWithChange(state, context)
+  takeRingEvent(state, { kind: 'advance' }, context)
   if (state.isRingStale) state.epoch = membershipEpoch(ringRowsOf(state))
   const self = selfOf(state, context)
   const seen = context.resources.isAside?.() === true ? '' : hasSettled(state, state.epoch, context) ? state.epoch : self.seen
@@ -38,14 +31,14 @@ export function publish(state: GossipState, context: GossipContext): void {
   if (state.isViewStale) {
     const change = movingIn(state)
     const moving = change?.subject.uid ?? 0
-    const pace = paceOf(state, change)
+    const pace = change && paceOf(change, ringRowsOf(state))
     const members = seenMembers(state, context)
     const more = {
       ...(pace && { pace }),
-      ...(change !== undefined && isStalled(state, change) && { isStalled: true as const }),
+      ...(change !== undefined && isStalled(change, ringRowsOf(state), state.uid, state.own.promised) && { isStalled: true as const }),
       ...(state.run.stage !== 'confirmed' && { isUnconfirmed: true as const })
     }
-    context.signal(keeper, { kind: 'members', members, cluster, moving, closing: state.closing, ...more })
+    context.signal(keeper, { kind: 'members', members, cluster, moving, closing: state.own.closing, ...more })
   }
   if (state.isFileStale || state.isTableStale) save(state, context)
   state.isViewStale = false
@@ -104,24 +97,6 @@ export function forgetReturns(state: GossipState, context: GossipContext): void 
     heard.backUntilMs = 0
     state.isViewStale = true
   }
-}
-
-/** Two hosts that joined at the same time may have the same seat. The later one takes another while it is still joining. */
-function keepSeatApart(state: GossipState, context: GossipContext): void {
-  const self = selfOf(state, context)
-  const { seat: own } = self
-  if (self.standing !== 'joining' || own === undefined || isGone(self.state)) return
-  const others = state.members.members.filter(member => member !== self && member.name !== self.name && !isGone(member.state))
-  const isEarlier = (other: Member): boolean =>
-    other.standing !== 'joining' || (other.incarnation - self.incarnation || other.uid - self.uid) < 0
-  const isTaken = others.some(
-    ({ seat, ...other }) =>
-      seat !== undefined && seatsOverlap(seat, own) && other.dc === self.dc && other.zone === self.zone && isEarlier(other)
-  )
-  if (!isTaken) return
-  const { seat: _, ...rest } = self
-  const seat = freeSeat(others, self)
-  setSelf(state, seat === undefined ? rest : { ...rest, seat }, context)
 }
 
 /** Founding is complete once some datacenter's ring has all founding hosts. It stays complete if hosts leave later. */

@@ -212,14 +212,13 @@ export function placeOf({ place, name }: Pick<Member, 'place' | 'name'>): string
  * the old host keeps its place on the present ring although it is permanently down. No replica can be read there meanwhile.
  */
 export function successorOf(member: Member, members: readonly Member[]): Member | undefined {
+  return member.standing === 'joining' ? undefined : laterSelfOf(member, members)
+}
+
+/** The identity under which a member joins again, after it has lost its disk. */
+export function laterSelfOf({ name, uid, incarnation }: Member, members: readonly Member[]): Member | undefined {
   return members.find(
-    other =>
-      other.name === member.name &&
-      other.uid !== member.uid &&
-      other.standing === 'joining' &&
-      member.standing !== 'joining' &&
-      !isGone(other.state) &&
-      other.incarnation > member.incarnation
+    other => other.name === name && other.uid !== uid && other.standing === 'joining' && !isGone(other.state) && other.incarnation > incarnation
   )
 }
 

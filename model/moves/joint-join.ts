@@ -46,8 +46,3 @@ export function lacksJoinedRows(members: readonly Member[]): boolean {
   const known = new Set(members.map(({ uid }) => uid))
   return members.some(member => joinedGroupOf(member)?.some(({ uid }) => !known.has(uid)))
 }
-
-export function withoutGroup(member: Member): Member {
-  const { joinsWith: _, ...rest } = member
-  return rest
-}

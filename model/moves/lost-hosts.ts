@@ -1,7 +1,17 @@
-import { displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
+import { type Death, displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
 import { quorumOf } from '../quorum.ts'
 import { ringOf, type RingOptions } from '../ring/ring.ts'
 import { beingRemoved, changesOf } from './ring-change.ts'
+
+/** The host's declaration that the member `uid` is dead, if it has one. */
+export function deathIn({ dead }: Member, uid: number): Death | undefined {
+  return dead?.find(death => death.uid === uid)
+}
+
+/** A host carries out one removal at a time, and only while it is up. */
+export function isFreeToRemove({ standing, removing }: Member): boolean {
+  return standing === 'up' && removing === undefined
+}
 
 /** The owners that are down, including the former selves of hosts that lost their disks. */
 function downOwnersOf(members: readonly Member[]): readonly Member[] {

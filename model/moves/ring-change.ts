@@ -1,7 +1,7 @@
 import { hash32, mix32 } from '../hash.ts'
 import { hexWord } from '../hex-word.ts'
 import { asListed, companionsOf, hasOwnName, isListed } from './joint-join.ts'
-import { displacedOf, isDoubted, isGone, type Member, placeOf, ringMembers, successorOf } from '../membership/membership.ts'
+import { displacedOf, isDoubted, isGone, laterSelfOf, type Member, placeOf, ringMembers, successorOf } from '../membership/membership.ts'
 import { wireOfAll, wireOfAttempts, wireOfJointJoinsAndHealing, wireOfRecovery } from '../wire-version.ts'
 
 /**
@@ -153,15 +153,8 @@ export function movingNow(members: readonly Member[], promised?: Promised, binds
 }
 
 /** Whether a host has lost its disk and joins again under its name. */
-export function hasLaterSelf({ name, uid, incarnation }: Member, members: readonly Member[]): boolean {
-  return members.some(
-    other =>
-      other.name === name &&
-      other.uid !== uid &&
-      other.standing === 'joining' &&
-      !isGone(other.state) &&
-      other.incarnation > incarnation
-  )
+export function hasLaterSelf(member: Member, members: readonly Member[]): boolean {
+  return laterSelfOf(member, members) !== undefined
 }
 
 /**

@@ -3,7 +3,7 @@ import type { Gossip } from '../../actors/membership/gossip-protocol.ts'
 import type { RingNews } from '../../actors/ring/ring-news.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { PulledPage } from '../../actors/vnode/vnode-protocol.ts'
-import { withoutGroup } from '../../model/moves/joint-join.ts'
+import { without } from '../../model/moves/step/transitions.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { gainsOf, previewOf } from '../../model/moves/plan-preview.ts'
 import type { Ring } from '../../model/ring/ring.ts'
@@ -292,12 +292,12 @@ t.test('joint join: a host goes back to a release that drops the lists from rows
     if (!isArrival || message.kind !== 'gossip-rows') return
     exchanges++
     const { gist, members } = message as Gossip<'gossip-rows'>
-    if (gist.from === 'h3' || to.address.startsWith('h3.')) Object.assign(message, { members: members.map(withoutGroup) })
+    if (gist.from === 'h3' || to.address.startsWith('h3.')) Object.assign(message, { members: members.map(row => without(row, 'joinsWith')) })
   })
   rig.cluster.stop('h3')
   const machine = rig.cluster.machine('h3')
   machine.version = versionWithRange('0', { least: 1, most: wireOfJointJoinsAndHealing - 1 })
-  machine.saved = { ...machine.saved!, members: machine.saved!.members.map(withoutGroup) }
+  machine.saved = { ...machine.saved!, members: machine.saved!.members.map(row => without(row, 'joinsWith')) }
   rig.cluster.start('h3')
   const incarnations = () => names.map(name => rig.row(name)!.incarnation)
   const before = incarnations()

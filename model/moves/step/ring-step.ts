@@ -1,0 +1,309 @@
+import { assert } from '../../assertion.ts'
+import { displacedOf, isGone, type Member, ringMembers, withState } from '../../membership/membership.ts'
+import { isListed, joinedGroupOf } from '../joint-join.ts'
+import { deathIn, isOwner } from '../lost-hosts.ts'
+import { copying, haveAllSeen, isStalled, isToBeRefilled, paceOf, unready, unseen } from '../readiness.ts'
+import {
+  atTurn,
+  beingRemoved,
+  type Change,
+  changesOf,
+  copiedOf,
+  declaredDead,
+  hasLostDisk,
+  membershipEpoch,
+  movingNow,
+  promisedChange,
+  promiseOf
+} from '../ring-change.ts'
+import type { StagedChange } from '../staged-plan.ts'
+import { Draft, type StepInput, type StepOutput } from './draft.ts'
+import { prepareNewcomer } from './newcomer.ts'
+import { beginOrdered, cancelVoid, declareDead, dropObsoletePlan, heal, revokeDeath } from './orders.ts'
+import { begin, cancel, drain, end, namesakesOf, removedRow, renewed, restart, without, withoutRemoval } from './transitions.ts'
+
+/*
+ * One host's part in changes of the ring. Every kind of change runs in the same way:
+ *
+ * 1. Announce. Its leader says so in its own row. That is the host that joins, leaves or changes its weight, or the one that
+ *    removes or replaces another. Changes take turns, and from its turn on, hosts write to the old and the new ring.
+ * 2. Copy. Each host fetches the partitions that it gains.
+ * 3. Promise. Each host saves and reports that it will keep writing to both rings.
+ * 4. End. Once the leader has all promises, it changes the ring by one row.
+ *
+ * Every host follows the change in progress (`FollowerPhase`), and the leader also leads it (`LeaderPhase`).
+ *
+ * Invariants, each asserted where a host relies on it:
+ * - A change ends only at its turn, at its leader, and when each future owner that is not lost has promised it in this epoch.
+ * - A host that has promised a change writes to both rings. A host that writes without a silent newcomer never promises that attempt.
+ * - Only a host that is down loses its place without its own word, and no change leaves the ring without a host.
+ */
+
+export type RingEvent =
+  /** Rows or time have changed. All other events only take note, and are followed by this one. */
+  | { readonly kind: 'advance' }
+  /** The transfer agent has fetched all that this host gains. For `arrival` see `arrivalOf`. */
+  | { readonly kind: 'copied'; readonly arrival: string }
+  /** This host is drained, and has no hints left. */
+  | { readonly kind: 'handed-over' }
+  /** Orders of an operator, which the caller has checked. */
+  | { readonly kind: 'leave' | 'stay' }
+  | { readonly kind: 'declare-dead'; readonly subject: Member; readonly order: 'remove' | 'force' | 'replace' }
+  | { readonly kind: 'revoke-death'; readonly subject: Member }
+  /** `judgeHealing` has chosen this host to act. */
+  | { readonly kind: 'heal'; readonly subject: Member; readonly change: StagedChange }
+
+/** Where a host stands in the change in progress, and what it does if the leader dies there. */
+export type FollowerPhase =
+  /**
+   * It writes to both rings, and fetches its data. If the leader dies, nothing binds this host:
+   * - After a newcomer that joins, the next newcomer leads. Without one, this host writes to the old ring alone.
+   * - After a newcomer that replaces a host, this host is `stalled`.
+   * - After an owner, it goes on, but the change cannot end.
+   * Other kinds of change wait until the leader is back and starts over, or until healing or an operator takes it out.
+   */
+  | 'copying'
+  /** It has its data, and lets others promise first, so that promises bind only for a moment. If the leader dies: as in `copying`. */
+  | 'copied'
+  /**
+   * It has saved its promise, or does so now. If the leader dies, it may have ended the change unseen. So this host keeps writing
+   * to both rings, follows no other change, and does not heal, unless the change is a leave. `releasePromise` says what ends that.
+   */
+  | 'promised'
+  /** A newcomer of the change went silent before this host had promised. It writes to the old ring alone, and never promises. */
+  | 'stalled'
+  /** The change takes a host for dead that looks alive from here. That host will refute it. If the leader dies: as in `copying`. */
+  | 'objecting'
+
+/** Where a leader stands in its own change. */
+export type LeaderPhase =
+  /** Another change has its turn. */
+  | 'queued'
+  /** This host has restarted, was taken for dead, or has lost its turn. Earlier promises must not bind any host, so it starts over. */
+  | 'overtaken'
+  /** Too few hosts would remain, because others have left or a bucket now has a higher n. */
+  | 'impossible'
+  /** Promises are missing, or the plan is paused. */
+  | 'collecting'
+  /** It ends the change. If it dies after that, any host that has heard of the end spreads it. */
+  | 'ready'
+
+/** The rows that a host writes, and what else it does, after an event. Pure. */
+export function ringStep(input: StepInput, event: RingEvent): StepOutput {
+  const draft = new Draft(input)
+  take(draft, event)
+  return draft
+}
+
+function take(draft: Draft, event: RingEvent): void {
+  switch (event.kind) {
+    case 'advance':
+      return advance(draft)
+    case 'copied':
+      return draft.remember({ copied: event.arrival })
+    case 'handed-over':
+      draft.write(withState(renewed(draft.self), 'left'))
+      return draft.log('info', 'this host has left the cluster')
+    case 'leave':
+      begin(draft, { kind: 'leave' })
+      return draft.log('info', 'this host has started to leave')
+    case 'stay':
+      return cancel(draft, 'leave')
+    case 'declare-dead':
+      return declareDead(draft, event.subject, event.order)
+    case 'revoke-death':
+      return revokeDeath(draft, event.subject.uid)
+    case 'heal':
+      return heal(draft, event.subject, event.change)
+  }
+}
+
+function advance(draft: Draft): void {
+  releasePromise(draft)
+  if (isGone(draft.self.state)) return
+  // Reads stay closed only as long as a phase below asks for it.
+  draft.remember({ closing: '' })
+  // First settle what this host announces, since that decides the epoch. What is over makes room for what comes next.
+  dropObsoletePlan(draft)
+  cancelVoid(draft)
+  forgetEnded(draft)
+  beginOrdered(draft)
+  if (draft.self.standing === 'joining') prepareNewcomer(draft)
+  // A leader needs its own promise too, so it follows before it leads.
+  follow(draft)
+  lead(draft)
+}
+
+/**
+ * A promise holds until the leader's row shows that the change has ended, was cancelled or has started over. Without the leader, it
+ * ends if an operator removes that host, or if that host returns without its disk and no other can know of an end.
+ */
+function releasePromise(draft: Draft): void {
+  const { promised } = draft.own
+  if (promised !== undefined && promisedChange(draft.members, promised) === undefined) draft.remember({ promised: undefined })
+}
+
+function follow(draft: Draft): void {
+  const { moving } = draft
+  if (moving === undefined) return
+  const arrival = draft.arrivalFor(moving)
+  switch (followerPhaseOf(draft, moving, arrival)) {
+    case 'copying':
+    case 'stalled':
+    case 'objecting':
+      return
+    case 'copied':
+      return moving.companions === undefined ? undefined : report(draft, moving, copiedOf(arrival))
+    case 'promised': {
+      // A host that is replaced stops serving reads first. If its successor goes silent, it serves them again.
+      const mustClose = moving.replaced === draft.self && moving.subject.state === 'joining'
+      return mustClose && !close(draft, arrival) ? undefined : promise(draft, moving, arrival)
+    }
+  }
+}
+
+function followerPhaseOf(draft: Draft, moving: Change, arrival: string): FollowerPhase {
+  const { self, members, own } = draft
+  const { by, subject, replaced = subject } = moving
+  if (isStalled(moving, members, self.uid, own.promised)) return 'stalled'
+  const dead = [...declaredDead(members), ...(by.removing === replaced.uid ? [replaced.uid] : [])]
+  if (dead.some(uid => draft.row(uid)?.state !== 'down')) return 'objecting'
+  if (own.copied !== arrival) return 'copying'
+  return self.arrived === arrival || isDueToPromise(draft, moving, arrival) ? 'promised' : 'copied'
+}
+
+/** A newcomer that leads promises first, and in a group only once all have copied. A host that is replaced promises last. */
+function isDueToPromise({ self, members }: Draft, moving: Change, arrival: string): boolean {
+  const { subject, replaced, companions } = moving
+  const isLast = (awaited: readonly Member[]): boolean => awaited.every(each => each === self) && paceOf(moving, members)?.isPaused !== true
+  if (subject.standing !== 'joining') return true
+  if (replaced === self) return subject.state === 'joining' && isLast(unready(moving, members))
+  if (subject !== self) return subject.arrived === arrival
+  return companions === undefined || isLast(copying(moving, members))
+}
+
+function promise(draft: Draft, moving: Change, arrival: string): void {
+  const { self, members, own } = draft
+  assert(!isStalled(moving, members, self.uid, own.promised), 'a host that writes without a newcomer does not promise its change')
+  const promised = promiseOf(moving, members, promisesJoins(draft))
+  if (promised !== undefined && JSON.stringify(promised) !== JSON.stringify(own.promised)) draft.remember({ promised })
+  report(draft, moving, arrival)
+}
+
+function promisesJoins(draft: Draft): boolean {
+  return draft.input.hasVotes || draft.support.joinPromises
+}
+
+/** A newcomer that waits behind a group reports nothing, so that it stays out of the epoch. */
+function report(draft: Draft, { by, companions }: Change, arrived: string): void {
+  const { self } = draft
+  const isQueued = companions !== undefined && self.standing === 'joining' && !isListed(self, by.joinsWith)
+  if (!isQueued && self.arrived !== arrived) draft.write({ ...self, arrived })
+}
+
+/**
+ * Stops serving reads, before this host gives up its place. A host that has not heard of the new ring then reads from the other
+ * owners, which get the writes under that ring.
+ * @returns whether all threads have stopped
+ */
+function close(draft: Draft, arrival: string): boolean {
+  draft.remember({ closing: arrival })
+  return draft.input.own.closing === arrival && draft.input.isClosed
+}
+
+function lead(draft: Draft): void {
+  const { self, moving } = draft
+  const changes = changesOf(draft.members).filter(({ by }) => by === self)
+  const isOvertaken = takeTurn(draft, changes[0])
+  const change = changes.find(({ subject }) => subject === moving?.subject) ?? changes[0]
+  if (change === undefined) return
+  switch (leaderPhaseOf(draft, change, isOvertaken)) {
+    case 'queued':
+    case 'collecting':
+      return
+    case 'overtaken':
+      return restart(draft, change.kind)
+    case 'impossible': {
+      const fields = { member: change.subject.name, uid: change.subject.uid, needed: draft.input.hostsNeeded }
+      cancel(draft, change.kind)
+      return draft.log('warn', 'cancelled the departure of a host: too few would remain for all replicas', fields)
+    }
+    case 'ready':
+      if (change.kind === 'leave' && !close(draft, draft.arrivalFor(change))) return
+      assertMayEnd(draft, change)
+      draft.remember({ closing: '' })
+      return end(draft, change)
+  }
+}
+
+function leaderPhaseOf(draft: Draft, change: Change, isOvertaken: boolean): LeaderPhase {
+  const { self, members, input } = draft
+  const { kind, subject, replaced = subject } = change
+  if (isOvertaken) return 'overtaken'
+  if (draft.moving?.subject !== subject) return 'queued'
+  const shrinks = kind === 'leave' || (kind === 'remove' && deathIn(self, subject.uid)?.order !== 'force')
+  if (shrinks && isOwner(subject, members) && futureOf(change, members).length < input.hostsNeeded) return 'impossible'
+  if (paceOf(change, members)?.isPaused === true || unready(change, members).length > 0) return 'collecting'
+  const ousted = kind === 'join' ? namesakesOf(self, members) : self.removing === replaced.uid ? [replaced] : []
+  return ousted.every(({ state }) => state === 'down') && !isToBeRefilled(draft.rows, input.dc) ? 'ready' : 'collecting'
+}
+
+/**
+ * Notes whether this host's change has its turn. If one that had it did not start over, two changes could wait for each other for
+ * ever: this one for a host that lost its disk, and that host's successor for its turn.
+ * @returns whether the change has to start over
+ */
+function takeTurn(draft: Draft, change: Change | undefined): boolean {
+  const { members, own, input } = draft
+  draft.remember({ mustRestart: false, ledTicket: undefined })
+  if (change === undefined || (change.kind === 'join' && !promisesJoins(draft))) return false
+  // A newcomer has taken a new incarnation already, which starts its join over.
+  if (own.mustRestart && change.kind !== 'join') return true
+  if (change.kind === 'leave' && comesBeforeRemoval(change, members)) return true
+  const hasTurn = movingNow(members, undefined, input.hasVotes)?.subject === change.subject
+  if (hasTurn) draft.remember({ ledTicket: change.ticket })
+  return !hasTurn && !own.mustRestart && own.ledTicket === change.ticket
+}
+
+/** A leaving host must not hand its partitions to a dead one, so it lets that host's removal or replacement go first. */
+function comesBeforeRemoval(own: Change, members: readonly Member[]): boolean {
+  const removed = beingRemoved(members)
+  const changes = changesOf(members)
+  const later = changes.slice(changes.findLastIndex(({ subject }) => subject === own.subject) + 1)
+  return !removed.has(own.by.uid) && later.some(({ subject, replaced = subject }) => removed.has(replaced.uid))
+}
+
+function futureOf(change: Change, members: readonly Member[]): readonly Member[] {
+  return ringMembers(atTurn(members, change), 'future')
+}
+
+function assertMayEnd(draft: Draft, change: Change): void {
+  const { self, members, moving } = draft
+  const [arrival, removed, future] = [draft.arrivalFor(change), beingRemoved(members), futureOf(change, members)]
+  assert(change.by === self && moving?.subject === change.subject, 'a host ends only its own change, at its turn')
+  assert(future.length > 0, 'a change leaves a host on the ring')
+  assert(
+    future.every(owner => owner.arrived === arrival || removed.has(owner.uid) || hasLostDisk(owner, members)),
+    'a change ends only when each future owner has its data, or is lost'
+  )
+}
+
+/** After the end, rows keep the proof of it until all hosts use the new ring. A host that heard of less could compute a third ring. */
+function forgetEnded(draft: Draft): void {
+  const { self, members } = draft
+  if (self.standing === 'joining') return
+  const [removed, replaced] = [draft.row(self.removing), draft.row(self.replaces)]
+  const isOut = (row: Member | undefined): boolean => row === undefined || isGone(row.state)
+  const usesRing = ({ seen }: Member): boolean => seen === membershipEpoch(members)
+  // A host that came back too late stays barred until it uses the new ring.
+  const isBack = (row: Member): boolean => row.state !== 'down' && (!displacedOf(members).has(row.uid) || usesRing(row))
+  if (self.removing !== undefined && (isOut(removed) ? haveAllSeen(members) : isBack(removed!))) draft.write(withoutRemoval(self))
+  else if (removed === replaced && replaced?.state === 'down' && unseen(members).every(each => each === replaced))
+    draft.write(removedRow(replaced, draft.rows))
+  else if (self.replaces !== undefined && isOut(replaced) && haveAllSeen(members)) draft.write(without(self, 'replaces'))
+  else if (self.standing !== 'drained' && displacedOf(members).has(self.uid) && haveAllSeen(members))
+    drain(draft, 'another host has replaced this one, which is now handing over the data that it keeps for others')
+  // Earlier releases drop the list of a group from a row, and so never agree on its digest.
+  else if (joinedGroupOf(self) !== undefined && !draft.support.groups && members.every(each => isOut(each) || usesRing(each)))
+    draft.write(without(self, 'joinsWith'))
+}

@@ -1,0 +1,177 @@
+import { assert } from '../../assertion.ts'
+import { type Death, displacedOf, isGone, type Joiner, type Member, withStanding, withState } from '../../membership/membership.ts'
+import { asJoined, isListed, isNewcomer } from '../joint-join.ts'
+import { isBeingHealed } from '../plan.ts'
+import { type Change, inPlaceOf, isHealing, ticketOf } from '../ring-change.ts'
+import type { Draft } from './draft.ts'
+
+/* How a change shows in the row of its leader: it begins, restarts, is cancelled and ends here. `ring-step.ts` says when. */
+
+/** A host's relation to the ring, as its own row announces it. */
+export type Role = 'waiting' | 'joining' | 'replacing' | 'up' | 'leaving' | 'drained' | 'gone'
+
+/** The roles that a host may give itself next. Other hosts can also remove it in any role. */
+const nextRoles: Readonly<Record<Role, readonly Role[]>> = {
+  // A companion whose plan was aborted may hear later that its group had joined already.
+  waiting: ['joining', 'replacing', 'up'],
+  joining: ['waiting', 'replacing', 'up'],
+  replacing: ['waiting', 'joining', 'up'],
+  up: ['leaving', 'drained'],
+  leaving: ['up', 'drained'],
+  drained: ['gone'],
+  gone: []
+}
+
+export function roleOf({ state, standing, isWaiting, replaces }: Member): Role {
+  if (isGone(state)) return 'gone'
+  return standing !== 'joining' ? standing : isWaiting === true ? 'waiting' : replaces === undefined ? 'joining' : 'replacing'
+}
+
+/** Checks a change that a host makes to its own row. */
+export function assertTransition(before: Member, after: Member): void {
+  const [from, to] = [roleOf(before), roleOf(after)]
+  const isRenewed = after.incarnation > before.incarnation
+  const hasNewTicket = (after.ticket ?? 0) > (before.ticket ?? 0)
+  const isAdmitted = before.standing === 'joining' && to === 'up' && isListed(after, after.joinsWith)
+  const announces = (field: 'removing' | 'replaces' | 'nextWeight'): boolean => (after[field] ?? before[field]) !== before[field]
+  assert(from === to || nextRoles[from].includes(to), 'a host takes only a role that can follow its last')
+  assert(after.incarnation >= before.incarnation, 'an incarnation never falls')
+  assert(from === to || isRenewed || hasNewTicket || isAdmitted, 'a new role ends the promises that were made for the last')
+  assert(from !== 'waiting' || to !== 'up' || isAdmitted, 'a host that waits gets a place only with its group')
+  assert(hasNewTicket || !(announces('removing') || announces('replaces') || announces('nextWeight')), 'a change has its own ticket')
+  assert(
+    after.weight === before.weight || after.weight === before.nextWeight || (from === 'replacing' && to === 'up'),
+    'a weight changes only together with the data'
+  )
+}
+
+/** A change that this host is to lead. A lone newcomer needs none: it is let in as `joining`. */
+export type Wanted =
+  | { readonly kind: 'join' | 'leave' }
+  | { readonly kind: 'weight'; readonly weight: number }
+  | { readonly kind: 'remove'; readonly uid: number }
+  | { readonly kind: 'replace'; readonly replaced: number; readonly isDead: boolean }
+
+/** Announces a change. Its turn comes after all that this host knows. @param planned id of the plan that orders it */
+export function begin(draft: Draft, wanted: Wanted, planned?: number): void {
+  const row = announcing(draft.self, wanted)
+  draft.write({ ...row, ticket: ticketOf(draft.members), arrived: '', ...(planned !== undefined && { planned }) })
+}
+
+function announcing(self: Member, wanted: Wanted): Member {
+  switch (wanted.kind) {
+    case 'join':
+      return without(self, 'isWaiting')
+    case 'leave':
+      return withStanding(self, 'leaving')
+    case 'weight':
+      return { ...self, nextWeight: wanted.weight }
+    case 'remove':
+      return { ...self, removing: wanted.uid }
+    default: {
+      const { replaced, isDead } = wanted
+      return { ...without(withoutRemoval(self), 'isWaiting'), replaces: replaced, ...(isDead && { removing: replaced }) }
+    }
+  }
+}
+
+/** Starts the change over, at the end of the queue. That ends all promises: they name its ticket, or for a join the incarnation. */
+export function restart(draft: Draft, kind: Change['kind']): void {
+  const { self, members } = draft
+  draft.write({ ...(kind === 'join' ? renewed(self) : self), ticket: ticketOf(members) })
+}
+
+/** Starts a join over with other companions. It keeps its turn. */
+export function regroup(draft: Draft, group: readonly Joiner[] | undefined): void {
+  draft.write({ ...renewed(without(draft.self, 'joinsWith')), arrived: '', ...(group && { joinsWith: group }) })
+}
+
+/** Takes back a change that the ring does not show yet. */
+export function cancel(draft: Draft, kind: Change['kind']): void {
+  const { self, members } = draft
+  const unplanned = without(self, 'planned')
+  switch (kind) {
+    case 'leave':
+      return draft.write(withStanding(renewed(unplanned), 'up'))
+    case 'weight':
+      return draft.write(renewed(without(unplanned, 'nextWeight')))
+    case 'remove':
+      return draft.write(withoutRemoval(isHealing(self) ? unplanned : self))
+    default:
+      draft.write({ ...renewed(without(unplanned, 'replaces', 'removing', 'dead')), isWaiting: true, arrived: '' })
+      // No operator has ordered the healing, so the newcomer does what it would do if it arrived now.
+      if (isHealing(self) && !members.some(each => each.asksFirst === true && !isGone(each.state))) begin(draft, { kind: 'join' })
+  }
+}
+
+/** Changes the ring. One row proves it, so every host moves from the old ring to the new one in one step. */
+export function end(draft: Draft, { kind, subject, replaced }: Change): void {
+  const { self } = draft
+  const row = renewed(without(self, 'planned'))
+  switch (kind) {
+    case 'join': {
+      const { joinsWith: group } = self
+      const former = group === undefined ? namesakesOf(self, draft.members) : []
+      if (group === undefined) draft.write(withStanding(row, 'up'))
+      else for (const each of draft.members) if (isNewcomer(each) && isListed(each, group)) draft.write(asJoined(each, group))
+      for (const member of former) draft.write(removedRow(member, draft.rows))
+      const fields = group === undefined ? { replaces: former.map(({ uid }) => uid) } : { hosts: group.length }
+      return draft.log('info', 'this host has taken its place on the ring', fields)
+    }
+    case 'replace':
+      draft.write(withStanding(inPlaceOf(row, replaced!), 'up'))
+      return draft.log('info', 'this host has replaced another', { replaced: replaced!.name, isDead: self.removing !== undefined })
+    case 'leave':
+      return drain(draft, 'this host has given up its place on the ring, and is handing over the data that it keeps for others')
+    case 'weight':
+      draft.write({ ...without(row, 'nextWeight'), weight: self.nextWeight! })
+      return draft.log('info', 'the weight of this host on the ring has changed', { weight: self.nextWeight })
+    default:
+      return draft.write(removedRow(subject, draft.rows))
+  }
+}
+
+/** The host owns nothing any more, and only hands over its hints. */
+export function drain(draft: Draft, why: string): void {
+  const row = renewed(without(draft.self, 'planned', 'nextWeight'))
+  const isHealed = displacedOf(draft.members).has(row.uid) && isBeingHealed(row.uid, draft.members)
+  draft.write(withStanding(isHealed ? { ...row, isHealed } : row, 'drained'))
+  draft.log('info', why)
+}
+
+/** The row of another host that is out of the cluster for good. */
+export function removedRow(member: Member, rows: readonly Member[]): Member {
+  assert(member.state === 'down', 'only a host that is down is removed')
+  const isHealed = isBeingHealed(member.uid, rows)
+  return withState(isHealed ? { ...member, isHealed } : member, 'removed')
+}
+
+/** The other members with the name of this one. */
+export function namesakesOf(self: Member, members: readonly Member[]): readonly Member[] {
+  return members.filter(({ name, uid, state }) => name === self.name && uid !== self.uid && !isGone(state))
+}
+
+/** The same row with a new incarnation, so that earlier suspicions no longer apply. */
+export function renewed(self: Member): Member {
+  return { ...self, incarnation: self.incarnation + 1 }
+}
+
+type OptionalField = { [Field in keyof Member]-?: undefined extends Member[Field] ? Field : never }[keyof Member]
+
+export function without(row: Member, ...fields: readonly OptionalField[]): Member {
+  const rest = { ...row }
+  for (const field of fields) delete rest[field]
+  return rest
+}
+
+export function withDeaths(self: Member, dead: readonly Death[]): Member {
+  return dead.length === 0 ? without(self, 'dead') : { ...self, dead }
+}
+
+export function withoutDeath(self: Member, uid: number | undefined): Member {
+  return withDeaths(self, self.dead?.filter(death => death.uid !== uid) ?? [])
+}
+
+export function withoutRemoval(self: Member): Member {
+  return without(withoutDeath(self, self.removing), 'removing')
+}
