@@ -20,7 +20,9 @@ export interface RingFlags {
 export async function simulateRingChanges(terminal: Terminal, scope: string, flags: RingFlags): Promise<void> {
   const cases = [...faultCasesOf(scope)]
   if (cases.length === 0)
-    throw new UsageError(`--ring-changes has no case ${scope}: use small, all, a case's name, or one of ${Object.keys(changeKinds).join(', ')}`)
+    throw new UsageError(
+      `--ring-changes has no case ${scope}: use small, all, a case's name, or one of ${Object.keys(changeKinds).join(', ')}`
+    )
   if (flags.trace !== undefined) await writeTrace(cases, flags.trace)
   const failures: { readonly case: string; readonly invariant: string; readonly text: string }[] = []
   let runs = 0
@@ -47,7 +49,9 @@ export async function simulateRingChanges(terminal: Terminal, scope: string, fla
   const summary = `${counted(runs, 'run')}, ${failures.length} with violations`
   await terminal.output.write(`${flags.json === true ? JSON.stringify({ runs, failures }) : summary}\n`)
   if (failures[0] !== undefined)
-    throw new CommandFailure(`${summary}. Replay the first with: carillon simulate --ring-changes ${failures[0].case} --trace run.txt`)
+    throw new CommandFailure(
+      `${summary}. Replay the first with: carillon simulate --ring-changes ${failures[0].case} --trace run.txt`
+    )
   if (runs < cases.length) throw new CommandFailure(`interrupted after ${runs} of ${cases.length} runs`)
 }
 

@@ -54,6 +54,11 @@ const parts = {
     isScheduled: true,
     commands: ['--minutes 0.25', '--consumers'].map(kind => `build/deploy/carillon.js simulate ${kind} --seeds ${seeds}`)
   },
+  'ring-changes': {
+    about: 'each fault at each step of each kind of ring change',
+    isScheduled: true,
+    commands: ['build/deploy/carillon.js simulate --ring-changes all']
+  },
   'all-frameworks': {
     about: 'the package in all projects of test/frameworks',
     isScheduled: true,

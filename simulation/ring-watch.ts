@@ -54,7 +54,7 @@ export class RingWatch {
     }
   }
 
-  /** The host's disk is lost, or an operator has given it up. A value that only such hosts hold need not survive. */
+  /** The host's disk is lost, or an operator has given it up. A value need not survive the loss of most of its owners. */
   lose(uid: number): void {
     this.#lost.add(uid)
   }
@@ -109,8 +109,8 @@ export class RingWatch {
 
   #checkPrepared({ self, view, present }: Voter): void {
     const owners = [...new Set(view.owners.flat())].map(index => view.hosts[index]!)
-    // The founder's ring needs no data.
-    if (this.#ready.size === 0) this.#ready.set(present, new Set([self.uid]))
+    // The first ring needs no data.
+    if (this.#ready.size === 0) this.#ready.set(present, new Set(owners.map(({ uid }) => uid)))
     const unready = owners.filter(({ uid }) => this.#ready.get(present)?.has(uid) !== true)
     if (unready.length > 0)
       this.#report('I18', `${self.name} uses a ring of ${namesOf(owners)}, for which ${namesOf(unready)} never fetched the data`)
@@ -155,9 +155,17 @@ export class RingWatch {
     this.#ready.set(ring, new Set([...(this.#ready.get(ring) ?? []), ...ready]))
     for (let partition = 0; partition < view.partitions; partition++) {
       const sources = sourcesOf(view, partition, view.hosts.indexOf(self), view.replicas)
-      const isFetched = (holders: Holders): boolean => !holders.includes(self.uid) && sources.some(({ uid }) => holders.includes(uid))
+      const isFetched = (holders: Holders): boolean =>
+        !holders.includes(self.uid) && sources.some(({ uid }) => holders.includes(uid))
       const key = `${self.dc} ${partition}`
-      this.#values.set(key, this.#values.get(key)?.map(holders => (isFetched(holders) ? [...holders, self.uid] : holders)) ?? [])
+      const owners = uidsOf(view, view.owners[partition])
+      const isLostWithMost = (holders: Holders): boolean =>
+        isMajority([...this.#lost], owners) && holders.every(uid => this.#lost.has(uid) || !owners.includes(uid))
+      const kept = this.#values.get(key)?.filter(holders => !isLostWithMost(holders)) ?? []
+      this.#values.set(
+        key,
+        kept.map(holders => (isFetched(holders) ? [...holders, self.uid] : holders))
+      )
     }
   }
 }

@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [soak, seeds, all-frameworks]
+        part: [soak, seeds, ring-changes, all-frameworks]
     uses: ./.github/workflows/part.yml
     with:
       part: ${{ matrix.part }}

@@ -139,7 +139,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     removals: { known: 0, young: 0, untilMs: 0 },
     heartbeat: 0,
     nextSequence: 1,
-    nextSyncMs: 0,
+    syncedMs: Number.NEGATIVE_INFINITY,
     nextTableMs: 0,
     roundDueMs: context.now(),
     startedMs: context.now(),
@@ -333,7 +333,7 @@ function takeGossip(
     // Two hosts that each consider the other removed would otherwise reply to each other for ever.
     return message.kind === 'gossip-rows' ? undefined : tellOutdated(state, gist, context)
   }
-  hear(state, gist, context)
+  hear(state, message, context)
   switch (message.kind) {
     case 'gossip-probe':
       return takeProbe(state, message, context)
@@ -361,18 +361,16 @@ function tellOutdated(state: GossipState, gist: Gist, context: GossipContext): v
 }
 
 /** Handles the part that all messages have in common. */
-function hear(state: GossipState, gist: Gist, context: GossipContext): void {
+function hear(state: GossipState, { kind, gist }: Extract<SwimMessage, { gist: Gist }>, context: GossipContext): void {
   hearBeat(state, gist, true, context)
   for (const beat of gist.beats) {
     const known = state.members.get(beat.uid)
     if (beat.uid !== context.resources.self.uid && known?.incarnation === beat.incarnation) hearBeat(state, beat, false, context)
   }
-  const wants = state.members.get(gist.uid) === undefined ? [gist.uid] : []
-  for (const brief of gist.news) {
-    if (!takeBrief(state, brief, 'news', context) && !wants.includes(brief.uid)) wants.push(brief.uid)
-  }
-  if (wants.length > 0) sendRows(state, gist.from, [], wants, context)
-  if (gist.view !== state.members.digest) syncWith(state, gist.from, context)
+  let lacksRows = state.members.get(gist.uid) === undefined
+  for (const brief of gist.news) if (!takeBrief(state, brief, 'news', context)) lacksRows = true
+  const isComparing = kind === 'gossip-sync' || kind === 'gossip-rows'
+  if (gist.view !== state.members.digest) syncWith(state, gist.from, lacksRows && !isComparing ? 'soon' : 'routine', context)
   if (gist.table !== state.tableDigest && context.now() >= state.nextTableMs) {
     state.nextTableMs = context.now() + context.resources.gossip.periodMs
     tellTable(state, gist.from, true, context)
@@ -406,8 +404,7 @@ function round(state: GossipState, context: GossipContext): void {
 
 /** A new host that was let in asks again until it knows all members. */
 function askAgain(state: GossipState, context: GossipContext): void {
-  state.nextSyncMs = 0
-  syncWith(state, state.welcomer, context)
+  syncWith(state, state.welcomer, 'now', context)
 }
 
 /** This thread was blocked, so replies that are missing prove nothing. */

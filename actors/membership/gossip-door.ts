@@ -11,14 +11,15 @@ import { everybody, type GossipContext, type GossipState, isFirst, isLivingOther
 
 /** Approximate number of hosts that reply to a new host. */
 const answersWanted = 4
-/** How long a lone founder keeps asking whether it belongs to another cluster. */
+/** How long a lone founder keeps asking whether it belongs to another cluster, unless it waits for founding hosts. */
 const founderMs = 60_000
 /** Periods after which a host stops waiting for the members to let it in, or for the one that did to list the others. */
 const patiencePeriods = 20
 
 /** Asks to be let in, in every round until there is a reply. */
 export function knockAtDoor(state: GossipState, context: GossipContext): void {
-  if (state.isFounder && (state.members.size > 1 || context.now() - state.startedMs > founderMs)) state.isFounder = false
+  const isEstablished = context.now() - state.startedMs > founderMs && state.cluster?.foundingHosts === undefined
+  if (state.members.size > 1 || isEstablished) state.isFounder = false
   if (state.run.held !== undefined || state.run.isOver) return
   const isOverdue = context.now() - state.knockedMs > patiencePeriods * context.resources.gossip.periodMs
   if (isOverdue) letSelfIn(state, context)
@@ -27,7 +28,7 @@ export function knockAtDoor(state: GossipState, context: GossipContext): void {
     kind: 'gossip-hello',
     member: selfOf(state, context),
     founded: state.isFounder,
-    formerly: state.formerly,
+    formerly: state.formerly || (lastNamed(context.host, state.remembered?.members ?? [])?.uid ?? 0),
     run: claimOf(state, context),
     isKnock: true
   })
@@ -67,7 +68,8 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
   if (state.cluster === undefined || !state.isSettled || member.uid === context.resources.self.uid) return
   const others = state.members.members
   const holders = others.filter(other => other.name === member.name && other.uid !== member.uid && !isGone(other.state))
-  if (founded && (holders.length === 0 || state.isFounder)) return
+  // A founder belongs here if it has lost its disk, even if the cluster has gone on without it meanwhile.
+  if (founded && (lastNamed(member.name, others) === undefined || state.isFounder)) return
   // A member that asks again is not new: it may have lost its knowledge of the cluster.
   const incompatibility = wireRefusal(
     member.version,
@@ -92,7 +94,8 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
       return refuse('its name belongs to a host at another address, which is down', holder)
   }
   // A newcomer may have died before it saved anything. If healing took it out, its first gossip after the welcome tells it so.
-  if (others.some(other => other.uid === member.uid && isGone(other.state) && other.isHealed !== true))
+  const last = state.members.get(member.uid) ?? (holders.length === 0 ? state.members.get(formerly) : undefined)
+  if (last !== undefined && isGone(last.state) && last.isHealed !== true)
     return turnAway(state, member, 'removed', 'it was removed from the cluster: start it with an empty directory', context)
   if (context.random() * state.present > answersWanted) return
   const rest = others.filter(other => other.uid !== member.uid)
@@ -116,9 +119,14 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
   })
 }
 
+/** The latest identity with this name, whether or not it is gone. */
+function lastNamed(name: string, members: readonly Member[]): Member | undefined {
+  return members.filter(member => member.name === name).sort((a, b) => b.incarnation - a.incarnation)[0]
+}
+
 /** Whether the last host with this name and address had been let in, and lost its place only through healing. */
 function isBackAfterHealing({ name, route }: Member, others: readonly Member[]): boolean {
-  const [last] = others.filter(other => other.name === name).sort((a, b) => b.incarnation - a.incarnation)
+  const last = lastNamed(name, others)
   return last?.isHealed === true && last.isWaiting !== true && last.route === route
 }
 
@@ -171,8 +179,7 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
   }
   setRow(state, message.seat === undefined ? joining : { ...joining, seat: message.seat }, undefined, context)
   learnTable(state, message.table, context)
-  state.nextSyncMs = 0
-  syncWith(state, message.from, context)
+  syncWith(state, message.from, 'now', context)
 }
 
 export function takeUnwelcome(state: GossipState, message: Gossip<'gossip-unwelcome'>, context: GossipContext): void {
@@ -192,7 +199,8 @@ export function isWelcome(state: GossipState, gist: Gist, context: GossipContext
     metForeigner(state, gist.from, gist.cluster, context)
     return false
   }
-  if (gist.uid === context.resources.self.uid) return false
+  // A removed host was told only its own row. With that, its other rows may give a ring that never existed.
+  if (gist.uid === state.uid || selfOf(state, context).state === 'removed') return false
   const known = state.members.get(gist.uid)
   if (known === undefined || (!isGone(known.state) && gist.incarnation >= known.incarnation)) return true
   refused(state, isGone(known.state) ? 'removed' : 'old-incarnation', context)

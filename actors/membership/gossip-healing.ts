@@ -117,7 +117,12 @@ export function takeDisk(state: GossipState, disk: DiskFacts, context: GossipCon
 }
 
 function verdictOf(state: GossipState, { resources }: GossipContext): HealingVerdict | undefined {
-  const { cluster, table, own: { promised }, healing } = state
+  const {
+    cluster,
+    table,
+    own: { promised },
+    healing
+  } = state
   if (state.down.size === 0 || cluster === undefined) return undefined
   if (!resources.healAfterMs && !isOnAnywhere(state)) return undefined
   const members = ringRowsOf(state)

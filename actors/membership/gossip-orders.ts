@@ -4,18 +4,14 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { deathIn, isFreeToRemove, isOwner, lossOf, removalCommandOf } from '../../model/moves/lost-hosts.ts'
 import { isDoubted, isGone, type Member, successorOf, ringMembers } from '../../model/membership/membership.ts'
 import { planIn } from '../../model/moves/plan.ts'
-import {
-  beingRemoved,
-  type Change,
-  changesOf,
-  possibleWitnessesOf
-} from '../../model/moves/ring-change.ts'
+import { beingRemoved, type Change, changesOf, possibleWitnessesOf, promisedChanges } from '../../model/moves/ring-change.ts'
 import { copying, tooFew, unready, unseen, whyNotLeave } from '../../model/moves/readiness.ts'
 import { supportOf } from '../../model/moves/step/draft.ts'
+import { expelledRow } from '../../model/moves/step/transitions.ts'
 import { hasVotes } from '../ring/bucket-table.ts'
 import { hostsNeeded, movingIn, takeRingEvent } from './gossip-changes.ts'
 import { type ChangeReply, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
-import { removeRow } from './gossip-rows.ts'
+import { setRow } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, isLivingOther, refuse, ringRowsOf, selfOf } from './gossip-state.ts'
 import { publish } from './gossip-view.ts'
 
@@ -88,7 +84,12 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
     const why = passToDatacenter(state, subject, message, context)
     return why === undefined ? undefined : refuse(replyTo, why, context)
   }
-  if (isGone(subject.state)) return replyWithStatus(state, subject.uid, replyTo, context)
+  if (isGone(subject.state)) {
+    // Healing may have come first, and would let the host return.
+    if (order === 'begin') takeRingEvent(state, { kind: 'declare-dead', subject, order: 'remove' }, context)
+    publish(state, context)
+    return replyWithStatus(state, subject.uid, replyTo, context)
+  }
   const responsible = responsibleHostFor(members, self, subject)
   if (responsible !== undefined && responsible !== self) return passOn(message, responsible, context)
   if (order === 'give-up' && responsible === self) {
@@ -185,13 +186,14 @@ function whyNotDead(subject: Member, members: readonly Member[]): Fault | undefi
 /** A host that is free for a removal takes it without a confirmation, if enough hosts remain. Its reply warns of a loss. */
 function whyNotRemove(state: GossipState, self: Member, subject: Member, acceptsLoss: boolean): Fault | undefined {
   const { name, standing } = subject
-  const promised = state.own.promised === undefined ? undefined : movingIn(state)
-  // The group may already be on the ring, and the subject an owner.
-  if (promised?.companions?.includes(subject) === true)
-    return fault('bad_request', `${name} is completing its join with ${promised.by.name}: wait for that host, or remove it first`)
+  const promised = state.own.promised === undefined ? [] : promisedChanges(ringRowsOf(state), state.own.promised)
   // After a leave, the ring is the same as after the removal.
-  const isPromised = promised?.by === subject && promised.kind !== 'leave'
-  const witnesses = isPromised ? possibleWitnessesOf(promised, ringRowsOf(state)).map(each => each.name) : []
+  const led = promised.find(({ by, kind }) => by === subject && kind !== 'leave')
+  // The group may already be on the ring, and the subject an owner. If a leader and its deputy are both down, either may go first.
+  const leader = promised.find(({ companions }) => companions?.includes(subject))?.by
+  if (leader !== undefined && (led === undefined || leader.state !== 'down'))
+    return fault('bad_request', `${name} is completing its join with ${leader.name}: wait for that host, or remove it first`)
+  const witnesses = led === undefined ? [] : possibleWitnessesOf(led, ringRowsOf(state)).map(each => each.name)
   if (witnesses.length > 0 && !acceptsLoss)
     return fault(
       'bad_request',
@@ -302,7 +304,8 @@ export function takeRemoveDatacenter(
   if (why !== undefined) return refuse(replyTo, why, context)
   const dead = membersIn(state.members.members, dc).filter(member => !isGone(member.state))
   const hosts = dead.map(({ name }) => name).sort()
-  for (const member of dead) removeRow(state, member, context)
+  for (const member of membersIn(state.members.members, dc))
+    if (dead.includes(member) || member.isHealed === true) setRow(state, expelledRow(member), undefined, context)
   context.log.warn({ dc, hosts }, 'removed a datacenter: do not restart its hosts with their data')
   // The removal is on this host's disk before the reply is sent.
   publish(state, context)

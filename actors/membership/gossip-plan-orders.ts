@@ -117,7 +117,8 @@ function carryOut(
         isCommitted: true,
         changes: changes.length === 0 ? plan.changes : changes.sort((a, b) => isUrgent(b) - isUrgent(a))
       })
-      for (const subject of changes.flatMap(change => deadIn(state, change))) takeRingEvent(state, { kind: 'declare-dead', subject, order: 'replace' }, context)
+      for (const subject of changes.flatMap(change => deadIn(state, change)))
+        takeRingEvent(state, { kind: 'declare-dead', subject, order: 'replace' }, context)
       return undefined
     }
     case 'pause':

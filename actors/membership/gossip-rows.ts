@@ -11,7 +11,7 @@ import {
   withStanding,
   withState
 } from '../../model/membership/membership.ts'
-import { assertTransition, removedRow, without } from '../../model/moves/step/transitions.ts'
+import { assertTransition, expelledRow, removedRow, without } from '../../model/moves/step/transitions.ts'
 import { Suspicion, suspicionTimes } from '../../model/membership/suspicion.ts'
 import {
   type GossipContext,
@@ -193,7 +193,11 @@ export function suspicionOver(state: GossipState, uid: number, incarnation: numb
   setRow(state, withState(member, 'down'), state.members.row(uid)?.about, context)
 }
 
-/** @returns false if the complete row is needed to interpret the brief */
+/**
+ * A row that may change the ring is only taken from a comparison of views, together with all rows that came before it. Alone, it
+ * could give a ring that was never prepared, such as one with neither a replaced host nor its successor.
+ * @returns false if the views have to be compared, for that reason or to interpret the brief
+ */
 export function takeBrief(state: GossipState, brief: Brief, source: Source, context: GossipContext): boolean {
   if (brief.uid === context.resources.self.uid) {
     // Only the complete row says whether this host was taken out by healing.
@@ -207,8 +211,16 @@ export function takeBrief(state: GossipState, brief: Brief, source: Source, cont
   }
   const known = state.members.row(brief.uid)
   if (known === undefined || (known.about !== brief.about && brief.incarnation >= known.member.incarnation)) return false
-  if (known.about === brief.about) takeRow(state, memberOf(brief, known.member), brief.about, brief.accuser, source, context)
+  if (known.about !== brief.about) return true
+  const member = memberOf(brief, known.member)
+  if (shareOf(member) !== shareOf(known.member) && compareMembers(known.member, member) < 0) return false
+  takeRow(state, member, brief.about, brief.accuser, source, context)
   return true
+}
+
+/** The weight that a row has on the present ring. */
+function shareOf({ state, standing, weight }: Member): number {
+  return isGone(state) || standing === 'joining' || standing === 'drained' ? 0 : weight
 }
 
 /** Handles a row about a member, sent by another host. */
@@ -226,13 +238,21 @@ export function takeRow(
   const joined = isNewcomer(member) ? state.members.members.map(joinedGroupOf).find(group => isListed(member, group)) : undefined
   if (joined !== undefined) return takeRow(state, asJoined(member, joined), undefined, accuser, source, context)
   const known = state.members.get(member.uid)
+  if (known?.state === 'removed' && member.state === 'removed' && known.isHealed !== member.isHealed) {
+    // An operator and healing have both taken the host out. The operator's word counts.
+    const later = compareMembers(known, member) < 0 ? member : known
+    if (later.isHealed === true) return setRow(state, expelledRow(later), undefined, context)
+  }
   const isClaim = isDoubted(member.state)
   if (known === undefined || !isClaim || isGone(known.state)) {
     if (known === undefined || compareMembers(known, member) < 0) setRow(state, member, about, context)
     return
   }
   if (member.incarnation < known.incarnation) return
-  takeClaim(state, known, member, about, accuser, source, context)
+  // The suspicion may be outdated, but the end of a change is not. The other rows of the message may depend on it.
+  const hasMoved = member.incarnation > known.incarnation && shareOf(member) !== shareOf(known)
+  if (hasMoved) setRow(state, isDoubted(known.state) ? member : withStanding(member, member.standing), about, context)
+  takeClaim(state, state.members.get(member.uid)!, member, about, accuser, source, context)
 }
 
 /**

@@ -123,7 +123,8 @@ export interface GossipState {
   removals: AgedRemovals
   heartbeat: number
   nextSequence: number
-  nextSyncMs: number
+  /** When this host last began to compare views. */
+  syncedMs: number
   nextTableMs: number
   /** When the next round is due. */
   roundDueMs: number

@@ -1,6 +1,6 @@
 import { hash32 } from '../../model/hash.ts'
 import { limits } from '../../model/limits.ts'
-import type { Member } from '../../model/membership/membership.ts'
+import { isGone, type Member } from '../../model/membership/membership.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
 import { type Gossip, gossipAgentOf, type RowDigest } from './gossip-protocol.ts'
 import { takeRow } from './gossip-rows.ts'
@@ -13,6 +13,8 @@ const fanOut = 3
  * flight.
  */
 const syncMsPerMember = 15
+/** The same if this host knows that it lacks a row. */
+const soonMsPerMember = 0.25
 
 /** Sends news to a few random hosts, until it has been sent often enough. */
 export function spread(state: GossipState, context: GossipContext): void {
@@ -32,10 +34,11 @@ export function spread(state: GossipState, context: GossipContext): void {
 }
 
 /** Compares views with a host whose digest differs, but not more often than the size of the cluster allows. */
-export function syncWith(state: GossipState, host: string, context: GossipContext): void {
-  const now = context.now()
-  if (now < state.nextSyncMs) return
-  state.nextSyncMs = now + Math.max(2 * context.resources.gossip.periodMs, state.members.size * syncMsPerMember)
+export function syncWith(state: GossipState, host: string, when: 'now' | 'soon' | 'routine', context: GossipContext): void {
+  const { size } = state.members
+  const routine = Math.max(2 * context.resources.gossip.periodMs, size * syncMsPerMember)
+  if (context.now() < state.syncedMs + { now: 0, soon: size * soonMsPerMember, routine }[when]) return
+  state.syncedMs = context.now()
   const digests: RowDigest[] = []
   for (const { member, digest } of state.members.rows()) digests.push({ uid: member.uid, digest })
   context.signal(gossipAgentOf(host), { kind: 'gossip-sync', gist: gistOf(state, context), digests })
@@ -72,12 +75,12 @@ export function sendRows(
 
 export function takeRows(state: GossipState, message: Gossip<'gossip-rows'>, context: GossipContext): void {
   const self = selfOf(state, context)
-  // Hosts that know that this one has left confirm it this way.
-  if (self.state === 'left' && message.members.some(row => row.uid === self.uid && row.state === 'left'))
+  // Hosts that know that this one has left confirm it this way, and so do those that have removed it meanwhile.
+  if (self.state === 'left' && message.members.some(row => row.uid === self.uid && isGone(row.state)))
     state.farewells.add(message.gist.uid)
   for (const member of message.members) takeRow(state, member, undefined, message.gist.uid, 'rows', context)
   if (message.wants.length > 0) sendRows(state, message.gist.from, message.wants, [], context)
-  if (message.more > 0) state.nextSyncMs = 0
+  if (message.more > 0) state.syncedMs = Number.NEGATIVE_INFINITY
   else if (!state.isSettled && message.gist.uid !== selfOf(state, context).uid && message.members.length > 0) {
     state.isSettled = true
     publishSoon(state, context)

@@ -35,7 +35,8 @@ export function publish(state: GossipState, context: GossipContext): void {
     const members = seenMembers(state, context)
     const more = {
       ...(pace && { pace }),
-      ...(change !== undefined && isStalled(change, ringRowsOf(state), state.uid, state.own.promised) && { isStalled: true as const }),
+      ...(change !== undefined &&
+        isStalled(change, ringRowsOf(state), state.uid, state.own.promised) && { isStalled: true as const }),
       ...(state.run.stage !== 'confirmed' && { isUnconfirmed: true as const })
     }
     context.signal(keeper, { kind: 'members', members, cluster, moving, closing: state.own.closing, ...more })

@@ -3,7 +3,7 @@ import { goneDatacenters, membersIn, otherDatacenters } from '../../model/ring/d
 import { hexWord } from '../../model/hex-word.ts'
 import { barredOf } from '../../model/moves/lost-hosts.ts'
 import { displacedOf, isGone, ringMembers } from '../../model/membership/membership.ts'
-import { atTurn, changesOf, hasLaterSelf, membershipEpoch } from '../../model/moves/ring-change.ts'
+import { atTurn, changesOf, isOrphaned, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { blockedJoinText } from '../ring/blocked-join.ts'
@@ -123,7 +123,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     future: isSame && state.view !== undefined ? state.view.future : moving === 0 ? [] : ringAt(isStalled ? 'present' : 'future'),
     moving,
     ...(change?.companions && { companions: change.companions.map(({ uid }) => uid) }),
-    ...(change !== undefined && hasLaterSelf(change.by, members) && { isOrphaned: true as const }),
+    ...(change !== undefined && isOrphaned(change, members) && { isOrphaned: true as const }),
     ...(pace === undefined ? {} : { pace }),
     ...(message.isUnconfirmed && { isUnconfirmed: message.isUnconfirmed }),
     ...(cluster.foundingHosts === undefined ? {} : { foundingHosts: cluster.foundingHosts }),

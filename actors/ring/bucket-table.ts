@@ -128,8 +128,15 @@ export function keyClassesOf(table: BucketTable, replicas: number): KeyClasses {
 
 /** All values of n that any bucket uses. */
 export function replicaCountsIn(table: BucketTable, replicas: number): readonly number[] {
-  return [...new Set([replicas, ...Object.values(table).flatMap(entry => replicaCountsOf(entry, replicas))])]
+  const known = replicaCounts.get(table)
+  if (known?.[0] === replicas) return known
+  const counts = [...new Set([replicas, ...Object.values(table).flatMap(entry => replicaCountsOf(entry, replicas))])]
+  replicaCounts.set(table, counts)
+  return counts
 }
+
+/** The gossip agent asks in each round, and a table may have thousands of buckets. */
+const replicaCounts = new WeakMap<BucketTable, readonly number[]>()
 
 /** The highest n of any bucket. A longer list of owners starts with the shorter one, so it includes the owners of all buckets. */
 export function highestN(table: BucketTable, replicas: number): number {

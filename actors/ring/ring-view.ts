@@ -67,7 +67,7 @@ export interface RingView {
   readonly pace?: TransferPace | undefined
   /** Set until all members have confirmed that this host's directory is not an old copy: see `DotClock.resume`. */
   readonly isUnconfirmed?: true
-  /** The host of the change in progress has lost its disk, but may have ended that change before. */
+  /** The change in progress may have ended unseen, and only hosts that have promised it still follow it: see `isOrphaned`. */
   readonly isOrphaned?: true
   /**
    * Number of founding hosts of the cluster; only set until the ring has had that many hosts. Quorums are computed as if all of

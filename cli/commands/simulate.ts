@@ -120,7 +120,10 @@ export function define(command: Command, terminal: Terminal): void {
       ).choices(courseNames)
     )
     .option('--consumers', 'run consumers of feeds and groups instead; the seed draws the hosts, the load and the faults')
-    .option('--ring-changes <SCOPE>', 'try each fault at each step of ring changes instead: small, all, a kind of change, or one case')
+    .option(
+      '--ring-changes <SCOPE>',
+      'try each fault at each step of ring changes instead: small, all, a kind of change, or one case'
+    )
     .addOption(wholeOption('--threads <N>', 'runs in parallel', 1, 256).default(availableParallelism(), 'one per core'))
     .addOption(new Option('--scenario <FILE>', 'run a scenario that --shrink printed, instead of one drawn from a seed'))
     .addOption(new Option('--shrink', 'reduce a failing scenario to the smallest that still fails, and print it'))

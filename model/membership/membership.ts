@@ -218,7 +218,12 @@ export function successorOf(member: Member, members: readonly Member[]): Member 
 /** The identity under which a member joins again, after it has lost its disk. */
 export function laterSelfOf({ name, uid, incarnation }: Member, members: readonly Member[]): Member | undefined {
   return members.find(
-    other => other.name === name && other.uid !== uid && other.standing === 'joining' && !isGone(other.state) && other.incarnation > incarnation
+    other =>
+      other.name === name &&
+      other.uid !== uid &&
+      other.standing === 'joining' &&
+      !isGone(other.state) &&
+      other.incarnation > incarnation
   )
 }
 

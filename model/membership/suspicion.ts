@@ -37,6 +37,8 @@ const suspicionFactor = 4
 /** Longest suspicion, as a multiple of the shortest. */
 const patienceFactor = 6
 const confirmationsMax = 3
+/** How long signs of life keep a suspicion open, as a multiple of the shortest suspicion. */
+const deafFactor = 15
 
 /**
  * Suspicion times for a cluster of `members`. Gossip takes about log n periods to arrive, and so does a refutation. Small
@@ -59,6 +61,7 @@ export class Suspicion {
   readonly #times: SuspicionTimes
   readonly #accusers: Set<number>
   #startMs: number
+  #latestStartMs: number
 
   /** @param accuser uid of the first member that suspects it */
   constructor(incarnation: number, accuser: number, nowMs: number, times: SuspicionTimes) {
@@ -66,6 +69,7 @@ export class Suspicion {
     this.#times = times
     this.#accusers = new Set([accuser])
     this.#startMs = nowMs
+    this.#latestStartMs = nowMs + deafFactor * times.minMs
   }
 
   get startMs(): number {
@@ -82,11 +86,12 @@ export class Suspicion {
   /** Extends the suspicion by time in which this host was suspended, since that proves nothing. */
   postpone(ms: number): void {
     this.#startMs += ms
+    this.#latestStartMs += ms
   }
 
-  /** The member showed a sign of life: start over. */
+  /** The member showed a sign of life: start over. But a member that keeps sending and never refutes hears nothing, and is of no use. */
   restart(nowMs: number): void {
-    this.#startMs = nowMs
+    this.#startMs = Math.min(nowMs, this.#latestStartMs)
   }
 
   /** When the member is considered down. */

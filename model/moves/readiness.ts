@@ -3,7 +3,19 @@ import { isDoubted, isGone, type Member, ringMembers } from '../membership/membe
 import { membersIn, otherDatacenters } from '../ring/datacenter.ts'
 import { remainingWithout } from './lost-hosts.ts'
 import { planIn } from './plan.ts'
-import { arrivalOf, beingRemoved, type Change, changesOf, copiedOf, hasAttempts, hasLostDisk, membershipEpoch, movingNow, type Promised, promisedChange } from './ring-change.ts'
+import {
+  arrivalOf,
+  beingRemoved,
+  type Change,
+  changesOf,
+  copiedOf,
+  hasAttempts,
+  hasLostDisk,
+  membershipEpoch,
+  movingNow,
+  type Promised,
+  promisedChange
+} from './ring-change.ts'
 import type { Plan } from './staged-plan.ts'
 
 /* Which change a host follows, and what that change waits for. The step acts on these answers, and operators are told them. */
@@ -63,11 +75,15 @@ export function isStalled(moving: Change, members: readonly Member[], uid: numbe
  * holds the change up, because it may be gaining data. Exceptions are hosts that an operator has declared dead, and hosts whose
  * place and name another has taken. A leave waits until those are out of the ring, since its host takes its copies with it.
  */
-export function unready({ kind, subject, by, companions = [] }: Change, members: readonly Member[]): readonly Member[] {
+export function unready(
+  { kind, subject, by, companions = [], standsInFor }: Change,
+  members: readonly Member[]
+): readonly Member[] {
   const wanted = arrivalOf(membershipEpoch(members), subject.uid)
   const removed = beingRemoved(members)
   const isExempt = (member: Member): boolean =>
     (kind === 'join' && hasLostDisk(member, members)) ||
+    member === standsInFor ||
     isGone(member.state) ||
     member.standing === 'drained' ||
     (removed.has(member.uid) && kind !== 'leave') ||
@@ -98,7 +114,9 @@ export function unseen(members: readonly Member[]): readonly Member[] {
 /** The pace that the plan sets for a change. @returns undefined if the change is not part of a plan */
 export function paceOf({ by }: Change, members: readonly Member[]): Pick<Plan, 'isPaused' | 'bytesPerSecond'> | undefined {
   const plan = planIn(members)?.plan
-  return plan === undefined || by.planned !== plan.id ? undefined : { isPaused: plan.isPaused, bytesPerSecond: plan.bytesPerSecond }
+  return plan === undefined || by.planned !== plan.id
+    ? undefined
+    : { isPaused: plan.isPaused, bytesPerSecond: plan.bytesPerSecond }
 }
 
 /** @returns why the host `self` cannot start to leave now; undefined if it can */

@@ -1,7 +1,16 @@
 import { hash32, mix32 } from '../hash.ts'
 import { hexWord } from '../hex-word.ts'
 import { asListed, companionsOf, hasOwnName, isListed } from './joint-join.ts'
-import { displacedOf, isDoubted, isGone, laterSelfOf, type Member, placeOf, ringMembers, successorOf } from '../membership/membership.ts'
+import {
+  displacedOf,
+  isDoubted,
+  isGone,
+  laterSelfOf,
+  type Member,
+  placeOf,
+  ringMembers,
+  successorOf
+} from '../membership/membership.ts'
 import { wireOfAll, wireOfAttempts, wireOfJointJoinsAndHealing, wireOfRecovery } from '../wire-version.ts'
 
 /**
@@ -20,6 +29,8 @@ export interface Change {
   readonly replaced?: Member
   /** For a `join` of several hosts: the newcomers that join with the subject. */
   readonly companions?: readonly Member[]
+  /** For a `join` that a companion completes: the leader that died after it had its data. See `deputyOf`. */
+  readonly standsInFor?: Member
 }
 
 /**
@@ -48,6 +59,22 @@ export interface Promised {
 export function changesOf(members: readonly Member[], withOrphans = false): readonly Change[] {
   // Fast path: there is almost never a change, and every host calls this whenever it hears of another host.
   if (!members.some(announcesChange)) return []
+  return withOrphans ? changesWithOrphans(members) : plainChanges(members)
+}
+
+const plainChanges = perList(members => listChanges(members, false))
+const changesWithOrphans = perList(members => listChanges(members, true))
+
+/** Computes a figure once for each list of rows. Such lists never change, and a step asks the same of them many times. */
+function perList<Result>(compute: (members: readonly Member[]) => Result): (members: readonly Member[]) => Result {
+  const known = new WeakMap<object, Result>()
+  return members => {
+    if (!known.has(members)) known.set(members, compute(members))
+    return known.get(members)!
+  }
+}
+
+function listChanges(members: readonly Member[], withOrphans: boolean): readonly Change[] {
   const changes: (Change & { readonly rank: number; turn: number })[] = []
   const dead = declaredDead(members)
   const condemned = new Set(
@@ -55,7 +82,7 @@ export function changesOf(members: readonly Member[], withOrphans = false): read
   )
   const displaced = displacedOf(members)
   for (const by of members) {
-    if (isGone(by.state) || dead.has(by.uid)) continue
+    if (!announcesChange(by) || isGone(by.state) || dead.has(by.uid)) continue
     const ticket = by.ticket ?? by.incarnation
     const change = {
       subject: by,
@@ -141,7 +168,11 @@ function replacedBy(by: Member, members: readonly Member[], isKept: boolean): Me
 export function movingNow(members: readonly Member[], promised?: Promised, bindsJoins = false): Change | undefined {
   const changes = changesOf(members)
   const kept = promised === undefined ? undefined : promisedChange(members, promised)
-  if (kept !== undefined) return kept
+  if (kept !== undefined) {
+    const deputy = deputyOf(kept, members)
+    const hasTakenOver = deputy !== undefined && JSON.stringify(deputy.by.joinsWith) === JSON.stringify(kept.by.joinsWith)
+    return hasTakenOver ? { ...deputy, standsInFor: kept.by } : kept
+  }
   if (bindsJoins && changes.length > 0 && !joinsTogether(members))
     return changes.find(({ kind, subject }) => kind !== 'join' || !hasLaterSelf(subject, members))
   let isHeldUp = false
@@ -150,6 +181,46 @@ export function movingNow(members: readonly Member[], promised?: Promised, binds
     isHeldUp = true
   }
   return undefined
+}
+
+/**
+ * The join of the companion that takes over a promised group whose leader is down. It lists the same group, so the ring is the same
+ * whichever of the two ends the join. Only hosts that have promised the leader follow it, and it needs all of them. So no host has
+ * written without the leader since that had its data.
+ */
+export function deputyOf({ by, companions }: Change, members: readonly Member[]): Change | undefined {
+  if (by.state !== 'down' || companions?.length !== (by.joinsWith?.length ?? 0) - 1 || hasLostMembers(members)) return undefined
+  if ([...ringMembers(members), ...companions].some(({ state }) => isDoubted(state))) return undefined
+  const next = movingNow(members)
+  return next?.kind === 'join' && companions.includes(next.by) ? next : undefined
+}
+
+/** Whether a change can end without some member, because that has lost its disk or was declared dead. */
+export function hasLostMembers(members: readonly Member[]): boolean {
+  return beingRemoved(members).size > 0 || members.some(member => !isGone(member.state) && hasLaterSelf(member, members))
+}
+
+/** The value that a host reports if it has not promised the attempt of a newcomer that is down. It never will. */
+export function refusalOf({ uid, incarnation }: Member): string {
+  return hexWord(mix32(uid, incarnation))
+}
+
+/** Whether an owner or a companion shows that it has not promised a join whose leader is down: it says so, or follows the next. */
+export function isRefused({ kind, by, companions = [] }: Change, members: readonly Member[]): boolean {
+  if (kind !== 'join' || by.state !== 'down') return false
+  const next = movingNow(members)
+  const arrival =
+    next === undefined || isListed(by, next.by.joinsWith) ? undefined : arrivalOf(membershipEpoch(members), next.subject.uid)
+  const signs = [refusalOf(by), ...(arrival === undefined ? [] : [arrival, copiedOf(arrival)])]
+  return [...ringMembers(members), ...companions].some(({ arrived }) => signs.includes(arrived))
+}
+
+/**
+ * Whether a promised change may have ended, although hosts without a promise follow another. Its leader has lost its disk, or it
+ * needs no promise of a host that it took for dead, and that host follows a change that has overtaken it.
+ */
+export function isOrphaned({ by, subject }: Change, members: readonly Member[]): boolean {
+  return hasLaterSelf(by, members) || (by.removing !== undefined && movingNow(members)?.subject !== subject)
 }
 
 /** Whether a host has lost its disk and joins again under its name. */
@@ -182,10 +253,15 @@ function isAbandoned(change: Change, members: readonly Member[]): boolean {
  * host starts over, as after any restart.
  */
 export function promisedChange(members: readonly Member[], promised: Promised): Change | undefined {
-  return changesOf(members, true).find(change => {
+  return promisedChanges(members, promised)[0]
+}
+
+/** The same change once for each host that may end it. */
+export function promisedChanges(members: readonly Member[], promised: Promised): readonly Change[] {
+  return changesOf(members, true).filter(change => {
     const { kind, subject, by, ticket } = change
     return (
-      subject.uid === promised.subject &&
+      (subject.uid === promised.subject || (kind === 'join' && promised.announced !== undefined)) &&
       (promised.announced?.some(([uid, then]) => uid === by.uid && then === (kind === 'join' ? by.incarnation : ticket)) ??
         ticket <= promised.ticket) &&
       !isAbandoned(change, members)
@@ -204,12 +280,14 @@ export function hasLostDisk(member: Member, members: readonly Member[]): boolean
  * @param promisesJoins false while some joining hosts may not release promises: there is none for a join then
  */
 export function promiseOf(
-  { kind, subject, ticket }: Change,
+  { kind, subject, ticket, standsInFor }: Change,
   members: readonly Member[],
   promisesJoins = false
 ): Promised | undefined {
-  if (kind === 'join')
-    return promisesJoins ? { subject: subject.uid, ticket, announced: [[subject.uid, subject.incarnation]] } : undefined
+  if (kind === 'join') {
+    const announced = [standsInFor ?? [], subject].flat().map(({ uid, incarnation }) => [uid, incarnation] as const)
+    return promisesJoins ? { subject: subject.uid, ticket, announced } : undefined
+  }
   const announced = changesOf(members, true)
     .filter(change => change.subject === subject)
     .map(({ by, ticket }) => [by.uid, ticket] as const)
@@ -294,7 +372,9 @@ export function ticketOf(members: readonly Member[]): number {
  * does the suspicion itself if another host could join instead.
  * @returns 8 hex digits; equal on all hosts that have equal views
  */
-export function membershipEpoch(all: readonly Member[]): string {
+export const membershipEpoch = perList(hashEpoch)
+
+function hashEpoch(all: readonly Member[]): string {
   const members = withoutQueued(all)
   const rows = [...ringMembers(members, 'present'), ...ringMembers(members, 'future')].map(
     ({ name, uid, weight, zone, dc, seat, standing, place }) =>
@@ -359,6 +439,4 @@ export function joinsTogether(members: readonly Member[]): boolean {
   return wireOf(members) >= wireOfJointJoinsAndHealing
 }
 
-function wireOf(members: readonly Member[]): number {
-  return wireOfAll(members.filter(({ state }) => !isGone(state)))
-}
+const wireOf = perList(members => wireOfAll(members.filter(({ state }) => !isGone(state))))

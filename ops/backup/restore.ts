@@ -6,6 +6,7 @@ import { takesPart } from '../../actors/ring/participants.ts'
 import { type HostView, hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
 import { encodeParcel } from '../../actors/vnode/moves/parcel.ts'
 import type { OfferOutcome } from '../../actors/vnode/vnode-protocol.ts'
+import { closedFault } from '../../actors/ring/handover.ts'
 import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { hasKeys } from '../../api/listing/listing-page.ts'
@@ -52,6 +53,8 @@ export async function restoreRecords(
   const { view, table, defaults } = described
   checkTerms(described, terms)
   const { isDry, isForeign, isMirror } = terms
+  const closed = isDry ? undefined : closedFault(table, view)
+  if (closed !== undefined) throw errorOf(closed)
   const records = given.map(record => withoutUnknownEra(record, described, isForeign))
   if (isForeign && !isMirror) for (const record of records) checkForeign(view, record)
   const mayMerge = (record: RestoreRecord): boolean => {

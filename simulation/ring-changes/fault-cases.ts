@@ -1,6 +1,6 @@
 import { subsetsOf } from '../ring-watch.ts'
 import { changeKinds } from './change-kinds.ts'
-import { blowKinds, type FaultCase, type Side, stepsOf } from './fault-run.ts'
+import { blowKinds, type FaultCase, savedAfterSplit, type Side, stepsOf } from './fault-run.ts'
 
 /**
  * Lists the cases of a scope, always in the same order.
@@ -9,9 +9,10 @@ import { blowKinds, type FaultCase, type Side, stepsOf } from './fault-run.ts'
  */
 export function* faultCasesOf(scope: string): Generator<FaultCase> {
   for (const kind of Object.keys(changeKinds)) {
-    if (scope === 'all' || scope === 'small') yield* casesOf(kind, scope === 'small')
+    if (scope === 'small') yield* casesOf(kind, 'leader')
+    else if (scope === 'all' || scope === kind) yield* casesOf(kind, 'distinct')
     else if (scope.split('/')[0] === kind)
-      for (const each of casesOf(kind, false)) if (`${nameOf(each)}/`.startsWith(`${scope}/`)) yield each
+      for (const each of casesOf(kind, 'every')) if (`${nameOf(each)}/`.startsWith(`${scope}/`)) yield each
   }
 }
 
@@ -22,7 +23,9 @@ export function nameOf({ kind, step, cut, blow, back }: FaultCase): string {
   return [kind, step, cut.join() || 'whole', struck, ...fate].join('/')
 }
 
-function* casesOf(kind: string, isSmall: boolean): Generator<FaultCase> {
+/** @param which `distinct`: if a split leaves the same saved states as at an earlier step, the blows are not tried again */
+function* casesOf(kind: string, which: 'leader' | 'distinct' | 'every'): Generator<FaultCase> {
+  const isSmall = which === 'leader'
   const { leader, absent } = changeKinds[kind]!
   const { steps, hosts } = stepsOf(changeKinds[kind]!)
   const promised = steps.findIndex(({ host, isPromised }) => host === leader && isPromised)
@@ -31,12 +34,20 @@ function* casesOf(kind: string, isSmall: boolean): Generator<FaultCase> {
   for (const cut of subsetsOf(hosts.slice(1))) {
     const sides: Side[] = cut.length === 0 ? ['rest'] : ['rest', 'cut']
     const blows = blowKinds.flatMap(kind =>
-      (isSmall ? [leader] : hosts).flatMap(host => (kind === 'heal' ? sides.slice(0, 1) : sides).map(side => ({ kind, host, side })))
+      (isSmall ? [leader] : hosts).flatMap(host =>
+        (kind === 'heal' ? sides.slice(0, 1) : sides).map(side => ({ kind, host, side }))
+      )
     )
+    const tried = new Set<string>()
     for (const [at, { host }] of steps.entries()) {
       if (isSmall && (cut.length === 0 ? host !== leader : at !== end)) continue
-      for (const blow of [undefined, ...blows])
-        for (const back of [undefined, ...(absent === undefined ? [] : sides)]) yield { kind, step: at + 1, cut, blow, back }
+      const plain = { kind, step: at + 1, cut, blow: undefined, back: undefined }
+      const saved = which === 'distinct' && cut.length > 0 ? savedAfterSplit(plain) : String(at)
+      const isNew = !tried.has(saved)
+      tried.add(saved)
+      if (!isNew) yield plain
+      for (const blow of isNew ? [undefined, ...blows] : [])
+        for (const back of [undefined, ...(absent === undefined ? [] : sides)]) yield { ...plain, blow, back }
     }
   }
 }

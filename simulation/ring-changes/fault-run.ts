@@ -56,7 +56,8 @@ export function beginChange(cluster: RingCluster, kind: ChangeKind, onStep: (ste
   cluster.until('all hosts know each other', () => cluster.unrest() === undefined)
   if (kind.absent !== undefined) cluster.split([kind.absent])
   const isMissed = ({ name }: Machine): boolean =>
-    name === kind.absent || cluster.watch.viewAt(name)!.hosts.every(host => (host.state === 'down') === (host.name === kind.absent))
+    name === kind.absent ||
+    cluster.watch.viewAt(name)!.hosts.every(host => (host.state === 'down') === (host.name === kind.absent))
   cluster.until('the absent host is down', () => cluster.running.every(isMissed))
   const last = new Map(cluster.running.map(machine => [machine, stepText(machine)]))
   cluster.onSave = machine => {
@@ -71,6 +72,14 @@ export function beginChange(cluster: RingCluster, kind: ChangeKind, onStep: (ste
 function stepText({ saved }: Machine): string {
   const rows = saved!.members.filter(({ state }) => !isGone(state)).map(row => [row.uid, row.standing, announcementsOf(row)])
   return JSON.stringify([rows, saved!.promised])
+}
+
+/** What the hosts have saved about the change, once both sides of a split have come to rest. */
+export function savedAfterSplit(faults: FaultCase): string {
+  const kind = changeKinds[faults.kind]!
+  const cluster = new RingCluster(seed, kind.owners)
+  new FaultRun(cluster, kind, faults).split()
+  return cluster.running.map(machine => machine.saved && stepText(machine)).join('\n')
 }
 
 /** Plays one case to its end. @param onLine gets the history */
@@ -107,7 +116,8 @@ class FaultRun {
     this.#alone = new Set(kind.absent === undefined ? [] : [kind.absent])
   }
 
-  play(): void {
+  /** Runs the change up to its step, splits the network, and lets both sides come to rest. */
+  split(): void {
     const cluster = this.#cluster
     const { step, cut, blow, back } = this.#faults
     const { absent } = this.#kind
@@ -122,6 +132,13 @@ class FaultRun {
     cluster.until(`step ${step}`, () => steps === step)
     if (absent !== undefined && back === undefined) this.#kill(absent)
     this.#settle(actMs)
+  }
+
+  play(): void {
+    const cluster = this.#cluster
+    const { cut, blow, back } = this.#faults
+    const { absent } = this.#kind
+    this.split()
     if (cut.length > 0 && blow !== undefined) {
       this.#strike(blow)
       this.#settle(actMs)
@@ -200,11 +217,18 @@ class FaultRun {
     cluster.within(noticeMsMax, () => cluster.isNoticed())
     for (let round = 0; round < commandRoundsMax; round++) {
       const { name: at } = cluster.running[round % cluster.running.length]!
+      // A host that has left seems down if all that knew of it have lost their disks.
+      for (const { name, hasLeft } of cluster.hosts.machines) if (hasLeft && round > 0) this.#dead.add(name)
       const answers = [...this.#dead].map(name => this.#remove(at, name, false))
       // In the first round, the operator accepts no loss yet.
       for (const [, name = '', flag] of answers.join('\n').matchAll(namedRemoval))
         if (round > 0 && flag !== undefined && this.#dead.has(name)) this.#remove(at, name, true)
       if (cluster.within(commandPauseMs, isDone)) return
+      const waits = cluster.order(at, { kind: 'plan', order: { what: 'tell' } })?.text ?? ''
+      if (waits.includes('add another host')) cluster.launch()
+      // A keeper that restarts has forgotten an order that it did not answer.
+      else if (cluster.hosts.machine(at).saved?.members.some(({ plan }) => plan?.isCommitted === false))
+        cluster.plan(at, { what: 'commit' })
     }
     throw new Stuck(`no command is left to try: ${cluster.unrest()}`)
   }
@@ -212,6 +236,9 @@ class FaultRun {
   /** A host that the operator has removed stays out. */
   #restartRemoved(): void {
     const cluster = this.#cluster
+    // An order can be lost with the host or the plan that carries it out. The operator then gives it again.
+    const hasLostHost = this.#faults.blow?.kind === 'wipe' || this.#faults.blow?.kind === 'remove'
+    if (hasLostHost && this.#dead.has(this.#kind.absent ?? '')) this.#remove(cluster.running[0]!.name, this.#kind.absent!, false)
     if (this.#removed.size > 0) cluster.run(actMs)
     for (const name of this.#removed) {
       const machine = cluster.hosts.machine(name)

@@ -1,4 +1,10 @@
-import { type ChangeReply, type Gossip, gossipAgentOf, type PlanOrder } from '../../actors/membership/gossip-protocol.ts'
+import {
+  type ChangeReply,
+  type Gossip,
+  gossipAgentOf,
+  type GossipMessage,
+  type PlanOrder
+} from '../../actors/membership/gossip-protocol.ts'
 import { followRing, type RenewRing } from '../../actors/membership/ring-keeper-protocol.ts'
 import { gainsOf, mayCopy } from '../../actors/ring/gained-partitions.ts'
 import type { RingNews } from '../../actors/ring/ring-news.ts'
@@ -7,9 +13,12 @@ import { systemTree } from '../../actors/tree.ts'
 import type { Message } from '../../bus/bus.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
 import { arrivalOf } from '../../model/moves/ring-change.ts'
+import { freeSeat } from '../../model/ring/seat.ts'
+import { versionWithRange } from '../../model/wire-version.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import type { ActorSystem } from '../../runtime/actor-system.ts'
 import { treeOf } from '../client-crew.ts'
+import { memoryMembership } from '../memory-host.ts'
 import { RingWatch } from '../ring-watch.ts'
 import { type Machine, SimulatedCluster } from '../simulated-cluster.ts'
 import type { Violation } from '../violation.ts'
@@ -48,7 +57,8 @@ const emptyTransfers: Behaviour<Transfers, RingNews | RenewRing, Transfers['reac
     const self = view?.hosts.findIndex(({ name }) => name === context.host) ?? -1
     if (view === undefined || self < 0 || view.moving === 0) return
     const arrival = arrivalOf(view.epoch, view.moving)
-    const isFetched = (): boolean => mayCopy(view) && gainsOf(view, {}, self).every(({ source }) => state.reaches(context.host, source))
+    const isFetched = (): boolean =>
+      mayCopy(view) && gainsOf(view, {}, self).every(({ source }) => state.reaches(context.host, source))
     if (state.arrival === arrival ? message.kind === 'ring' : !isFetched()) return
     state.arrival = arrival
     context.signal(gossipAgentOf(context.host), { kind: 'arrived', epoch: arrival })
@@ -72,7 +82,7 @@ export class RingCluster {
   readonly #replies: Message[] = []
   readonly #onLine: ((line: string) => void) | undefined
 
-  /** Founds the cluster. @param onLine gets a line for each saved state and each act */
+  /** Starts hosts that are members already. @param onLine gets a line for each saved state and each act */
   constructor(seed: number, owners: number, onLine?: (line: string) => void) {
     this.#onLine = onLine
     const tree = systemTree()
@@ -91,11 +101,20 @@ export class RingCluster {
     this.watch = new RingWatch(this.hosts, (invariant, text) => this.violate(invariant, text))
     this.hosts.simulation.watch(seen => this.watch.see(seen))
     this.#operator = this.hosts.simulation.host('operator').thread('main', { tree: treeOf(inbox, this.#replies) })
-    this.hosts.start('h1')
-    this.order('h1', { kind: 'set-bucket', bucket: 'votes', properties: { type: 'consistent' } })
-    this.plan('h1', { what: 'postpone', ms: dayMs })
+    const members: Member[] = []
+    for (const { name, uid, dc } of this.hosts.machines) {
+      const { self } = memoryMembership({ name, uid, dc, threads: 0, version: versionWithRange('0') }, partitions)
+      members.push({
+        ...self,
+        seat: freeSeat(members, self),
+        healing: { afterMs: healAfterMs, postponement: { id: 1, ms: dayMs } }
+      })
+    }
+    for (const machine of this.hosts.machines)
+      machine.saved = { cluster: { id: '0123456789abcdef', partitions, replicas: 3 }, members, table: {} }
     for (const { name } of this.hosts.machines) this.hosts.start(name)
-    this.until('the cluster is founded', () => this.unrest() === undefined)
+    this.until('the cluster has started', () => this.unrest() === undefined)
+    this.order('h1', { kind: 'set-bucket', bucket: 'votes', properties: { type: 'consistent' } })
   }
 
   get running(): readonly Machine[] {
@@ -153,7 +172,7 @@ export class RingCluster {
   /** Sends an operator's request. @returns why it is refused, or what it waits for; undefined without a reply */
   order(at: string, order: Order): { readonly isRefused: boolean; readonly text: string } | undefined {
     this.#replies.length = 0
-    this.#operator.signal(gossipAgentOf(at), { ...order, replyTo: this.#operator.lookup<never>('main')! })
+    this.#operator.signal(gossipAgentOf(at), { ...order, replyTo: this.#operator.lookup('main')! } as GossipMessage)
     this.hosts.simulation.runUntil(() => this.#replies.length > 0, replyMsMax, 1)
     const reply = this.#replies[0] as ChangeReply | undefined
     const text = reply?.kind === 'refused' ? reply.fault.detail : (reply?.waitsFor?.join('; ') ?? '')
@@ -183,7 +202,8 @@ export class RingCluster {
       const view = this.watch.viewAt(name)
       if (view === undefined || saved === undefined) return `${name} has no ring`
       const odd = view.hosts.find(host => host.state !== (host.isWaiting ? 'joining' : 'up') || host.seen !== view.epoch)
-      if (odd !== undefined) return `at ${name}, ${odd.name} is ${odd.state}${odd.seen === view.epoch ? '' : ' with another ring'}`
+      if (odd !== undefined)
+        return `at ${name}, ${odd.name} is ${odd.state}${odd.seen === view.epoch ? '' : ' with another ring'}`
       if (view.hosts.length !== running.length || !running.every(({ uid }) => view.hosts.some(host => host.uid === uid)))
         return `${name} has other members than those that run`
       const busy = saved.members.find(row => !isGone(row.state) && announcementsOf(row) !== '')
@@ -197,7 +217,7 @@ export class RingCluster {
 /** What a row says about changes in progress, apart from its standing. */
 export function announcementsOf({ removing, replaces, nextWeight, dead, plan, standing, joinsWith }: Member): string {
   const group = standing === 'joining' ? joinsWith?.map(({ uid }) => uid) : undefined
-  const said = { removing, replaces, nextWeight, group, dead: dead?.map(each => `${each.uid}:${each.order}`), plan: plan?.id }
+  const said = { removing, nextWeight, dead: dead?.map(each => `${each.uid}:${each.order}`), plan: plan?.id, replaces, group }
   return Object.entries(said)
     .flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`))
     .join(' ')

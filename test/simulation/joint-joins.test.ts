@@ -292,7 +292,8 @@ t.test('joint join: a host goes back to a release that drops the lists from rows
     if (!isArrival || message.kind !== 'gossip-rows') return
     exchanges++
     const { gist, members } = message as Gossip<'gossip-rows'>
-    if (gist.from === 'h3' || to.address.startsWith('h3.')) Object.assign(message, { members: members.map(row => without(row, 'joinsWith')) })
+    if (gist.from === 'h3' || to.address.startsWith('h3.'))
+      Object.assign(message, { members: members.map(row => without(row, 'joinsWith')) })
   })
   rig.cluster.stop('h3')
   const machine = rig.cluster.machine('h3')

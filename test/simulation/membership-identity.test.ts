@@ -101,6 +101,19 @@ t.test(
   }
 )
 
+t.test('I16: the founder returns with an empty disk after the others have gone on without it → it joins them', async t => {
+  const cluster = calmCluster(1, 4)
+  const { id } = cluster.host('h2').cluster!
+  cluster.wipe('h1', 7777)
+  t.ok(cluster.until(() => cluster.stateOf('h2', 'h1') === 'down', 30_000))
+  cluster
+    .host('h2')
+    .tells({ kind: 'remove', name: 'h1', order: 'begin', replyTo: refTo(addressOf(threadAddressOf('h2', 'api'), 'operator')) })
+  t.ok(cluster.until(() => cluster.running.every(({ name }) => cluster.stateOf(name, 'h1') === 'removed'), 30_000))
+  cluster.start('h1')
+  t.ok(cluster.until(() => cluster.isConverged() && cluster.host('h1').cluster?.id === id, 30_000))
+})
+
 t.test('membership: a host loses its disk twice before it has rejoined → its latest identity gets the place', async t => {
   const cluster = calmCluster(2, 5)
   cluster.wipe('h3', 7777)

@@ -9,6 +9,8 @@ import { arrivalOf, type Change, membershipEpoch, type Promised } from '../ring-
 export interface OwnState {
   /** The change whose ring this host has promised to write to. It is saved before any other host hears of it. */
   readonly promised: Promised | undefined
+  /** Whether the promised change is known to need the promise of every owner and companion, since none of them was lost. */
+  readonly needsAll: boolean
   /** The latest change for which this host has fetched its data, see `arrivalOf`; '' if none. */
   readonly copied: string
   /** Set after a start, and after others took this host for dead: they may have dropped their promises to it. */
@@ -22,7 +24,7 @@ export interface OwnState {
 }
 
 export function ownStateAtStart(promised: Promised | undefined): OwnState {
-  return { promised, copied: '', mustRestart: true, ledTicket: undefined, gathering: { taken: 0 }, closing: '' }
+  return { promised, needsAll: false, copied: '', mustRestart: true, ledTicket: undefined, gathering: { taken: 0 }, closing: '' }
 }
 
 /** All that a step goes by. */

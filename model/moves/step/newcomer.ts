@@ -3,7 +3,7 @@ import { isGone, type Joiner, type Member } from '../../membership/membership.ts
 import { freeSeat, seatsOverlap } from '../../ring/seat.ts'
 import { hasOwnName, isListed } from '../joint-join.ts'
 import { isToBeRefilled, isUnfounded } from '../readiness.ts'
-import { changesOf } from '../ring-change.ts'
+import { changesOf, deputyOf, promisedChange } from '../ring-change.ts'
 import type { Draft } from './draft.ts'
 import { namesakesOf, regroup, removedRow, without } from './transitions.ts'
 
@@ -26,7 +26,8 @@ function keepSeatApart(draft: Draft): void {
   const others = rows.filter(member => member.name !== self.name && !isGone(member.state))
   const isEarlier = (other: Member): boolean =>
     other.standing !== 'joining' || (other.incarnation - self.incarnation || other.uid - self.uid) < 0
-  const overlaps = ({ seat, dc, zone }: Member): boolean => seat !== undefined && seatsOverlap(seat, own) && dc === self.dc && zone === self.zone
+  const overlaps = ({ seat, dc, zone }: Member): boolean =>
+    seat !== undefined && seatsOverlap(seat, own) && dc === self.dc && zone === self.zone
   if (!others.some(other => overlaps(other) && isEarlier(other))) return
   const seat = freeSeat(others, self)
   draft.write(seat === undefined ? without(self, 'seat') : { ...self, seat })
@@ -58,10 +59,13 @@ function buryDatacenter(draft: Draft): void {
 
 /** Keeps the list of the newcomers that join with this one. See docs/decisions/0054-joint-joins.md. */
 function gatherCompanions(draft: Draft): void {
-  const { self, moving } = draft
-  const leads = moving?.kind === 'join' && moving.by === self
+  const { self, members, own } = draft
+  const promised = own.promised && promisedChange(members, own.promised)
+  const followed = promised ?? draft.moving
+  const leads = followed?.kind === 'join' && followed.by === self
+  const isDeputy = promised !== undefined && deputyOf(promised, members)?.by === self
   if (!leads) draft.remember({ gathering: { taken: 0 } })
-  const group = leads ? chooseGroup(draft) : undefined
+  const group = leads ? chooseGroup(draft) : isDeputy ? promised.by.joinsWith : undefined
   if (JSON.stringify(group) === JSON.stringify(self.joinsWith)) return
   regroup(draft, group)
   draft.effects.push({ kind: 'count', what: 'regrouping' })

@@ -6,7 +6,18 @@ import { whyNotLeave } from '../readiness.ts'
 import { changesOf, isHealing, ticketOf } from '../ring-change.ts'
 import type { Plan, StagedChange } from '../staged-plan.ts'
 import type { Draft } from './draft.ts'
-import { begin, cancel, namesakesOf, removedRow, restart, roleOf, withDeaths, without, withoutDeath } from './transitions.ts'
+import {
+  begin,
+  cancel,
+  expelledRow,
+  namesakesOf,
+  removedRow,
+  restart,
+  roleOf,
+  withDeaths,
+  without,
+  withoutDeath
+} from './transitions.ts'
 
 /*
  * Why a host leads a change: a plan, healing, or an operator's word that a member is dead. The change begins when its order is due,
@@ -63,8 +74,10 @@ function withdrawRemoval(draft: Draft): void {
 function revertPlanned(draft: Draft): void {
   const { self, members } = draft
   const { planned, standing, nextWeight } = self
-  if (planned === undefined || members.some(({ plan, state }) => plan?.id === planned && plan.isCommitted && !isGone(state))) return
-  const kind = standing === 'leaving' ? 'leave' : standing === 'joining' ? 'join' : nextWeight === undefined ? undefined : 'weight'
+  if (planned === undefined || members.some(({ plan, state }) => plan?.id === planned && plan.isCommitted && !isGone(state)))
+    return
+  const kind =
+    standing === 'leaving' ? 'leave' : standing === 'joining' ? 'join' : nextWeight === undefined ? undefined : 'weight'
   if (kind === undefined) return draft.write(without(self, 'planned'))
   cancel(draft, kind)
   draft.log('info', 'this host has reverted its part of a plan that no longer exists', { plan: planned })
@@ -91,7 +104,8 @@ function beginPlanned(draft: Draft): void {
   const turn = turnsIn(kept, members).find(({ uid }) => uid === self.uid)
   if (turn === undefined || progressOf(turn, members, plan) !== 'waiting') return
   if (turn.kind === 'weight' && !isFreeToRemove(self)) return
-  if (turn.kind === 'leave' && (self.standing !== 'up' || whyNotLeave(self, members, draft.input.hostsNeeded) !== undefined)) return
+  if (turn.kind === 'leave' && (self.standing !== 'up' || whyNotLeave(self, members, draft.input.hostsNeeded) !== undefined))
+    return
   const replaced = turn.kind === 'replace' ? draft.row(turn.replaced) : undefined
   begin(draft, turn.kind === 'replace' ? { ...turn, isDead: turn.isDead && replaced?.state === 'down' } : turn, plan.id)
   if (plan.by === 'healing' && replaced !== undefined) listDead(draft, replaced, 'heal')
@@ -104,6 +118,7 @@ function updateDeaths(draft: Draft): void {
   if (self.dead === undefined) return
   const dead = self.dead.flatMap(death => {
     const member = draft.row(death.uid)
+    if (member !== undefined && death.order !== 'heal') keepOut(draft, member)
     if (member?.state !== 'down' || !draft.support.deaths) return []
     if (death.order === 'replace' && self.plan?.isCommitted !== true) return []
     // Another host knew a later row of the dead one.
@@ -112,13 +127,18 @@ function updateDeaths(draft: Draft): void {
   if (self.dead.some((death, at) => death !== dead[at])) draft.write(withDeaths(self, dead))
 }
 
+/** A host that healing took out may return, unless an operator has removed it too, under any of its identities. */
+function keepOut(draft: Draft, { name }: Member): void {
+  for (const row of draft.rows) if (row.name === name && row.isHealed === true && isGone(row.state)) draft.write(expelledRow(row))
+}
+
 function ownsNothing({ standing }: Member): boolean {
   return standing === 'joining' || standing === 'drained'
 }
 
 /** A host that owns nothing is removed at once. */
 function beginRemoval(draft: Draft, subject: Member): void {
-  if (ownsNothing(subject)) return draft.write(removedRow(subject, draft.rows))
+  if (ownsNothing(subject)) return draft.write(expelledRow(subject))
   begin(draft, { kind: 'remove', uid: subject.uid })
   draft.log('warn', 'a host was declared dead and will be removed', { member: subject.name, uid: subject.uid })
 }
@@ -131,6 +151,8 @@ function listDead(draft: Draft, { uid, incarnation, state }: Member, order: Deat
 
 /** An operator says that a member is gone for good. From now on no change waits for it. */
 export function declareDead(draft: Draft, subject: Member, order: Exclude<Death['order'], 'heal'>): void {
+  keepOut(draft, subject)
+  if (isGone(subject.state)) return
   if (ownsNothing(subject)) return beginRemoval(draft, subject)
   for (const successor of namesakesOf(subject, draft.members))
     if (successor.standing === 'joining' && successor.state === 'down') beginRemoval(draft, successor)

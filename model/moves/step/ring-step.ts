@@ -11,10 +11,13 @@ import {
   copiedOf,
   declaredDead,
   hasLostDisk,
+  hasLostMembers,
+  isRefused,
   membershipEpoch,
   movingNow,
   promisedChange,
-  promiseOf
+  promiseOf,
+  refusalOf
 } from '../ring-change.ts'
 import type { StagedChange } from '../staged-plan.ts'
 import { Draft, type StepInput, type StepOutput } from './draft.ts'
@@ -67,7 +70,11 @@ export type FollowerPhase =
   | 'copied'
   /**
    * It has saved its promise, or does so now. If the leader dies, it may have ended the change unseen. So this host keeps writing
-   * to both rings, follows no other change, and does not heal, unless the change is a leave. `releasePromise` says what ends that.
+   * to both rings, follows no other change, and does not heal, unless the change is a leave. One of these ends the wait:
+   * - In a join, another host shows that it has not promised, so the join cannot have ended. This host drops its promise.
+   * - In a group that all have promised, the next companion leads the same group to its end. The dead leader becomes an owner.
+   * - A host that has heard of the end spreads it, or the leader returns and starts over.
+   * - An operator removes the leader, or it returns without its disk, and no host that may know of an end is out of reach.
    */
   | 'promised'
   /** A newcomer of the change went silent before this host had promised. It writes to the old ring alone, and never promises. */
@@ -131,16 +138,27 @@ function advance(draft: Draft): void {
   if (draft.self.standing === 'joining') prepareNewcomer(draft)
   // A leader needs its own promise too, so it follows before it leads.
   follow(draft)
+  refuseDeadJoiner(draft)
   lead(draft)
 }
 
-/**
- * A promise holds until the leader's row shows that the change has ended, was cancelled or has started over. Without the leader, it
- * ends if an operator removes that host, or if that host returns without its disk and no other can know of an end.
- */
+/** Drops the promise once its change has ended, or can no longer end. */
 function releasePromise(draft: Draft): void {
-  const { promised } = draft.own
-  if (promised !== undefined && promisedChange(draft.members, promised) === undefined) draft.remember({ promised: undefined })
+  const { members, own } = draft
+  if (own.promised === undefined) return
+  const change = promisedChange(members, own.promised)
+  if (change === undefined || (own.needsAll && isRefused(change, members))) draft.remember({ promised: undefined })
+}
+
+/** Tells the hosts that have promised a dead newcomer's join that this one has not, unless its report on the next change does. */
+function refuseDeadJoiner(draft: Draft): void {
+  const { self, members, own } = draft
+  const dead = changesOf(members).findLast(({ kind, by }) => kind === 'join' && by.state === 'down' && by.arrived !== '')?.by
+  if (dead === undefined || own.promised !== undefined || !draft.support.groups) return
+  if (!isOwner(self, members) && !isListed(self, dead.joinsWith)) return
+  const arrival = draft.moving && draft.arrivalFor(draft.moving)
+  const hasReported = arrival !== undefined && (self.arrived === arrival || self.arrived === copiedOf(arrival))
+  if (!hasReported && self.arrived !== refusalOf(dead)) draft.write({ ...self, arrived: refusalOf(dead) })
 }
 
 function follow(draft: Draft): void {
@@ -175,7 +193,8 @@ function followerPhaseOf(draft: Draft, moving: Change, arrival: string): Followe
 /** A newcomer that leads promises first, and in a group only once all have copied. A host that is replaced promises last. */
 function isDueToPromise({ self, members }: Draft, moving: Change, arrival: string): boolean {
   const { subject, replaced, companions } = moving
-  const isLast = (awaited: readonly Member[]): boolean => awaited.every(each => each === self) && paceOf(moving, members)?.isPaused !== true
+  const isLast = (awaited: readonly Member[]): boolean =>
+    awaited.every(each => each === self) && paceOf(moving, members)?.isPaused !== true
   if (subject.standing !== 'joining') return true
   if (replaced === self) return subject.state === 'joining' && isLast(unready(moving, members))
   if (subject !== self) return subject.arrived === arrival
@@ -186,6 +205,7 @@ function promise(draft: Draft, moving: Change, arrival: string): void {
   const { self, members, own } = draft
   assert(!isStalled(moving, members, self.uid, own.promised), 'a host that writes without a newcomer does not promise its change')
   const promised = promiseOf(moving, members, promisesJoins(draft))
+  draft.remember({ needsAll: (own.promised === undefined || own.needsAll) && draft.support.groups && !hasLostMembers(members) })
   if (promised !== undefined && JSON.stringify(promised) !== JSON.stringify(own.promised)) draft.remember({ promised })
   report(draft, moving, arrival)
 }
@@ -215,7 +235,7 @@ function lead(draft: Draft): void {
   const { self, moving } = draft
   const changes = changesOf(draft.members).filter(({ by }) => by === self)
   const isOvertaken = takeTurn(draft, changes[0])
-  const change = changes.find(({ subject }) => subject === moving?.subject) ?? changes[0]
+  const change = [moving, ...changes].find(each => each?.by === self && each.subject === moving?.subject) ?? changes[0]
   if (change === undefined) return
   switch (leaderPhaseOf(draft, change, isOvertaken)) {
     case 'queued':
@@ -283,7 +303,13 @@ function assertMayEnd(draft: Draft, change: Change): void {
   assert(change.by === self && moving?.subject === change.subject, 'a host ends only its own change, at its turn')
   assert(future.length > 0, 'a change leaves a host on the ring')
   assert(
-    future.every(owner => owner.arrived === arrival || removed.has(owner.uid) || hasLostDisk(owner, members)),
+    future.every(
+      owner =>
+        owner.arrived === arrival ||
+        owner.uid === change.standsInFor?.uid ||
+        removed.has(owner.uid) ||
+        hasLostDisk(owner, members)
+    ),
     'a change ends only when each future owner has its data, or is lost'
   )
 }

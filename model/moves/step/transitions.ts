@@ -1,5 +1,13 @@
 import { assert } from '../../assertion.ts'
-import { type Death, displacedOf, isGone, type Joiner, type Member, withStanding, withState } from '../../membership/membership.ts'
+import {
+  type Death,
+  displacedOf,
+  isGone,
+  type Joiner,
+  type Member,
+  withStanding,
+  withState
+} from '../../membership/membership.ts'
 import { asJoined, isListed, isNewcomer } from '../joint-join.ts'
 import { isBeingHealed } from '../plan.ts'
 import { type Change, inPlaceOf, isHealing, ticketOf } from '../ring-change.ts'
@@ -38,7 +46,10 @@ export function assertTransition(before: Member, after: Member): void {
   assert(after.incarnation >= before.incarnation, 'an incarnation never falls')
   assert(from === to || isRenewed || hasNewTicket || isAdmitted, 'a new role ends the promises that were made for the last')
   assert(from !== 'waiting' || to !== 'up' || isAdmitted, 'a host that waits gets a place only with its group')
-  assert(hasNewTicket || !(announces('removing') || announces('replaces') || announces('nextWeight')), 'a change has its own ticket')
+  assert(
+    hasNewTicket || !(announces('removing') || announces('replaces') || announces('nextWeight')),
+    'a change has its own ticket'
+  )
   assert(
     after.weight === before.weight || after.weight === before.nextWeight || (from === 'replacing' && to === 'up'),
     'a weight changes only together with the data'
@@ -120,7 +131,10 @@ export function end(draft: Draft, { kind, subject, replaced }: Change): void {
     }
     case 'replace':
       draft.write(withStanding(inPlaceOf(row, replaced!), 'up'))
-      return draft.log('info', 'this host has replaced another', { replaced: replaced!.name, isDead: self.removing !== undefined })
+      return draft.log('info', 'this host has replaced another', {
+        replaced: replaced!.name,
+        isDead: self.removing !== undefined
+      })
     case 'leave':
       return drain(draft, 'this host has given up its place on the ring, and is handing over the data that it keeps for others')
     case 'weight':
@@ -144,6 +158,12 @@ export function removedRow(member: Member, rows: readonly Member[]): Member {
   assert(member.state === 'down', 'only a host that is down is removed')
   const isHealed = isBeingHealed(member.uid, rows)
   return withState(isHealed ? { ...member, isHealed } : member, 'removed')
+}
+
+/** The row of a host that an operator has removed. It does not say that healing took the host out, and wins over one that does. */
+export function expelledRow(member: Member): Member {
+  assert(member.state === 'down' || isGone(member.state), 'only a host that is down is removed')
+  return withState(member.isHealed === true ? renewed(without(member, 'isHealed')) : member, 'removed')
 }
 
 /** The other members with the name of this one. */
