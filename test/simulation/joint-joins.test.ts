@@ -275,7 +275,7 @@ for (const isWiped of [false, true])
     rig.cluster.kill(leader, true)
     rig.run(20_000)
     rig.cluster.network.heal()
-    t.equal(rig.standing(companions[0]!), 'joining')
+    t.equal(rig.standing(companions[0]!), 'up', 'a companion has ended the join')
     if (isWiped) {
       rig.cluster.wipe(leader)
       rig.cluster.start(leader)

@@ -79,6 +79,7 @@ t.test('a source of a join is dead → the plan names its removal, and then goes
   const rig = new LostHostsRig(6, 3)
   rig.lose('h2')
   rig.commit('h1', { kind: 'join', host: rig.newcomer() })
+  rig.run(1_000)
   t.match(rig.plan('h1', { what: 'tell' }), 'carillon remove h2 --accept-loss')
   rig.remove('h4', 'h2', true)
   rig.expectService(t, ['h1', 'h3', 'h4'])
