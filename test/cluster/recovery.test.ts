@@ -48,7 +48,7 @@ const lostHosts: Chain = {
   },
 
   async 'Remove a host'({ t, site, shop, follow }) {
-    t.match(await site.endsWith(0, 'carillon host --config host-3.yaml'), 'was removed')
+    t.match(await site.endsWith(3, 'carillon host --config host-3.yaml'), 'was removed')
     await site.run('rm -r data/host-3')
     await site.launch(3)
     for (const words of ['join host-3', 'commit --wait']) await site.run(`carillon ${words}`)
