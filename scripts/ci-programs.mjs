@@ -1,8 +1,8 @@
 // Installs the programs that tests use, for .ci/run.
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { root } from './build.mjs'
-import { run } from './command.mjs'
+import { attempt, run } from './command.mjs'
 
 /** The package of each program, in Debian and Ubuntu. */
 const fromApt = {
@@ -20,9 +20,13 @@ const fromApt = {
   'mkfs.ext4': 'e2fsprogs'
 }
 
+const kubernetes = ['kubernetes-server=1.34', 'kubernetes-client=1.34', 'etcd']
+
 /** The packages of conda-forge, for programs that Debian lacks. */
 const fromConda = {
-  'kube-apiserver': ['kubernetes-server=1.34', 'kubernetes-client=1.34', 'etcd'],
+  'kube-apiserver': kubernetes,
+  'kube-controller-manager': kubernetes,
+  kubectl: kubernetes,
   'docker-compose': ['docker-compose']
 }
 
@@ -47,9 +51,21 @@ export async function installPrograms(programs) {
     if (wanted.length === 0) return
     console.log(`Installing ${wanted.join(', ')} …`)
     const advice = `This step needs ${needs}. Or put these programs on PATH yourself: ${wanted.join(', ')}.`
-    await run(installer, [...words, ...wanted.flatMap(program => packages[program])], advice, { cwd: root })
+    await run(installer, [...words, ...new Set(wanted.flatMap(program => packages[program]))], advice, { cwd: root })
   }
-  const conda = ['micromamba', 'create', '--yes', '--prefix', prefix, '--override-channels', '--channel', 'conda-forge']
+  // `create` would delete the programs that are there.
+  const verb = existsSync(join(prefix, 'conda-meta', 'history')) ? 'install' : 'create'
+  const conda = ['micromamba', verb, '--yes', '--prefix', prefix, '--override-channels', '--channel', 'conda-forge']
   await install(fromApt, asRoot(['bash', '.ci/install-packages']), 'apt, and root or sudo')
   await install(fromConda, conda, 'micromamba')
+}
+
+/** Tests import apt's package lists, which container images often lack. If they cannot be fetched, those tests say so. */
+export async function fetchAptLists() {
+  const folder = '/var/lib/apt/lists'
+  if (existsSync(folder) && readdirSync(folder).some(name => name.includes('_Packages'))) return
+  console.log('Fetching the package lists of apt …')
+  const [program, ...words] = asRoot(['apt-get', 'update'])
+  const { status, output } = await attempt(program, words, { cwd: root })
+  if (status !== 0) console.log(output)
 }

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './build.mjs'
-import { allPrograms, asRoot, installPrograms } from './ci-programs.mjs'
+import { allPrograms, asRoot, fetchAptLists, installPrograms } from './ci-programs.mjs'
 import { attempt } from './command.mjs'
 import { Phases } from './phases.mjs'
 import { fail, SetUpError } from './set-up-error.mjs'
@@ -17,7 +17,8 @@ const testFolders = readdirSync(join(root, 'test'), { withFileTypes: true }).fla
 )
 const firstSeed = randomInt(1_000, 1_000_000_000)
 const seeds = process.env.CARILLON_CI_SEEDS ?? `${firstSeed}..${firstSeed + 199}`
-const forHosts = ['promtool', 'openssl', 'python3', 'tc', 'mkfs.ext4']
+/** The set-up may install nats-server for this user only, where parts that run as root would not find it. */
+const forHosts = ['nats-server', 'promtool', 'openssl', 'python3', 'tc', 'mkfs.ext4']
 const testCommand = 'scripts/test.mjs --no-skips'
 /** Ends a command that hangs. Each test file has a shorter limit of its own. */
 const commandSecondsMax = 4_500
@@ -41,7 +42,13 @@ const parts = {
     needsRoot: true,
     folders: testFolders.filter(folder => !['cluster', 'simulation', 'frameworks'].includes(folder))
   },
-  clusters: { about: 'the tests with real hosts', programs: forHosts, needsRoot: true, folders: ['cluster'] },
+  clusters: {
+    about: 'the tests with real hosts',
+    programs: forHosts,
+    needsRoot: true,
+    needsAptLists: true,
+    folders: ['cluster']
+  },
   simulations: { about: 'the tests of whole clusters on virtual time', folders: ['simulation'] },
   soak: {
     about: 'the long tests, or those that CARILLON_SOAK_FILES names',
@@ -90,9 +97,10 @@ function choose(names) {
 async function main(chosen) {
   process.env.CI = 'true'
   const phases = new Phases()
-  await phases.run('programs', () =>
-    installPrograms([...new Set(['nats-server', ...chosen.flatMap(part => part.programs ?? [])])])
-  )
+  await phases.run('programs', async () => {
+    await installPrograms([...new Set(chosen.flatMap(part => part.programs ?? []))])
+    if (chosen.some(part => part.needsAptLists)) await fetchAptLists()
+  })
   await phases.run('set-up', async () => {
     await fetchHistory()
     await setUp()

@@ -1,6 +1,6 @@
 import { cpus } from 'node:os'
 
-/** Measures the phases of a long run: how long each takes, and how much of the machine's CPU is idle meanwhile. */
+/** Measures the phases of a long run: how long each takes, and how much of the machine's CPU is busy and idle meanwhile. */
 export class Phases {
   #rows = []
   #start = reading()
@@ -18,19 +18,20 @@ export class Phases {
   }
 
   toString() {
-    return ['    time  idle CPU  phase', ...this.#rows, rowSince(this.#start, 'total')].join('\n')
+    return ['    time  busy CPU  idle CPU  phase', ...this.#rows, rowSince(this.#start, 'total')].join('\n')
   }
 }
 
 function reading() {
   const cores = cpus()
   const busyMs = cores.reduce((sum, { times }) => sum + times.user + times.nice + times.sys + times.irq, 0)
-  return { atMs: performance.now(), busyMsPerCore: busyMs / Math.max(1, cores.length) }
+  return { atMs: performance.now(), busyMs, busyMsPerCore: busyMs / Math.max(1, cores.length) }
 }
 
 function rowSince(start, name) {
   const end = reading()
   const ms = end.atMs - start.atMs
   const idle = Math.max(0, 1 - (end.busyMsPerCore - start.busyMsPerCore) / ms)
-  return `${(ms / 1000).toFixed(0).padStart(6)} s  ${(idle * 100).toFixed(0).padStart(6)} %  ${name}`
+  const cell = figure => figure.toFixed(0).padStart(6)
+  return `${cell(ms / 1000)} s  ${cell((end.busyMs - start.busyMs) / 1000)} s  ${cell(idle * 100)} %  ${name}`
 }

@@ -51,6 +51,20 @@ export function cpuSecondsOf(pid) {
   return (user + system + childrenUser + childrenSystem) / ticksPerSecond
 }
 
+/** Whether a thread of the tree runs, or waits for a core or a disk. True if the system does not say. */
+export function isRunnable(tree) {
+  return !hasProc || hasRunnableThread(tree.group) || list(tree).some(({ pid }) => hasRunnableThread(pid))
+}
+
+function hasRunnableThread(pid) {
+  try {
+    return readdirSync(`/proc/${pid}/task`).some(thread => ['R', 'D'].includes(statusOf(`${pid}/task/${thread}`)[0]))
+  } catch {
+    // The process has just ended.
+    return false
+  }
+}
+
 /** The fields of /proc/PID/stat after the name of the program, which may contain anything. */
 function statusOf(pid) {
   const stat = read(`/proc/${pid}/stat`)

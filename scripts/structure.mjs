@@ -6,6 +6,8 @@ import * as rules from './structure-rules.mjs'
 const skippedFolders = new Set(['node_modules', 'build', 'coverage', 'data', 'dist'])
 const kebabCase = /^[a-z0-9]+(?:-[a-z0-9]+)*$/
 const sourceEnding = /(?:\.test|\.fixture|\.d)?\.(?:ts|tsx|mjs)$/
+/** Read from the source, since the linter runs without a build. */
+const faultCodes = readFileSync(new URL('../model/fault.ts', import.meta.url), 'utf8').match(/(?<=^ +)[a-z_]+(?=: \d{3}\b)/gm)
 
 /**
  * Checks a tree against `structure-rules.mjs`.
@@ -127,15 +129,21 @@ function checkWords(nodes, report) {
 
 /** To tap's patterns, `[]` fits every list, and a code fits every longer one. So they may only look for a text or a class. */
 function checkPatterns(nodes, report) {
+  const objects = new Set(nodes.flatMap(({ id, init }) => (id?.name && isObject(init) ? id.name : [])))
   for (const { callee, arguments: [, pattern] = [] } of nodes) {
     if (callee?.object?.name !== 't' || pattern === undefined) continue
     const method = callee.property.name
     const isText = pattern.regex || pattern.value?.length > 0 || pattern.quasis || pattern.callee?.name === 'RegExp'
-    if (rules.looseAssertions.includes(method) && !isText)
+    if (rules.looseAssertions.includes(method) && (!isText || faultCodes.includes(pattern.value)))
       report('pattern', pattern, `t.${method} accepts too much: use fits of test/patterns.ts`)
-    else if (['throws', 'rejects'].includes(method) && pattern.type === 'ObjectExpression')
+    else if (['throws', 'rejects'].includes(method) && (isObject(pattern) || objects.has(pattern.name)))
       report('pattern', pattern, `t.${method} accepts too much: use ${method}With of test/patterns.ts`)
   }
+}
+
+/** Whether a node is an object literal, also with `as` or `satisfies`. */
+function isObject(node) {
+  return node?.type.startsWith('TS') ? isObject(node.expression) : node?.type === 'ObjectExpression'
 }
 
 function checkDirection(name, edge, errors) {

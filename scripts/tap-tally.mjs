@@ -89,8 +89,8 @@ export class TapTally {
     if (closed !== undefined || isSkipped) block.hasBlocks = true
     if (isSkipped) {
       if (!closed?.hasBlocks) counts.skipped++
-      if (!closed?.hasBlocks && result.skip)
-        counts.skips.push(failure(result.skip === true ? 'skipped' : `skipped: ${result.skip}`))
+      const [kind, reason] = result.skip ? ['skipped', result.skip] : ['todo', result.todo]
+      if (!closed?.hasBlocks) counts.skips.push(failure(reason === true ? kind : `${kind}: ${reason}`))
     } else if (closed === undefined) {
       if (path.length === 0) counts[result.ok ? 'passed' : 'failed']++
       if (!result.ok) counts.failures.push(failure())

@@ -4,7 +4,7 @@ import { constants, setPriority } from 'node:os'
 import { setTimeout as wait } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { root } from './build.mjs'
-import { cpuSecondsOf, endTree, signalTree, strayProcesses } from './process-tree.mjs'
+import { cpuSecondsOf, endTree, isRunnable, signalTree, strayProcesses } from './process-tree.mjs'
 import { fileEnd, TapTally } from './tap-tally.mjs'
 
 const sharedProgram = fileURLToPath(new URL('./shared-test-process.mjs', import.meta.url))
@@ -12,9 +12,11 @@ const sharedProgram = fileURLToPath(new URL('./shared-test-process.mjs', import.
 const filesMax = 40
 /** How long a shared process may take to exit after its last file. */
 const exitSecondsMax = 10
-/** A background file is limited by its CPU time. One that hangs is killed after this many times as long on the clock. */
+/** A background file is limited by its CPU time and its idle time. In any case it is killed after this many times as long on the clock. */
 const backgroundSlowness = 20
 const cpuPollMs = 500
+/** The timers of an idle process may add one tick of CPU time between two polls. */
+const idleCpuSecondsMax = 0.015
 /** At a time limit, tap prints what it was waiting for. A process that hangs completely is killed this much later. */
 const overtimeMs = 2_000
 const drainMs = 1_000
@@ -85,14 +87,19 @@ class TestProcess {
     this.#exit = exitOf(this.#child)
   }
 
-  /** Kills the process if `work` takes more CPU time than this. @returns the counts of `work`, with its CPU time */
+  /** Kills the process if `work` takes more CPU time than this, or is idle for as long. @returns the counts of `work`, with its CPU time */
   async withinCpu(secondsMax, work) {
     const before = cpuSecondsOf(this.#child.pid)
     let last = before
     // A process that has ended has no figure any more.
     const used = () => (last = cpuSecondsOf(this.#child.pid) || last) - before
+    let idleMs = 0
     const timer = setInterval(() => {
+      const previous = last
       if (used() > secondsMax) this.#kill(`it used over ${secondsMax} s of CPU and was killed`)
+      if (!Number.isFinite(secondsMax)) return
+      idleMs = last - previous > idleCpuSecondsMax || isRunnable(this.#tree) ? 0 : idleMs + cpuPollMs
+      if (idleMs > secondsMax * 1000) this.#kill(`it was idle for ${secondsMax} s and was killed`)
     }, cpuPollMs)
     const counts = await work().finally(() => clearInterval(timer))
     return { ...counts, cpuSeconds: used() }

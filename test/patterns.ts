@@ -50,6 +50,8 @@ export function including(text: string): RegExp {
 function comparedPart(value: unknown, pattern: unknown): unknown {
   if (pattern instanceof RegExp) return typeof value === 'string' && pattern.test(value) ? pattern : value
   if (value === undefined || value === null) return value
+  if (value instanceof Promise && pattern !== Promise) return value === pattern ? value : 'a promise that was not awaited'
+  if (pattern === Object && typeof value !== 'object') return value
   if (typeof pattern === 'function') return Object(value) instanceof pattern && !Number.isNaN(value) ? pattern : value
   if (Array.isArray(pattern)) return Array.isArray(value) ? value.map((item, at) => comparedPart(item, pattern[at])) : value
   if (typeof value !== 'object' || !namesMembers(pattern)) return value

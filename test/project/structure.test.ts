@@ -31,6 +31,8 @@ const violations: readonly [setting: string, rule: string, where: string, files:
   ['an empty list as a pattern', 'pattern', 'test/a.ts:2', { 'test/a.ts': 't.match(a, /b/)\nt.match(a, { b: [] })\n' }],
   ['a pattern in a variable', 'pattern', 'test/a.ts:1', { 'test/a.ts': 't.has(a, b)\n' }],
   ['a code as a pattern', 'pattern', 'test/a.ts:2', { 'test/a.ts': "t.rejects(a, B)\nt.rejects(a, { code: 'c' })\n" }],
+  ['a code as a text', 'pattern', 'test/a.ts:2', { 'test/a.ts': "t.match(a, 'word')\nt.match(a, 'unavailable')\n" }],
+  ['an error in a variable', 'pattern', 'test/a.ts:2', { 'test/a.ts': 'const b = { c: [] } as const\nt.throws(a, b)\n' }],
   ['bus imports storage', 'direction', 'bus/a.ts:2', { 'bus/a.ts': "// why\nimport '../storage/b.ts'\n" }],
   ['storage imports bus', 'direction', 'storage/a.ts:1', { 'storage/a.ts': "import '../bus/bus.ts'\n" }],
   [

@@ -199,9 +199,16 @@ t.test('runner: slow files and long ones → left to --all and --soak, unless a 
 })
 
 t.test('runner: --no-skips → a skipped test fails with its reason, unless it is optional', async t => {
-  const a = say('TAP version 14', 'ok 1 - a', 'ok 2 - b # SKIP zsh is missing', 'ok 3 - c # SKIP optional: rare', '1..3')
+  const a = say(
+    'TAP version 14',
+    'ok 1 - a',
+    'ok 2 - b # SKIP zsh is missing',
+    'ok 3 - c # SKIP optional: rare',
+    'not ok 4 - d # TODO',
+    '1..4'
+  )
   const { status, last, stdout } = await runSuite(t.testdir(), { a }, ['--no-skips'])
-  t.strictSame([status, last], [1, '1 passed, 1 failed, 1 skipped'])
+  t.strictSame([status, last], [1, '1 passed, 2 failed, 1 skipped'])
   t.match(stdout, /✗ test\/a\.test\.ts › b\n +skipped: zsh is missing/)
 })
 
@@ -213,9 +220,21 @@ t.test(
     const { last, stdout } = await runSuite(t.testdir(), { ...quick, 'model/busy': '// test: seconds 1\nfor (;;);' })
     t.equal(last, '10 passed, 1 failed')
     t.match(stdout, 'it used over 1 s of CPU and was killed')
-    t.match(stdout, /The slowest files:\n {2}test\/model\/busy[^]*\d s +\d+ % {2}total\n/)
+    t.match(stdout, /The slowest files:\n {2}test\/model\/busy[^]*\d s +\d+ s +\d+ % {2}total\n/)
   }
 )
+
+t.test('runner: a background file hangs idle → killed at its limit, unlike one whose child runs', { skip: !hasProc }, async t => {
+  const { last, stdout } = await runSuite(t.testdir(), {
+    'model/idle': '// test: seconds 1\nsetInterval(() => {}, 1000)',
+    'model/parent': `// test: seconds 1
+      import { spawn } from 'node:child_process'
+      // The grandchild's CPU time is not counted, so the file looks like a starved one.
+      spawn('sh', ['-c', 'timeout 2.5 sh -c "while :; do :; done" &']).on('close', () => {${passing}})`
+  })
+  t.equal(last, '1 passed, 1 failed')
+  t.match(stdout, /model\/idle\.test\.ts\n +it was idle for 1 s and was killed/)
+})
 
 t.test('runner: a misspelled mark → named with its file, exit 1', async t => {
   const { status, stderr } = await runSuite(t.testdir(), { a: `// test: quik\n${passing}` })
