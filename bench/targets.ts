@@ -46,7 +46,7 @@ try {
 }
 
 const isComplete = !stop.signal.aborted && rows.every(({ outcome }) => outcome !== 'not measured')
-const conditions = `${machine?.cores} × ${machine?.cpu}, ${Math.round(totalmem() / 2 ** 30)} GB, ${type()} ${release()}, Node ${machine?.node}; ${minutes()} minutes.`
+const conditions = `${machine?.cores} × ${machine?.cpu}, ${Math.round(totalmem() / 2 ** 30)} GiB, ${type()} ${release()}, Node ${machine?.node}; ${minutes()} minutes.`
 const table = `${conditions}\n\n${targetTable(rows)}`
 process.stdout.write(args.includes('--json') ? `${JSON.stringify({ machine, rows })}\n` : `${table}\n`)
 process.exitCode = isComplete ? 0 : 1

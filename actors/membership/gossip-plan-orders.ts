@@ -29,6 +29,8 @@ export function takePlanOrder(state: GossipState, message: Gossip<'plan'>, conte
   const { order, replyTo } = message
   const self = selfOf(state, context)
   const refuse = (why: Fault): void => context.send(replyTo, { kind: 'refused', fault: why, epoch: '' })
+  // Even if this change is refused, the next commit is meant for it, and must not report the earlier plan.
+  if (order.what === 'stage') delete state.lastPlan
   if (state.cluster === undefined || !state.isSettled)
     return refuse(fault('unavailable', `${self.name} does not know the other hosts yet: try again`))
   const kept = planIn(ringRowsOf(state))

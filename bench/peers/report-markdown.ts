@@ -18,7 +18,7 @@ export function markdownBench(report: BenchReport): string {
   const { machine, value_bytes, keys, zipf, systems, skipped = [], ratios = [], targets = [] } = report
   const versions = systems.filter(({ version }) => version !== '').map(({ system, version }) => `${system} ${version}`)
   const parts = [
-    `${machine.cores} × ${machine.cpu}, ${machine.memory_gb} GB, ${machine.os}, Node ${machine.node}; ${versions.join(', ')}. ` +
+    `${machine.cores} × ${machine.cpu}, ${machine.memory_gb} GiB, ${machine.os}, Node ${machine.node}; ${versions.join(', ')}. ` +
       `${value_bytes}-byte values, ${countText(keys)} keys${zipf > 0 ? `, zipf ${zipf}` : ''}, ${runText(report)}.`,
     table(
       ['system', 'promise', 'operation', 'load', 'per second', 'p50 ms', 'p99 ms', 'CPU µs/op'],

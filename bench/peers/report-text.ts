@@ -20,7 +20,7 @@ import type { JudgedTarget } from './targets.ts'
 export function formatBench(report: BenchReport): string {
   const { machine, value_bytes, keys, zipf, systems, skipped = [], ratios = [], targets = [] } = report
   const lines = [
-    `${machine.cores} × ${machine.cpu}, ${machine.memory_gb} GB, ${machine.os}, Node ${machine.node}`,
+    `${machine.cores} × ${machine.cpu}, ${machine.memory_gb} GiB, ${machine.os}, Node ${machine.node}`,
     `${value_bytes}-byte values, ${countText(keys)} keys${zipf > 0 ? `, zipf ${zipf}` : ''}, ${runText(report)}; CPU in µs per operation`,
     rowTable(report.rows, systems.length > 1)
   ]

@@ -24,7 +24,8 @@ export const notes = `
 With --wait, the exit status is 1 if a change failed, and --json prints {seconds, moved: {replicas, bytes}, changes}. If you
 interrupt the command, the hosts continue.
 
---wait also follows a plan that is already in progress, and reports the result of one that ended within the last minute.`
+--wait also follows a plan that is already in progress, and reports the result of one that ended within the last minute. It then
+warns that nothing was staged, and --json adds already: true, with 0 moved. In scripts, join staging and commit with &&.`
 
 /** With `--wait`, exits with status 1 if a change did not complete. */
 export function define(command: Command, terminal: Terminal): void {
@@ -43,15 +44,17 @@ async function commitAndWait(terminal: Terminal, flags: Flags, cluster: Cluster)
   const { clock, output } = terminal
   const { plan: before } = await describePlan(cluster, flags.timeout)
   const plan = await commit(flags, cluster, before)
+  const isEarlier = before === null && !('id' in plan)
+  if (isEarlier) await terminal.errors.write('warning: nothing was staged, so this is the result of the earlier plan\n')
   const beganMs = clock.now()
   const isInterrupted = 'id' in plan && (await follow(terminal, flags, cluster, plan))
   if (isInterrupted) throw new CommandFailure('interrupted, but the hosts continue: carillon abort cancels the plan')
   const undone = await undoneOf(terminal, flags, cluster, plan.changes)
   const seconds = Math.round((clock.now() - beganMs) / 100) / 10
-  const moved = before === null ? {} : { replicas: before.replicas_to_move, bytes: before.bytes_to_move }
+  const moved = { replicas: before?.replicas_to_move ?? 0, bytes: before?.bytes_to_move ?? 0 }
   if (flags.json === true) {
     const changes = plan.changes.map(change => ({ ...change, stands: undone.includes(change) ? 'undone' : 'done' }))
-    await output.write(jsonLine(cluster, { seconds, moved, changes }))
+    await output.write(jsonLine(cluster, { seconds, moved, changes, ...(isEarlier && { already: true }) }))
   } else if (undone.length === 0) {
     const what =
       before === null
@@ -99,7 +102,7 @@ function follow(terminal: Terminal, flags: Flags, cluster: Cluster, { id }: Plan
 function textOf(changes: readonly Change[], waitsFor: readonly string[]): string {
   const current = changes.find(({ stands }) => stands !== 'done' && stands !== 'void')
   const doneCount = changes.filter(({ stands }) => stands === 'done').length
-  const waits = waitsFor.length === 0 ? '' : `; waiting for ${waitsFor.join(', ')}`
+  const waits = waitsFor.length === 0 ? '' : `; it waits: ${waitsFor.join(', ')}`
   return `${doneCount} of ${changes.length} done${current === undefined ? '' : `, ${changeText(current)}`}${waits}`
 }
 

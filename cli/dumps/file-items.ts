@@ -60,8 +60,11 @@ export async function* fileItems(
   const { bucket = bucketDefault, from } = options
   const nowMs = (): number => clock.wallMs()
   const stream = await unzipped(file.open(), headBytes)
-  // An empty file has no format, and so fits all options.
-  if (stream.head.length === 0) return
+  // An empty file has no format, and so fits all options. But a binary dump has a header even if it has no pairs.
+  if (stream.head.length === 0) {
+    if (from === 'redis' || from === 'nats') throw new UnreadableForm('it is empty, so the dump is incomplete: make it again')
+    return
+  }
   const format = from ?? binaryFormatOf(stream.head)
   try {
     if (options.leaseTtl !== undefined && (format === 'redis' || format === 'nats')) throw new UsageError(onlyForEtcd)

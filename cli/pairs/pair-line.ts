@@ -1,8 +1,9 @@
 import { isUtf8 } from 'node:buffer'
 import { elementsOf, endOfString, isSpace, jsonTextOf, membersOf, textMember, type JsonMembers } from '../../api/json-text.ts'
 import { bytesType, jsonType, textOfBytes } from '../../api/json-value.ts'
+import { withoutFence } from '../../model/consistent/lock-holder.ts'
 import { isFault } from '../../model/fault.ts'
-import { bucketFault, keyFault } from '../../model/key.ts'
+import { bucketFault, keyFault, lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Found, Version } from '../connection/cluster.ts'
 import { base64Of, bytesOfBase64, parsedJson, shownKey } from '../text/pair-text.ts'
@@ -95,12 +96,13 @@ export function lineOfPair(
   const where = bucket === 'default' ? '' : `"bucket":${JSON.stringify(bucket)},`
   const all =
     withAll && found.versions.length > 1
-      ? `,"siblings":[${found.versions.map(version => `{${valueMembers(version)}${ttlMember(version)}}`).join(',')}]`
+      ? `,"siblings":[${found.versions.map(version => `{${valueMembers(bucket, version)}${ttlMember(version)}}`).join(',')}]`
       : ''
-  return `{${where}${JSON.stringify(shownKey(key)).slice(1, -1)},${valueMembers(newest)}${ttlMember(newest)}${all}}\n`
+  return `{${where}${JSON.stringify(shownKey(key)).slice(1, -1)},${valueMembers(bucket, newest)}${ttlMember(newest)}${all}}\n`
 }
 
-function valueMembers({ value, contentType }: Version): string {
+function valueMembers(bucket: string, { value, contentType: stored }: Version): string {
+  const contentType = bucket === lockBucket ? withoutFence(stored) : stored
   // JSON text may contain a newline, which would end the line here. Such values are exported as base64.
   if (contentType === jsonType && !value.includes(0x0a) && !value.includes(0x0d) && parsedJson(value) !== undefined) {
     return `"value":${textOfBytes(value)}`

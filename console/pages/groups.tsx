@@ -234,7 +234,10 @@ function Locks() {
       {more && <p class="muted">There may be more locks. Enter a prefix to find them.</p>}
       {locks !== undefined && locks.length > 0 && (
         <div class="footnote">
-          <small>A lock that is renewed by plain HTTP or NATS requests may show the fence and age of its latest renewal.</small>
+          <small>
+            A lock that is renewed by plain HTTP or NATS requests, or by a client of an earlier release, may show the fence and
+            age of its latest renewal.
+          </small>
         </div>
       )}
     </Card>

@@ -51,11 +51,11 @@ export function OverviewPage({ route }: { readonly route: Route }) {
           {concerns.length > concernsShown && <p class="muted">And {concerns.length - concernsShown} more, less urgent.</p>}
         </section>
       )}
-      <Trends />
       {isEmbedded ? (
         <StoreOverview host={presentHosts(cluster.value)[0]!} disk={disks[0]} />
       ) : (
         <>
+          <Trends live={undefined} />
           <RingView cluster={cluster.value} />
           <Card title="Hosts">
             <HostTable cluster={cluster.value} disks={disks} />
@@ -79,6 +79,7 @@ function StoreOverview({ host, disk }: { readonly host: HostShown; readonly disk
   const live = usePoll<HostHistoryShown>(disk === undefined ? livePath(host.name) : undefined).value
   return (
     <>
+      <Trends live={disk === undefined ? live : undefined} />
       <Buckets />
       <Groups />
       <div class="pair">

@@ -19,8 +19,8 @@ const keysPolling = { everyMs: 10_000, timeoutMs: 15_000 }
 /** Hosts keep no history of the number of keys, so the page remembers the counts that it has seen. */
 let keyCounts: readonly { readonly atMs: number; readonly keys: number }[] = []
 
-/** The cluster's main figures, each with its last minutes. */
-export function Trends() {
+/** The cluster's main figures, each with its last minutes. `live` gives the size of the data until a host has recorded it. */
+export function Trends({ live }: { readonly live: HostHistoryShown | undefined }) {
   const histories = useContext(WatchedCluster)?.figures ?? []
   const isOperator = mayOperate(useRights())
   const sized = histories.filter(({ figures }) => 'data_bytes' in figures).length
@@ -31,7 +31,7 @@ export function Trends() {
       <MeasureTile measure={measures.latency} histories={histories} />
       <MeasureTile measure={measures.errors} histories={histories} />
       {isOperator && <KeysTile />}
-      <MeasureTile measure={measures.data} histories={histories} remark={files} />
+      <MeasureTile measure={measures.data} histories={live === undefined ? histories : [live]} remark={files} />
     </div>
   )
 }

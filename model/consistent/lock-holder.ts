@@ -36,6 +36,11 @@ export function holderType(fence: number | undefined): string {
   return fence === undefined ? 'application/json' : `application/json; fence=${fence}`
 }
 
+/** The content type of a lock's value, without the fence that `holderType` adds. */
+export function withoutFence(contentType: string): string {
+  return contentType.replace(/(?<=^application\/json); fence=\d+$/, '')
+}
+
 /** The fence that a renewal names, or else that of the latest write. A holder cannot have a higher one than that. */
 export function fenceOf(lock: Pick<Sibling, 'contentType' | 'modifiedMs'>): number {
   const [, named] = /;\s*fence=([1-9]\d*)\s*(?:;|$)/.exec(lock.contentType) ?? []

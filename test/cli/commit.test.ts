@@ -33,7 +33,13 @@ const nothing = 'nothing is staged'
 const ended = (host: string) => ({ ended: leaveOf(host, '').changes })
 
 t.test('commit --wait: the plan has just ended → exit 0 if its changes are done, and 1 if it was aborted', async t => {
-  fits(t, await commit([{}, ended('gone')], nothing, '--wait'), { status: 0, out: 'done already: leave gone\n', err: '' })
+  fits(t, await commit([{}, ended('gone')], nothing, '--wait'), {
+    status: 0,
+    out: 'done already: leave gone\n',
+    err: /^warning: nothing was staged/
+  })
+  const { out } = await commit([{}, ended('gone')], nothing, '--wait', '--json')
+  fits(t, JSON.parse(out), { already: true, moved: { replicas: 0, bytes: 0 } })
   fits(t, await commit([{}, ended('a')], nothing, '--wait'), { status: 1, err: /not done: leave a; the plan was/ })
   const running = { plan: leaveOf('gone', 'under way') }
   fits(t, await commit([running, running], nothing, '--wait'), { status: 0, out: /done in \d+ s: 4 replicas, about 2\.0 KiB\n$/ })

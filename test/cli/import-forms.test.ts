@@ -1,6 +1,5 @@
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
-import { importFormats } from '../../cli/dumps/file-items.ts'
 import { fits } from '../patterns.ts'
 import { MemoryCluster, valuesOf } from './memory-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
@@ -119,8 +118,12 @@ t.test('import: a table with commas, semicolons or tabs, short or long → named
   t.equal(titled.out, '3 stored, 2 refused\n', 'pairs below a title are no table')
 })
 
-t.test('import: an empty file, in any format or with its options → a warning, exit 0', async t => {
-  const formats = importFormats.map(format => ['--from', format])
+t.test('import: an empty file as a binary dump → refused as incomplete', async t => {
+  for (const format of ['redis', 'nats']) fits(t, await imported(chunksOf(), '--from', format), { status: 1, err: /incomplete/ })
+})
+
+t.test('import: an empty file, in a text format or with any options → a warning, exit 0', async t => {
+  const formats = ['ndjson', 'etcd'].map(format => ['--from', format])
   for (const flags of [...formats, ['--numbers'], ['--lease-ttl', '9'], ['--bucket', 'b']])
     fits(t, await imported(chunksOf(), ...flags), {
       status: 0,

@@ -190,3 +190,10 @@ t.test('base64: every byte string in both alphabets, padded or not → the bytes
   )
   for (const text of ['a', 'ab==c', 'a b', 'aé', 'YR==']) t.equal(bytesOfBase64(text), undefined, text)
 })
+
+t.test('pair lines: a renewed lock → plain JSON, while other buckets keep such a content type', async t => {
+  const contentType = 'application/json; fence=7'
+  const found = { versions: [{ value: bytes('"a"'), contentType }], context: '', strength: 'strong', receipt: undefined } as const
+  t.strictSame(JSON.parse(lineOfPair('_locks', bytes('k'), found, false, 0)), { bucket: '_locks', key: 'k', value: 'a' })
+  t.equal(JSON.parse(lineOfPair('other', bytes('k'), found, false, 0)).content_type, contentType)
+})

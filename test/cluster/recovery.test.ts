@@ -176,7 +176,7 @@ async function runChain(t: Test, chain: Chain): Promise<void> {
       const follow = async (index: number): Promise<string> => {
         unused.delete(blocks[index]!)
         let output = ''
-        for (const line of blocks[index]!.code.split('\n')) output += await site.run(line)
+        for (const line of blocks[index]!.code.split(/\n| && (?=carillon commit)/)) output += await site.run(line)
         return output
       }
       await play({ t, site, shop, firstBackup, follow })

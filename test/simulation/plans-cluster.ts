@@ -41,6 +41,12 @@ export class PlansRig {
     return this.#operator.say(host, replyTo => ({ kind: 'plan', order, replyTo }))
   }
 
+  /** The changes of the plan that has just ended, as a host reports them. */
+  ended(host: string): unknown {
+    const reply = this.#operator.ask(host, replyTo => ({ kind: 'plan', order: { what: 'tell' }, replyTo }))
+    return reply?.kind === 'plan-told' ? reply.ended : 'no answer'
+  }
+
   stage(host: string, change: WantedChange): string {
     return this.order(host, { what: 'stage', change })
   }

@@ -37,6 +37,9 @@ t.test('plan: staged through a waiting host → a host that is up keeps the plan
   t.equal(rig.standing(keeper.name), 'up')
   t.equal(rig.order(name, { what: 'commit' }), '')
   t.ok(rig.until(() => rig.standing(name) === 'up' && rig.plan('h1') === undefined))
+  fits(t, rig.ended('h1'), [{ kind: 'join' }])
+  t.match(rig.stage('h1', { kind: 'leave', host: 'h9' }), /there is no host "h9"/)
+  t.equal(rig.ended('h1'), undefined, 'after a refused change, the earlier plan is not reported')
   t.same(crashesOf(rig.cluster), [])
 })
 

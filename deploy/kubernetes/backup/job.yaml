@@ -37,7 +37,7 @@ spec:
             fsGroupChangePolicy: OnRootMismatch
             seccompProfile:
               type: RuntimeDefault
-          # The backup comes first, so that old cuts are deleted only after a good new one.
+          # The backup comes first, so that old ones are deleted only after a good new one.
           initContainers:
             - name: backup
               image: carillon:0.3.0
