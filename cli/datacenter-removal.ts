@@ -21,16 +21,30 @@ export async function removeDatacenter(terminal: Terminal, flags: Flags, cluster
     terminal.output.write(flags.json === true ? jsonLine(cluster, shown) : `${text}\n`)
   if (flags.abort === true) {
     const shown = await askAdmin(cluster, 'handover-abort', { datacenter }, flags.timeout, 'stands')
-    return print(shown, `datacenter ${datacenter} stays, and takes writes`)
+    const state = (await isRunning(cluster, datacenter, flags)) ? 'and takes writes' : 'but its hosts are down: start them'
+    return print(shown, `datacenter ${datacenter} stays, ${state}`)
   }
   const request = { datacenter, ...(flags.acceptLoss === true && { accept_loss: true }) }
-  const remove = (): Promise<DatacenterRemoved> => askAdmin(cluster, 'remove-datacenter', request, flags.timeout, 'removed')
-  const shown = await remove().catch(async (error: unknown) => {
+  const remove = (cursor?: string): Promise<DatacenterRemoved> =>
+    askAdmin(cluster, 'remove-datacenter', { ...request, ...(cursor !== undefined && { cursor }) }, flags.timeout, 'removed')
+  const first = await remove().catch(async (error: unknown) => {
     const isRefused = error instanceof StoreError && error.code === 'bad_request'
     if (!isRefused || flags.acceptLoss === true || !(await isRunning(cluster, datacenter, flags))) throw error
     await interruptible(terminal, signal => retire(terminal, flags, cluster, datacenter, signal))
     return remove()
   })
+  const { removed, warning } = first
+  if (warning !== undefined) await terminal.errors.write(`warning: ${warning}\n`)
+  const endMs = terminal.clock.now() + flags.within * 1_000
+  let shown = first
+  while (shown.cursor !== undefined && terminal.clock.now() < endMs) {
+    await pause(terminal.clock, pollMs)
+    shown = { ...(await remove(shown.cursor)), removed, ...(warning !== undefined && { warning }) }
+  }
+  if (shown.waits_for !== undefined) {
+    const remedy = `wait for ${shown.waits_for.join(', ')}, and run this again; or add --accept-loss`
+    await terminal.errors.write(`warning: the consistent buckets of ${datacenter} are not served yet: ${remedy}\n`)
+  }
   const hosts = shown.removed.length === 0 ? '' : `, with ${shown.removed.join(', ')}`
   const heir = shown.heir === undefined ? '' : `; ${shown.heir} now decides its consistent keys`
   await print(shown, `datacenter ${datacenter} was removed from the cluster${hosts}${heir}`)

@@ -50,14 +50,28 @@ export class GroupOrderRun {
       if (isFault(found)) return done(found)
       const { record, seen } = found
       if (order.kind === 'restore-group') return record === undefined ? this.#restore(order, seen, changed) : changed(undefined)
-      if (record === undefined)
-        return done(
-          fault('not_found', `bucket ${order.bucket} has no group ${order.group} with this prefix: see carillon groups`)
-        )
-      if (order.kind === 'reset-group') this.#reset(record, order.to, seen, changed)
-      else if (order.kind === 'skip-group-key') this.#skip(record, order.key, seen, changed)
-      else this.#remove(record, seen, changed)
+      if (record !== undefined && order.kind === 'reset-group') return this.#reset(record, order.to, seen, changed)
+      if (record !== undefined && order.kind === 'skip-group-key') return this.#skip(record, order.key, seen, changed)
+      this.#records.list(all => {
+        if (isFault(all)) return done(all)
+        const orphans = all.filter(each => this.#records.isOrphan(each) && groupIdOf(each) === groupIdOf(order))
+        const removeOrphans: Changed = why => (why === undefined ? this.#records.removeOrphans(orphans, changed) : done(why))
+        if (record !== undefined) return this.#remove(record, seen, removeOrphans)
+        if (orphans[0] === undefined)
+          return done(
+            fault('not_found', `bucket ${order.bucket} has no group ${order.group} with this prefix: see carillon groups`)
+          )
+        if (order.kind === 'reset-group') this.#reset(this.#inherited(orphans[0]), order.to, seen, changed)
+        else if (order.kind === 'skip-group-key') this.#skip(this.#inherited(orphans[0]), order.key, seen, changed)
+        else removeOrphans(undefined)
+      })
     })
+  }
+
+  /** A group of a removed datacenter, whose position means nothing here. */
+  #inherited({ bucket, prefix, group, generation, savedMs }: GroupRecord): GroupRecord {
+    const { dc, thread: writer } = this.#records
+    return { bucket, prefix, group, generation, savedMs, dc, writer, position: sinceGap, mayRepeat: true }
   }
 
   #restore(name: GroupName, seen: CausalContext, done: Changed): void {
@@ -133,7 +147,8 @@ export class GroupOrderRun {
   #list(namesOnly: boolean, done: (reply: GroupsListed | Fault) => void): void {
     this.#records.list(all => {
       if (isFault(all)) return done(all)
-      const wanted = all.filter(({ dc }) => namesOnly || dc === this.#records.dc)
+      const inherited = all.filter(each => this.#records.isOrphan(each)).map(each => this.#inherited(each))
+      const wanted = [...inherited, ...all.filter(({ dc }) => namesOnly || dc === this.#records.dc)]
       const records = [...new Map(wanted.map(each => [groupIdOf(each), each])).values()].sort((a, b) =>
         groupIdOf(a) < groupIdOf(b) ? -1 : 1
       )

@@ -130,6 +130,22 @@ export class GroupRecords {
     this.#ask<Written>(name, request, written => done(isFault(written) ? written : undefined))
   }
 
+  /** Whether the record's datacenter was removed. */
+  isOrphan({ dc }: GroupRecord): boolean {
+    return this.#ports.view().gone?.includes(dc) === true
+  }
+
+  removeOrphans([first, ...rest]: readonly GroupRecord[], done: (why: Fault | undefined) => void): void {
+    if (first === undefined) return done(undefined)
+    const next = (written: Written | Fault): void => (isFault(written) ? done(written) : this.removeOrphans(rest, done))
+    const remove = (got: Got | Fault): void => {
+      if (isFault(got)) return done(got)
+      const request = { kind: 'delete', context: foundIn(got.siblings).seen, ifMatch: '' }
+      this.#ask<Written>(first, request, next, first.dc)
+    }
+    this.#ask<Got>(first, { kind: 'get' }, remove, first.dc)
+  }
+
   /** The groups of all datacenters. */
   list(done: (records: readonly GroupRecord[] | Fault) => void): void {
     const reads = new FeedReads(recordsBegin, this.#ports)
@@ -157,11 +173,11 @@ export class GroupRecords {
     return fault('overloaded', detail, { limit: limits.groupsMax, size })
   }
 
-  #ask<R extends Got | Written>(name: GroupName, request: Message, done: (reply: R | Fault) => void): void {
+  #ask<R extends Got | Written>(name: GroupName, request: Message, done: (reply: R | Fault) => void, dc = this.dc): void {
     const view = this.#ports.view()
     const host = hostNamed(view, this.#host)
     if (host === undefined) return done(unavailable('this host is not in the ring'))
-    const digest = digestOfText(`${this.dc}\0${groupIdOf(name)}`).slice(0, 32)
+    const digest = digestOfText(`${dc}\0${groupIdOf(name)}`).slice(0, 32)
     const key = keyInPartition(`${recordsBegin}${digest}.`, partition, view.partitions)
     const message = { key, options, hops: 0, timeoutMs, ...request }
     this.#ports.ask<R | Refused>(coordinatorAddressOf(host, partition), message, timeoutMs, reply => {

@@ -37,7 +37,7 @@ export function firstDatacenterOf({ hosts, others = [] }: RingView): string {
   return [...hosts.slice(0, 1), ...founded].map(({ dc }) => dc).sort()[0]!
 }
 
-/** For a consistent bucket whose home was removed by an earlier release, or by a request that was interrupted. */
+/** For a consistent bucket whose home was removed, and that has no heir yet. */
 export function homelessFault(bucket: string, home: string | undefined, { gone }: RingView): Fault | undefined {
   if (home === undefined || gone?.includes(home) !== true) return undefined
   const detail = `the bucket ${bucket} was decided by datacenter ${home}, which is removed: if this lasts, run carillon remove --datacenter ${home} again`

@@ -135,9 +135,12 @@ export class SessionRead {
   #wasPurged({ vnode }: Dot, { host, isAway, datacenter }: SeenKey, { siblings }: Got): boolean {
     const { hosts, others = [], lost = 0 } = this.#view
     if (isAway) return false
-    if (hosts.some(({ uid }) => uid === uidOf(vnode))) return true
-    // It may still be on its way from another datacenter.
-    if (others.length > 0 && datacenter !== this.#datacenter) return false
+    const isByStandIn = isFromStandIn({ vnode })
+    const isByOwner = !isByStandIn && hosts.some(({ uid }) => uid === uidOf(vnode))
+    // It may still be on its way. Even an owner here that wrote it may have lost it in a power cut, after sending it abroad.
+    const mayArrive = others.length > 0 || (isByStandIn && datacenter !== undefined)
+    if (mayArrive && datacenter !== this.#datacenter) return isByOwner && siblings.length === 0
+    if (isByOwner) return true
     // If its only copy was lost with a host, the others may have the value that it replaced.
     const mayBeLost = lost > 0 && host !== quorum && !hosts.some(({ uid }) => hostNumber(uid) === host)
     return !mayBeLost || siblings.length === 0
@@ -188,7 +191,9 @@ export class SessionRead {
   #keeperOf({ receipt, differed, strength }: Got, { versions }: Siblings): Keeper {
     const isAway = receipt?.acks.every(isOwner) !== true && versions.some(isFromStandIn)
     // A stand-in, or another datacenter, may have contributed versions that no owner here has.
-    const isFromOwners = (receipt?.acks.every(isOwner) ?? strength === 'strong') && this.options.level !== 'each_quorum'
+    const isLocal = !versions.some(dot => this.#isFromOutsider(dot))
+    const isFromOwners =
+      (isLocal || (receipt?.acks.every(isOwner) ?? strength === 'strong')) && this.options.level !== 'each_quorum'
     const isOnOwner = isFromOwners || (differed !== true && receipt?.acks.some(isOwner) === true)
     const datacenter = isOnOwner ? datacenterAmongOthers(this.#view) : undefined
     if (differed === true || receipt === undefined) return { host: writerOf(versions, this.#owners), isAway, datacenter }

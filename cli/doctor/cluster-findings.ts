@@ -126,6 +126,10 @@ function readyFindings({ health, hosts }: ClusterShown): Finding[] {
     if (code === 'host_unready')
       return [{ severity: 'problem', code, hosts: named, detail: text, remedy: 'look at its log, and restart it if this stays' }]
     if (code === 'founding') return [{ severity: 'warning', code, hosts: [], detail: text, remedy: 'start the other hosts' }]
+    if (code === 'datacenter_leaving') {
+      const remedy = 'complete that with carillon remove --datacenter NAME'
+      return [{ severity: 'problem', code, hosts: [], detail, remedy }]
+    }
     const isWaiting = code === 'host_moving' && hosts.some(({ name, state }) => name === host && state === 'joining')
     if (isWaiting && detail.includes('waiting'))
       return [

@@ -84,6 +84,7 @@ export class BackupAdmin {
       pairs: page.pairs.flatMap(({ key, siblings }) => [keyBase64Of(key), Buffer.from(siblings).toString('base64')]),
       next: page.next === undefined ? null : keyBase64Of(page.next),
       corrupt: page.corrupt,
+      ...(query.owing.length > 0 && { owing: query.owing }),
       oversized: page.oversized.map(keyBase64Of)
     }
   }

@@ -151,7 +151,7 @@ export function rootText({ high, low }: { readonly high: number; readonly low: n
   return hexWord(high) + hexWord(low)
 }
 
-function changingHosts({ hosts, moving }: RingView): HostView[] {
+export function changingHosts({ hosts, moving }: RingView): HostView[] {
   return hosts.filter(takesPart).filter(({ standing, isReplaced, uid }) => (standing !== 'up' && !isReplaced) || uid === moving)
 }
 

@@ -1,7 +1,7 @@
 import type { GroupName } from '../../actors/feed/group-protocol.ts'
-import { StoreError } from '../../api/client/errors.ts'
+import { errorOf, StoreError } from '../../api/client/errors.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
-import { faultStatus } from '../../model/fault.ts'
+import { fault, faultStatus } from '../../model/fault.ts'
 import { type Key, keyBase64Of } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { encodeWords } from '../../model/repair/tree-codec.ts'
@@ -94,6 +94,8 @@ export class CutRequests {
       'pairs',
       'backup-page'
     )
+    if (wanted.owing.length > 0 && !('owing' in reply))
+      throw errorOf(fault('unavailable', 'a host of an earlier release cannot read what other datacenters owe: upgrade it'))
     const pairs: PartRecord[] = []
     for (let at = 0; at < reply.pairs.length; at += 2)
       pairs.push({ key: keyOf(reply.pairs[at]!), record: Buffer.from(reply.pairs[at + 1]!, 'base64') })

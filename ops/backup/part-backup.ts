@@ -15,7 +15,7 @@ import type { Manifest, PartCut } from './manifest.ts'
 import { recordsOfPart } from './part-records.ts'
 import { type PartBase, PartWriter } from './part-writer.ts'
 import { areRootsEqual, classesOfCut, RecordTrees, rootOf } from './record-trees.ts'
-import type { WriteSurvey } from './write-survey.ts'
+import { unseenIn, type WriteSurvey } from './write-survey.ts'
 
 /** With more differing nodes than this, a partition is read completely. */
 const nodesMax = 4_096
@@ -106,7 +106,8 @@ export async function backUpPart(terms: PartTerms, partition: number): Promise<P
       const tooMany = unread.length > terms.begun.unread_max
       if (!tooMany || (isLast && terms.isPartial && opened.unread.length < opened.owners.length)) {
         const { away: _, ...part } = await readPart(terms, partition, opened, undelivered, unread)
-        const { away = [] } = survey
+        // A survey by an earlier release has not asked the other datacenters.
+        const { away = unseenIn(terms.begun) } = survey
         return away.length === 0 ? part : { ...part, away }
       }
       why = `${unread.join(', ')} cannot be read, and may have the only copy of a write: start them, or use --partial`

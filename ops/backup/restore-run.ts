@@ -15,6 +15,7 @@ import { BadManifest, type Manifest } from './manifest.ts'
 import { type PartRecord, recordsOfPart } from './part-records.ts'
 import { formOf, isHeld, type RestoredRecord, type RestoreOutcome, type RestoreTerms } from './restore-outcome.ts'
 import { checkReadable, surplusKeys } from './surplus-keys.ts'
+import { unseenIn } from './write-survey.ts'
 
 export interface RestoreOptions {
   readonly isDry: boolean
@@ -138,13 +139,13 @@ export class RestoreRun {
     return this.#retried(async () => {
       const begun = await this.#requests.begin()
       if (this.#options.isMirror !== true) return begun
-      const { changing = [], away = [], owed = [] } = begun
+      const { changing = [] } = begun
       if (changing.length > 0)
         throw errorOf(fault('unavailable', `the ring is changing for ${changing.join(', ')}: mirror when that is complete`))
       checkReadable(begun)
       // Earlier releases refuse this instead while the ring changes.
       await this.#requests.open(0)
-      this.unseenDatacenters = [...new Set([...away, ...owed.map(({ dc }) => dc)])]
+      this.unseenDatacenters = unseenIn(begun)
       return begun
     })
   }

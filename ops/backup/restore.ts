@@ -18,7 +18,7 @@ import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfParcels, wireOfRecovery } from '../../model/wire-version.ts'
 import { answered } from '../host-questions.ts'
-import { askVnode, tryVnode } from './backup.ts'
+import { askVnode, changingHosts, tryVnode } from './backup.ts'
 import { isPassing } from './cut-requests.ts'
 import { askMs, isQuorum, KeyOwners, storeOwing, tooFew } from './key-owners.ts'
 import { heldBuckets } from './receipts.ts'
@@ -86,6 +86,9 @@ function withoutUnknownEra(record: RestoreRecord, { table, defaults }: RingKeepe
 function checkTerms({ view, table, defaults }: RingKeeperReply, terms: RestoreTerms): void {
   if (terms.isMirror && wireOfAll(hostsOfAll(view)) < wireOfRecovery)
     throw badRequest('some hosts run a release that cannot mirror a backup: upgrade all hosts first')
+  const changing = terms.isMirror ? changingHosts(view).map(({ name }) => name) : []
+  if (changing.length > 0)
+    throw errorOf(fault('unavailable', `the ring is changing for ${changing.join(', ')}: mirror when that is complete`))
   for (const [bucket, n] of terms.buckets) {
     const here = chosenProperties(entryOf(table, bucket), defaults).n
     if (here === n) continue

@@ -23,6 +23,11 @@ export interface WriteSurvey {
   readonly away?: readonly string[]
 }
 
+/** The other datacenters that may have writes which this one lacks. */
+export function unseenIn({ away = [], owed = [] }: WriteSurvey): string[] {
+  return [...new Set([...away, ...owed.map(({ dc }) => dc)])]
+}
+
 /** Shorter than the request's own timeout, so that a silent host does not fail the request. */
 const listMs = 5_000
 

@@ -1,5 +1,8 @@
 import { blockedJoinText } from '../../actors/ring/blocked-join.ts'
+import type { BucketTable } from '../../actors/ring/bucket-table.ts'
+import { handoverIn } from '../../actors/ring/handover.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import { lockBucket } from '../../model/key.ts'
 import { type ClockShown, clockApartText } from './clock-offsets.ts'
 import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
 
@@ -19,6 +22,8 @@ export type HealthCode =
   | 'host_moving'
   /** A host cannot join while another is down. */
   | 'join_blocked'
+  /** A datacenter is closed to writes, or is removed while its consistent buckets have no heir. */
+  | 'datacenter_leaving'
 
 export interface HealthReason {
   readonly code: HealthCode
@@ -44,13 +49,15 @@ export interface ClusterHealth {
 export function clusterHealthOf(
   view: RingView,
   unready: ReadonlyMap<string, string> = new Map(),
-  clocks: ReadonlyMap<number, ClockShown> = new Map()
+  clocks: ReadonlyMap<number, ClockShown> = new Map(),
+  table: BucketTable = {}
 ): ClusterHealth {
   const rings = [view, ...(view.others ?? [])]
   const hosts = rings.flatMap(ring => ring.hosts)
   const reasons = [
     ...rings.flatMap(ring => quorumReasons(ring, rings.length > 1)),
     ...foundingReasons(view),
+    ...removalReasons(table, view),
     ...hosts.flatMap(host => awayReasons(host)),
     ...hosts.flatMap(host => unreadyReasons(host, unready)),
     ...hosts.flatMap(({ name, uid }) => clockReasons(name, clocks.get(uid))),
@@ -63,6 +70,15 @@ export function clusterHealthOf(
 function foundingReasons(view: RingView): HealthReason[] {
   const detail = foundingText(view)
   return detail === undefined ? [] : [{ code: 'founding', host: null, detail }]
+}
+
+function removalReasons(table: BucketTable, view: RingView): HealthReason[] {
+  const closed = handoverIn(table, view)?.dc
+  const details = (view.gone ?? [])
+    .filter(dc => Object.entries(table).some(([bucket, { properties }]) => bucket !== lockBucket && properties.home === dc))
+    .map(dc => `datacenter ${dc} is removed, and its consistent buckets have no heir yet`)
+  if (closed !== undefined) details.push(`datacenter ${closed} is being removed, and takes no writes`)
+  return details.map(detail => ({ code: 'datacenter_leaving', host: null, detail }))
 }
 
 function quorumReasons(ring: Pick<RingView, 'hosts' | 'owners'>, hasOthers: boolean): HealthReason[] {

@@ -117,7 +117,7 @@ export async function clusterShown(
     })),
     hosts_needed: highestN(table, view.replicas),
     ...outlook,
-    health: clusterHealthOf(view, unreadyOf(view, readiness), clocks)
+    health: clusterHealthOf(view, unreadyOf(view, readiness), clocks, table)
   }
 }
 

@@ -38,13 +38,18 @@ export const datacenterOperations = {
   }),
   'remove-datacenter': operation({
     summary: 'Remove a datacenter whose hosts are all down for good; they must not come back',
-    notes: 'If it decided consistent buckets or locks, `heir` names the datacenter that does so now.',
+    notes:
+      'If it decided consistent buckets or locks, `heir` names the datacenter that does so now. While the reply has `waits_for` instead, repeat the request, with its `cursor` if it has one.',
     route: 'POST /api/v1/datacenters/:datacenter/removal',
     right: 'operator',
     effect: 'changes',
-    parameters: { datacenter, accept_loss: parameter.flag('Remove it even if its handover is not complete') },
+    parameters: {
+      datacenter,
+      accept_loss: parameter.flag('Remove it even if its handover is not complete, or its heir is behind'),
+      cursor: parameter.text()
+    },
     reply: json('Removed', { datacenter: text(), removed: texts() }),
     errors,
-    handle: (admin, values) => admin.datacenters.remove(values.datacenter, values.accept_loss)
+    handle: (admin, values) => admin.datacenters.remove(values.datacenter, values.accept_loss, values.cursor)
   })
 }

@@ -1,14 +1,17 @@
-import { type DatacenterReply, gossipAgentOf } from '../../actors/membership/gossip-protocol.ts'
+import { type DatacenterReply, gossipAgentOf, type PlanReply } from '../../actors/membership/gossip-protocol.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { handoverEntry } from '../../actors/ring/bucket-table.ts'
 import { firstDatacenterOf, handoverIn } from '../../actors/ring/handover.ts'
-import { hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
+import { hostNamed, hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { fault } from '../../model/fault.ts'
+import { lockBucket } from '../../model/key.ts'
+import { planIn } from '../../model/moves/plan.ts'
 import { wireOfAll, wireOfHandovers } from '../../model/wire-version.ts'
-import { cursorOf, handoverStep, obstaclesToBegin, progressOf } from './handover-step.ts'
+import { cursorOf, gatheringStep, type HandoverProgress, handoverStep, obstaclesToBegin, progressOf } from './handover-step.ts'
+import { surveyRoots } from './root-survey.ts'
 
 /** A datacenter that was removed from the cluster. */
 export interface DatacenterRemoved {
@@ -17,6 +20,11 @@ export interface DatacenterRemoved {
   readonly removed: readonly string[]
   /** The datacenter that now decides its consistent buckets and locks; absent if it decided none. */
   readonly heir?: string
+  /** Set unless the datacenter had handed everything over. */
+  readonly warning?: string
+  /** Set while its consistent buckets have no heir. Repeat the request: at once if there is a `cursor`, and otherwise later. */
+  readonly waits_for?: readonly string[]
+  readonly cursor?: string
 }
 
 export interface HandoverShown {
@@ -57,6 +65,7 @@ export class DatacenterAdmin {
         return { datacenter: dc, stands: 'handing over', waits_for: next.waitsFor, cursor: cursorOf(next.progress) }
       await this.#set(handoverEntry, { handedOver: handover.version })
     }
+    await this.#checkRemovable(dc, view)
     return { datacenter: dc, stands: 'handed over', waits_for: [], cursor: null }
   }
 
@@ -70,7 +79,8 @@ export class DatacenterAdmin {
   }
 
   /** Removes a datacenter whose hosts are all down, then gives its consistent buckets a new home. A repetition completes that. */
-  async remove(dc: string, acceptsLoss: boolean): Promise<DatacenterRemoved> {
+  async remove(dc: string, acceptsLoss: boolean, cursor = ''): Promise<DatacenterRemoved> {
+    const progress = progressOf(cursor)
     const before = await this.#describe()
     const handover = handoverIn(before.table, before.view)
     if (handover?.dc === dc && !handover.isComplete && !acceptsLoss)
@@ -79,8 +89,46 @@ export class DatacenterAdmin {
     const after = await this.#describe()
     const buckets = homelessIn(after, dc)
     const heir = firstDatacenterOf(after.view)
+    const isHandedOver = handover?.dc === dc && handover.isComplete
+    const warning = `${dc} was removed without a complete handover: any writes that it had not delivered are lost`
+    const shown = { datacenter: dc, removed, ...(removed.length > 0 && !isHandedOver && { warning }) }
+    // Locks move by themselves.
+    const mayLack = !isHandedOver && after.view.others !== undefined && buckets.some(bucket => bucket !== lockBucket)
+    const waiting = mayLack && !acceptsLoss ? await this.#gather(after, heir, progress) : undefined
+    if (waiting !== undefined) return { ...shown, ...waiting }
     for (const bucket of buckets) await this.#set(bucket, { home: heir })
-    return { datacenter: dc, removed, ...(buckets.length > 0 && { heir }) }
+    return { ...shown, ...(buckets.length > 0 && { heir }) }
+  }
+
+  /** @returns undefined once the heir has all that the other survivors got from the removed datacenter */
+  async #gather(
+    described: RingKeeperReply,
+    heir: string,
+    before: HandoverProgress
+  ): Promise<Pick<DatacenterRemoved, 'waits_for' | 'cursor'> | undefined> {
+    const timeoutMs = this.#timeoutMs / 4
+    const obstacles = await obstaclesToBegin(this.#core, described.view, timeoutMs)
+    if (obstacles.length > 0) return { waits_for: obstacles }
+    if (before.stage < 0) {
+      const trees = (await surveyRoots(this.#core, described, new Set(), timeoutMs)).flat()
+      if (trees.every(roots => roots.every(({ hash }) => hash !== undefined && hash === roots[0]!.hash))) return undefined
+    }
+    const next = await gatheringStep(this.#core, described.view, heir, before, timeoutMs)
+    return next === 'complete' ? undefined : { waits_for: next.waitsFor, cursor: cursorOf(next.progress) }
+  }
+
+  /** @throws {StoreError} if the removal would be refused once the hosts of `dc` are stopped */
+  async #checkRemovable(dc: string, view: RingView): Promise<void> {
+    const self = hostNamed(view, this.#host)
+    if (self?.standing !== 'up') throw badRequest(`${this.#host} is joining or leaving: send the request to a host that is up`)
+    const others = (view.others ?? []).flatMap(({ hosts }) => hosts.find(host => host.dc !== dc && host.state === 'up') ?? [])
+    const question = { kind: 'plan', order: { what: 'tell' } }
+    for (const host of [self, ...others]) {
+      const reply = await this.#core.ask<PlanReply>(gossipAgentOf(host.name), question, this.#timeoutMs)
+      if (reply.kind === 'refused') throw errorOf(reply.fault)
+      if (planIn(reply.members) !== undefined)
+        throw badRequest(`datacenter ${host.dc} has a plan: wait for it to complete, or abort it (carillon abort), and try again`)
+    }
   }
 
   async #removeHosts(dc: string): Promise<readonly string[]> {
@@ -100,6 +148,7 @@ export class DatacenterAdmin {
       throw badRequest('some hosts run a release that cannot hand a datacenter over: upgrade all hosts first')
     const obstacles = await obstaclesToBegin(this.#core, view, this.#timeoutMs / 2)
     if (obstacles.length > 0) throw badRequest(`datacenter ${dc} cannot hand its data over now: wait for ${obstacles.join(', ')}`)
+    await this.#checkRemovable(dc, view)
     await this.#set(handoverEntry, { closed })
   }
 

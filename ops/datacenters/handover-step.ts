@@ -29,10 +29,19 @@ interface Step {
 
 /** A write may have no note. These carry it from any owner to the first, across, and on to all owners there. */
 const comparisons = [
-  { kind: 'exchange', among: 'closed', text: 'its hosts to compare their data' },
+  { kind: 'exchange', among: 'own', text: 'its hosts to compare their data' },
   { kind: 'bridge', among: 'all', text: 'the datacenters to compare their data' },
-  { kind: 'exchange', among: 'staying', text: 'the hosts that stay to compare their data' }
+  { kind: 'exchange', among: 'others', text: 'the hosts that stay to compare their data' }
 ] as const
+
+/** The other way round: they carry what any survivor has of a lost datacenter to all owners of its heir. */
+const gatherings = [
+  { kind: 'exchange', among: 'others', text: 'the hosts of the other datacenters to compare their data' },
+  comparisons[1],
+  { kind: 'exchange', among: 'own', text: 'the hosts of the heir to compare their data' }
+] as const
+
+type Stages = typeof comparisons | typeof gatherings
 
 const stageAt = (terms: number, stage: number): HandoverProgress => ({ terms, stage, jobs: 0, runs: [] })
 
@@ -50,10 +59,28 @@ export async function handoverStep(
   const step =
     progress.stage < 0
       ? { progress, waitsFor: await undelivered(core, view, handover, timeoutMs) }
-      : await compare(core, view, handover, progress, timeoutMs)
+      : await compare(core, view, handover.dc, comparisons, progress, timeoutMs)
+  return advanced(step, comparisons)
+}
+
+/** One step in bringing the heir of a removed datacenter up to date. The rings must be stable. */
+export async function gatheringStep(
+  core: StoreCore,
+  view: RingView,
+  heir: string,
+  before: HandoverProgress,
+  timeoutMs: number
+): Promise<Step | 'complete'> {
+  const terms = hashOf([heir, epochOfAll(view), ...membersOf(view).map(({ incarnation }) => incarnation)])
+  const progress = before.terms === terms && before.stage >= 0 ? before : stageAt(terms, 0)
+  return advanced(await compare(core, view, heir, gatherings, progress, timeoutMs), gatherings)
+}
+
+function advanced(step: Step, stages: Stages): Step | 'complete' {
+  const { terms, stage } = step.progress
   if (step.waitsFor.length > 0) return step
-  const next = comparisons[progress.stage + 1]
-  return next === undefined ? 'complete' : { progress: stageAt(terms, progress.stage + 1), waitsFor: [next.text] }
+  const next = stages[stage + 1]
+  return next === undefined ? 'complete' : { progress: stageAt(terms, stage + 1), waitsFor: [next.text] }
 }
 
 /** A datacenter is not closed for a handover that could only wait. Hosts that have just died still seem up, so all are asked. */
@@ -91,12 +118,13 @@ async function undelivered(core: StoreCore, view: RingView, { dc, version }: Han
 async function compare(
   core: StoreCore,
   view: RingView,
-  { dc }: Handover,
+  dc: string,
+  stages: Stages,
   progress: HandoverProgress,
   timeoutMs: number
 ): Promise<Step> {
-  const { kind, among, text } = comparisons[progress.stage]!
-  const asked = membersOf(view).filter(host => among === 'all' || (host.dc === dc) === (among === 'closed'))
+  const { kind, among, text } = stages[progress.stage]!
+  const asked = membersOf(view).filter(host => among === 'all' || (host.dc === dc) === (among === 'own'))
   const isStart = progress.jobs === 0
   const { hosts } = await askKeepers(core, asked, { kind: 'describe-work' }, timeoutMs)
   const silent = hosts.flatMap(({ host, reached }) => (reached ? [] : `${host} to answer`))

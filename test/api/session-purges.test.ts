@@ -98,6 +98,23 @@ for (const form of ['a token', 'a client'] as const) {
     t.strictSame(await valuesIn(at(home)), ['theirs', 'mine'])
   })
 
+  for (const writer of ['a stand-in', 'an owner that lost it'])
+    t.test(`session in ${form}: it read abroad what ${writer} wrote here → the older value is refused`, async t => {
+      const [home, abroad] = twoDatacenters(1, () => 0)
+      const flushed = new LooseStore(1, () => 0)
+      const at = sessionIn(form)
+      await put(home, 'older')
+      flushed.repair(home)
+      if (writer === 'a stand-in') home.away = home.ownersOf(key)
+      await put(home, 'newer')
+      abroad.repair(home)
+      home.away = []
+      home.purge(key)
+      home.repair(flushed)
+      t.equal((await valuesIn(at(abroad)))?.length, 2)
+      t.equal(await valuesIn(at(home)), undefined)
+    })
+
   t.test(`session in ${form}: the only host with its write has lost its disk → the older value is refused`, async t => {
     const store = new LooseStore(1, () => 0)
     const at = sessionIn(form)

@@ -41,7 +41,8 @@ t.test(
     )
     const command = new CarillonProcess(t, ['remove', '--datacenter', 'dc2', '--json', '--servers', servers])
     t.equal((await command.ended).status, 0, command.err)
-    t.same(JSON.parse(command.out), { datacenter: 'dc2', removed: lost.sort() })
+    const warning = 'dc2 was removed without a complete handover: any writes that it had not delivered are lost'
+    t.same(JSON.parse(command.out), { datacenter: 'dc2', removed: lost.sort(), warning })
     await bucket.put('after', 'three', { consistency: 'each_quorum', timeoutMs: 10_000 })
     t.equal((await hosts()).length, 2)
 

@@ -3,6 +3,7 @@ import { keyOfText } from '../../model/key.ts'
 import { owedEnd, owedStart } from '../../model/repair/owed.ts'
 import type { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import { backupDefaults, BackupRun } from '../../ops/backup/backup-run.ts'
+import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { awayDuring, type Manifest } from '../../ops/backup/manifest.ts'
 import { recordsOfPart } from '../../ops/backup/part-records.ts'
 import { RestoreRun } from '../../ops/backup/restore-run.ts'
@@ -66,9 +67,14 @@ class Rig extends Site {
     return cut
   }
 
-  async restore(cut: Manifest, isMirror: boolean, directory = this.directory): Promise<RestoreRun> {
+  async restore(
+    cut: Manifest,
+    isMirror: boolean,
+    directory = this.directory,
+    requests = this.cutRequests('h1')
+  ): Promise<RestoreRun> {
     const options = { ...pace, isDry: false, asNew: false, staysOpen: false, isMirror }
-    const run = new RestoreRun(this.cutRequests('h1'), directory, this.clock, options, () => {})
+    const run = new RestoreRun(requests, directory, this.clock, options, () => {})
     await run.run(cut, signal)
     return run
   }
@@ -223,4 +229,57 @@ t.test('a restore of new and of merged records beside another datacenter → eac
   for (const name of ['h3', 'h4']) rig.cluster.start(name)
   t.ok(rig.cluster.simulation.runUntil(() => owed() === 0, 30_000, 100))
   t.equal((await rig.read('h3', keyOfText('b', 'k0'), {})).length, 2)
+})
+
+t.test('a join begins after the start of a mirror → the mirror stops', async t => {
+  const rig = new Rig(t, { seed: 11, hosts: 3 })
+  await rig.write(5)
+  const requests = rig.cutRequests('h1')
+  const [cut, begun] = [await rig.backUp(), await requests.begin()]
+  requests.begin = async () => begun
+  rig.cluster.kill('h3', false)
+  rig.launch(1)
+  rig.wait(20_000)
+  await t.rejects(rig.restore(cut, true, rig.directory, requests), /the ring is changing for h4/)
+})
+
+t.test('a host of an earlier release ignores the owed writes of a page → the page is not accepted', async t => {
+  const requests = new CutRequests({ admin: async () => ({ pairs: [], next: null, corrupt: [], oversized: [] }) })
+  const wanted = { partition: 0, epoch: '', after: undefined, from: ['h1'], hints: [], bucket: undefined, below: undefined }
+  await requests.page({ ...wanted, owing: [] })
+  await t.rejects(requests.page({ ...wanted, owing: ['h2'] }), /earlier release/)
+})
+
+t.test('a datacenter retires → plans hold that up early, it takes no restore, and its groups can be removed later', async t => {
+  const rig = new Rig(t, { seed: 12, hosts: 1, datacenters: 3 })
+  const group = { bucket: 'b', prefix: '', group: 'mailers' }
+  const step = (cursor = '') => rig.admin('h2', 'handover', { datacenter: 'dc1', cursor })
+  const refusedByPlanAt = async (host: string): Promise<void> => {
+    await rig.admin(host, 'plan.stage', { change: 'weight', host, weight: 2 })
+    await t.rejects(step(), /has a plan/)
+    await rig.admin(host, 'plan.abort', {})
+    rig.wait(2_000)
+  }
+  await refusedByPlanAt('h3')
+  await rig.write(5)
+  await rig.cutRequests('h1').restoreGroup(group)
+  const cut = await rig.backUp()
+  let shown = await step()
+  for (let steps = 0; shown.cursor !== null && steps < 200; steps++) {
+    rig.wait(200)
+    shown = await step(shown.cursor)
+  }
+  t.same(shown.waits_for, [])
+  await refusedByPlanAt('h2')
+  await t.rejects(rig.restore(cut, false), /dc1 is being removed/)
+  rig.cluster.stop('h1')
+  rig.wait(20_000)
+  t.equal((await rig.admin('h2', 'remove-datacenter', { datacenter: 'dc1' })).warning, undefined)
+  rig.wait(2_000)
+  t.same(
+    (await rig.admin('h2', 'groups', {})).groups.map(each => each.group),
+    ['mailers']
+  )
+  await rig.admin('h2', 'group-remove', group)
+  t.same(await rig.cutRequests('h2').groups(), [])
 })

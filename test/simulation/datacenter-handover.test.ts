@@ -31,8 +31,9 @@ async function site(options: Parameters<typeof datacenters>[0]) {
     step,
     ask,
     pairs: async () => (await operator.during(admin.replication())).pairs,
+    reasons: async () => (await operator.during(admin.cluster())).health.reasons.map(({ code }) => code),
     reopen: () => operator.during(admin.datacenters.reopen('dc1')),
-    remove: (acceptsLoss = false) => operator.during(admin.datacenters.remove('dc1', acceptsLoss)),
+    remove: (acceptsLoss = false, cursor = '') => operator.during(admin.datacenters.remove('dc1', acceptsLoss, cursor)),
     clear: (cursor?: string) => operator.during(admin.clears.run({ bucket: 'seats', prefix: new Uint8Array(0), cursor })),
     async handOver(meanwhile = () => {}): Promise<string> {
       let shown = await step()
@@ -129,6 +130,7 @@ t.test('handover: a restart, a cancellation, hosts that stop early → closed un
   rig.cluster.start('h1')
   rig.run(10_000)
   fits(t, rig.client.put('h1', plain, 'a'), closed)
+  t.ok((await rig.reasons()).includes('datacenter_leaving'))
   await rig.reopen()
   rig.run(1_000)
   t.equal(rig.client.put('h1', seat, 'a')?.kind, 'written')
@@ -159,3 +161,31 @@ t.test('removal: three datacenters, the buckets were left without a home → a r
   fits(t, cleared, { deleted: seats.length })
   t.same(rig.client.values('h2', seat), [])
 })
+
+for (const acceptsLoss of [false, true])
+  t.test(
+    `removal: the heir is down and behind → it decides ${acceptsLoss ? 'if a loss is accepted' : 'once it has caught up'}`,
+    async t => {
+      const rig = await site({ seed: 55, hosts: 1, datacenters: 3 })
+      rig.cluster.stop('h2')
+      for (const key of seats) rig.client.put('h1', key, 'sold')
+      rig.run(3_000)
+      rig.stopFirst()
+      fits(t, await rig.remove(), { removed: ['h1'], warning: /without a complete handover/, waits_for: [/^h2/] })
+      t.ok((await rig.reasons()).includes('datacenter_leaving'))
+      if (acceptsLoss) return void t.equal((await rig.remove(true)).heir, 'dc2')
+      rig.cluster.start('h2')
+      let shown = await rig.remove()
+      for (let steps = 0; shown.heir === undefined && steps < 200; steps++) {
+        rig.run(100)
+        rig.client.put('h3', keyOfText('notes', `${steps}`), 'busy')
+        shown = await rig.remove(false, shown.cursor)
+      }
+      t.same(
+        seats.filter(key => !rig.heldBy('h2').has(key)),
+        []
+      )
+      rig.run(2_000)
+      t.same(rig.client.values('h2', seat), ['sold'])
+    }
+  )
