@@ -173,7 +173,10 @@ for (const acceptsLoss of [false, true])
       rig.stopFirst()
       fits(t, await rig.remove(), { removed: ['h1'], warning: /without a complete handover/, waits_for: [/^h2/] })
       t.ok((await rig.reasons()).includes('datacenter_leaving'))
-      if (acceptsLoss) return void t.equal((await rig.remove(true)).heir, 'dc2')
+      if (acceptsLoss) {
+        t.equal((await rig.remove(true)).heir, 'dc2')
+        return
+      }
       rig.cluster.start('h2')
       let shown = await rig.remove()
       for (let steps = 0; shown.heir === undefined && steps < 200; steps++) {
