@@ -266,7 +266,8 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   if (view.isUnconfirmed !== true) context.resources.dots.resume()
   if (before?.partitions !== view.partitions) startVnodes(state, view, context)
   const resizes = resizesOf(state.buckets)
-  if (before?.epoch !== view.epoch || served.resizes !== resizes) state.settling = state.nextOperation
+  if (before?.epoch !== view.epoch || before.boundEpoch !== view.boundEpoch || served.resizes !== resizes)
+    state.settling = state.nextOperation
   served.resizes = resizes
   settle(state, context)
   for (const host of view.hosts) {
@@ -295,7 +296,7 @@ function reportSettled(state: CoordinatorState, context: CoordinatorContext): vo
   context.signal(gossipAgentOf(context.host), {
     kind: 'settled',
     thread: context.thread,
-    epoch: state.ring.view.epoch,
+    epoch: state.ring.view.boundEpoch ?? state.ring.view.epoch,
     resizes: context.resources.shared.ring.resizes
   })
 }

@@ -133,6 +133,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     probes: new Map(),
     doubts: new Set(),
     recent: [],
+    moved: [],
     health: new LocalHealth(),
     table: {},
     tableDigest: 0,

@@ -2,7 +2,7 @@ import { postponementIn } from '../../model/moves/healing.ts'
 import { movingAt, type Viewpoint } from '../../model/moves/readiness.ts'
 import type { Change } from '../../model/moves/ring-change.ts'
 import { type RingEvent, ringStep } from '../../model/moves/step/ring-step.ts'
-import { hasVotes, highestN } from '../ring/bucket-table.ts'
+import { hasVotes, highestN, replicaCountsIn } from '../ring/bucket-table.ts'
 import { setRow, setSelf } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, hasSettled, publishSoon, ringRowsOf, save } from './gossip-state.ts'
 
@@ -17,7 +17,7 @@ export function takeRingEvent(state: GossipState, event: RingEvent, context: Gos
   const input = {
     own: before,
     nowMs: context.now(),
-    hostsNeeded: hostsNeeded(state),
+    replicaCounts: replicaCountsIn(state.table, state.cluster?.replicas ?? 0),
     isHealingPostponed: postponedMsOf(state) > 0,
     isClosed: before.closing !== '' && hasSettled(state, before.closing, context),
     ...viewpointOf(state)

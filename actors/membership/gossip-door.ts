@@ -1,4 +1,4 @@
-import { isGone, type Member, withState } from '../../model/membership/membership.ts'
+import { isDoubted, isGone, type Member, ringMembers, withState } from '../../model/membership/membership.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
 import { ticketOf } from '../../model/moves/ring-change.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
@@ -7,7 +7,16 @@ import { removeRow, setRow } from './gossip-rows.ts'
 import { claimOf, isAstray, judgeRun, metForeigner } from './gossip-runs.ts'
 import { syncWith } from './gossip-sync.ts'
 import { learnTable } from './gossip-buckets.ts'
-import { everybody, type GossipContext, type GossipState, isFirst, isLivingOther, publishSoon, selfOf } from './gossip-state.ts'
+import {
+  everybody,
+  type GossipContext,
+  type GossipState,
+  isFirst,
+  isLivingOther,
+  publishSoon,
+  ringRowsOf,
+  selfOf
+} from './gossip-state.ts'
 
 /** Approximate number of hosts that reply to a new host. */
 const answersWanted = 4
@@ -15,6 +24,8 @@ const answersWanted = 4
 const founderMs = 60_000
 /** Periods after which a host stops waiting for the members to let it in, or for the one that did to list the others. */
 const patiencePeriods = 20
+/** Periods within which two hosts that hear each other have compared their views. */
+const learningPeriods = 4
 
 /** Asks to be let in, in every round until there is a reply. */
 export function knockAtDoor(state: GossipState, context: GossipContext): void {
@@ -223,10 +234,19 @@ export function settleNames(state: GossipState, context: GossipContext): void {
   // The place is not free, so a successor that is down will not be needed. Nor will a former self that only waited.
   for (const member of state.members.members) {
     if (member.name !== self.name || member.uid === self.uid || isGone(member.state)) continue
-    const isNeedless = member.standing === 'joining' && (self.standing !== 'joining' || member.isWaiting === true)
+    const isNeedless =
+      member.standing === 'joining' && (self.standing !== 'joining' || (member.isWaiting === true && hearsOwners(state, context)))
     if (isNeedless && member.state === 'down') removeRow(state, member, context)
   }
   publishSoon(state, context)
+}
+
+/** Whether this host has had time to learn what each owner knows. One that is cut off may miss that a spare has got a place. */
+function hearsOwners(state: GossipState, context: GossipContext): boolean {
+  const sinceMs = context.now() - learningPeriods * context.resources.gossip.periodMs
+  return ringMembers(ringRowsOf(state)).every(
+    owner => !isDoubted(owner.state) && (state.heard.get(owner.uid)?.reachedSinceMs ?? Number.POSITIVE_INFINITY) <= sinceMs
+  )
 }
 
 /** A host cannot probe its former identities, and trusts the others. If none of them runs, it considers them down by itself. */

@@ -27,6 +27,9 @@ import {
 /** Where a row came from. `news` is spread while it is current; `rows` come from comparing views, and may be outdated. */
 export type Source = 'news' | 'rows'
 
+/** More rows than the changes of one round trip touch, apart from a group, which any one of its rows proves. */
+const movedMax = 8
+
 /** Sets a row unconditionally, and does everything that follows from it. */
 export function setRow(
   state: GossipState,
@@ -51,6 +54,7 @@ export function setRow(
     noteReturn(state, known, member, context)
     noteSuspicion(state, member, accuser, context)
   }
+  if (known !== undefined && changesRing(known, member)) state.moved = [...state.moved, member.uid].slice(-movedMax)
   logChange(state, known, member, context)
   state.isViewStale = true
   if (
@@ -216,6 +220,11 @@ export function takeBrief(state: GossipState, brief: Brief, source: Source, cont
   if (shareOf(member) !== shareOf(known.member) && compareMembers(known.member, member) < 0) return false
   takeRow(state, member, brief.about, brief.accuser, source, context)
   return true
+}
+
+/** A replaced host leaves the ring by its successor's row, so the end of that proof counts too. */
+function changesRing(before: Member, after: Member): boolean {
+  return shareOf(before) !== shareOf(after) || before.replaces !== after.replaces
 }
 
 /** The weight that a row has on the present ring. */

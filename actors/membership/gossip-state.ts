@@ -117,6 +117,8 @@ export interface GossipState {
   readonly doubts: Set<number>
   /** Members from which this host has received messages, the latest at the end. */
   readonly recent: number[]
+  /** The members whose rows have changed the ring most recently, the latest at the end. */
+  moved: readonly number[]
   readonly health: LocalHealth
   table: BucketTable
   tableDigest: number

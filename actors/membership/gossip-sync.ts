@@ -40,12 +40,15 @@ export function syncWith(state: GossipState, host: string, when: 'now' | 'soon' 
   if (context.now() < state.syncedMs + { now: 0, soon: size * soonMsPerMember, routine }[when]) return
   state.syncedMs = context.now()
   const digests: RowDigest[] = []
-  for (const { member, digest } of state.members.rows()) digests.push({ uid: member.uid, digest })
+  // A new host gives a wrong digest of its own row. The reply then asks for that row, which tells it from other lists of rows.
+  for (const { member, digest } of state.members.rows())
+    digests.push({ uid: member.uid, digest: member.uid === state.uid && !state.isSettled ? 0 : digest })
   context.signal(gossipAgentOf(host), { kind: 'gossip-sync', gist: gistOf(state, context), digests })
 }
 
-/** Replies with all rows that differ, and asks for the other host's. */
+/** Replies with all rows that differ, and asks for the other host's. A host that does not know all members yet stays silent. */
 export function takeSync(state: GossipState, message: Gossip<'gossip-sync'>, context: GossipContext): void {
+  if (!state.isSettled) return
   const theirs = new Map(message.digests.map(({ uid, digest }) => [uid, digest] as const))
   const differing: number[] = []
   for (const { member, digest } of state.members.rows()) {
@@ -55,14 +58,16 @@ export function takeSync(state: GossipState, message: Gossip<'gossip-sync'>, con
   sendRows(state, message.gist.from, differing, [...theirs.keys()].slice(0, limits.gossipRowsMax), context)
 }
 
-/** @param uids rows to send; if they do not fit into one message, a random part is sent each time */
+/** @param asked rows to send; if they do not fit into one message, a random part is sent each time */
 export function sendRows(
   state: GossipState,
   host: string,
-  uids: readonly number[],
+  asked: readonly number[],
   wants: readonly number[],
   context: GossipContext
 ): void {
+  // A row may have changed the ring since it was asked for. It then needs the rows that have changed with it.
+  const uids = asked.some(uid => state.moved.includes(uid)) ? [...new Set([...asked, ...state.moved])] : asked
   const members: Member[] = []
   const start = uids.length > limits.gossipRowsMax ? Math.floor(context.random() * uids.length) : 0
   for (let step = 0; step < uids.length && members.length < limits.gossipRowsMax; step++) {
@@ -81,7 +86,7 @@ export function takeRows(state: GossipState, message: Gossip<'gossip-rows'>, con
   for (const member of message.members) takeRow(state, member, undefined, message.gist.uid, 'rows', context)
   if (message.wants.length > 0) sendRows(state, message.gist.from, message.wants, [], context)
   if (message.more > 0) state.syncedMs = Number.NEGATIVE_INFINITY
-  else if (!state.isSettled && message.gist.uid !== selfOf(state, context).uid && message.members.length > 0) {
+  else if (!state.isSettled && message.wants.includes(state.uid) && message.members.length > 0) {
     state.isSettled = true
     publishSoon(state, context)
   }

@@ -2,7 +2,7 @@ import { membersIn } from '../../model/ring/datacenter.ts'
 import { planIn } from '../../model/moves/plan.ts'
 import { lacksJoinedRows } from '../../model/moves/joint-join.ts'
 import { type HostState, isGone, type Member, successorOf, ringMembers } from '../../model/membership/membership.ts'
-import { beingRemoved, membershipEpoch } from '../../model/moves/ring-change.ts'
+import { beingRemoved, boundEpochOf, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { isStalled, paceOf } from '../../model/moves/readiness.ts'
 import { movingIn, takeRingEvent } from './gossip-changes.ts'
 import type { SeenMember, ClusterShape, ClusterState } from './gossip-protocol.ts'
@@ -19,7 +19,8 @@ export function publish(state: GossipState, context: GossipContext): void {
   takeRingEvent(state, { kind: 'advance' }, context)
   if (state.isRingStale) state.epoch = membershipEpoch(ringRowsOf(state))
   const self = selfOf(state, context)
-  const seen = context.resources.isAside?.() === true ? '' : hasSettled(state, state.epoch, context) ? state.epoch : self.seen
+  const used = boundEpochOf(movingIn(state), ringRowsOf(state)) ?? state.epoch
+  const seen = context.resources.isAside?.() === true ? '' : hasSettled(state, used, context) ? used : self.seen
   if (seen !== self.seen) setSelf(state, { ...self, seen }, context)
   const plan = planIn(ringRowsOf(state))?.plan
   if (plan !== undefined) state.lastPlan = { plan, seenMs: context.now() }

@@ -3,7 +3,7 @@ import { goneDatacenters, membersIn, otherDatacenters } from '../../model/ring/d
 import { hexWord } from '../../model/hex-word.ts'
 import { barredOf } from '../../model/moves/lost-hosts.ts'
 import { displacedOf, isGone, ringMembers } from '../../model/membership/membership.ts'
-import { atTurn, changesOf, isOrphaned, membershipEpoch } from '../../model/moves/ring-change.ts'
+import { atTurn, boundEpochOf, changesOf, isOrphaned, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { blockedJoinText } from '../ring/blocked-join.ts'
@@ -106,6 +106,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
   const gone = members === message.members ? [] : goneDatacenters(message.members)
   const lost = members.filter(member => member.state === 'removed').length
   const barred = barredOf(message.members, epoch)
+  const boundEpoch = boundEpochOf(change, members)
   state.owned = owned
   const view = {
     cluster: context.resources.clusterName,
@@ -124,6 +125,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     moving,
     ...(change?.companions && { companions: change.companions.map(({ uid }) => uid) }),
     ...(change !== undefined && isOrphaned(change, members) && { isOrphaned: true as const }),
+    ...(boundEpoch !== undefined && { boundEpoch }),
     ...(pace === undefined ? {} : { pace }),
     ...(message.isUnconfirmed && { isUnconfirmed: message.isUnconfirmed }),
     ...(cluster.foundingHosts === undefined ? {} : { foundingHosts: cluster.foundingHosts }),

@@ -69,6 +69,8 @@ export interface RingView {
   readonly isUnconfirmed?: true
   /** The change in progress may have ended unseen, and only hosts that have promised it still follow it: see `isOrphaned`. */
   readonly isOrphaned?: true
+  /** If set, the threads of this host report this instead of `epoch` once they use the view: see `boundEpochOf`. */
+  readonly boundEpoch?: string
   /**
    * Number of founding hosts of the cluster; only set until the ring has had that many hosts. Quorums are computed as if all of
    * them were there.

@@ -1,7 +1,15 @@
 import { isOwner } from './lost-hosts.ts'
 import { type DiskUse, isDoubted, isGone, type Member, type Postponement, successorOf } from '../membership/membership.ts'
 import { namedIn, planIn } from './plan.ts'
-import { beingRemoved, changesOf, isHealingSuspended, membershipEpoch, type Promised, promisedChange } from './ring-change.ts'
+import {
+  beingRemoved,
+  changesOf,
+  isHealingSuspended,
+  knowsEpoch,
+  membershipEpoch,
+  type Promised,
+  promisedChange
+} from './ring-change.ts'
 import type { StagedChange } from './staged-plan.ts'
 
 /* When and how a datacenter goes on without a host that stays down. See docs/decisions/0055-healing.md. */
@@ -115,7 +123,7 @@ function whyNotNow(subject: Member, { members, promised }: HealingFacts): string
   const off = owners.filter(({ healing }) => (healing?.afterMs ?? 0) === 0)
   if (off.length > 0) return `healAfterMs is 0 on ${namesOf(off)}`
   const epoch = membershipEpoch(members)
-  const unsteady = owners.filter(({ state, seen }) => isDoubted(state) || seen !== epoch)
+  const unsteady = owners.filter(owner => isDoubted(owner.state) || !knowsEpoch(owner, epoch))
   if (unsteady.length > 0) return `it is waiting to hear from ${namesOf(unsteady)}`
   const silent = promised && whoMayHaveEnded(subject, promised, members)
   if (silent !== undefined) return `${silent.name} may have completed a change of the ring that no other host knows of`

@@ -205,14 +205,31 @@ export function refusalOf({ uid, incarnation }: Member): string {
   return hexWord(mix32(uid, incarnation))
 }
 
-/** Whether an owner or a companion shows that it has not promised a join whose leader is down: it says so, or follows the next. */
+/** Whether an owner or a companion says that it has not promised a join whose leader is down. */
 export function isRefused({ kind, by, companions = [] }: Change, members: readonly Member[]): boolean {
   if (kind !== 'join' || by.state !== 'down') return false
-  const next = movingNow(members)
-  const arrival =
-    next === undefined || isListed(by, next.by.joinsWith) ? undefined : arrivalOf(membershipEpoch(members), next.subject.uid)
-  const signs = [refusalOf(by), ...(arrival === undefined ? [] : [arrival, copiedOf(arrival)])]
-  return [...ringMembers(members), ...companions].some(({ arrived }) => signs.includes(arrived))
+  return [...ringMembers(members), ...companions].some(({ arrived }) => arrived === refusalOf(by))
+}
+
+/**
+ * What a host reports as `seen` in place of the epoch, while a promise binds it to another change than the one whose turn it is.
+ * It does not write to that one's ring, so no host may copy for it yet. The promise can end without a new epoch.
+ * @param followed the change in progress at that host
+ */
+export function boundEpochOf(followed: Change | undefined, members: readonly Member[]): string | undefined {
+  const due = followed && movingNow(members)
+  if (due === undefined || due.subject === followed?.subject || !joinsTogether(members)) return undefined
+  // The founder of a datacenter goes first without a promise.
+  return ringMembers(members).length === 0 ? undefined : asBound(membershipEpoch(members))
+}
+
+/** Whether a host has shown that it knows the members of this epoch, whichever change it follows. */
+export function knowsEpoch({ seen }: Pick<Member, 'seen'>, epoch: string): boolean {
+  return seen === epoch || seen === asBound(epoch)
+}
+
+function asBound(epoch: string): string {
+  return arrivalOf(epoch, 0)
 }
 
 /**
@@ -235,7 +252,7 @@ export function hasLaterSelf(member: Member, members: readonly Member[]): boolea
 export function possibleWitnessesOf({ by, companions = [] }: Change, members: readonly Member[]): readonly Member[] {
   const epoch = membershipEpoch(members)
   return [...ringMembers(members), ...companions].filter(
-    ({ name, uid, state, seen }) => name !== by.name && uid !== by.removing && (isDoubted(state) || seen !== epoch)
+    ({ name, uid, state, seen }) => name !== by.name && uid !== by.removing && (isDoubted(state) || !knowsEpoch({ seen }, epoch))
   )
 }
 

@@ -12,7 +12,7 @@ import { fits } from '../patterns.ts'
 const rows = [1, 2, 3, 4].map(
   uid => memoryMembership({ name: `h${uid}`, uid, dc: 'dc1', threads: 1, version: versionWithRange('0') }, 8).self
 )
-const surroundings = { uid: 1, dc: 'dc1', founds: false, hasVotes: true, nowMs: 0, hostsNeeded: 3, isHealingPostponed: false }
+const surroundings = { uid: 1, dc: 'dc1', founds: false, hasVotes: true, nowMs: 0, replicaCounts: [3], isHealingPostponed: false }
 const advance: RingEvent = { kind: 'advance' }
 
 /** The input after these events. It is frozen, so a step that changes its input throws. */
@@ -53,7 +53,7 @@ t.test('ring step: a leader with all promises restarts, or n rises → it starts
       { promised: undefined, closing: '' }
     ]
   )
-  fits(t, after({ ...allPromised, hostsNeeded: 4 }, advance).rows[0], { standing: 'up', incarnation: 2 })
+  fits(t, after({ ...allPromised, replicaCounts: [3, 4] }, advance).rows[0], { standing: 'up', incarnation: 2 })
 })
 
 t.test('ring step: illegal changes of a row → a broken invariant', async t => {

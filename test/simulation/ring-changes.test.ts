@@ -13,3 +13,22 @@ for (const kind of Object.keys(changeKinds))
     const failures = cases.flatMap(each => runFaultCase(each).map(({ text }) => `${nameOf(each)}: ${text}`))
     t.same(failures, [], 'replay with: carillon simulate --ring-changes NAME --trace run.txt')
   })
+
+for (const [fault, scope] of [
+  ['a host that was taken for dead votes with one that keeps an overtaken promise', 'remove/7/h3/wipe-h1-cut'],
+  ['a successor copies while other hosts are still bound to its former self', 'replace/12/h2,h3/wipe-h4-rest'],
+  ['a spare without its disk removes its former self, which has got a place', 'replace-dead/16/h4/wipe-h4-cut'],
+  ['a newcomer takes a reply to its former self for the list of members', 'heal-replace/6/h3/wipe-h1-rest'],
+  ['a removed host spreads its own row alone', 'replace-dead/23/h3,h4/wipe-h1-rest'],
+  ['a host is healed just as it has left', 'replace/20/whole/heal-h2-rest']
+] as const)
+  t.test(`ring changes: the setting in which ${fault} → no violation`, async t => {
+    // The number of a step moves with the timing of gossip, so its neighbours are tried too.
+    const scopes = [-2, -1, 0, 1, 2].map(shift => scope.replace(/\d+/, step => String(Number(step) + shift)))
+    const cases = scopes.flatMap(each => [...faultCasesOf(each)])
+    t.ok(cases.length > 0)
+    t.same(
+      cases.flatMap(each => runFaultCase(each)),
+      []
+    )
+  })

@@ -31,8 +31,8 @@ export function ownStateAtStart(promised: Promised | undefined): OwnState {
 export interface StepInput extends Viewpoint {
   readonly own: OwnState
   readonly nowMs: number
-  /** The highest n of any bucket. */
-  readonly hostsNeeded: number
+  /** Each n that a bucket has. */
+  readonly replicaCounts: readonly number[]
   readonly isHealingPostponed: boolean
   /** Whether all data threads have stopped serving reads, as `own.closing` tells them to. */
   readonly isClosed: boolean
@@ -81,6 +81,11 @@ export class Draft implements StepOutput {
   /** The rows of this host's datacenter, which form its ring. */
   get members(): readonly Member[] {
     return membersIn(this.rows, this.input.dc)
+  }
+
+  /** The number of owners that must remain. */
+  get hostsNeeded(): number {
+    return Math.max(...this.input.replicaCounts)
   }
 
   get support(): ReturnType<typeof supportOf> {

@@ -5,7 +5,7 @@ import { hasOwnName, isListed } from '../joint-join.ts'
 import { isToBeRefilled, isUnfounded } from '../readiness.ts'
 import { changesOf, deputyOf, promisedChange } from '../ring-change.ts'
 import type { Draft } from './draft.ts'
-import { namesakesOf, regroup, removedRow, without } from './transitions.ts'
+import { begin, namesakesOf, regroup, removedRow, without } from './transitions.ts'
 
 /** How long a leader that has its own data still takes newcomers in. Each of them makes the group wait for another copy. */
 const lateJoinersMs = 30_000
@@ -42,6 +42,8 @@ function outliveFormerSelf(draft: Draft): void {
   const former = namesakesOf(self, members).filter(({ state }) => state === 'down')
   const latest = Math.max(0, ...former.map(({ incarnation }) => incarnation))
   if (latest >= self.incarnation) draft.write({ ...self, incarnation: latest + 1 })
+  // Nor may it have known that the former self had been let in.
+  if (self.isWaiting === true && former.some(each => each.isWaiting !== true)) begin(draft, { kind: 'join' })
 }
 
 /**
@@ -63,7 +65,8 @@ function gatherCompanions(draft: Draft): void {
   const promised = own.promised && promisedChange(members, own.promised)
   const followed = promised ?? draft.moving
   const leads = followed?.kind === 'join' && followed.by === self
-  const isDeputy = promised !== undefined && deputyOf(promised, members)?.by === self
+  // With n = 1, the dead leader would become the only owner of some keys.
+  const isDeputy = promised !== undefined && !draft.input.replicaCounts.includes(1) && deputyOf(promised, members)?.by === self
   if (!leads) draft.remember({ gathering: { taken: 0 } })
   const group = leads ? chooseGroup(draft) : isDeputy ? promised.by.joinsWith : undefined
   if (JSON.stringify(group) === JSON.stringify(self.joinsWith)) return

@@ -104,8 +104,7 @@ function beginPlanned(draft: Draft): void {
   const turn = turnsIn(kept, members).find(({ uid }) => uid === self.uid)
   if (turn === undefined || progressOf(turn, members, plan) !== 'waiting') return
   if (turn.kind === 'weight' && !isFreeToRemove(self)) return
-  if (turn.kind === 'leave' && (self.standing !== 'up' || whyNotLeave(self, members, draft.input.hostsNeeded) !== undefined))
-    return
+  if (turn.kind === 'leave' && (self.standing !== 'up' || whyNotLeave(self, members, draft.hostsNeeded) !== undefined)) return
   const replaced = turn.kind === 'replace' ? draft.row(turn.replaced) : undefined
   begin(draft, turn.kind === 'replace' ? { ...turn, isDead: turn.isDead && replaced?.state === 'down' } : turn, plan.id)
   if (plan.by === 'healing' && replaced !== undefined) listDead(draft, replaced, 'heal')

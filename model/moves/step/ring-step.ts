@@ -34,7 +34,9 @@ import { begin, cancel, drain, end, namesakesOf, removedRow, renewed, restart, w
  * 3. Promise. Each host saves and reports that it will keep writing to both rings.
  * 4. End. Once the leader has all promises, it changes the ring by one row.
  *
- * Every host follows the change in progress (`FollowerPhase`), and the leader also leads it (`LeaderPhase`).
+ * Every host follows the change in progress (`FollowerPhase`), and the leader also leads it (`LeaderPhase`). The epoch is
+ * a hash of the members and their announcements. An arrival names one change in one epoch: a host reports its promise by putting
+ * the arrival into its row.
  *
  * Invariants, each asserted where a host relies on it:
  * - A change ends only at its turn, at its leader, and when each future owner that is not lost has promised it in this epoch.
@@ -70,14 +72,20 @@ export type FollowerPhase =
   | 'copied'
   /**
    * It has saved its promise, or does so now. If the leader dies, it may have ended the change unseen. So this host keeps writing
-   * to both rings, follows no other change, and does not heal, unless the change is a leave. One of these ends the wait:
-   * - In a join, another host shows that it has not promised, so the join cannot have ended. This host drops its promise.
-   * - In a group that all have promised, the next companion leads the same group to its end. The dead leader becomes an owner.
+   * to both rings, and follows no other change, until one of these happens:
+   * - In a join, another host says that it has not promised, so the join cannot have ended. This host then drops its promise, if it
+   *   knows that the join needed every host (`needsAll`). It does not know that after a restart, or if a member was lost.
+   * - In a group that all have promised, the next companion leads the same group to its end (`deputyOf`), unless another host is
+   *   away too or a bucket has n = 1. The dead leader becomes an owner that is down.
+   * - After a leave, healing takes the leader out, which gives the same ring. After other changes, healing does not act.
    * - A host that has heard of the end spreads it, or the leader returns and starts over.
    * - An operator removes the leader, or it returns without its disk, and no host that may know of an end is out of reach.
    */
   | 'promised'
-  /** A newcomer of the change went silent before this host had promised. It writes to the old ring alone, and never promises. */
+  /**
+   * A newcomer of the change went silent before this host had promised. It writes to the old ring alone, and never promises this
+   * attempt. If the leader dies: as in `copying`.
+   */
   | 'stalled'
   /** The change takes a host for dead that looks alive from here. That host will refute it. If the leader dies: as in `copying`. */
   | 'objecting'
@@ -150,10 +158,12 @@ function releasePromise(draft: Draft): void {
   if (change === undefined || (own.needsAll && isRefused(change, members))) draft.remember({ promised: undefined })
 }
 
-/** Tells the hosts that have promised a dead newcomer's join that this one has not, unless its report on the next change does. */
+/** Tells the hosts that have promised a dead newcomer's join that this one has not. Only then can the next change begin. */
 function refuseDeadJoiner(draft: Draft): void {
   const { self, members, own } = draft
-  const dead = changesOf(members).findLast(({ kind, by }) => kind === 'join' && by.state === 'down' && by.arrived !== '')?.by
+  const silent = changesOf(members).filter(({ kind, by }) => kind === 'join' && by.state === 'down' && by.arrived !== '')
+  // Only the latest leader can have promises: the others have lost their turns, or are its companions.
+  const dead = silent.findLast(({ by }) => !silent.some(({ companions }) => companions?.includes(by)))?.by
   if (dead === undefined || own.promised !== undefined || !draft.support.groups) return
   if (!isOwner(self, members) && !isListed(self, dead.joinsWith)) return
   const arrival = draft.moving && draft.arrivalFor(draft.moving)
@@ -244,7 +254,7 @@ function lead(draft: Draft): void {
     case 'overtaken':
       return restart(draft, change.kind)
     case 'impossible': {
-      const fields = { member: change.subject.name, uid: change.subject.uid, needed: draft.input.hostsNeeded }
+      const fields = { member: change.subject.name, uid: change.subject.uid, needed: draft.hostsNeeded }
       cancel(draft, change.kind)
       return draft.log('warn', 'cancelled the departure of a host: too few would remain for all replicas', fields)
     }
@@ -262,7 +272,7 @@ function leaderPhaseOf(draft: Draft, change: Change, isOvertaken: boolean): Lead
   if (isOvertaken) return 'overtaken'
   if (draft.moving?.subject !== subject) return 'queued'
   const shrinks = kind === 'leave' || (kind === 'remove' && deathIn(self, subject.uid)?.order !== 'force')
-  if (shrinks && isOwner(subject, members) && futureOf(change, members).length < input.hostsNeeded) return 'impossible'
+  if (shrinks && isOwner(subject, members) && futureOf(change, members).length < draft.hostsNeeded) return 'impossible'
   if (paceOf(change, members)?.isPaused === true || unready(change, members).length > 0) return 'collecting'
   const ousted = kind === 'join' ? namesakesOf(self, members) : self.removing === replaced.uid ? [replaced] : []
   return ousted.every(({ state }) => state === 'down') && !isToBeRefilled(draft.rows, input.dc) ? 'ready' : 'collecting'
