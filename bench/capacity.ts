@@ -28,6 +28,7 @@ await askTargets('Does the capacity estimate hold, on the disk and in memory?', 
   const writesPerSecond = keys / ((performance.now() - startedMs) / 1_000)
   const memory = await afterWork(stored, setting.seconds * 2, setting.isQuick ? 0 : settleMs)
   const tableBytes = stored.cluster.hosts.map(({ place }) => diskBytes(join(place.data, 'table')))
+  const freeBytes = (await stored.cluster.metric('data_free_bytes')) / hosts
   const logBytes = stored.cluster.hosts.map(({ place }) => diskBytes(join(place.data, 'log')))
   const { host } = capacityOf(
     {
@@ -49,6 +50,11 @@ await askTargets('Does the capacity estimate hold, on the disk and in memory?', 
     within('table, MB', (host.disk.table + host.disk.waiting) / megabyte, median(tableBytes) / megabyte, {
       bytes_a_pair: median(tableBytes) / keys
     }),
+    within(
+      'pages in use, MB',
+      host.disk.table / megabyte,
+      (tableBytes.reduce((sum, each) => sum + each) / hosts - freeBytes) / megabyte
+    ),
     within('memory, MB', (totalOf(host.memory) - host.memory.code) / megabyte, memory.anonymousMb, {
       mapped_mb: memory.mappedMb
     })

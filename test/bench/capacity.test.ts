@@ -32,8 +32,9 @@ t.test('capacity: three hosts with 20,000 pairs → disk use is near the estimat
   )
   const { rows } = JSON.parse(out) as Answer
   const row = (what: string) => rows.find(each => each.what.startsWith(what))
-  // With so few pairs, many pages of the table are free. The limit of 15 % is meant for a million pairs.
-  t.ok(Math.abs(row('table')!.predicted / row('table')!.measured! - 1) < 0.25, JSON.stringify(row('table')))
+  t.equal(row('pages in use')?.outcome, 'within 15 %', JSON.stringify(row('pages in use')))
+  // Over a quarter of this estimate is for free pages. They only come with later batches, and a fast machine needs just one or two.
+  t.ok(row('table')!.measured! < 1.25 * row('table')!.predicted, JSON.stringify(row('table')))
   const memory = row('memory')
   if (memory?.outcome !== 'not measured') t.ok(Math.abs(memory!.predicted / memory!.measured! - 1) < 0.5, JSON.stringify(memory))
 })
