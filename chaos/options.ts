@@ -87,33 +87,35 @@ export const usage = `npm run chaos -- [options]
 /** An error in the command line: exit status 2. */
 export class UsageError extends Error {}
 
+const text = { type: 'string' } as const
+const flag = { type: 'boolean' } as const
+const flags = {
+  minutes: text,
+  seed: text,
+  faults: text,
+  workload: text,
+  hosts: text,
+  threads: text,
+  clients: text,
+  keys: text,
+  pause: text,
+  scenario: text,
+  rounds: text,
+  kills: flag,
+  plain: flag,
+  keep: flag,
+  json: flag,
+  'no-skips': flag,
+  help: flag
+}
+
 /** @throws {UsageError} */
 export function readOptions(args: readonly string[]): ChaosOptions {
-  const text = { type: 'string' } as const
-  const flag = { type: 'boolean' } as const
   let values: Record<string, string | boolean | undefined>
   try {
     values = parseArgs({
       args: [...args],
-      options: {
-        minutes: text,
-        seed: text,
-        faults: text,
-        workload: text,
-        hosts: text,
-        threads: text,
-        clients: text,
-        keys: text,
-        pause: text,
-        scenario: text,
-        rounds: text,
-        kills: flag,
-        plain: flag,
-        keep: flag,
-        json: flag,
-        'no-skips': flag,
-        help: flag
-      }
+      options: flags
     }).values
   } catch (error) {
     throw new UsageError((error as Error).message)

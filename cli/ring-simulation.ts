@@ -32,19 +32,23 @@ export async function simulateRingChanges(terminal: Terminal, scope: string, fla
   }))
   const pool = new JobPool({ threadsMax: Math.min(flags.threads, cases.length), queueMax: 0, youngHeapMbMax })
   const job = new URL('../simulation/ring-changes/fault-run.js', import.meta.url)
-  await interruptible(terminal, stop =>
-    pool.runEach<FaultCase, readonly Violation[]>(job, 'runFaultCase', cases, {
-      timeoutMs: Number.POSITIVE_INFINITY,
-      stop,
-      take: (result, faults) => {
-        runs++
-        const [first] = result.ok ? result.value : [{ invariant: 'the run ends', text: result.error.message }]
-        if (first === undefined) return
-        failures.push({ case: nameOf(faults), invariant: first.invariant, text: first.text })
-        progress.say(`${nameOf(faults)}: ${first.invariant}: ${first.text}`)
-      }
-    })
-  ).finally(() => pool.close())
+  try {
+    await interruptible(terminal, stop =>
+      pool.runEach<FaultCase, readonly Violation[]>(job, 'runFaultCase', cases, {
+        timeoutMs: Number.POSITIVE_INFINITY,
+        stop,
+        take: (result, faults) => {
+          runs++
+          const [first] = result.ok ? result.value : [{ invariant: 'the run ends', text: result.error.message }]
+          if (first === undefined) return
+          failures.push({ case: nameOf(faults), invariant: first.invariant, text: first.text })
+          progress.say(`${nameOf(faults)}: ${first.invariant}: ${first.text}`)
+        }
+      })
+    )
+  } finally {
+    await pool.close()
+  }
   await progress.end()
   const summary = `${counted(runs, 'run')}, ${failures.length} with violations`
   await terminal.output.write(`${flags.json === true ? JSON.stringify({ runs, failures }) : summary}\n`)
