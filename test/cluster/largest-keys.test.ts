@@ -66,10 +66,14 @@ t.test(
     const { http, kv, stores } = rig
 
     const small = await burst(t, rig, 'small', 100, 10_000)
-    t.ok(small >= 50 && small <= limits.siblingsMax, `${small} of 100 puts were accepted, the limit is ${limits.siblingsMax}`)
+    // Each other owner adds up to an eighth by itself, which the first owner may hear of late.
+    const most = limits.siblingsMax + ((hosts.length - 1) * limits.siblingsMax) / 8
+    t.ok(small >= 50 && small <= most, `${small} of 100 puts were accepted, the limit is ${most}`)
     await readEverywhere(t, rig, 'small', small)
     const all = await kv(1, 'get.largest.small', { headers: { 'Carillon-Accept': 'siblings' } })
-    t.equal(JSON.parse(all.payload.toString()).length, small, 'all siblings fit in one message')
+    const reply = JSON.parse(all.payload.toString())
+    if (small <= limits.siblingsMax || Array.isArray(reply)) t.equal(reply.length, small, 'all siblings fit in one message')
+    else fits(t, reply, { code: 'too_large' })
 
     const large = await burst(t, rig, 'large', 9, 500_000)
     t.ok(large >= 1 && large <= hosts.length, `${large} of 9 puts were accepted: at most one for each owner`)

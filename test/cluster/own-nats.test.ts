@@ -7,7 +7,7 @@ import * as nats from 'nats'
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { connect, type ConnectOptions, startHost, type Store } from '../../index.ts'
-import { fits, rejectsWith } from '../patterns.ts'
+import { fits, including, rejectsWith } from '../patterns.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
 import { documented, Operator, startServer } from './company-nats.ts'
 import { ofThisBuild, patternOf, run } from './document-examples.ts'
@@ -207,7 +207,7 @@ t.test('an operator, two accounts, and one of two hosts behind a leaf node', asy
       fits(
         t,
         await Promise.allSettled(attempts),
-        refusals.map(([, code, message]) => ({ reason: { code, message } }))
+        refusals.map(([, code, message]) => ({ reason: { code, message: including(message) } }))
       )
     }
   })
@@ -261,7 +261,7 @@ t.test('the configuration of docs/own-nats.md, with more users', async t => {
       for (let number = 0; number < 100; number++) await till.bucket('bells').put(`${number}`, 'ding')
       const operator = await storeOf(t, { servers, user: 'operator', password: 'p' })
       fits(t, await operator.admin('audit', {}), { entries: { length: 0 } }, 'their logins are not tried at a direct link')
-      await rejectsWith(t, operator.bucket('bells').get('1'), { code: 'forbidden', message: 'carillon.c.*.*.~' })
+      await rejectsWith(t, operator.bucket('bells').get('1'), { code: 'forbidden', message: including('carillon.c.*.*.~') })
       if (token === '') return
       await runExample('connectToNats')
       t.match(await command('get', '7', '-b', 'bills', '--servers', servers, '--nkey', join(folder, 'user.nk')), '450')

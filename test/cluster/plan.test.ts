@@ -64,7 +64,6 @@ t.test(
       t.equal((await refused.ended).status, 1)
     }
     t.equal((await shown()).plan, null)
-    t.match((await run('commit', '--wait')).err, /not done: leave host-4/)
 
     t.match((await run('replace', second!.name, 'host-5')).out, /replace host-2 by host-5/)
     t.equal((await ask<{ plan: unknown }>(fourth!.httpPort, '/api/v1/plan')).plan !== null, true, 'every host shows it')
@@ -103,6 +102,7 @@ t.test(
     t.match((await run('leave', fourth!.name)).out, /leave host-4/)
     t.match((await run('abort')).out, /no plan/)
     t.equal((await shown()).plan, null)
+    t.match((await run('commit', '--wait')).err, /not done: leave host-4/)
     t.notOk(newcomer.err.includes('crashed'))
   }
 )

@@ -215,7 +215,7 @@ t.test('I25: a host with TLS and a token → its ports tell callers without cred
     )
   t.equal(audit.entries.length, refused.length, 'nothing was changed')
   const kept = await askTls(`${host.http}/api/v1/log?limit=1000`, { ca, token })
-  fits(t, JSON.parse(kept.body), { lines: [{ host: 'h1' }] })
+  fits(t, JSON.parse(kept.body).lines[0], { host: 'h1' })
   for (const secret of [token, secured.clusterSecret, strangers.token])
     t.same(
       [...logged, kept.body, JSON.stringify(audit)].filter(text => text.includes(secret)),

@@ -59,7 +59,7 @@ t.test('documents: each npm command → it exists', async t => {
 t.test('documents: each carillon command shown → exists, with its options', async t => {
   const known = leafCommands(await wholeProgram(allCommands, {} as Terminal))
   for (const name of markdownFiles().filter(name => !name.startsWith('docs/decisions'))) {
-    for (const [, line = ''] of read(name).matchAll(/^(?: {4})?(?:npx )?carillon ([a-z][^#\n|]*)/gm)) {
+    for (const [, line = ''] of read(name).matchAll(/(?:^(?: {4})?|&& )(?:npx )?carillon ([a-z][^#\n|&`]*)/gm)) {
       const [first, second] = line.trim().split(/ +/)
       const command = [`${first} ${second}`, first, `${first} create`, `${first} list`]
         .map(words => known.find(([each]) => each === words)?.[1])

@@ -36,7 +36,8 @@ for (const lost of ['dc1', 'dc2']) {
       // A read is refused until the data is back. It never returns an empty result.
       if (values !== undefined) t.same(values, [keys[7]])
       rig.run(1_000)
-      isBack = areAllEqual(rig)
+      // The founder alone is equal to the other datacenter before the others have joined.
+      isBack = areAllEqual(rig) && rig.cluster.machine(here).saved!.members.every(({ standing }) => standing === 'up')
     }
     t.ok(isBack, 'all six hosts are equal again')
     for (const key of keys) t.same(rig.client.values(there, key, { level: 'all' }), [key])

@@ -118,6 +118,8 @@ t.test(
     const expected = names.map(() => 'new')
     disk.write(old)
     t.same(await values(), expected)
+    // Read repair must not bring the records back.
+    site.wait(100)
     disk.write(old.map(pair => ({ ...pair, record: undefined })))
     t.not((await all(site, bucket.keys())).length, names.length, 'one owner is not enough')
     t.same(await all(site, bucket.keys({ consistency: 'quorum' })), names)
