@@ -22,6 +22,7 @@ const overtimeMs = 2_000
 const drainMs = 1_000
 const running = new Set()
 let nextMark = 0
+let hasForeground = true
 
 /**
  * Runs test files one after another. Most share a process, since a short file would spend most of its time on loading modules.
@@ -55,6 +56,12 @@ export async function runFiles(next, completed, { env, isInBackground }) {
   if (shared !== undefined) await endShared()
 }
 
+/** Only background files are left. They get a normal share, or other programs on the machine could starve them. */
+export function stopYielding() {
+  hasForeground = false
+  for (const { group } of running) setShare(group, constants.priority.PRIORITY_NORMAL)
+}
+
 export function killTests() {
   for (const tree of running) signalTree(tree, 'SIGKILL')
 }
@@ -79,7 +86,7 @@ class TestProcess {
     })
     this.#tree = { group: this.#child.pid, mark }
     running.add(this.#tree)
-    if (isInBackground) yieldToOthers(this.#child.pid)
+    if (isInBackground && hasForeground) setShare(this.#child.pid, constants.priority.PRIORITY_LOW)
     this.#child.stdout.on('data', chunk => this.#tally.write(chunk))
     this.#child.stderr.setEncoding('utf8').on('data', text => this.#tally.addOutput(text))
     // The process may exit while a path is written. Its exit is reported instead.
@@ -156,13 +163,14 @@ class TestProcess {
   }
 }
 
-/** Gives a process only the CPU time that others leave. Linux also weighs the group that `detached` makes, by a value of its own. */
-function yieldToOthers(pid) {
-  try {
-    setPriority(pid, constants.priority.PRIORITY_LOW)
-    writeFileSync(`/proc/${pid}/autogroup`, String(constants.priority.PRIORITY_LOW))
-  } catch {
-    // The process may have ended, and other systems have no such groups.
+/** Sets the priority of a process. Linux also weighs the group that `detached` makes, by a value of its own. */
+function setShare(pid, priority) {
+  for (const set of [() => setPriority(pid, priority), () => writeFileSync(`/proc/${pid}/autogroup`, String(priority))]) {
+    try {
+      set()
+    } catch {
+      // The process may have ended. Only root may raise its priority again, and other systems have no such groups.
+    }
   }
 }
 

@@ -80,7 +80,7 @@ async function main(options) {
   if (options.build === undefined) env.CARILLON_NATS_SERVER = await setUp()
   if (options.coverage) env.NODE_V8_COVERAGE = mkdtempSync(join(tmpdir(), 'carillon-coverage-'))
   // Import these only now, since they need packages that the set-up installs.
-  const { killTests, runFiles } = await import('./test-process.mjs')
+  const { killTests, runFiles, stopYielding } = await import('./test-process.mjs')
   const { countsText, failureHeading, failureReport, withSkipsFailed } = await import('./tap-tally.mjs')
   const buildFolder = resolve(root, options.build ?? 'build')
   const { chosen, slowLeft } = choose(findFiles(buildFolder), options)
@@ -113,7 +113,7 @@ async function main(options) {
     }
     for (const field of Object.keys(total)) total[field] += result[field]
   }
-  const phases = await runInLanes(chosen, options.jobs, (queue, isInBackground) =>
+  const phases = await runInLanes(chosen, options.jobs, stopYielding, (queue, isInBackground) =>
     runFiles(() => (stopped ? undefined : queue.shift()), completed, { env, isInBackground })
   )
 
@@ -189,7 +189,7 @@ function choose(files, { words, all, soak, 'soak-only': isSoakOnly }) {
  * @param work runs the files of a queue one after another, which it empties
  * @returns the times of the phases
  */
-async function runInLanes(files, jobs, work) {
+async function runInLanes(files, jobs, stopYielding, work) {
   const queueOf = isWanted => files.filter(isWanted).sort((a, b) => b.seconds - a.seconds)
   const together = queueOf(file => !file.background && !file.alone)
   const [alone, background] = [queueOf(file => file.alone), queueOf(file => file.background)]
@@ -198,6 +198,7 @@ async function runInLanes(files, jobs, work) {
   const phases = new Phases()
   await phases.run('files side by side', () => Promise.all(lanes(jobs, together)))
   await phases.run('files that run alone', () => work(alone))
+  stopYielding()
   await phases.run('the remaining background files', () =>
     Promise.all([...yielding, ...lanes(jobs - yielding.length, background)])
   )
