@@ -181,9 +181,9 @@ class UserConnections {
     const { response, user = '' } = this.#streams.get(socket) ?? {}
     // A user that was only changed gets no error, and connects again.
     if (response?.headersSent === true && !response.writableEnded && this.#gate.accessOfUser(user) === undefined) {
-      response.write(`event: error\ndata: ${JSON.stringify(problemOf(this.#gate.refusalOfUser(user)))}\n\n`)
-      // Otherwise the write would wait for the next tick.
-      socket.uncork()
+      // Unlike a write, the end does not wait for the next tick.
+      response.end(`event: error\ndata: ${JSON.stringify(problemOf(this.#gate.refusalOfUser(user)))}\n\n`)
+      response.destroy()
     }
     socket.destroy()
   }

@@ -15,7 +15,8 @@ t.test('HTTP door on localhost: its certificate is renewed → both addresses pr
   const two = ['127.0.0.1', '127.0.0.2'].map(address => ({ address, family: 4 }))
   const fakeLookup = (name: string, ...more: unknown[]): void => {
     const callback = more.at(-1) as (error: null, found: unknown, family?: number) => void
-    if (more.length === 2 && name === 'localhost') callback(null, two)
+    // On newer versions of Node, `listen` asks for all addresses too.
+    if ((more[0] as { all?: boolean }).all === true) callback(null, name === 'localhost' ? two : [{ address: name, family: 4 }])
     else callback(null, name === 'localhost' ? '127.0.0.1' : name, 4)
   }
   t.teardown(() => Object.assign(dns, { lookup }))

@@ -87,7 +87,7 @@ function frames(port: number, count: number, lastSeen: string): Promise<Frame[]>
         )
         if (found.length < count) return
         request.destroy()
-        resolve(found)
+        resolve(found.slice(0, count))
       })
     })
     request.on('error', reject)
