@@ -2,6 +2,7 @@ import t from 'tap'
 import { gossipAgentOf } from '../../actors/membership/gossip-protocol.ts'
 import { vnodeNameOf } from '../../actors/ring/ring-view.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { withValue } from '../../model/consistent/held.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { emptySiblings } from '../../model/versions/siblings.ts'
@@ -192,3 +193,26 @@ for (const acceptsLoss of [false, true])
       t.same(rig.client.values('h2', seat), ['sold'])
     }
   )
+
+t.test(
+  'handover: all hosts start again from their files → the datacenter stays closed, and its removal needs no flag',
+  async t => {
+    const rig = await site({ seed: 59, hosts: 1 })
+    rig.client.put('h1', seat, 'sold')
+    await rig.handOver()
+    rig.run(2_000)
+    const folder = t.testdir()
+    for (const machine of rig.cluster.machines) {
+      rig.cluster.kill(machine.name, false)
+      clusterFileIn(folder).save(machine.saved!)
+      machine.saved = clusterFileIn(folder).load()
+    }
+    for (const { name } of rig.cluster.machines) rig.cluster.start(name)
+    rig.run(10_000)
+    fits(t, rig.client.put('h1', plain, 'late'), closed)
+    rig.stopFirst()
+    fits(t, await rig.remove(), { warning: undefined })
+    rig.run(2_000)
+    t.same(rig.client.values('h2', seat), ['sold'])
+  }
+)
