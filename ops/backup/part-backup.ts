@@ -117,7 +117,7 @@ export async function backUpPart(terms: PartTerms, partition: number): Promise<P
     }
     if (terms.signal.aborted) throw new Interrupted()
     if (isLast) throw new WorkFailure(`partition ${partition} could not be read: ${why}`)
-    // Silent hosts may be back or removed by now, and those with hints may have left.
+    // Silent hosts may have returned or been removed, and those with hints may have left.
     outdated = survey
     if (attempt > quietAttempts) terms.waits(why)
     await pauseBetween(terms.clock, attempt)

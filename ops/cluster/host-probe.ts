@@ -76,7 +76,7 @@ export class HostProbe {
   readonly #startedMs: number
   #isClosed = false
   #hasStarted = false
-  /** When the log first reported failing requests, and whether as an error by now; undefined if it has not. */
+  /** When the log first reported failing requests, and whether it has logged an error; undefined if it has not. */
   #logged: { readonly sinceMs: number; readonly isError: boolean } | undefined
   /** The last time that a probe which has never succeeded lacked other hosts, as when a cluster starts host by host. */
   #waitedMs = Number.NEGATIVE_INFINITY

@@ -140,7 +140,7 @@ async function compare(
   if (isStart) await askKeepers(core, asked, { kind: 'run', kinds: [kind] }, timeoutMs)
   const runs = pairs.map((pair, at) => {
     const item = items.get(pair)!
-    // A run that is under way began too early.
+    // A run in progress began too early.
     const wanted = progress.runs[at] ?? item.runs + (item.state === 'running' ? 2 : 1)
     return item.runs >= wanted && isClean(item) ? 0 : wanted
   })

@@ -160,7 +160,7 @@ export class RingCluster {
     this.hosts.start(name)
   }
 
-  /** Cuts these groups of hosts off from each other and from the rest, and mends all other links. */
+  /** Cuts these groups of hosts off from each other and from the rest, and restores all other links. */
   split(...groups: readonly (readonly string[])[]): void {
     const rest = this.hosts.machines.map(({ name }) => name).filter(name => !groups.flat().includes(name))
     const all = [...groups, rest].filter(group => group.length > 0)
