@@ -6,6 +6,7 @@ import t, { type Test } from 'tap'
 import type { MergeFailure } from '../../api/client/resolvers.ts'
 import type { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { fits, throwsWith } from '../patterns.ts'
+import { fileWorkDone } from '../file-work.ts'
 import { storeRig } from './client-store-rig.ts'
 
 type Cart = readonly string[]
@@ -34,7 +35,7 @@ function runnerOf(clock: VirtualClock): <T>(promise: Promise<T>) => Promise<T> {
     }
     promise.then(settled, settled)
     while (!state.isSettled) {
-      await new Promise(resolve => setImmediate(resolve))
+      await fileWorkDone()
       if (!clock.step()) await new Promise(resolve => setTimeout(resolve, 1))
     }
     return promise

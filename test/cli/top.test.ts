@@ -9,6 +9,7 @@ import { figuresBetween, type HostTotals, noTotals } from '../../model/history/h
 import type { Clock } from '../../runtime/time/clock.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { fits } from '../patterns.ts'
+import { fileWorkDone } from '../file-work.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
@@ -76,7 +77,7 @@ class ScreenTerminal extends TestTerminal {
 async function pass(clock: VirtualClock, holds: () => boolean): Promise<void> {
   for (let step = 0; step < 10_000; step++) {
     if (holds()) return
-    await new Promise(resolve => setImmediate(resolve))
+    await fileWorkDone()
     clock.advance(10)
   }
   throw new Error('not within 100 virtual seconds')

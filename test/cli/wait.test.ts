@@ -7,6 +7,7 @@ import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { fits } from '../patterns.ts'
+import { fileWorkDone } from '../file-work.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
@@ -58,7 +59,7 @@ async function waited(moments: readonly Moment[], ...words: string[]) {
   let status: number | undefined
   void run(terminal, 'wait', '--within', '20', ...words).then(ended => (status = ended))
   for (;;) {
-    await new Promise(resolve => setImmediate(resolve))
+    await fileWorkDone()
     if (status !== undefined) break
     // Time stands still until the command has been loaded.
     if (terminal.connections.length > 0) cluster.clock.advance(1_000)

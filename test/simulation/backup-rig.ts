@@ -14,9 +14,10 @@ import { StoreCore } from '../../api/client/store-core.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { fileWorkDone } from '../file-work.ts'
 
 const stepMs = 5
-/** For clusters whose cuts are compared or counted: no tombstone is purged, however long files take. */
+/** For clusters whose cuts are compared or counted: no tombstone is purged. */
 export const keepsTombstones = { floors: { roundMs: 86_400_000, pauseMsMax: 86_400_000 } }
 const fast = { inFlightMax: 4, bytesPerSecond: 1e9, bucket: undefined }
 
@@ -26,7 +27,7 @@ export function backupDirectory(t: Test): BackupDirectory {
   return new BackupDirectory(path)
 }
 
-/** Runs backups and restores against simulated hosts. Virtual time continues while files are written. */
+/** Runs backups and restores against simulated hosts. Virtual time stands still while files are read or written. */
 export class BackupOperator {
   readonly notes: string[] = []
   readonly requests: CutRequests
@@ -96,9 +97,10 @@ export class BackupOperator {
       state.isOver = true
     }
     work.then(end, end)
+    await fileWorkDone()
     while (!state.isOver) {
       this.#cluster.clock.advance(stepMs)
-      await new Promise(resolve => void setImmediate(resolve))
+      await fileWorkDone()
     }
     return work
   }

@@ -1,4 +1,5 @@
 import { chmodSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
@@ -282,4 +283,15 @@ t.test('prune: a chain of incremental cuts → the kept ones are whole, and the 
   }
   await t.rejects(operator.backUp(directory, { inFlightMax: 1 }), /files of this backup were deleted while it ran/)
   t.equal((await directory.cuts()).length, 2, 'a backup that has lost files leaves no cut')
+})
+
+t.test('operator of these tests: work on files, however long → no virtual time passes', async t => {
+  const { cluster } = servingCluster({ seed: 330, hosts: 1, partitions })
+  const path = `${t.testdir()}/file`
+  const beforeMs = cluster.clock.now()
+  const work = async (): Promise<void> => {
+    for (let round = 0; round < 20; round++) await writeFile(path, Buffer.alloc(100_000), { flush: true })
+  }
+  await new BackupOperator(cluster).during(work())
+  t.equal(cluster.clock.now(), beforeMs)
 })
