@@ -206,9 +206,16 @@ export const limits = Object.freeze({
   admissionPatienceMsMax: 5_000,
   /** How long a coordinator stays alert after an overload. */
   admissionAlertMs: 2_000,
-  /** Under overload, a NATS door keeps as many requests in flight as it serves in this time, and at least this many. */
-  intakePeriodMs: 200,
+  /** A NATS door keeps as many requests in flight as it serves in this time, and at least this many. */
+  intakePeriodMs: 100,
   intakeRequestsMin: 256,
+  /** Hedges, hints and retries that one success earns for hosts that are merely busy, and how many can be saved up. */
+  repeatsPerSuccess: 0.005,
+  repeatsSavedMax: 64,
+  /** Requests a second that each sender gives a new thread at first, how soon that doubles, and when the limit ends. */
+  slowStartPerSecond: 100,
+  slowStartDoublingMs: 3_000,
+  slowStartMs: 30_000,
   /** When a client may retry a request that was refused for overload. */
   overloadRetryMs: 100,
   /** Highest rate limit that a bucket or a client can be given, in requests a second. */

@@ -31,7 +31,8 @@ import type { ListReply } from '../vnode/list-protocol.ts'
 import type { HotReads } from './tracing/hot-reads.ts'
 import type { RecentWrites } from './writes/recent-writes.ts'
 import { slotsMax } from './replica-slots.ts'
-import type { LateThreads, ReplyTimes, WriteTimes } from './reply-times.ts'
+import type { PeerThreads } from './peer-threads.ts'
+import type { ReplyTimes } from './reply-times.ts'
 import type { RequestAdmission } from './admission/request-admission.ts'
 import type { SilentThreads } from './silent-threads.ts'
 import type { SlowRequests } from './tracing/slow-requests.ts'
@@ -81,8 +82,7 @@ export interface CoordinatorState {
   readonly gate: WriteGate
   /** How long reads take, which decides when a further replica is asked. */
   readonly replyTimes: ReplyTimes
-  readonly writeTimes: WriteTimes
-  readonly late: LateThreads
+  readonly peers: PeerThreads
   readonly hotReads: HotReads
   /** Keys of consistent buckets that are being decided. */
   readonly decisions: DecisionQueue
@@ -214,6 +214,7 @@ export function budgetOf(operation: Pick<RequestInFlight, 'deadlineMs'>, context
 /** Sends a client the answer to its request. */
 export function answer(to: Ref<never>, reply: Got | Written, state: CoordinatorState, context: CoordinatorContext): void {
   state.limits.answered(to, reply)
+  state.peers.succeeded()
   context.send(to as Ref<StoreReply>, reply)
 }
 

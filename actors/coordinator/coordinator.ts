@@ -25,7 +25,8 @@ import { Shipments } from './datacenters/shipments.ts'
 import { DeadlineWheel } from './deadline-wheel.ts'
 import { servePeek, servePeekList, waitsForDisk } from './reads/peek-service.ts'
 import { slotsMax } from './replica-slots.ts'
-import { LateThreads, ReplyTimes, WriteTimes } from './reply-times.ts'
+import { PeerThreads } from './peer-threads.ts'
+import { ReplyTimes } from './reply-times.ts'
 import { clearKey, erase, serve } from './request-service.ts'
 import { SilentThreads } from './silent-threads.ts'
 import { BucketRequests } from './tracing/bucket-requests.ts'
@@ -85,8 +86,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       shipments: new Shipments(metrics, slotsMax),
       gate: new WriteGate(),
       replyTimes: new ReplyTimes(context.resources.settings.hedgeMs),
-      writeTimes: new WriteTimes(),
-      late: new LateThreads(),
+      peers: new PeerThreads(metrics),
       hotReads: new HotReads(),
       decisions: new DecisionQueue(),
       slow: new SlowRequests(context.resources.settings.slowRequestMs, metrics),
@@ -254,6 +254,7 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   state.defaults = defaultsIn(view.replicas, context.resources.settings.defaults)
   state.lastBucket = undefined
   state.shipments.takeRing(view)
+  state.peers.takeRing(before, view)
   state.gate.takeRing(state.buckets, view, context.now())
   state.threads = self?.threads ?? 1
   // Set before vnodes start: a host that is joining, or has lost its disk, serves no reads until it has its data. A host that has

@@ -12,7 +12,7 @@ import {
   type RoutedRequest
 } from './coordinator-state.ts'
 import { setsOnly } from './option-table.ts'
-import type { ReplicaSlots } from './replica-slots.ts'
+import type { GroupNeeds, ReplicaSlots } from './replica-slots.ts'
 
 /*
  * A list is a table with a row for each request and a column for each peer. It keeps that table in bit masks of two kinds.
@@ -29,6 +29,8 @@ import type { ReplicaSlots } from './replica-slots.ts'
 /** A request in a list. */
 export interface Listed<R extends StoreRequest> {
   readonly routed: RoutedRequest<R>
+  /** The further quorums that it needs while its owners change. */
+  readonly groups: readonly GroupNeeds[]
   /** Mask of the slots that were asked, this host's own among them. */
   asked: number
   /** Mask of the slots that have answered: a part of `asked`. */
@@ -51,10 +53,10 @@ export const depart = Object.freeze({ kind: 'depart' })
 
 const hasListedOptions = setsOnly('replicas', 'primaries', 'durable', 'durability', 'level', 'sloppy', 'receipt')
 
-/** Whether a request may join a list: it is neither traced nor a probe, this host owns the key, and the owners are not changing. */
+/** Whether a request may join a list: it is neither traced nor a probe, and this host owns the key. */
 export function mayBeListed({ request, route: { set, bucket }, trace }: RoutedRequest, { ring }: CoordinatorState): boolean {
-  const isSettled = set.selfSlot >= 0 && set.groups.length === 0 && ring!.wire >= wireOfLists
-  return isSettled && trace === undefined && bucket !== '' && hasListedOptions(request.options)
+  const isOwner = set.selfSlot >= 0 && set.selfSlot < set.present
+  return isOwner && ring!.wire >= wireOfLists && trace === undefined && bucket !== '' && hasListedOptions(request.options)
 }
 
 /** Mask of the slots whose replicas can be reached. */
@@ -62,6 +64,23 @@ export function reachableOf({ replicas }: ReplicaSet): number {
   let mask = 0
   for (let slot = 0; slot < replicas.length; slot++) if (replicas[slot]!.isReachable) mask |= 1 << slot
   return mask
+}
+
+/** Mask of the slots of the present owners. */
+export function presentOf({ present }: ReplicaSet): number {
+  return (1 << present) - 1
+}
+
+export function maskOf(slots: readonly number[]): number {
+  let mask = 0
+  for (const slot of slots) mask |= 1 << slot
+  return mask
+}
+
+/** Whether the answers from a mask of slots meet all quorums of a request. */
+export function isEnough(mask: number, { route, needs }: RoutedRequest, groups: readonly GroupNeeds[]): boolean {
+  for (let at = 0; at < groups.length; at++) if (countOf(mask & maskOf(groups[at]!.slots)) < groups[at]!.needed) return false
+  return countOf(mask & presentOf(route.set)) >= needs.needed
 }
 
 export function countOf(mask: number): number {
@@ -136,8 +155,8 @@ export abstract class RequestList<Entry extends Listed<StoreRequest>, Item exten
   }
 
   /** Whether the list can ask all replicas of one more key. */
-  protected mayAsk({ present }: ReplicaSet): boolean {
-    return this.peers.length + present <= limits.listRequestsMax
+  protected mayAsk({ replicas }: ReplicaSet): boolean {
+    return this.peers.length + replicas.length <= limits.listRequestsMax
   }
 
   /** Adds a request to the message for the thread of the replica in `slot`. */

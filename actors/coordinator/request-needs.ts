@@ -62,7 +62,7 @@ export function slotsOf(
   startedMs: number
 ): ReplicaSlots {
   const isSloppy = request.options.sloppy !== false
-  const groups = groupNeedsOf(askedOf(request, step), isSloppy, route, step)
+  const groups = groupNeedsOf(request, route, step)
   const { needed, primaries: primariesNeeded, durable: durableNeeded } = needs
   return new ReplicaSlots(route.set, { id, needed, groups, primariesNeeded, durableNeeded, isSloppy, startedMs, trace })
 }
@@ -71,13 +71,14 @@ export function slotsOf(
  * What the request needs from the other lists of owners. A sloppy request stays available without them, except that a write has to
  * reach the future owners: a leaving host takes its copy with it.
  */
-function groupNeedsOf(
-  asked: QuorumAsked,
-  isSloppy: boolean,
+export function groupNeedsOf(
+  request: RoutedRequest['request'],
   { set, properties }: Route,
   kind: 'read' | 'write'
 ): readonly GroupNeeds[] {
   if (set.groups.length === 0) return noGroups
+  const asked = askedOf(request, kind)
+  const isSloppy = request.options.sloppy !== false
   return set.groups.map(({ slots, smaller }) => {
     const { r, w } = smaller ?? properties
     const needed = Math.min(slots.length, neededOf(asked, slots.length, kind === 'read' ? r : w, kind))

@@ -159,6 +159,14 @@ export function isServing(host: HostView): boolean {
   return isReachable(host) && host.isAside !== true
 }
 
+/** Names of the hosts that have joined or started since an earlier view. One that was only suspected is not among them. */
+export function newlyServing(before: RingView | undefined, view: RingView): string[] {
+  if (before === undefined) return []
+  const isRunning = ({ state, isAside }: HostView): boolean => state !== 'down' && state !== 'joining' && isAside !== true
+  const earlier = new Map(before.hosts.filter(isRunning).map(({ uid, pid }) => [uid, pid]))
+  return view.hosts.filter(host => isRunning(host) && earlier.get(host.uid) !== host.pid).map(({ name }) => name)
+}
+
 /** Whether every read should include the host, in order to repair it. Not while it is still starting. */
 export function wantsRepair({ isBack, isAside }: HostView): boolean {
   return isBack && isAside !== true

@@ -5,12 +5,14 @@ import {
   coordinatorAddressOf,
   dataThreadOf,
   isReachable,
+  newlyServing,
   type HostView,
   type RingView,
   wantsRepair
 } from '../../actors/ring/ring-view.ts'
 import { refTo, threadAddressOf, type Ref, type ThreadAddress } from '../../bus/bus.ts'
 import { bucketOf, lockBucket, partitionOf } from '../../model/key.ts'
+import { SlowStart } from '../../model/load/slow-start.ts'
 import { isLost } from './retry-policy.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { wireOfAll, wireOfSetsAndLocks } from '../../model/wire-version.ts'
@@ -54,6 +56,8 @@ export class CoordinatorHandle {
   isSettled: boolean
   /** Whether the ring shows that its host is starting or stopping. */
   isAside: boolean
+  /** Set if its host has joined or started since the first view. */
+  start: SlowStart | undefined
   /** Number of the latest flush that carries a message for it. */
   lastFlush = 0
   /** Number of requests in that flush. */
@@ -162,6 +166,11 @@ export class CoordinatorHandle {
     return isDownForGood || isLost(this.goneMs, sentMs, nowMs)
   }
 
+  /** Like `takes`, for a request that any owner could serve. */
+  takesShare(nowMs: number): boolean {
+    return (this.start?.takes(nowMs) ?? true) && this.takes(nowMs)
+  }
+
   /** Whether to send it a request. After its penalty a single request tries it; the others avoid it until it has answered. */
   takes(nowMs: number): boolean {
     if (!this.reachable) return false
@@ -217,6 +226,7 @@ export class Routes {
     this.#preferredHost = preferredHost
     this.#byPartition = new Array<readonly CoordinatorHandle[] | undefined>(view.partitions).fill(undefined)
     this.#coordinators = new Map()
+    const started = newlyServing(before?.view, view)
     for (const host of view.hosts) {
       for (let thread = 0; thread < host.threads; thread += 1) {
         const fresh = new CoordinatorHandle(host, thread)
@@ -227,7 +237,9 @@ export class Routes {
           known.isSettled = fresh.isSettled
           known.isAside = fresh.isAside
         }
-        this.#coordinators.set(fresh.thread, known ?? fresh)
+        const handle = known ?? fresh
+        if (started.includes(host.name)) handle.start = new SlowStart()
+        this.#coordinators.set(fresh.thread, handle)
       }
     }
     if (before === undefined) return
@@ -273,16 +285,25 @@ export class Routes {
       slowMs = slowMsAmong(owners, nowMs)
       backlogMax = backlogMaxAmong(owners)
       for (const owner of owners)
-        if (owner.hasRoom(flush) && owner !== failed && owner.isQuick(slowMs, nowMs, backlogMax) && owner.takes(nowMs))
+        if (owner.hasRoom(flush) && owner !== failed && owner.isQuick(slowMs, nowMs, backlogMax) && owner.takesShare(nowMs))
           return owner
       this.#turn = (this.#turn + 1) & 0xffff
       turn = this.#turn
     }
     for (let step = 0; step < count; step += 1) {
       const owner = owners[(turn + step) % count]!
-      if (owner !== failed && owner.isQuick(slowMs, nowMs, backlogMax) && owner.takes(nowMs)) return owner
+      if (
+        owner !== failed &&
+        owner.isQuick(slowMs, nowMs, backlogMax) &&
+        (inOrder ? owner.takes(nowMs) : owner.takesShare(nowMs))
+      )
+        return owner
     }
-    for (const owner of owners) if (owner !== failed && owner.isInGoodStanding) return owner
+    // A slow owner is better than a new one that has had its share.
+    for (let step = 0; step < 2 * count; step += 1) {
+      const owner = owners[(turn + step) % count]!
+      if (owner !== failed && owner.isInGoodStanding && (step >= count || owner.start?.isOver(nowMs) !== false)) return owner
+    }
     for (const owner of owners) if (owner !== failed && owner.takes(nowMs)) return owner
     for (const owner of owners) if (owner !== failed && owner.reachable) return owner
     const last =
@@ -294,7 +315,7 @@ export class Routes {
 
   /**
    * Owners for a get that the client coordinates itself. Those that are asked anyway come first; the others take turns, and
-   * slow ones come last.
+   * slow or new ones come last.
    * @param flush number of the next flush
    * @param sinceFlush owners that got a batch with this flush or later are preferred next
    * @returns `count` owners; undefined if fewer are in good standing, or one has only just come back
@@ -308,7 +329,8 @@ export class Routes {
       for (let step = 0; step < owners.length; step += 1) {
         const owner = owners[(sinceFlush + step) % owners.length]!
         const ownRank = !owner.isQuick(slowMs, nowMs) ? 3 : owner.hasRoom(flush) ? 0 : owner.hasRoom(sinceFlush) ? 1 : 2
-        if (ownRank === rank && owner.isInGoodStanding && chosen.push(owner) === count) return chosen
+        if (ownRank > rank || !owner.isInGoodStanding || chosen.includes(owner)) continue
+        if ((rank === 3 || owner.takesShare(nowMs)) && chosen.push(owner) === count) return chosen
       }
     return undefined
   }

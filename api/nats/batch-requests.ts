@@ -15,7 +15,7 @@ import { StoreError } from '../client/errors.ts'
 import { jsonTextOf, membersOf, unknownMember } from '../json-text.ts'
 import { jsonType } from '../json-value.ts'
 import type { Incoming } from './connection.ts'
-import { begin, clientOf, refuse, shed, succeed, userBehind, waitedTooLong } from './door-requests.ts'
+import { begin, clientOf, refuse, succeed, userBehind } from './door-requests.ts'
 import { header, textReply } from './kv-reply.ts'
 import { givenBy, type KvAction, type KvRequest, nothingGiven, withMessageId } from './kv-request.ts'
 import type { DoorContext, State } from './nats-door-state.ts'
@@ -38,9 +38,8 @@ interface Batch {
  * host receives its share of them together.
  */
 export function serveBatch(state: State, incoming: Incoming, context: DoorContext): void {
-  const { reply, startedMs } = incoming
+  const { reply } = incoming
   const nowMs = context.now()
-  if (!state.admission.takes(nowMs - startedMs, nowMs)) return refuse(state, incoming, shed(state, waitedTooLong, nowMs), context)
   const batch = batchOf(state, incoming)
   if (isFault(batch)) return refuse(state, incoming, batch, context)
   const { texts, terms } = batch

@@ -12,17 +12,7 @@ import { type CoordinatorHandle, isConditional } from '../client/routes.ts'
 import type { DoorOutcome } from '../door-traces.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { Incoming } from './connection.ts'
-import {
-  faultReply,
-  gotReply,
-  header,
-  type KvReply,
-  overloadFault,
-  requestIdHeader,
-  sendReply,
-  touchedReply,
-  writtenReply
-} from './kv-reply.ts'
+import { faultReply, gotReply, header, type KvReply, requestIdHeader, sendReply, touchedReply, writtenReply } from './kv-reply.ts'
 import { type KvRequest, kvRequestOf } from './kv-request.ts'
 import type { DoorContext, Pending, State } from './nats-door-state.ts'
 import { refusalOf } from './request-keys.ts'
@@ -36,21 +26,14 @@ import { noteInSession, optionsOf, sessionHeader, sessionReadOf } from './sessio
 const tickMs = 50
 /** Extra time in which the coordinator's own reply can arrive after the deadline. */
 const graceMs = 200
-export const waitedTooLong = overloadFault(
-  'the door is overloaded, and refused this request because it would wait too long: retry later'
-)
 
-/** Notes that the door has let in more than can be served. */
-export function shed(state: State, why: Fault, nowMs: number): Fault {
-  state.intake.overloaded(nowMs)
-  state.shed.add()
-  return why
+/** The requests that count against the door's intake. */
+export function inFlightOf({ pending, stuck }: State): number {
+  return pending.size - stuck
 }
 
 export function serve(state: State, incoming: Incoming, context: DoorContext): void {
-  const { about, headers, data, startedMs } = incoming
-  const nowMs = context.recently()
-  if (!state.admission.takes(nowMs - startedMs, nowMs)) return refuse(state, incoming, shed(state, waitedTooLong, nowMs), context)
+  const { about, headers, data } = incoming
   const request = kvRequestOf(state.args.cluster, about, headers, data, state.args.pairBytesMax)
   const why = 'action' in request ? begin(state, request, incoming, context) : request
   if (why !== undefined) refuse(state, incoming, why, context)
@@ -77,7 +60,20 @@ export function begin(
     return fault('timeout', 'the request timed out before the door could handle it: retry it', { outcome: 'refused' })
   const trace = state.args.traces?.begin(request.traceparent, request.tracestate, true)
   const read = state.routes === undefined ? undefined : sessionReadOf(request, state.routes.view)
-  const pending = { correlation: 0, coordinator: undefined, retries: 0, request, incoming, deadlineMs, trace, read, take }
+  const pending = {
+    correlation: 0,
+    coordinator: undefined,
+    retries: 0,
+    isStuck: false,
+    sentMs: context.recently(),
+    ahead: state.pending.size,
+    request,
+    incoming,
+    deadlineMs,
+    trace,
+    read,
+    take
+  }
   attempt(state, pending, coordinator, leftMs, context)
   return undefined
 }
@@ -131,6 +127,7 @@ function waitFor(pending: Pending, coordinator: CoordinatorHandle | undefined): 
 function forget(state: State, pending: Pending): void {
   waitFor(pending, undefined)
   state.pending.delete(pending.correlation)
+  if (pending.isStuck) state.stuck--
 }
 
 /** The members are listed, since a spread takes several times as long. */
@@ -161,9 +158,12 @@ export function missed(state: State, pending: Pending, reason: UndeliveredReason
 
 /** An attempt had no effect. @param why the reply if there is no further attempt */
 function retry(state: State, pending: Pending, cause: RetryCause | undefined, why: Fault, context: DoorContext): void {
-  if (why.code === 'overloaded') state.intake.overloaded(context.recently())
   // If the coordinator named a pause, the caller gets it with the refusal. Waiting here would fill an overloaded host's door.
   if (cause === undefined || cause.retryAfterMs !== undefined) return end(state, pending, why, context)
+  if (cause.code === 'overloaded' && !state.retries.take()) {
+    state.withheld.add()
+    return end(state, pending, why, context)
+  }
   const nowMs = context.now()
   if (cause.isOfHost === true) pending.coordinator?.penalise(nowMs)
   const pauseMs = pauseMsAfter(cause, pending.retries++, pending.deadlineMs - nowMs, context.random())
@@ -195,7 +195,9 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
     if (pending.read?.isFinal(message.fault) === false) return pauseRead(state, pending, pending.read, context)
     return retry(state, pending, causeOfRefusal(message), message.fault, context)
   }
-  state.intake.served()
+  const nowMs = context.recently()
+  state.intake.answered(nowMs - pending.sentMs, pending.ahead, nowMs)
+  state.retries.succeeded()
   const noted = noteInSession(state, pending, message)
   if (noted === undefined) return pauseRead(state, pending, pending.read!, context)
   if (pending.take !== undefined) {
@@ -290,11 +292,16 @@ export function userBehind({ args }: State, subject: string, reply: string): str
   return args.accessOf?.(user) === undefined ? undefined : user
 }
 
-/** Handles deadlines that a coordinator missed: it has crashed, or its reply was lost. */
+/** Finds requests that are stuck, and handles deadlines that a coordinator missed: it has crashed, or its reply was lost. */
 export function tick(state: State, context: DoorContext): void {
   const latestMs = context.now() - graceMs
+  const stuckBeforeMs = context.now() - state.intake.stuckMs
   for (const pending of state.pending.values()) {
     const { coordinator } = pending
+    if (!pending.isStuck && pending.sentMs <= stuckBeforeMs) {
+      pending.isStuck = true
+      state.stuck++
+    }
     if (pending.deadlineMs > latestMs || coordinator === undefined) continue
     coordinator.penalise(context.now())
     const isWrite = pending.request.action.kind !== 'get'

@@ -1,5 +1,6 @@
 import type { Subscription } from 'nats'
 import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
+import { withheldRepeats } from '../../actors/coordinator/peer-threads.ts'
 import type { ChangesPulled } from '../../actors/feed/feed-protocol.ts'
 import type { RingNews } from '../../actors/ring/ring-news.ts'
 import { kvOperations, kvOperationWildcard, queueGroup } from '../../bus/subjects/subject.ts'
@@ -7,6 +8,8 @@ import type { Access } from '../../model/access/access.ts'
 import { Admission, admissionTerms } from '../../model/load/admission.ts'
 import type { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { IntakeLimit } from '../../model/load/intake-limit.ts'
+import { RetryBudget } from '../../model/load/retry-budget.ts'
+import { limits } from '../../model/limits.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import type { Counter } from '../../runtime/metrics/metrics.ts'
@@ -63,6 +66,11 @@ export interface Pending {
   /** Undefined between attempts. */
   coordinator: CoordinatorHandle | undefined
   retries: number
+  /** When the door let it in, and how many were in flight then. */
+  readonly sentMs: number
+  readonly ahead: number
+  /** See `IntakeLimit.stuckMs`. */
+  isStuck: boolean
   readonly request: KvRequest
   readonly incoming: Incoming
   readonly deadlineMs: number
@@ -87,19 +95,32 @@ export interface State {
   /** Admits requests by how long they have waited at the door. */
   readonly admission: Admission
   readonly intake: IntakeLimit
+  /** Number of pending requests that are stuck. */
+  stuck: number
+  /** For requests that a full coordinator has refused. */
+  readonly retries: RetryBudget
+  readonly withheld: Counter
   /** Counts the requests that the door itself refuses for overload. */
   readonly shed: Counter
   /** Numbers the groups of requests that are started together. Those of a group prefer the same coordinators. */
   turn: number
   routes: Routes | undefined
   ringBytes: Uint8Array | undefined
-  /** Requests received from the connection but not handled yet. */
+  /** Requests for keys that wait for room, and the size of their payloads. */
   readonly arrived: Incoming[]
+  arrivedBytes: number
+  /** Other requests, which need no room. Consumers of changes add little load, and would fall behind. */
+  readonly urgent: Incoming[]
+  /** Whether `asked` is in the mailbox. */
+  isWoken: boolean
   correlation: number
   isTicking: boolean
   /** Whether the subscriptions are being ended, which happens while the door drains. */
   leaving: 'no' | 'begun' | 'done'
 }
+
+/** Short, so that after an overload the refusals of one burst do not cause those of the next. */
+const alertMs = 500
 
 export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
   const { cluster, version } = args
@@ -124,13 +145,19 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     subscriptions: [],
     pending: new IdTable(),
     pulls: new Map(),
-    admission: new Admission(admissionTerms),
+    admission: new Admission({ ...admissionTerms, alertMs }),
     intake: new IntakeLimit(),
+    stuck: 0,
+    retries: new RetryBudget(limits.repeatsPerSuccess, limits.repeatsSavedMax),
+    withheld: withheldRepeats(context.metrics),
     shed: context.metrics.counter('requests_refused_total', 'Requests that were refused, by code', { code: 'overloaded' }),
     turn: 1,
     routes: undefined,
     ringBytes: undefined,
     arrived: [],
+    arrivedBytes: 0,
+    urgent: [],
+    isWoken: false,
     correlation: 0,
     isTicking: false,
     leaving: 'no'

@@ -2,36 +2,24 @@ import type { Msg } from 'nats'
 import { subscribeToRing } from '../../actors/membership/ring-keeper-protocol.ts'
 import { isOutdated } from '../../actors/ring/ring-news.ts'
 import { hostNamed, isReachable, isServing } from '../../actors/ring/ring-view.ts'
-import { pairLimitHeader, parseKvSubject, processInbox, serviceSubjects, timeHeader } from '../../bus/subjects/subject.ts'
+import { pairLimitHeader, parseKvSubject, serviceSubjects, timeHeader } from '../../bus/subjects/subject.ts'
 import { isGuestInbox, replySubject } from '../../bus/subjects/user-subject.ts'
-import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { limits } from '../../model/limits.ts'
+import { fault, isFault } from '../../model/fault.ts'
 import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
-import { serveBatch } from './batch-requests.ts'
-import { headersOf, type Incoming } from './connection.ts'
-import { pullMissed, pullReplied, takePull } from './change-requests.ts'
-import { clientOf, lost, missed, publish, resume, refuse, replied, serve, shed, tick, userBehind } from './door-requests.ts'
+import { headersOf } from './connection.ts'
+import { pullMissed, pullReplied } from './change-requests.ts'
+import { enqueue, excess, requestsMax, serveArrived, wake } from './door-queue.ts'
+import { clientOf, lost, missed, publish, resume, refuse, replied, tick } from './door-requests.ts'
 import { Routes } from '../client/routes.ts'
-import { faultReply, header, overloadFault, textReply } from './kv-reply.ts'
+import { faultReply, header, textReply } from './kv-reply.ts'
 import { RequestQueue } from './request-queue.ts'
 import { type DoorContext, type NatsDoorArguments, type NatsDoorMessage, type State, stateOf } from './nats-door-state.ts'
 import { serviceReply, serviceVerbs } from './service.ts'
 
-/** Most requests waiting or in flight at one door; further ones are refused at once. */
-const requestsMax = 8192
-/** Most requests that are started together. Other actors of the thread have their turn before the rest. */
-const listMax = 256
 /** The view of the ring is renewed at this interval, and more often while there is none. */
 const renewMs = 2_000
 const renewFirstMs = 100
-
-const doorIsFull = overloadFault(
-  `${requestsMax} requests are in flight at this door, which is the limit: try again in a moment`,
-  requestsMax
-)
-/** The text is short, since most replies may be this one. */
-const overIntake = overloadFault('overloaded: retry at a lower rate')
 
 /**
  * The door for all NATS clients, one on each data thread. It turns messages into requests to the coordinator of a replica,
@@ -59,12 +47,14 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
         return serveArrived(state, context)
       case 'got':
       case 'written':
-        return replied(state, message, context)
+        replied(state, message, context)
+        return wake(state, context)
       case 'changes-pulled':
         return void pullReplied(state, context.correlation, message, context)
       case 'refused':
         if (pullReplied(state, context.correlation, message, context)) return
-        return replied(state, message, context)
+        replied(state, message, context)
+        return wake(state, context)
       case 'retry':
         return resume(state, message.pending, context)
       case 'ring-asked':
@@ -85,7 +75,8 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
         for (const queue of state.queues) queue.follow(message.view)
         return
       case 'tick':
-        return tick(state, context)
+        tick(state, context)
+        return wake(state, context)
       case 'renew':
         // In case the mailbox was full when they arrived.
         serveArrived(state, context)
@@ -115,6 +106,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
   summary: state => ({
     pending: state.pending.size,
     queued: state.arrived.length,
+    limit: Math.round(state.intake.limit),
     epoch: state.routes?.view.epoch ?? null
   })
 }
@@ -141,7 +133,7 @@ function subscribe(state: State, context: DoorContext): void {
     clientOf(state, reply).add(1, data.length)
     const why = excess(state, incoming) ?? (isMalformed ? sent : undefined)
     if (why !== undefined) refuse(state, incoming, why, context)
-    else if (state.arrived.push(incoming) === 1) context.send(context.self, { kind: 'asked' })
+    else enqueue(state, incoming, context)
   }
   const callbackOf =
     (message: (reply: string) => NatsDoorMessage) =>
@@ -162,31 +154,6 @@ function subscribe(state: State, context: DoorContext): void {
       )
     }
   }
-}
-
-function serveArrived(state: State, context: DoorContext): void {
-  for (const incoming of state.arrived.splice(0, listMax)) {
-    if (incoming.about?.operation === 'batch') serveBatch(state, incoming, context)
-    else if (incoming.about !== undefined || !takePull(state, incoming, context)) serve(state, incoming, context)
-  }
-  state.turn++
-  if (state.arrived.length > 0) context.send(context.self, { kind: 'asked' })
-}
-
-/** Checked before any work on a request. @returns the reason for a refusal; undefined to continue */
-function excess(state: State, { subject, about, reply, data, startedMs: nowMs }: Incoming): Fault | undefined {
-  const { limits: ofClients } = state.args
-  if (ofClients.isAny) {
-    const request = { id: reply, bytes: data.length, deadlineMs: nowMs + limits.requestTimeoutMsMax }
-    const why = ofClients.excess(userBehind(state, subject, reply), processInbox(reply), request, nowMs)
-    if (why !== undefined) return why
-  }
-  const inFlight = state.arrived.length + state.pending.size
-  if (inFlight >= requestsMax) return shed(state, doorIsFull, nowMs)
-  // Consumers of changes add little load, and would fall behind.
-  if (about === undefined || state.intake.takes(inFlight, nowMs)) return undefined
-  state.shed.add()
-  return overIntake
 }
 
 function answerRing(state: State, reply: string, context: DoorContext): void {

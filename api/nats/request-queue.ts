@@ -1,6 +1,13 @@
 import type { Msg, Subscription } from 'nats'
 import { isReachable, type RingView } from '../../actors/ring/ring-view.ts'
-import { ownRequests, presenceSubject, requestGroup, type RequestKind, requestWildcard } from '../../bus/subjects/subject.ts'
+import {
+  ownRequests,
+  presenceSubject,
+  progressSubject,
+  requestGroup,
+  type RequestKind,
+  requestWildcard
+} from '../../bus/subjects/subject.ts'
 import type { DoorConnection } from './connection.ts'
 
 /**
@@ -9,6 +16,10 @@ import type { DoorConnection } from './connection.ts'
  * the server a little more.
  */
 export const standInShares = 32
+
+/** A thread reports progress to its relay after this many requests, or bytes of them. */
+const reportRequests = 512
+const reportBytes = 1024 * 1024
 
 export interface RequestQueueOptions {
   readonly connection: DoorConnection
@@ -36,6 +47,10 @@ export class RequestQueue {
   readonly #standing = new Map<string, Subscription[]>()
   readonly #standIns = new Map<string, Subscription[]>()
   #presence: Subscription | undefined
+  /** Whether a relay has asked for its presence. Hosts on an operator's servers have none. */
+  #hasRelay = false
+  /** Work since the last report; the next is due at 1. */
+  #progress = 0
 
   constructor(options: RequestQueueOptions) {
     this.#options = options
@@ -56,6 +71,7 @@ export class RequestQueue {
     this.#subscribeOnce(ownRequests(requestPrefix, host))
     this.#presence ??= connection.subscribe(presenceSubject(requestPrefix, host, kind), {
       callback: (error, { reply = '' }) => {
+        this.#hasRelay = true
         if (error === null && reply !== '') connection.publish(reply, '')
       }
     })
@@ -98,8 +114,21 @@ export class RequestQueue {
     const { cluster, connection, requestPrefix, kind, take } = this.#options
     return connection.subscribe(requestWildcard(name, kind), {
       queue: requestGroup(cluster, requestPrefix, kind),
-      callback: (error, message) => take(error, error === null ? cluster + message.subject.slice(name.length) : '', message)
+      callback: (error, message) => {
+        if (error !== null) return take(error, '', message)
+        take(null, cluster + message.subject.slice(name.length), message)
+        if (this.#hasRelay) this.#noteProgress(message)
+      }
     })
+  }
+
+  /** The relay's question waits behind all requests, so a busy thread may answer it too late. */
+  #noteProgress({ data }: Msg): void {
+    this.#progress += 1 / reportRequests + data.length / reportBytes
+    if (this.#progress < 1) return
+    this.#progress = 0
+    const { connection, requestPrefix, host, kind } = this.#options
+    connection.publish(progressSubject(requestPrefix, host, kind), '')
   }
 }
 

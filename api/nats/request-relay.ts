@@ -4,6 +4,7 @@ import {
   ownRequests,
   passedOnRequests,
   presenceSubject,
+  progressSubject,
   requestGroup,
   type RequestKind,
   requestWildcard,
@@ -36,7 +37,7 @@ export interface RequestRelayOptions {
 const checkMs = 2_000
 /** The same interval while the threads accept none. */
 const checkAgainMs = 100
-/** Threads that do not confirm within this time are considered not to accept requests. */
+/** Threads that neither confirm nor report progress within this time are considered not to accept requests. */
 const answerMsMax = 1_000
 /** Maximum number of other hosts among which the requests are divided. */
 const targetsMax = 8
@@ -50,6 +51,7 @@ const forwardedHeader = 'Forwarded-By'
 export class RequestRelay {
   readonly #options: RequestRelayOptions
   readonly #forwarded: Counter
+  readonly #progress: Subscription
   #subscriptions: Subscription[] = []
   #state: 'watching' | 'holding' | 'closed' = 'watching'
   #wake: () => void = () => {}
@@ -68,6 +70,8 @@ export class RequestRelay {
       'nats_requests_passed_on_total',
       'Requests of NATS clients that this host passed on to others because its own threads took none'
     )
+    const { connection, requestPrefix, host, kinds } = options
+    this.#progress = connection.subscribe(progressSubject(requestPrefix, host, kinds[0]!), { callback() {} })
     void this.#watch()
   }
 
@@ -92,6 +96,7 @@ export class RequestRelay {
 
   close(): void {
     this.#state = 'closed'
+    this.#progress.unsubscribe()
     this.#stopForwarding()
     this.#wake()
   }
@@ -108,7 +113,8 @@ export class RequestRelay {
   /** @returns whether threads of this host accept requests */
   async #check(): Promise<boolean> {
     const begins = this.#begins
-    const threadsAnswer = this.#state === 'watching' && (await this.#threadsAnswer())
+    const reports = this.#progress.getReceived()
+    const threadsAnswer = this.#state === 'watching' && ((await this.#threadsAnswer()) || this.#progress.getReceived() > reports)
     if (begins !== this.#begins) return false
     this.#hasServed ||= threadsAnswer
     const others = threadsAnswer ? undefined : await this.#otherHosts()

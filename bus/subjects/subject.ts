@@ -400,6 +400,11 @@ export function presenceSubject(requestPrefix: string, host: string, kind: Reque
   return `${ownRequests(requestPrefix, host)}.here.${kind}`
 }
 
+/** Subject at which those threads report that they are working through such requests. */
+export function progressSubject(requestPrefix: string, host: string, kind: RequestKind): string {
+  return `${ownRequests(requestPrefix, host)}.busy.${kind}`
+}
+
 /**
  * Subject mappings of a nats-server for requests, as [from, to]. They keep requests in the datacenter of the client's server.
  * Otherwise a gateway would forward them to another datacenter whenever no host here listens, for example while all of them

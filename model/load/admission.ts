@@ -115,6 +115,13 @@ export class Admission {
     return isBurst
   }
 
+  /** For a request that arrives at a queue in which it would wait longer than the target. */
+  refusesMore(nowMs: number): boolean {
+    if (!this.isAlert(nowMs)) return false
+    this.#alertUntilMs = nowMs + this.#terms.alertMs
+    return true
+  }
+
   /** Whether waits over the target are refused immediately. */
   isAlert(nowMs: number): boolean {
     return nowMs < this.#alertUntilMs

@@ -1,48 +1,43 @@
 import { limits } from '../limits.ts'
 
-/** Growth of the limit in each period, so that requests that are slow for another reason than load do not stay limited. */
-const growth = 1.02
+const { intakePeriodMs, intakeRequestsMin } = limits
+/** Requests may take this many times as long as they do with few in flight. */
+const slowdownMax = 1.5
+/** A request that takes this many times as long as the average waits for something other than its turn. */
+const stuckFactor = 4
+/** Weight of one request in the running averages. */
+const weight = 1 / 128
 
 /**
- * Limits the requests in flight at a door while the cluster is overloaded, so that the excess is refused before any work is done
- * for it. The limit is the number of requests that were served in one period, so those that get in take about one period.
- * @see Little, A Proof for the Queuing Formula L = λW (1961)
+ * How many requests a door lets into the cluster at once: as many as are answered in one period. More would only wait at the
+ * owners, after work was spent on them. The limit follows the answers, so it falls whichever host or disk is the one that is full.
+ * Requests that are slow even with few in flight, such as those for a distant datacenter, get a longer period.
+ * @see Little, A Proof for the Queuing Formula L = λW (1961); Cardwell et al., BBR (ACM Queue, 2016)
  */
 export class IntakeLimit {
-  /** Infinity: there is no overload. */
-  #limit = Number.POSITIVE_INFINITY
+  limit: number = intakeRequestsMin
   #periodStartMs = 0
-  #served = 0
-  #isOverloaded = false
-  #refusedMs = 0
+  #answers = 0
+  #usualMs = 0
+  /** The usual time of requests that began with few in flight. */
+  #uncrowdedMs = 0
 
-  /** A request has succeeded. */
-  served(): void {
-    this.#served++
+  /** Older requests should not count as in flight. Those that wait for a frozen host would otherwise keep all others out. */
+  get stuckMs(): number {
+    return Math.max(intakePeriodMs, stuckFactor * this.#usualMs)
   }
 
-  /** A request got in, and was then refused for overload. */
-  overloaded(nowMs: number): void {
-    this.#isOverloaded = true
-    this.#refusedMs = nowMs
-  }
-
-  takes(inFlight: number, nowMs: number): boolean {
-    if (nowMs - this.#periodStartMs >= limits.intakePeriodMs) this.#adjust(inFlight, nowMs)
-    if (inFlight < this.#limit) return true
-    this.#refusedMs = nowMs
-    return false
-  }
-
-  #adjust(inFlight: number, nowMs: number): void {
-    const servedInPeriod = (this.#served * limits.intakePeriodMs) / (nowMs - this.#periodStartMs)
-    const least = this.#isOverloaded ? limits.intakeRequestsMin : this.#limit * growth
-    const calmMs = nowMs - this.#refusedMs
-    // A door that idles between bursts serves less than it could, and the refusals of each burst would keep its limit alive.
-    const idlePeriods = inFlight < limits.intakeRequestsMin / 2 ? Math.floor(calmMs / limits.intakePeriodMs) : 0
-    this.#limit = calmMs < limits.admissionAlertMs ? Math.max(least * 2 ** idlePeriods, servedInPeriod) : Number.POSITIVE_INFINITY
+  /** @param ahead number of requests that were in flight when this one began */
+  answered(tookMs: number, ahead: number, nowMs: number): void {
+    this.#answers++
+    this.#usualMs += (tookMs - this.#usualMs) * weight
+    if (ahead < intakeRequestsMin && this.limit === intakeRequestsMin) this.#uncrowdedMs += (tookMs - this.#uncrowdedMs) * weight
+    this.#uncrowdedMs = Math.min(this.#uncrowdedMs, this.#usualMs)
+    const periodMs = Math.max(intakePeriodMs, slowdownMax * this.#uncrowdedMs)
+    const passedMs = nowMs - this.#periodStartMs
+    if (passedMs < periodMs) return
+    this.limit = Math.max(intakeRequestsMin, (this.#answers * periodMs) / passedMs)
     this.#periodStartMs = nowMs
-    this.#served = 0
-    this.#isOverloaded = false
+    this.#answers = 0
   }
 }

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { keepTtl } from '../../actors/coordinator/option-table.ts'
+import { Routes } from '../../api/client/routes.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
@@ -240,3 +241,15 @@ for (const [how, delayMs] of [['takes 100 ms', 100] as const, ['is frozen for 0.
     await core.close()
   })
 }
+
+t.test('routes: a host is back under load → its share doubles until it is a third; a suspected one has it at once', async t => {
+  const sharesAfter = (state: 'down' | 'suspect'): number[] => {
+    const routes = new Routes(view, new Routes(withHostChanges(view, { c: { state } }), undefined, undefined), undefined)
+    return [0, 3_000, 6_000, 30_000].map(
+      nowMs =>
+        Array.from({ length: 3_000 }, () => routes.pick(0, nowMs, false, undefined)).filter(each => each?.host === 'c').length
+    )
+  }
+  t.same(sharesAfter('down'), [100, 200, 400, 1_000])
+  t.same(sharesAfter('suspect'), [1_000, 1_000, 1_000, 1_000])
+})

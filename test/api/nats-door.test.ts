@@ -249,29 +249,6 @@ t.test('NATS door: it shuts down with 200 requests in flight → answered or 503
   t.equal((await client.request('carillon.kv.get.b.k1')).status, '503')
 })
 
-t.test(
-  'NATS door: coordinators refuse for overload → the door lets a limited number in, and refuses the rest itself',
-  async t => {
-    const { client, store } = await natsRig(t, { requestTimeoutMs: 500 })
-    const put = () => client.request('carillon.kv.put.b.k', { payload: '1', timeoutMs: 15_000 })
-    store.refusal = fault('overloaded', 'busy', { outcome: 'refused', retryAfterMs: 5 })
-    await put()
-    for (const endMs = performance.now() + limits.intakePeriodMs; performance.now() < endMs; ) await put()
-    await put()
-    let asked = 0
-    store.coordinate = () => void asked++ as never
-    const answers = await Promise.all(Array.from({ length: 4 * limits.intakeRequestsMin }, put))
-    const refused = answers.filter(answer => header(answer, 'Carillon-Code') === 'overloaded')
-    t.ok(refused.length >= limits.intakeRequestsMin, `${refused.length} were refused`)
-    t.ok(asked <= answers.length - refused.length, 'those reached no coordinator')
-    fits(t, JSON.parse(refused[0]!.payload.toString()), {
-      status: 503,
-      outcome: 'refused',
-      retry_after_ms: limits.overloadRetryMs
-    })
-  }
-)
-
 t.test('NATS door: its host does not own the key, and one owner stops answering → that one gets few of the requests', async t => {
   const { client, store } = await natsRig(t, { hosts: ['a', 'b', 'c', 'd'], requestTimeoutMs: 1_000 })
   const isForeign = (key: string) => !store.view.owners[partitionOf(positionOf(keyOfText('b', key)), 16)]!.includes(0)

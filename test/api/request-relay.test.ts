@@ -1,8 +1,9 @@
 // test: slow
-import { connect, type NatsConnection } from 'nats'
+import { connect, type Msg, type NatsConnection, type SubscriptionOptions } from 'nats'
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { HostView } from '../../actors/ring/ring-view.ts'
+import type { DoorConnection } from '../../api/nats/connection.ts'
 import { RequestQueue } from '../../api/nats/request-queue.ts'
 import { RequestRelay } from '../../api/nats/request-relay.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
@@ -121,6 +122,47 @@ t.test('request relay: the threads of a host hang → other hosts serve nearly a
   await until('five requests in a row are served', async () => (await answersOf(client, 5)).get(served) === 5)
   const answers = await answersOf(client, 100)
   t.ok((answers.get(served) ?? 0) > 80, JSON.stringify([...answers]))
+})
+
+t.test('request relay: the threads work, but never get to its question → nothing is forwarded until they stop', async t => {
+  const server = await natsServerFor(t, { name: 'a', servesOwnClients: true })
+  const connection = await open(t, server)
+  const takers = new Map<string, SubscriptionOptions['callback']>()
+  let questions = 0
+  let isWorking = true
+  const busy: DoorConnection = {
+    publish: (subject, payload) => connection.publish(subject, payload),
+    subscribe(subject, options) {
+      takers.set(subject, options?.callback)
+      return connection.subscribe(subject, { callback() {} })
+    }
+  }
+  new RequestQueue({ connection: busy, ...place, host: 'a', kind: 'kv', take() {} }).follow(viewOf({ a: 'up' }))
+  const presence = presenceSubject('carillon', 'a', 'kv')
+  const message = { subject: '', data: new Uint8Array(0) } as Msg
+  takers.get(presence)!(null, message)
+  for (const queue of queuesOf(connection, 'b')) queue.follow(viewOf({ a: 'up', b: 'up' }))
+  const request = connection.request.bind(connection)
+  connection.request = async (subject, ...rest) => {
+    if (subject !== presence) return request(subject, ...rest)
+    questions++
+    for (let left = isWorking ? 1_000 : 0; left > 0; left--) takers.get(kvWildcard(ownRequests('carillon', 'a')))!(null, message)
+    await connection.flush()
+    throw new Error('timeout')
+  }
+  const relay = new RequestRelay({
+    connection,
+    ...place,
+    host: 'a',
+    kinds: ['kv'],
+    log: silentLog,
+    metrics: new MetricRegistry()
+  })
+  t.teardown(() => relay.close())
+  await until('it has asked twice', () => questions >= 2)
+  t.notOk(relay.isForwarding)
+  isWorking = false
+  await until('it forwards', () => relay.isForwarding)
 })
 
 t.test('request relay: two hosts hang that believe each other well → a request is forwarded twice at most', async t => {

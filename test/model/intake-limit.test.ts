@@ -2,57 +2,40 @@ import t from 'tap'
 import { IntakeLimit } from '../../model/load/intake-limit.ts'
 import { limits } from '../../model/limits.ts'
 
-const { intakePeriodMs, intakeRequestsMin, admissionAlertMs } = limits
+const { intakePeriodMs, intakeRequestsMin } = limits
 
-/** Serves this many requests in each period, at a door that never gets empty. @returns the limit after each */
-function limitsAfter(intake: IntakeLimit, served: readonly number[]): number[] {
-  return served.map((count, period) => {
-    for (let left = count; left > 0; left--) intake.served()
-    let inFlight = intakeRequestsMin - 1
-    while (inFlight < 5_000 && intake.takes(inFlight, (period + 1) * intakePeriodMs)) inFlight++
-    return inFlight
-  })
-}
-
-function overloaded(): IntakeLimit {
+/** A door that always has more to send. @returns its limit after ten seconds of each phase */
+function limitsAfter(...phases: readonly { readonly perMs: number; readonly delayMs: number }[]): number[] {
   const intake = new IntakeLimit()
-  intake.overloaded(1)
-  return intake
+  const inFlight: { readonly sentMs: number; readonly ahead: number }[] = []
+  let nowMs = 0
+  return phases.map(({ perMs, delayMs }) => {
+    for (const endMs = nowMs + 10_000; nowMs < endMs; nowMs++) {
+      while (inFlight.length < intake.limit) inFlight.push({ sentMs: nowMs, ahead: inFlight.length })
+      for (let left = perMs; left > 0 && (inFlight[0]?.sentMs ?? nowMs) + delayMs <= nowMs; left--) {
+        const { sentMs, ahead } = inFlight.shift()!
+        intake.answered(nowMs - sentMs, ahead, nowMs)
+      }
+    }
+    return Math.round(intake.limit)
+  })
 }
 
-t.test('intake: no overload → no limit, however few requests are served', async t => {
-  t.same(limitsAfter(new IntakeLimit(), [0, 1]), [5_000, 5_000])
+t.test('intake: the owners get slower, and quicker again → as many in flight as they answer in one period', async t => {
+  const rates = [20, 5, 30]
+  t.same(
+    limitsAfter(...rates.map(perMs => ({ perMs, delayMs: 2 }))),
+    rates.map(perMs => perMs * intakePeriodMs)
+  )
 })
 
-t.test('intake: overload → as many in flight as one period serves, and never fewer than the least', async t => {
-  t.same(limitsAfter(overloaded(), [700, 2_000]), [700, 2_000])
-  t.same(limitsAfter(overloaded(), [0]), [intakeRequestsMin])
+t.test('intake: owners so slow that even the least limit crowds them → it stays near that', async t => {
+  const [limit = 0] = limitsAfter({ perMs: 1, delayMs: 2 })
+  t.ok(limit >= intakeRequestsMin && limit < 2 * intakeRequestsMin, String(limit))
 })
 
-t.test('intake: requests stay slow, but nothing is overloaded any more → the limit grows until all get in', async t => {
-  const seen = limitsAfter(overloaded(), Array<number>(200).fill(10))
-  t.ok(seen[20]! < 2 * intakeRequestsMin)
-  t.equal(seen.at(-1), 5_000)
-})
-
-t.test('intake: nothing was refused for a while → the limit is gone', async t => {
-  const intake = overloaded()
-  t.notOk(intake.takes(1_000, intakePeriodMs))
-  t.ok(intake.takes(1_000, intakePeriodMs + admissionAlertMs))
-})
-
-t.test('intake: after an overload, a burst each second that is served at once → it gets in whole', async t => {
-  const intake = overloaded()
-  const taken = [intakePeriodMs, 1_200, 2_200].map(nowMs => {
-    let inFlight = 0
-    while (inFlight < 1_000 && intake.takes(inFlight, nowMs)) inFlight++
-    for (let left = inFlight; left > 0; left--) intake.served()
-    return inFlight
-  })
-  t.same(taken, [intakeRequestsMin, 1_000, 1_000])
-})
-
-t.test('intake: the thread stalls while the door is full → the limit stays', async t => {
-  const intake = overloaded()
-  t.notOk(intake.takes(intakeRequestsMin, 1_000))
+t.test('intake: requests take 300 ms however few there are → enough get in to keep the owners busy', async t => {
+  const distant = { perMs: 10, delayMs: 300 }
+  for (const limit of [limitsAfter(distant)[0]!, limitsAfter({ perMs: 10, delayMs: 2 }, distant)[1]!])
+    t.ok(limit >= 3_000 && limit < 6_000, String(limit))
 })

@@ -36,7 +36,7 @@ export interface Costs {
 /** Half of the keys. */
 export const isOnDisk = (key: Key): boolean => /[0-4]$/.test(key)
 
-class CostlyStore extends MemoryStore {
+export class CostlyStore extends MemoryStore {
   readonly #spend: (what: keyof Costs) => void
   readonly #cached = new Set<Key>()
 

@@ -20,6 +20,9 @@ import {
   countOf,
   depart,
   firstOf,
+  isEnough,
+  maskOf,
+  presentOf,
   type Listed,
   mayBeListed,
   type Peer,
@@ -27,7 +30,8 @@ import {
   replicasIn,
   RequestList
 } from '../request-list.ts'
-import { slotsOf } from '../request-needs.ts'
+import type { GroupNeeds } from '../replica-slots.ts'
+import { groupNeedsOf, slotsOf } from '../request-needs.ts'
 import { routeAgain } from '../request-route.ts'
 
 interface ListedGet extends Listed<GetRequest> {
@@ -38,7 +42,7 @@ interface ListedGet extends Listed<GetRequest> {
 }
 
 /** Which replicas to ask: those whose thread gets a message of this list anyway, those that have not been late, or any. */
-type Choice = 'same message' | 'punctual' | 'any'
+const choices = ['same message', 'punctual', 'any'] as const
 
 const nothing = new Uint8Array(0)
 /** For a read whose only purpose is to repair. */
@@ -52,8 +56,10 @@ export function listGet(
   context: CoordinatorContext
 ): boolean {
   const { set, partition } = routed.route
-  if (!mayBeListed(routed, state) || countOf(reachableOf(set)) < routed.needs.needed) return false
-  for (const { host } of set.replicas) if (wantsRepair(host)) return false
+  if (!mayBeListed(routed, state)) return false
+  const groups = groupNeedsOf(routed.request, routed.route, 'read')
+  // Only the vnode of a future owner can answer for it.
+  if (!isEnough(reachableOf(set) & presentOf(set), routed, groups)) return false
   const record = state.reader.read(partition, routed.request.key)
   if (record === 'ask-vnode') return false
   const open = state.getList
@@ -64,8 +70,14 @@ export function listGet(
     // As a request, since replies are handled first.
     context.send({ address: context.self.address, correlation: correlationOf(list.id, 0), incarnation: 0 }, depart)
   }
-  list.add(routed, record ?? nothing, isHot, state, context)
+  list.add(routed, groups, record ?? nothing, isHot, state, context)
   return true
+}
+
+/** Whether a get asks all owners, because one is back and may lack writes. */
+function repairs({ route, startedMs }: RoutedRequest, { peers }: CoordinatorState): boolean {
+  for (const replica of route.set.replicas) if (wantsRepair(replica.host) && peers.takesMore(replica, startedMs)) return true
+  return false
 }
 
 /** Gets whose replicas agree: this host's record is the answer once R − 1 others have confirmed its digest. */
@@ -76,6 +88,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
   readonly #turn: number
   /** Mask of the places that have an operation of their own now. */
   #left = 0
+  #isOverdue = false
 
   constructor(state: CoordinatorState, context: CoordinatorContext) {
     super(state)
@@ -89,6 +102,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
 
   add(
     routed: RoutedRequest<GetRequest>,
+    groups: readonly GroupNeeds[],
     record: Uint8Array,
     isHot: boolean,
     state: CoordinatorState,
@@ -97,37 +111,46 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
     const { set, partition } = routed.route
     const own = 1 << set.selfSlot
     const twin = isHot ? this.#twinOf(routed, record) : undefined
-    const entry = { routed, asked: twin?.asked ?? own, answered: own, record, question: twin?.question ?? this.entries.length }
+    const entry = {
+      routed,
+      groups,
+      asked: twin?.asked ?? own,
+      answered: own,
+      record,
+      question: twin?.question ?? this.entries.length
+    }
     const place = this.enter(entry, routed.startedMs + state.replyTimes.listHedgeMs, state, context)
-    let wanted = (this.#asksAll ? set.present : routed.needs.needed) - 1
-    if (routed.needs.needed === 1) this.#answer(place, routed.startedMs, state, context)
-    if (wanted === 0) return
+    const isAnswered = isEnough(own, routed, groups)
+    if (isAnswered) this.#answer(place, routed.startedMs, state, context)
+    const asksAll = this.#asksAll || (twin === undefined && repairs(routed, state))
+    if (isAnswered && !asksAll) return
     if (twin !== undefined) {
       for (const peer of this.peers) if ((peer.awaited & (1 << twin.question)) !== 0) peer.awaited |= 1 << place
       return state.figures.coalesced.add()
     }
     const item = { place, partition, key: routed.request.key, digest: record.length === 0 ? 0 : digestOf(record) }
-    if (this.peers.length > 0) wanted -= this.#askUpTo(wanted, 'same message', entry, item, state)
-    if (wanted > 0) wanted -= this.#askUpTo(wanted, 'punctual', entry, item, state)
-    if (wanted > 0) this.#askUpTo(wanted, 'any', entry, item, state)
+    for (let at = 0; at < groups.length; at++) this.#askAmong(maskOf(groups[at]!.slots), groups[at]!.needed, entry, item, state)
+    this.#askAmong(presentOf(set), asksAll ? set.present : routed.needs.needed, entry, item, state)
   }
 
-  /** Goes through the other replicas, beginning with the one whose turn it is. @returns how many it has asked */
-  #askUpTo(wanted: number, choice: Choice, entry: ListedGet, item: Compared, state: CoordinatorState): number {
+  /** Asks present owners in a mask of slots until `needed` of them are asked, beginning with the one whose turn it is. */
+  #askAmong(among: number, needed: number, entry: ListedGet, item: Compared, state: CoordinatorState): void {
     const { replicas, selfSlot, present } = entry.routed.route.set
     const others = present - 1
-    let asked = 0
-    for (let step = 0; step < others && asked < wanted; step++) {
-      const distance = 1 + ((this.#turn + step) % others)
-      const slot = (selfSlot + distance) % present
-      const replica = replicas[slot]!
-      if (!replica.isReachable || (entry.asked & (1 << slot)) !== 0) continue
-      if (choice === 'same message' && this.peerAt(replica.lists) === undefined) continue
-      if (choice !== 'any' && state.late.avoids(replica)) continue
-      this.ask(entry, slot, item)
-      asked++
+    let wanted = needed - countOf(entry.asked & among)
+    for (let rank = 0; rank < choices.length && wanted > 0; rank++) {
+      const choice = choices[rank]
+      for (let step = 0; step < others && wanted > 0; step++) {
+        const distance = 1 + ((this.#turn + step) % others)
+        const slot = (selfSlot + distance) % present
+        const replica = replicas[slot]!
+        if (!replica.isReachable || (among & ~entry.asked & (1 << slot)) === 0) continue
+        if (choice === 'same message' && this.peerAt(replica.lists) === undefined) continue
+        if (choice !== 'any' && !state.peers.takesRead(replica, entry.routed.startedMs)) continue
+        this.ask(entry, slot, item)
+        wanted--
+      }
     }
-    return asked
   }
 
   /** An earlier get that asks the same of the same replicas. Its question has not left yet, so it is new enough. */
@@ -160,7 +183,8 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
     const peer = this.peers[slot - firstPeerSlot]
     if (peer === undefined || peer.awaited === 0 || reply.kind !== 'list-done') return
     const nowMs = (peer.repliedMs = context.now())
-    state.late.note(peer.to, false)
+    state.peers.heard(peer.to, 'read', this.departedMs, nowMs)
+    if (!this.#isOverdue) state.peers.noteLate(peer.to, false)
     if ((peer.awaited & this.unanswered) !== 0) state.replyTimes.record(nowMs - this.departedMs)
     let differing = 0
     for (let rest = peer.awaited; rest !== 0; rest &= rest - 1) {
@@ -169,7 +193,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
       const isWaiting = (this.unanswered & (1 << place)) !== 0
       entry.answered |= 1 << this.slotOf(entry, peer)
       const isSame = (reply.done & (1 << entry.question)) !== 0
-      if (isSame && isWaiting && countOf(entry.answered) === entry.routed.needs.needed) this.#answer(place, nowMs, state, context)
+      if (isSame && isWaiting && isEnough(entry.answered, entry.routed, entry.groups)) this.#answer(place, nowMs, state, context)
       // Of answered gets that share a question, one is enough to repair the replica.
       else if (!isSame && (isWaiting || entry.question === place)) differing |= 1 << place
     }
@@ -186,9 +210,27 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
       state.wheel.add(this.id, context.now() + state.replyTimes.listHedgeMs, context.now())
       return this.depart(state, context)
     }
-    for (const { to, awaited } of this.peers) if (awaited !== 0) state.late.note(to, true)
-    state.figures.hedged.add(countOf(this.unanswered))
+    if (!this.#isOverdue) for (const { to, awaited } of this.peers) if (awaited !== 0) state.peers.noteLate(to, true)
+    this.#isOverdue = true
+    const nowMs = context.now()
+    const { listHedgeMs } = state.replyTimes
+    const late = this.peers.filter(({ awaited }) => (awaited & this.unanswered) !== 0).map(({ to }) => to)
+    const gets = countOf(this.unanswered)
+    const wait = { step: 'read', nowMs, leastMs: listHedgeMs, mostMs: (this.deadlineMs - this.departedMs) / 2 } as const
+    if (!state.peers.mayPassBy(late, wait, gets)) return this.#waitUntil(nowMs + listHedgeMs, state, context)
+    state.figures.hedged.add(gets)
     this.expired(state, context)
+  }
+
+  /** Goes on waiting, but for no get beyond its deadline. */
+  #waitUntil(latestMs: number, state: CoordinatorState, context: CoordinatorContext): void {
+    const nowMs = context.now()
+    let atMs = latestMs
+    for (const [place, { routed }] of this.entries.entries()) {
+      if (routed.deadlineMs > nowMs) atMs = Math.min(atMs, routed.deadlineMs)
+      else this.#leave(this.unanswered & (1 << place), state, context)
+    }
+    state.wheel.add(this.id, atMs, nowMs)
   }
 
   expired(state: CoordinatorState, context: CoordinatorContext): void {
@@ -205,12 +247,12 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
   #answer(place: number, nowMs: number, state: CoordinatorState, context: CoordinatorContext): void {
     const entry = this.entries[place]!
     const { routed, record, answered } = entry
-    assert(countOf(answered & entry.asked) === routed.needs.needed, 'R different replicas have confirmed an answer')
+    assert(countOf(answered & entry.asked) >= routed.needs.needed, 'R different replicas have confirmed an answer')
     assert((this.unanswered & (1 << place)) !== 0, 'a get is answered once')
     this.release(place, state)
-    const { request, route, needs } = routed
+    const { request, route } = routed
     const acks = request.options.receipt === true ? replicasIn(answered, route.set) : undefined
-    answer(request.replyTo, gotOf(routed, record, needs.needed, acks, true, false, context), state, context)
+    answer(request.replyTo, gotOf(routed, record, countOf(answered), acks, true, false, context), state, context)
     state.figures.get.record((nowMs - routed.startedMs) / 1000)
     const ms = nowMs - routed.begunMs
     if (state.slow.samples(ms, nowMs)) noteEnded(endedRequest(request, this.#withProgress(entry)), ms, state, context)

@@ -17,7 +17,7 @@ import {
   type RoutedRequest
 } from '../coordinator-state.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
-import type { LateThreads } from '../reply-times.ts'
+import type { PeerThreads } from '../peer-threads.ts'
 import { fallbackAtOf, slotsOf } from '../request-needs.ts'
 import { wantsRepair } from '../../ring/ring-view.ts'
 import { futureDigest, type VnodeMessage, type VnodeReply } from '../../vnode/vnode-protocol.ts'
@@ -75,7 +75,7 @@ export class GetOperation implements RequestInFlight {
   #floors: Map<number, Floor> | undefined
   #isAnswered = false
   /** Set by `start`. */
-  #late!: LateThreads
+  #peers!: PeerThreads
   #isOverdue = false
 
   /** @param isUrgent see `startRead` */
@@ -100,7 +100,7 @@ export class GetOperation implements RequestInFlight {
 
   start(state: CoordinatorState, context: CoordinatorContext): void {
     const { startedMs } = this.#slots
-    this.#late = state.late
+    this.#peers = state.peers
     begin(this, state, context)
     state.wheel.add(this.id, startedMs + state.replyTimes.hedgeMs, startedMs)
     if (this.#slots.verdict === 'unmet') return this.#conclude(state, context)
@@ -118,8 +118,9 @@ export class GetOperation implements RequestInFlight {
       this.#compare(slot, reply.siblings)
     }
     this.#slots.answered(slot, false, context.recently())
+    this.#peers.heardIn(this.#slots, slot, 'read', context.recently())
     if (slot === this.#slots.set.selfSlot) this.#askOthers(context)
-    else if (!this.#isOverdue) this.#late.note(this.#slots.replicaAt(slot)!.lists, false)
+    else if (!this.#isOverdue) this.#peers.noteLate(this.#slots.replicaAt(slot)!.lists, false)
     this.#proceed(state, context, slot)
   }
 
@@ -138,19 +139,26 @@ export class GetOperation implements RequestInFlight {
   }
 
   overdue(state: CoordinatorState, context: CoordinatorContext): void {
-    const { set } = this.#slots
-    if (!this.#isOverdue)
-      for (const [slot, { isSelf, lists }] of set.replicas.entries())
-        if (!isSelf && this.#slots.is(slot, 'asked')) this.#late.note(lists, true)
+    const slots = this.#slots
+    const { replicas, mayFallBack, groups } = slots.set
+    const late = replicas.filter((_, slot) => slots.is(slot, 'asked'))
+    if (!this.#isOverdue) for (const { isSelf, lists } of late) if (!isSelf) this.#peers.noteLate(lists, true)
     this.#isOverdue = true
     if (this.#isAnswered) return
-    const fallbackAtMs = this.#fallbackAtMs
     const nowMs = context.now()
-    if (nowMs >= fallbackAtMs) {
-      this.#addFallbacks()
-      this.#slots.waive()
-    } else if (set.mayFallBack || set.groups.length > 0) state.wheel.add(this.id, fallbackAtMs, nowMs)
-    state.figures.hedged.add(this.#askMore(this.#slots.count, context, true))
+    const { hedgeMs } = state.replyTimes
+    const isFallbackDue = nowMs >= this.#fallbackAtMs
+    if (isFallbackDue) slots.waive()
+    const hasOthers = (isFallbackDue && mayFallBack) || replicas.some((_, slot) => slots.is(slot, 'idle'))
+    const threads = late.map(({ lists }) => lists)
+    const leastMs = isFallbackDue ? this.#fallbackAtMs - slots.startedMs : hedgeMs
+    const wait = { step: 'read', nowMs, leastMs, mostMs: (this.deadlineMs - slots.startedMs) / 2 } as const
+    if (hasOthers && !this.#peers.mayPassBy(threads, wait)) state.wheel.add(this.id, nowMs + hedgeMs, nowMs)
+    else {
+      if (isFallbackDue) this.#addFallbacks()
+      else if (mayFallBack || groups.length > 0) state.wheel.add(this.id, this.#fallbackAtMs, nowMs)
+      state.figures.hedged.add(this.#askMore(slots.count, context, true))
+    }
     this.#proceed(state, context)
   }
 
@@ -245,9 +253,9 @@ export class GetOperation implements RequestInFlight {
       this.#ask(slot, { kind: 'compare', digest: isFuture ? futureDigest : this.#digest }, context, isHedge)
       asked++
     }
-    for (let step = 0; step < 2 * present; step++) {
+    for (let step = 0; step < 2 * present && asked < count; step++) {
       const slot = (this.id + step) % present
-      if (step >= present || !this.#late.avoids(replicas[slot]!)) ask(slot)
+      if (step >= present || this.#peers.takesRead(replicas[slot]!, context.recently())) ask(slot)
     }
     for (let slot = replicas.length; slot < this.#slots.count; slot++) ask(slot)
     if (replicas.length === present || !(isHedge || this.#needsFutureOwners())) return asked

@@ -21,8 +21,18 @@ import {
   writeOf,
   type WriteRequest
 } from './put-terms.ts'
-import { countOf, depart, firstOf, type Listed, mayBeListed, reachableOf, replicasIn, RequestList } from '../request-list.ts'
-import { fallbackAtOf } from '../request-needs.ts'
+import {
+  countOf,
+  depart,
+  firstOf,
+  isEnough,
+  type Listed,
+  mayBeListed,
+  reachableOf,
+  replicasIn,
+  RequestList
+} from '../request-list.ts'
+import { fallbackAtOf, groupNeedsOf } from '../request-needs.ts'
 
 interface ListedPut extends Listed<WriteRequest> {
   readonly basis: WriteBasis
@@ -37,7 +47,8 @@ interface ListedPut extends Listed<WriteRequest> {
 export function listPut(routed: RoutedWrite, basis: WriteBasis, state: CoordinatorState, context: CoordinatorContext): boolean {
   const { set, properties } = routed.route
   if (!mayBeListed(routed, state) || state.shipments.tags !== undefined) return false
-  if (countOf(reachableOf(set)) < (set.mayFallBack ? set.present : routed.needs.needed)) return false
+  if (countOf(reachableOf(set)) < (set.mayFallBack || set.groups.length > 0 ? set.replicas.length : routed.needs.needed))
+    return false
   const durability = durabilityOf(routed)
   const lists = state.putLists[properties.resolver]
   const open = lists[durability]
@@ -76,9 +87,18 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
   add(routed: RoutedWrite, basis: WriteBasis, state: CoordinatorState, context: CoordinatorContext): void {
     const { request, route, startedMs, deadlineMs } = routed
     const { replicas, selfSlot } = route.set
-    const entry = { routed, basis, asked: 1 << selfSlot, answered: 0, minted: undefined, storedMs: 0, operation: undefined }
-    const dueMs = Math.max(fallbackAtOf(startedMs, deadlineMs), startedMs + state.writeTimes.patienceMs(deadlineMs - startedMs))
-    const place = this.enter(entry, dueMs, state, context)
+    const groups = groupNeedsOf(request, route, 'write')
+    const entry = {
+      routed,
+      groups,
+      basis,
+      asked: 1 << selfSlot,
+      answered: 0,
+      minted: undefined,
+      storedMs: 0,
+      operation: undefined
+    }
+    const place = this.enter(entry, fallbackAtOf(startedMs, deadlineMs), state, context)
     for (const { lists, isSelf, isReachable } of replicas) if (isReachable && !isSelf) this.peerFor(lists)
     const bytes = request.kind === 'put' ? request.value.length : 0
     this.#bytes += bytes
@@ -98,7 +118,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
       if (entry.minted === undefined || entry.operation !== undefined) continue
       const { set, partition } = entry.routed.route
       const item = { place, partition, key: entry.routed.request.key, siblings: entry.minted.siblings }
-      for (let slot = 0; slot < set.present; slot++)
+      for (let slot = 0; slot < set.replicas.length; slot++)
         if (slot !== set.selfSlot && set.replicas[slot]!.isReachable) this.ask(entry, slot, item)
     }
     const budgetMs = budgetOf(this, context)
@@ -138,7 +158,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     const places = peer.awaited & (reply.kind === 'list-done' ? reply.done : 1 << reply.place)
     peer.awaited &= ~places
     peer.repliedMs = context.recently()
-    if (places !== 0 && peer.awaited === 0) state.writeTimes.record(peer.repliedMs - this.departedMs)
+    if (reply.kind === 'list-done') state.peers.heard(peer.to, 'write', this.departedMs, peer.repliedMs)
     for (let rest = places; rest !== 0; rest &= rest - 1) {
       const place = firstOf(rest)
       const entry = this.entries[place]!
@@ -198,21 +218,18 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
 
   #stored(place: number, slot: number, nowMs: number, state: CoordinatorState, context: CoordinatorContext): void {
     const entry = this.entries[place]!
-    const { routed, minted } = entry
-    const isAnswer = (this.unanswered & (1 << place)) !== 0 && countOf(entry.answered) + 1 === routed.needs.needed
+    const { routed, groups, minted } = entry
+    const isAnswer = (this.unanswered & (1 << place)) !== 0 && isEnough(entry.answered | (1 << slot), routed, groups)
     // Only an operation can tell operators what a slow write did.
     if (entry.operation !== undefined || (isAnswer && state.slow.samples(nowMs - routed.begunMs, nowMs)))
       return this.#passOn(place, slot, { kind: 'stored', durability: this.#durability }, state, context)
     entry.answered |= 1 << slot
     if (!isAnswer) return
     assert(minted !== undefined, 'a write is minted before it is stored')
-    assert(
-      countOf(entry.answered & entry.asked) === routed.needs.needed,
-      'W different replicas have stored an acknowledged write'
-    )
+    assert((entry.answered & ~entry.asked) === 0, 'only replicas that were sent a write acknowledge it')
     this.release(place, state)
     const acks = routed.request.options.receipt === true ? replicasIn(entry.answered, routed.route.set) : undefined
-    acceptWrite(routed, entry.basis, minted, { answered: routed.needs.needed, acks, isStrict: true }, nowMs, state, context)
+    acceptWrite(routed, entry.basis, minted, { answered: countOf(entry.answered), acks, isStrict: true }, nowMs, state, context)
   }
 
   #passOn(

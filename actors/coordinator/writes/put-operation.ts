@@ -31,6 +31,8 @@ const stampTriesMax = 4
 /** Retry limit and pause for a joining host, which is announced before its threads and vnodes are running. */
 const joiningAttemptsMax = 20
 const joiningPauseMs = 50
+/** How often a write checks whether the busy owner that it waits for has fallen silent. */
+const lookAgainMs = 50
 const none: readonly number[] = Object.freeze([])
 
 /** Starts the operation that answers a write. Permissions and limits were checked before. */
@@ -75,6 +77,8 @@ export class PutOperation implements RequestInFlight {
   /** Slots of joining hosts that were not reached, and are asked again. */
   #unreached = none
   #joiningAttempts = 0
+  /** When to consider stand-ins next. */
+  #standInAtMs: number
 
   /** @param since the list in which the write began, if it did */
   constructor(state: CoordinatorState, routed: RoutedWrite, basis: WriteBasis, startedMs: number, since?: number) {
@@ -85,6 +89,7 @@ export class PutOperation implements RequestInFlight {
     this.bytes = request.kind === 'put' ? request.value.length : 0
     this.#routed = routed
     this.#basis = basis
+    this.#standInAtMs = fallbackAtOf(startedMs, routed.deadlineMs)
     this.#others =
       isProbeKey(request.key) || since !== undefined ? undefined : otherDatacentersOf(state, route.partition, request.options)
     this.slots = slotsOf(this.id, routed, 'write', startedMs)
@@ -120,10 +125,9 @@ export class PutOperation implements RequestInFlight {
   }
 
   #begin(state: CoordinatorState, context: CoordinatorContext): void {
-    const { set, startedMs } = this.slots
+    const { set } = this.slots
     begin(this, state, context)
-    if (set.mayFallBack || set.groups.length > 0)
-      state.wheel.add(this.id, fallbackAtOf(startedMs, this.deadlineMs), context.now())
+    if (set.mayFallBack || set.groups.length > 0) state.wheel.add(this.id, this.#standInAtMs, context.now())
   }
 
   replied(slot: number, reply: VnodeReply, state: CoordinatorState, context: CoordinatorContext): void {
@@ -137,6 +141,7 @@ export class PutOperation implements RequestInFlight {
         // The key has many versions, and only the first owner may add more.
         return passToFirst(this.#handOver(state), state, context)
       case 'stored':
+        state.peers.heardIn(this.slots, slot, 'write', context.recently())
         if (
           reply.newerMs !== undefined &&
           (this.#isOutstamped(reply.newerMs, state, context) || this.#isContested(state, context))
@@ -149,7 +154,7 @@ export class PutOperation implements RequestInFlight {
         this.slots.failed(slot, context.recently(), reply.fault.detail)
         // No version was made, so nothing was sent to other owners.
         if (this.#minted === undefined) return this.#notMinted(reply.fault, state, context)
-        this.#standInFor(slot, context)
+        if (reply.fault.code !== 'overloaded' || this.#mayRelieve(state)) this.#standInFor(slot, context)
         break
       default:
         this.slots.failed(slot, context.recently(), reply.kind)
@@ -168,8 +173,13 @@ export class PutOperation implements RequestInFlight {
       const detail = `the vnode on ${context.host} did not accept the write (${reason}): try again, or use another host`
       return this.#refuse(fault(code, detail, { outcome: 'refused' }), state, context)
     }
-    this.#standInFor(slot, context)
+    if (!isBusy || this.#mayRelieve(state)) this.#standInFor(slot, context)
     this.#proceed(state, context)
+  }
+
+  /** Whether a host may stand in for a busy one. Without a hint, that gets the write from a later exchange. */
+  #mayRelieve({ peers }: CoordinatorState): boolean {
+    return this.slots.set.mayFallBack && ((!this.#isAnswered && this.slots.verdict === 'unmet') || peers.mayRepeat())
   }
 
   /** Owners are late: other hosts take the write in their place while the client waits. Joining hosts are asked again. */
@@ -179,14 +189,23 @@ export class PutOperation implements RequestInFlight {
     this.#unreached = none
     // A replica may have answered after all: a thread reported as unreachable may still have received the first message.
     for (const slot of unreached) if (this.slots.is(slot, 'asked')) this.#sendTo(slot, context)
-    if (this.#isAnswered || context.now() < fallbackAtOf(this.slots.startedMs, this.deadlineMs)) return
-    for (const slot of this.#lateOwners()) this.#standInFor(slot, context)
+    const { startedMs } = this.slots
+    const nowMs = context.now()
+    if (this.#isAnswered || nowMs < this.#standInAtMs) return
+    const leastMs = fallbackAtOf(startedMs, this.deadlineMs) - startedMs
+    const wait = { step: 'write', nowMs, leastMs, mostMs: (this.deadlineMs - startedMs) / 2 } as const
+    let waits = false
+    for (const slot of this.#lateOwners()) {
+      if (state.peers.mayPassBy([this.slots.ownerOf(slot).lists], wait)) this.#standInFor(slot, context)
+      else waits = true
+    }
+    if (waits) state.wheel.add(this.id, (this.#standInAtMs = nowMs + lookAgainMs), nowMs)
     this.slots.waive()
     this.#proceed(state, context)
   }
 
   expired(state: CoordinatorState, context: CoordinatorContext): void {
-    this.#leaveHints(context)
+    this.#leaveHints(state, context)
     if (!this.#isAnswered) {
       const late = this.slots.present.verdict === 'met' ? this.#others?.each?.late : undefined
       const why: Fault =
@@ -211,11 +230,11 @@ export class PutOperation implements RequestInFlight {
     return true
   }
 
-  /** Slots of other hosts that own the key, have not answered, and have no stand-in. */
+  /** Slots of other hosts that own the key, have not answered, and could get a stand-in. */
   #lateOwners(): number[] {
-    const { replicas } = this.slots.set
-    return replicas.flatMap(({ isSelf }, slot) =>
-      this.slots.is(slot, 'asked') && !isSelf && !this.slots.hasStandIn(slot) ? [slot] : []
+    const { replicas, mayFallBack } = this.slots.set
+    return replicas.flatMap(({ isSelf, isPresent }, slot) =>
+      mayFallBack && isPresent && this.slots.is(slot, 'asked') && !isSelf && !this.slots.hasStandIn(slot) ? [slot] : []
     )
   }
 
@@ -227,10 +246,10 @@ export class PutOperation implements RequestInFlight {
   }
 
   /** Time is up: fallbacks keep hints for the owners that did not answer, and deliver them later. */
-  #leaveHints(context: CoordinatorContext): void {
+  #leaveHints({ peers }: CoordinatorState, context: CoordinatorContext): void {
     if (this.#minted === undefined) return
     for (const slot of this.#lateOwners()) {
-      if (!this.slots.ownerOf(slot).isPresent) continue
+      if (!peers.mayRepeat()) return
       const standIn = this.slots.standIn(slot)
       if (standIn < 0) return
       context.send(

@@ -266,12 +266,12 @@ export class CoordinatorRig {
   }
 
   /** Sends `count` gets at the same moment. */
-  gets(count: number, options: GetRequest['options'] = {}, budgetMs = 2_000): void {
+  gets(count: number, options: GetRequest['options'] = {}, budgetMs = 2_000, runMs?: number): void {
     for (let left = count; left > 0; left--) {
       const request: GetRequest = { kind: 'get', key, options, hops: 0, replyTo: this.#client() }
       this.#system.send(this.#coordinator, request, budgetMs)
     }
-    this.run()
+    this.run(runMs)
   }
 
   run(ms = 5): void {
@@ -330,19 +330,19 @@ export class CoordinatorRig {
   /** Answers all waiting requests at the same moment. @returns their number */
   answerAll(reply: VnodeReply): number {
     const requests = this.vnodeRequests.splice(0)
-    for (const request of requests) this.#reply(request, reply)
+    for (const request of requests) this.replyNow(request, reply)
     this.run()
     return requests.length
   }
 
   /** Answers a request that was taken earlier. */
   reply(request: VnodeRequest, reply: VnodeReply): void {
-    this.#reply(request, reply)
+    this.replyNow(request, reply)
     this.run()
   }
 
   /** Answers as the vnode or the list server would. A list of gets is answered as a whole. */
-  #reply({ message, listed }: VnodeRequest, reply: VnodeReply): void {
+  replyNow({ message, listed }: VnodeRequest, reply: VnodeReply): void {
     if (listed === undefined) return this.#system.send((message as { readonly replyTo: Ref<VnodeReply> }).replyTo, reply)
     const { list, place } = listed
     if (list.kind === 'compare-list') {

@@ -330,7 +330,7 @@ t.test(
 )
 
 t.test('put: a joining host is reported as unreachable, but answers → it is not asked again', async t => {
-  const rig = new CoordinatorRig()
+  const rig = new CoordinatorRig({ hasNoLists: true })
   rig.setRing({ h4: 'joining' }, ['h1', 'h2', 'h3'], [], ['h1', 'h2', 'h4'])
   rig.put()
   rig.unreachable('h4')

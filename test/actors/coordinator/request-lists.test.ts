@@ -255,27 +255,69 @@ for (const hasNoLists of [false, true]) {
   })
 }
 
-for (const [slow, hints] of [
-  [['h2', 'h3'], []],
-  [['h3'], ['h4 hint for h3']]
-] as const) {
-  t.test(
-    `lists: writes have been slow at ${slow.join(' and ')} → ${hints.length} hints after 600 ms, one after half the timeout`,
-    async t => {
-      const rig = new CoordinatorRig()
-      for (let round = 0; round < 40; round++) {
-        rig.put({}, { mode: 'set' })
-        if (slow.length === 1) rig.stores('h2')
-        rig.run(300)
-        rig.answerAll(stored)
-      }
-      const hinted = () => rig.waiting.filter(each => each.includes('hint'))
-      rig.put({ replicas: 3 })
-      rig.stores('h2')
-      rig.run(600)
-      t.same(hinted(), hints)
-      rig.run(450)
-      t.same(hinted(), ['h4 hint for h3'])
+t.test('lists: a host joins → writes stay in lists, and wait for a quorum of the future owners too', async t => {
+  const rig = new CoordinatorRig()
+  rig.setRing({ h4: 'joining' }, undefined, [], ['h1', 'h4', 'h2', 'h3', 'h5'])
+  for (const [first, second] of [
+    ['h3', 'h4'],
+    ['h4', 'h3']
+  ] as const) {
+    rig.put()
+    t.same(listsOf(rig).slice(-3), ['h2 1', 'h3 1', 'h4 1'])
+    rig.stores(first)
+    t.same(rig.replies, [])
+    rig.stores(second)
+    fits(t, rig.replies.splice(0), [{ kind: 'written', strength: 'strong' }])
+    rig.stores('h2')
+  }
+  isIdle(rig)
+})
+
+t.test('lists: a host joins → gets stay in lists, and wait for the present owners that make a future quorum', async t => {
+  const rig = new CoordinatorRig()
+  rig.setRing({ h4: 'joining' }, undefined, [], ['h1', 'h4', 'h2', 'h3', 'h5'])
+  t.same(askedByGets(rig), ['h2'])
+  t.equal(rig.replies.splice(0).length, 4)
+  rig.setRing({ h4: 'joining' }, undefined, [], ['h4', 'h2', 'h3', 'h1', 'h5'])
+  rig.get()
+  t.same(listsOf(rig).slice(4).sort(), ['h2 1', 'h3 1'])
+  rig.answer('h2', same)
+  t.same(rig.replies, [])
+  rig.answer('h3', same)
+  t.same(outcomesOf(rig), ['got'])
+  isIdle(rig)
+})
+
+t.test('lists: an owner is back under load → it gets few of the reads at first, and half of them later', async t => {
+  const rig = new CoordinatorRig({ states: { h3: 'down' } })
+  rig.setRing({})
+  const askedOfThousand = (): number => {
+    for (let left = 1_000; left > 0; left--) {
+      rig.gets(1, {}, 2_000, 0)
+      for (const request of rig.vnodeRequests.splice(0)) rig.replyNow(request, same)
     }
-  )
+    rig.run(limits.slowStartMs)
+    return rig.lists.splice(0).filter(({ host }) => host === 'h3').length
+  }
+  t.same([askedOfThousand(), askedOfThousand()], [limits.slowStartPerSecond, 500])
+})
+
+for (const [what, isBusy, hints] of [
+  ['answers other writes', true, limits.repeatsSavedMax],
+  ['answers only reads', false, 200]
+] as const) {
+  t.test(`lists: an owner is late for 200 writes, and ${what} → ${hints} hints; all once it is silent`, async t => {
+    const rig = new CoordinatorRig()
+    rig.setBuckets({ b: { version: 1, writer: 'h1', properties: { resolver: 'last-write-wins' } } })
+    rig.puts(200, { replicas: 3 })
+    for (const request of rig.vnodeRequests.splice(0)) if (request.host === 'h2') rig.replyNow(request, stored)
+    rig.run(300)
+    if (isBusy) rig.put()
+    else rig.get({ replicas: 3 })
+    rig.answerAll(isBusy ? stored : same)
+    rig.run(250)
+    t.same(rig.waiting, Array(hints).fill('h4 hint for h3'))
+    rig.run(350)
+    t.equal(rig.waiting.length, 200)
+  })
 }

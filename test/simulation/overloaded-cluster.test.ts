@@ -1,0 +1,69 @@
+// test: slow
+import t from 'tap'
+import { BusyCluster, type Sent, servedOf } from './busy-cluster.ts'
+
+const outcomesOf = (sent: readonly Sent[]): string[] => [...new Set(sent.map(({ outcome }) => outcome))].sort()
+
+for (const [hosts, times] of [
+  [3, 1.5],
+  [6, 1.5],
+  [6, 3]
+] as const) {
+  t.test(`overload: ${hosts} hosts are offered ${times} times their capacity → no extra work, and they recover`, async t => {
+    const cluster = new BusyCluster(hosts)
+    const { capacity } = cluster
+    cluster.offer(capacity / 2, 500)
+    const flood = cluster.offer(times * capacity, 5_000)
+    cluster.offer(capacity / 2, 1_500)
+    const after = cluster.offer(capacity / 2, 500)
+    cluster.run(3_000)
+    const { writes, hints, hedges } = cluster.work
+    const served = servedOf(flood) / (5 * capacity)
+    t.comment(JSON.stringify({ served, ...cluster.work }))
+    t.ok(served >= 0.85, `served ${served}`)
+    t.ok(hints <= 0.01, `${hints} hints`)
+    t.ok(hedges <= 0.03, `${hedges} hedges`)
+    t.ok(writes <= 1.7, `${writes} writes`)
+    t.same(outcomesOf(flood), ['overloaded', 'served'], 'what was accepted is finished')
+    t.equal(servedOf(after, 100), after.length)
+  })
+}
+
+t.test(
+  'overload: two of three hosts are slow → the door of the third refuses before any work, and nothing times out',
+  async t => {
+    const cluster = new BusyCluster(3)
+    for (const host of cluster.hosts.slice(1)) host.slowdown = 2
+    const sent = cluster.offer(2 * cluster.capacity, 6_000)
+    cluster.run(3_000)
+    t.same(outcomesOf(sent), ['overloaded', 'served'])
+    t.ok(cluster.work.writes <= 1.7, JSON.stringify(cluster.work))
+  }
+)
+
+t.test('overload: a burst that takes 0.8 s → it waits at the doors, and is served', async t => {
+  const cluster = new BusyCluster(3)
+  const sent = cluster.offer(800 * cluster.capacity, 1)
+  cluster.run(3_000)
+  t.same(outcomesOf(sent), ['served'])
+})
+
+t.test('overload is over, and a host freezes → the spent budget does not keep gets from passing it by', async t => {
+  const cluster = new BusyCluster(3)
+  cluster.offer(3 * cluster.capacity, 2_000)
+  cluster.offer(cluster.capacity / 3, 3_000)
+  cluster.hosts[2]!.isFrozen = true
+  const sent = cluster.offer(cluster.capacity / 3, 1_000)
+  cluster.run(1_000)
+  t.equal(servedOf(sent, 100), sent.length)
+})
+
+t.test('a host freezes that decides a third of the writes → those do not keep the others out of the door', async t => {
+  const cluster = new BusyCluster(3)
+  cluster.offer(1_000, 1_000, ['create'])
+  cluster.hosts[2]!.isFrozen = true
+  const sent = cluster.offer(1_500, 2_000, ['create'])
+  cluster.run(3_000)
+  t.same(outcomesOf(sent), ['served', 'timeout'])
+  t.ok(servedOf(sent, 100) > 0.62 * sent.length, `${servedOf(sent, 100)} of ${sent.length}`)
+})
