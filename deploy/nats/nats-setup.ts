@@ -12,11 +12,11 @@ export interface NatsRelease {
   readonly member: string
 }
 
-const version = '2.11.17'
-/** SHA-256 of the release's archives, as listed in its SHA256SUMS and in NATS's official container files. */
+const version = '2.14.5'
+/** SHA-256 of the release's archives, from NATS's own container files: nats-io/nats-docker, 2.14.x/alpine3.22/Dockerfile. */
 const archives: Readonly<Record<string, readonly [string, string]>> = {
-  'linux-x64': ['linux-amd64', 'ad608dd0ea8bbfa58c40e3b8f58ed67478eec26166ec49c502db8d17589b51b5'],
-  'linux-arm64': ['linux-arm64', 'd21df24f262f34f8bf6d1f0bca557c08429e433fd9f60f6983105539ae517feb']
+  'linux-x64': ['linux-amd64', '5e3b603d47c447bda1f77f9ac16dbf91c90aac4ff3681f8fbbc7201e4ed99355'],
+  'linux-arm64': ['linux-arm64', '673a98d3faa79dde3f9ebf16d6dfac36a5f694e7ad2015e4954dd7939c85cd4c']
 }
 const archiveBytesMax = 64 * 1024 * 1024
 const downloadMsMax = 180_000
