@@ -101,6 +101,8 @@ export const limits = Object.freeze({
   hotCacheBytesMax: 16 * 1024 * 1024 * 1024,
   /** Young generation of a data thread's heap, in MB. Most garbage of a request is dead before this much has accumulated. */
   youngHeapMbMax: 96,
+  /** Most data threads of a host. */
+  dataThreadsMax: 64,
   /** Threads to which a thread or client connects directly. Batches for all others go through the nats-servers. */
   directLinksMax: 64,
   /** Reads in one message of a client that queries the owners directly. */

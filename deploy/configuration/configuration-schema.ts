@@ -198,8 +198,9 @@ export const hostSettingsSchema = Type.Object(
     threads: Type.Integer({
       default: 0,
       minimum: 0,
-      maximum: 64,
-      description: 'Data threads, each of which serves some of the partitions. 0: about one per core.'
+      maximum: limits.dataThreadsMax,
+      description:
+        'Data threads, each of which serves some of the partitions. 0: about one per core, or as many as fit the memory.'
     }),
     partitions: Type.Integer({
       default: 256,
