@@ -196,7 +196,8 @@ export class DevCluster {
     const flags = {
       // Without this flag, all hosts would read the same port from the environment or the configuration file.
       ...(this.linksPortOf(host) === 0 ? {} : { 'links-port': this.linksPortOf(host) }),
-      threads,
+      // The ports of the links were planned for this number.
+      threads: dataThreadsOf({ threads }),
       'founding-hosts': this.#options.hosts,
       'log-level': logLevel,
       ...(autoscale === undefined

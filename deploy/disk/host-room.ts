@@ -1,4 +1,5 @@
 import { usableCores } from '../../bus/server/usable-cores.ts'
+import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import { addressSpaceLeft } from '../../storage/table/address-space.ts'
 import type { HostSettings, SettingName } from '../configuration/configuration-schema.ts'
@@ -6,6 +7,7 @@ import { settings } from '../configuration/configuration-schema.ts'
 import { prepareData } from './data-room.ts'
 import { HostStartError } from '../host-start-error.ts'
 import { portProblem, type WantedPort } from '../machine/port-check.ts'
+import { usableMemory } from '../machine/usable-memory.ts'
 
 /** How errors name settings: as a program writes them, or as flags. */
 export type Spelling = 'name' | 'flag'
@@ -15,10 +17,26 @@ const threadAddresses = 640 * 2 ** 20
 /** Address space for memory that grows while the host runs, in bytes. */
 const growthAddresses = 2 ** 30
 
+/** Memory of a busy host without its data threads, in bytes. It includes the nats-server. */
+const hostMemoryBytes = 256 * 2 ** 20
+/** Memory that a busy data thread gets for its heap, its memory table and its share of the file cache, in bytes. */
+const threadMemoryBytes = 176 * 2 ** 20
+
+interface ThreadChoice {
+  readonly threads: number
+  readonly hotCacheBytes?: number | undefined
+}
+
 /** Number of data threads of the host. */
-export function dataThreadsOf({ threads }: Pick<HostSettings, 'threads'>): number {
+export function dataThreadsOf({ threads, hotCacheBytes = limits.hotCacheBytesDefault }: ThreadChoice): number {
+  return threads > 0 ? threads : fittingThreads(usableCores(), usableMemory().bytes, hotCacheBytes)
+}
+
+/** The default number of data threads. A container with only a memory limit sees all cores of its machine. */
+export function fittingThreads(cores: number, memoryBytes: number, hotCacheBytes: number): number {
+  const byMemory = Math.floor((memoryBytes - hostMemoryBytes) / (threadMemoryBytes + hotCacheBytes))
   // One core remains for the nats-server, the doors and repair.
-  return threads > 0 ? threads : Math.max(1, Math.ceil(usableCores()) - 1)
+  return Math.max(1, Math.min(Math.ceil(cores) - 1, byMemory, limits.dataThreadsMax))
 }
 
 /**
@@ -78,7 +96,10 @@ export async function takenPorts(host: HostSettings, spelled: (name: SettingName
 }
 
 /** The ports of the data threads, if they are fixed. Clients rely on those, so a host does not start without them. */
-export function linkPortsOf(host: Pick<HostSettings, 'linksPort' | 'threads'>, useOf: (thread: number) => string): WantedPort[] {
+export function linkPortsOf(
+  host: ThreadChoice & Pick<HostSettings, 'linksPort'>,
+  useOf: (thread: number) => string
+): WantedPort[] {
   const length = host.linksPort === 0 ? 0 : dataThreadsOf(host)
   return Array.from({ length }, (_, thread) => ({ port: host.linksPort + thread, use: useOf(thread) }))
 }

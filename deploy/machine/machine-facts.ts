@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { freemem, totalmem } from 'node:os'
 import type { DataBytes, DiskFacts, KernelFacts, MachineFacts, MemoryFacts } from '../../model/machine-facts.ts'
 import { addressSpaceLeft } from '../../storage/table/address-space.ts'
 import { diskOf } from '../scale/load-sample.ts'
+import { usableMemory } from './usable-memory.ts'
 
 /**
  * Facts about this process and its machine.
@@ -40,21 +40,13 @@ export function machineFacts(
 }
 
 function memoryFacts(): MemoryFacts {
-  const limit = process.constrainedMemory()
-  const total = totalmem()
-  const isLimited = limit > 0 && limit < total
+  const { bytes, availableBytes } = usableMemory()
   return {
-    bytes: isLimited ? limit : total,
+    bytes,
     // Other systems count file caches as used, which would look like a shortage.
-    available_bytes: process.platform === 'linux' ? availableBytes() : null,
+    available_bytes: process.platform === 'linux' ? availableBytes : null,
     swapped_bytes: bytesOf(numberIn('/proc/self/status', /^VmSwap:\s*(\d+) kB/m))
   }
-}
-
-/** Before 20.13, Node reports only the machine's memory, not the container's. */
-function availableBytes(): number {
-  const { availableMemory } = process as { availableMemory?: () => number }
-  return availableMemory === undefined ? freemem() : availableMemory()
 }
 
 function kernelFacts(): KernelFacts {
