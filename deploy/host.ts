@@ -10,7 +10,7 @@ import { HostLog } from '../ops/log/host-log.ts'
 import type { Log } from '../runtime/log.ts'
 import type { PortExchange } from '../runtime/threads/port-bus.ts'
 import { systemClock } from '../runtime/time/system-clock.ts'
-import { DirectoryLock } from '../storage/directory/directory-lock.ts'
+import { DirectoryInUse, DirectoryLock, holderSilentMsMax } from '../storage/directory/directory-lock.ts'
 import { identityIn, openIdentity } from '../storage/directory/host-identity.ts'
 import { checkGeneration } from '../storage/log/log-position.ts'
 import { renameStateFiles } from '../storage/directory/state-files.ts'
@@ -44,6 +44,7 @@ export { HostStartError }
 /** How long a host that was just killed may keep its lock, in milliseconds. */
 const lockMsMax = 2_000
 const lockPollMs = 50
+const silentLockPollMs = 500
 
 /** Settings by name, as listed in `docs/configuration.md`. Omitted ones have their default. */
 export type HostOptions = { readonly [P in SettingName]?: HostSettings[P] } & {
@@ -179,15 +180,24 @@ export function levelsOf({ logLevel, logParts }: Pick<HostSettings, 'logLevel' |
   return new PartLevels(logLevel, overrides)
 }
 
-/** @throws {Error} another host keeps using the directory */
+/**
+ * If the holder cannot be looked up, as after a restart of a container, this waits until it shows a sign of life or counts as dead.
+ * @throws {Error} another host keeps using the directory
+ */
 async function lockData(directory: string): Promise<DirectoryLock> {
-  const deadlineMs = systemClock.now() + lockMsMax
+  const startMs = systemClock.now()
+  let firstTouchedMs: number | undefined
   for (;;) {
+    const waitedMs = systemClock.now() - startMs
     try {
       return DirectoryLock.take(directory)
     } catch (error) {
-      if (systemClock.now() > deadlineMs) throw error
-      await wait(lockPollMs)
+      const touchedMs = error instanceof DirectoryInUse ? error.touchedMs : undefined
+      firstTouchedMs ??= touchedMs
+      const isSilent = touchedMs !== undefined && touchedMs === firstTouchedMs
+      if (waitedMs > lockMsMax + (isSilent ? holderSilentMsMax : 0))
+        throw error instanceof DirectoryInUse ? startErrorOf('data_in_use', error) : error
+      await wait(waitedMs > lockMsMax ? silentLockPollMs : lockPollMs)
     }
   }
 }

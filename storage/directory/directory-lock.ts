@@ -1,5 +1,8 @@
 import {
+  type BigIntStats,
   closeSync,
+  existsSync,
+  fstatSync,
   fsyncSync,
   linkSync,
   mkdirSync,
@@ -14,7 +17,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { threadId } from 'node:worker_threads'
-import { lockFile } from './kernel-lock.ts'
+import { hasReliableLocks, lockFile } from './kernel-lock.ts'
 
 /** Tells a process from all others, also from later ones. */
 export interface ProcessName {
@@ -29,6 +32,12 @@ export interface ProcessName {
 interface Holder extends ProcessName {
   /** The process had the kernel's lock when it wrote this. */
   readonly isHeldByKernel?: boolean
+  /** Device and inode of the directory, which a copy does not share. Earlier releases write none of the following members. */
+  readonly directory?: string
+  /** Device and inode of the file that the kernel has locked. */
+  readonly lockedFile?: string
+  /** The holder's thread, as a path in /proc. A worker may be terminated while its process goes on. */
+  readonly thread?: string
 }
 
 const beatMs = 5_000
@@ -36,11 +45,22 @@ const beatMs = 5_000
  * How long a holder may be silent if its process cannot be looked up (in another container or on another machine, or from before
  * a reboot). After that it counts as dead.
  */
-const silentMs = 20_000
+export const holderSilentMsMax = 20_000
+
+export class DirectoryInUse extends Error {
+  /** Set if the holder cannot be looked up: when it last touched its lock. If that time stays, the holder has ended. */
+  readonly touchedMs: number | undefined
+
+  constructor(directory: string, holder: ProcessName | undefined, touchedMs?: number) {
+    super(`${directory} is in use by ${nameOf(holder)}: stop that host first, or give this one a directory of its own`)
+    this.touchedMs = touchedMs
+  }
+}
 
 /**
- * Prevents two hosts from opening the same data directory. The kernel's lock on `lock.held` decides. The holder also names itself
- * in `lock`, which excludes processes that do not see that lock: earlier releases, systems without it, and other machines.
+ * Prevents two hosts from opening the same data directory. The kernel's lock on `lock.held` comes first. The holder also names
+ * itself in `lock`, which excludes processes that do not see that lock: earlier releases, systems without it, file systems that
+ * grant it twice, and other machines.
  */
 export class DirectoryLock {
   readonly #path: string
@@ -60,21 +80,27 @@ export class DirectoryLock {
     this.#beat.unref()
   }
 
-  /** @throws {Error} if a live process holds the directory; the message names it */
+  /** @throws {DirectoryInUse} if a live process holds the directory; the message names it */
   static take(directory: string): DirectoryLock {
     mkdirSync(directory, { recursive: true })
     const path = join(directory, 'lock')
     const locked = lockFile(`${path}.held`)
-    if (locked === 'busy') throw inUse(directory, holderOf(read(path)?.text ?? ''))
+    if (locked === 'busy') throw new DirectoryInUse(directory, holderOf(read(path)?.text ?? ''))
     const fd = locked === 'unsupported' ? undefined : locked
-    const self = { ...thisProcess(), isHeldByKernel: fd !== undefined }
     try {
+      const self: Holder = {
+        ...thisProcess(),
+        isHeldByKernel: fd !== undefined,
+        directory: inodeOf(statSync(directory, { bigint: true })),
+        lockedFile: fd === undefined ? '' : inodeOf(fstatSync(fd, { bigint: true })),
+        thread: linkTarget('/proc/thread-self')
+      }
       nameHolder(directory, path, self)
+      return new DirectoryLock(path, self, fd)
     } catch (error) {
       if (fd !== undefined) closeSync(fd)
       throw error
     }
-    return new DirectoryLock(path, self, fd)
   }
 
   get isHeldByKernel(): boolean {
@@ -94,7 +120,7 @@ export class DirectoryLock {
   }
 }
 
-/** Makes `path` name this process. @throws {Error} if it names another that is alive */
+/** Makes `path` name this process. @throws {DirectoryInUse} if it names another that is alive */
 function nameHolder(directory: string, path: string, self: Holder): void {
   const mine = `${path}.${self.pid}-${self.started}-${threadId}`
   writeWhole(mine, JSON.stringify(self))
@@ -104,7 +130,10 @@ function nameHolder(directory: string, path: string, self: Holder): void {
       const held = read(path)
       if (held === undefined) continue
       const holder = holderOf(held.text)
-      if (holder !== undefined && isAlive(holder, self, held.ageMs)) throw inUse(directory, holder)
+      const state = holder === undefined ? 'gone' : stateOf(holder, self, directory)
+      if (state === 'holding') throw new DirectoryInUse(directory, holder)
+      if (state === 'unknown' && Date.now() - held.touchedMs < holderSilentMsMax)
+        throw new DirectoryInUse(directory, holder, held.touchedMs)
       putAside(path, held.text)
     }
     throw new Error(`${path} could not be taken: other processes are trying too`)
@@ -113,11 +142,11 @@ function nameHolder(directory: string, path: string, self: Holder): void {
   }
 }
 
-function inUse(directory: string, holder: Holder | undefined): Error {
-  return new Error(`${directory} is in use by ${nameOf(holder)}: stop that host first, or give this one a directory of its own`)
+function inodeOf({ dev, ino }: BigIntStats): string {
+  return `${dev}:${ino}`
 }
 
-function nameOf(holder: Holder | undefined): string {
+function nameOf(holder: ProcessName | undefined): string {
   if (holder === undefined) return 'another process'
   const self = thisProcess()
   if (holder.namespace !== self.namespace) return `process ${holder.pid} of another container`
@@ -141,9 +170,9 @@ function linked(from: string, to: string): boolean {
   }
 }
 
-function read(path: string): { readonly text: string; readonly ageMs: number } | undefined {
+function read(path: string): { readonly text: string; readonly touchedMs: number } | undefined {
   try {
-    return { text: readFileSync(path, 'utf8'), ageMs: Date.now() - statSync(path).mtimeMs }
+    return { text: readFileSync(path, 'utf8'), touchedMs: statSync(path).mtimeMs }
   } catch {
     return undefined
   }
@@ -170,10 +199,21 @@ function holderOf(text: string): Holder | undefined {
   }
 }
 
-function isAlive(holder: Holder, self: Holder, ageMs: number): boolean {
-  // The same kernel has now given its lock to this process, so the holder has ended, or this directory is a copy.
-  if (holder.isHeldByKernel === true && self.isHeldByKernel === true && holder.boot === self.boot) return false
-  if (holder.boot !== self.boot || holder.namespace !== self.namespace) return ageMs < silentMs
+/** Whether the holder that `lock` names still has this directory. If that is unknown, only its touches can tell. */
+function stateOf(holder: Holder, self: Holder, directory: string): 'holding' | 'gone' | 'unknown' {
+  if (holder.boot !== self.boot) return 'unknown'
+  const isSameDirectory = holder.directory === self.directory
+  const haveBothLocked = holder.isHeldByKernel === true && self.isHeldByKernel === true
+  // Either this directory is a copy, or the kernel has given the holder's own lock to this process.
+  if (haveBothLocked && hasReliableLocks(directory) && (!isSameDirectory || holder.lockedFile === self.lockedFile)) return 'gone'
+  if (holder.namespace !== self.namespace) return 'unknown'
+  if (!isRunning(holder) || (holder.thread && !existsSync(`/proc/${holder.thread}`))) return 'gone'
+  // Without reliable locks, another inode may be a copy, or the same directory through another mount.
+  return haveBothLocked && !isSameDirectory ? 'unknown' : 'holding'
+}
+
+/** Only for a process of this container. */
+function isRunning(holder: ProcessName): boolean {
   try {
     process.kill(holder.pid, 0)
   } catch (error) {
@@ -191,7 +231,7 @@ function hasEnded(pid: number): boolean {
 /** False only if a process of this machine has certainly ended. That cannot be known of one in another container. */
 export function mayBeRunning(name: ProcessName): boolean {
   const self = thisProcess()
-  return name.boot === self.boot && isAlive(name, self, 0)
+  return name.boot === self.boot && (name.namespace !== self.namespace || isRunning(name))
 }
 
 export function thisProcess(): ProcessName {
@@ -199,7 +239,7 @@ export function thisProcess(): ProcessName {
     pid: process.pid,
     started: startOf(process.pid),
     boot: line('/proc/sys/kernel/random/boot_id'),
-    namespace: namespaceOfThis()
+    namespace: linkTarget('/proc/self/ns/pid')
   }
 }
 
@@ -217,9 +257,9 @@ function line(path: string): string {
   }
 }
 
-function namespaceOfThis(): string {
+function linkTarget(path: string): string {
   try {
-    return readlinkSync('/proc/self/ns/pid')
+    return readlinkSync(path)
   } catch {
     return ''
   }

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { closeSync, constants, openSync } from 'node:fs'
+import { closeSync, constants, openSync, statfsSync } from 'node:fs'
 
 const forWriting = constants.O_RDWR | constants.O_CREAT
 const bsdExclusive = 0x20 | constants.O_NONBLOCK
@@ -10,6 +10,25 @@ const lockingFlags: Partial<Record<NodeJS.Platform, number>> = {
   freebsd: bsdExclusive,
   openbsd: bsdExclusive,
   win32: 0x1000_0000
+}
+
+/** Linux's numbers of the file systems whose locks are known to exclude. */
+const localFileSystems = {
+  ext4: 0xef53,
+  xfs: 0x5846_5342,
+  btrfs: 0x9123_683e,
+  zfs: 0x2fc1_2fc1,
+  f2fs: 0xf2f5_2010,
+  tmpfs: 0x0102_1994,
+  overlay: 0x794c_7630
+}
+
+/**
+ * Whether a lock in this directory certainly has only one holder. In a folder that Docker Desktop mounts, one file can have two
+ * inodes in the kernel, each with a lock of its own.
+ */
+export function hasReliableLocks(directory: string): boolean {
+  return process.platform !== 'linux' || Object.values(localFileSystems).includes(statfsSync(directory).type)
 }
 
 /**

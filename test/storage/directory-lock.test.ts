@@ -1,12 +1,24 @@
+// test: own process
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
+import fs, { cpSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
+import { Worker } from 'node:worker_threads'
 import t, { type Test } from 'tap'
+import { until } from '../../bench/targets/waiting.ts'
 import { DirectoryLock } from '../../storage/directory/directory-lock.ts'
 
+/** The type of file system that this process sees, whatever the checkout is on. */
+const [ext4, fuse] = [0xef53, 0x6573_5546]
+const fileSystem = { type: ext4 }
+Object.assign(fs, { statfsSync: () => fileSystem })
+syncBuiltinESMExports()
+t.beforeEach(() => void (fileSystem.type = ext4))
+
+const lockModule = new URL('../../storage/directory/directory-lock.js', import.meta.url).href
 const program = `
-  import { DirectoryLock } from '${new URL('../../storage/directory/directory-lock.js', import.meta.url).href}'
+  import { DirectoryLock } from '${lockModule}'
   process.on('message', directory => {
     try {
       process.send(DirectoryLock.take(directory).isHeldByKernel)
@@ -74,4 +86,52 @@ void t.test("directory lock: a holder without the kernel's lock is alive → ref
     writeFileSync(path, dead)
     t.doesNotThrow(() => DirectoryLock.take(directory).release())
   }
+})
+
+/** A touch at this time stays recent, however long the test takes. */
+const tomorrow = new Date(Date.now() + 86_400_000)
+
+for (const [name, type] of Object.entries({ ext4, fuse }))
+  void t.test(`directory lock, ${name}: the kernel grants it twice → refused until the holder ends; a copy opens`, async t => {
+    fileSystem.type = type
+    const folder = t.testdir()
+    const [directory, copy] = [join(folder, 'data'), join(folder, 'copy')]
+    const holder = await starter(t)
+    await holder.take(directory)
+    holder.child.kill('SIGSTOP')
+    rmSync(join(directory, 'lock.held'))
+    utimesSync(join(directory, 'lock'), 0, 0)
+    t.throws(() => DirectoryLock.take(directory), new RegExp(`in use by process ${holder.child.pid}:`))
+    cpSync(directory, copy, { recursive: true, preserveTimestamps: true })
+    t.doesNotThrow(() => DirectoryLock.take(copy).release())
+    await holder.kill()
+    utimesSync(join(directory, 'lock'), tomorrow, tomorrow)
+    t.doesNotThrow(() => DirectoryLock.take(directory).release())
+  })
+
+void t.test('directory lock, fuse: a holder in another container, mount or release → refused until it is silent', async t => {
+  fileSystem.type = fuse
+  const directory = t.testdir()
+  const path = join(directory, 'lock')
+  const lock = DirectoryLock.take(directory)
+  const own = JSON.parse(readFileSync(path, 'utf8')) as object
+  lock.release()
+  const earlier = { directory: undefined, lockedFile: undefined, thread: undefined }
+  for (const other of [{ namespace: 'other' }, { directory: '1:2' }, earlier]) {
+    writeFileSync(path, JSON.stringify({ ...own, ...other }))
+    utimesSync(path, tomorrow, tomorrow)
+    t.throws(() => DirectoryLock.take(directory), /is in use by/)
+    utimesSync(path, 0, 0)
+    t.doesNotThrow(() => DirectoryLock.take(directory).release())
+  }
+})
+
+void t.test('directory lock, fuse: a worker ends without a release, and its process goes on → taken over', async t => {
+  fileSystem.type = fuse
+  const directory = t.testdir()
+  const text = `import('${lockModule}').then(({ DirectoryLock }) => DirectoryLock.take(${JSON.stringify(directory)}))`
+  await once(new Worker(text, { eval: true }), 'exit')
+  const { thread } = JSON.parse(readFileSync(join(directory, 'lock'), 'utf8')) as { thread: string }
+  await until('the kernel has removed the thread', () => thread === '' || !fs.existsSync(`/proc/${thread}`), 60_000)
+  t.doesNotThrow(() => DirectoryLock.take(directory).release())
 })
