@@ -80,17 +80,20 @@ export function followRing(
   const replyTo = core.listen<RingNews>(({ view }) => {
     if (isOutdated(view, core.view)) return
     core.setView(view)
+    timer?.keepAlive?.(false)
     changed?.(view)
   })
-  let timer: Cancellable
+  // Only the wait for the first ring keeps the thread alive.
+  let timer: Cancellable | undefined
   const subscribe = (): void => {
     core.tell(keeper, { kind: 'subscribe', have: core.view?.revision ?? '', replyTo } as RingKeeperMessage)
     timer = clock.after(core.view === undefined ? ringLeaseMs / 8 : untilNextMs(clock.now(), ringLeaseMs), subscribe)
+    timer.keepAlive?.(core.view === undefined)
   }
   subscribe()
   return {
     end() {
-      timer.cancel()
+      timer?.cancel()
       core.unlisten(replyTo)
     }
   }

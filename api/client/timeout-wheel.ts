@@ -55,7 +55,7 @@ export class TimeoutWheel<E extends Waiting> {
     entry.next = head
     if (head !== undefined) head.previous = entry
     this.#heads[slot] = entry
-    this.#count += 1
+    if (++this.#count === 1) this.#timer?.keepAlive?.(true)
     if (number < this.#armedFor) this.#arm(number)
   }
 
@@ -69,7 +69,8 @@ export class TimeoutWheel<E extends Waiting> {
     entry.slot = -1
     entry.previous = undefined
     entry.next = undefined
-    this.#count -= 1
+    // The timer stays set, which is cheaper, but an idle program must not wait for it.
+    if (--this.#count === 0) this.#timer?.keepAlive?.(false)
   }
 
   /** Cancels the timer. No entry becomes due any more. */

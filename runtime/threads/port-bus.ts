@@ -123,7 +123,7 @@ export class PortBus implements Bus {
   }
 
   /**
-   * @param exchange the result of `PortExchange.attach` for this thread
+   * @param exchange the result of `PortExchange.attach` for this thread. If it does not keep the thread alive, later ports do not
    * @param onUncopied called for each message that is dropped because it is not a plain value
    */
   constructor(thread: ThreadAddress, exchange: MessagePort, onUncopied?: (kind: string) => void) {
@@ -219,6 +219,8 @@ export class PortBus implements Bus {
     const known = peer
     known.port = port
     port.on('message', (batch: readonly unknown[] | number) => this.#onMessage(known, port, batch))
+    // The types of Node 20 lack this method.
+    if (!(this.#exchange as MessagePort & { hasRef(): boolean }).hasRef()) port.unref()
     port.once('close', () => {
       if (this.#peers.get(thread)?.port === port) this.#lost(thread)
     })

@@ -22,6 +22,8 @@ export interface Clock {
 export interface Cancellable {
   /** Cancels the scheduled call. Has no effect if it has already run. */
   cancel(): void
+  /** Sets whether a real timer keeps its thread alive, which it does at first. */
+  keepAlive?(isKept: boolean): void
 }
 
 /** Time until the next multiple of `periodMs`. Periodic timers that use it are due together, so an idle thread wakes less often. */

@@ -19,6 +19,10 @@ class Timeout implements Cancellable {
   cancel(): void {
     clearTimeout(this.#timeout)
   }
+  keepAlive(isKept: boolean): void {
+    if (isKept) this.#timeout.ref()
+    else this.#timeout.unref()
+  }
 }
 
 /** The machine's time. `defer` runs after pending input, so that messages that arrive together are handled together. */
@@ -32,4 +36,14 @@ export const systemClock: Clock = Object.freeze({
   },
   hurry: (run: () => void) => void settled.then(run),
   idleMs: () => performance.nodeTiming.idleTime
+})
+
+/** The machine's time, with timers that do not keep the thread alive. */
+export const backgroundClock: Clock = Object.freeze({
+  ...systemClock,
+  after(delayMs: number, run: () => void) {
+    const timer = new Timeout(delayMs, run)
+    timer.keepAlive(false)
+    return timer
+  }
 })
