@@ -21,6 +21,19 @@ interface Timer {
 }
 
 /**
+ * What the program needs of the store's timers.
+ * - `awaited`: it waits for the store, so they keep the process alive.
+ * - `followed`: a feed waits, perhaps for an expiry, so they keep the store in memory.
+ * - `none`: they run only for as long as the program refers to the store.
+ */
+export type Demand = 'awaited' | 'followed' | 'none'
+
+/** A function of its own, because a closure in a method would keep `this`. */
+function callWeakly(run: WeakRef<() => void>): void {
+  run.deref()?.()
+}
+
+/**
  * The time of a test store: the machine's, plus all advances. A long advance skips most of its time. The wall clock and the
  * program's clock include what was skipped. The host's monotonic clock does not, so its periodic work is not repeated for a
  * month, and no deadline of a request passes.
@@ -30,7 +43,9 @@ export class TestClock {
   readonly host: Clock = this.#clock(false)
   /** For the rest of the store, such as the renewal of a lock. */
   readonly program: Clock = this.#clock(true)
-  readonly #isAwaited: () => boolean
+  readonly #demand: () => Demand
+  readonly #onTime = (): void => this.#turn()
+  readonly #weakOnTime = new WeakRef(this.#onTime)
   readonly #wallStartMs = Date.now() - realNow()
   /** There are only a few: the actors of a thread share one, and so do requests. */
   readonly #timers = new Set<Timer>()
@@ -42,9 +57,8 @@ export class TestClock {
   #isTurnDue = false
   #isClosed = false
 
-  /** @param isAwaited whether the program waits for the store. If not, the timers do not keep the process alive */
-  constructor(isAwaited: () => boolean) {
-    this.#isAwaited = isAwaited
+  constructor(demand: () => Demand) {
+    this.#demand = demand
   }
 
   /**
@@ -138,8 +152,10 @@ export class TestClock {
     clearTimeout(this.#real)
     const delayMs = Math.min(this.#untilNextMs(false), realDelayMsMax)
     if (delayMs === 0) return this.wake()
-    this.#real = setTimeout(() => this.#turn(), Math.ceil(delayMs))
-    if (!this.#isAwaited()) this.#real.unref()
+    const demand = this.#demand()
+    const wholeMs = Math.ceil(delayMs)
+    this.#real = demand === 'none' ? setTimeout(callWeakly, wholeMs, this.#weakOnTime) : setTimeout(this.#onTime, wholeMs)
+    if (demand !== 'awaited') this.#real.unref()
   }
 
   /** Runs everything that is due, and whatever the program does in response. */

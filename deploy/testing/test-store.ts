@@ -12,7 +12,7 @@ import { limits } from '../../model/limits.ts'
 import { localPorts } from '../../ops/local-store.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import type * as TestHost from '../test-host.ts'
-import { TestClock } from './test-clock.ts'
+import { type Demand, TestClock } from './test-clock.ts'
 
 /*
  * What applications import from 'carillon/testing'.
@@ -61,14 +61,14 @@ export class TestStore extends Store {
 
 /**
  * An empty store in memory: the actors of one host, on the caller's thread. It shares nothing with other stores, and keeps the
- * process alive only while a call waits for it.
+ * process alive only while a call waits for it. If the program drops it, it is freed.
  * @throws {BadRequest} an option is not valid
  */
 export async function testStore(options: TestStoreOptions = {}): Promise<TestStore> {
   checkNames(options, ['pairBytesMax', ...requestLimitNames])
   const requestLimits = requestLimitsOf(options)
   const pairBytesMax = wholeNumber('pairBytesMax', options.pairBytesMax ?? limits.pairBytesDefault, 1, limits.pairBytesCeiling)
-  const time: TestClock = new TestClock(() => core.isAwaited)
+  const time: TestClock = new TestClock(() => core.demand)
   const clock = time.host
   const core = new TestCore(startTestHost(host, clock, pairBytesMax), time, requestLimits.requestsMax)
   const local = localPorts({ core, clock, host })
@@ -100,13 +100,14 @@ class TestCore extends StoreCore {
     this.#time = time
   }
 
-  /** A feed always waits, so it only counts while a change is likely to come. */
-  get isAwaited(): boolean {
+  /** A feed always waits, so it only keeps the process alive while a change is likely to come. */
+  get demand(): Demand {
     const { waiting, requests } = this.figures()
     if (requests !== this.#requestsSeen) this.#keepFeedsAlive(feedAliveMsAfterRequest)
     this.#requestsSeen = requests
-    if (this.#calls > 0 || this.hasQueued()) return true
-    return waiting > this.#pulls || (waiting > 0 && this.#time.host.now() < this.#feedAliveUntilMs)
+    if (this.#calls > 0 || this.hasQueued() || waiting > this.#pulls) return 'awaited'
+    if (this.#pulls === 0) return 'none'
+    return this.#time.host.now() < this.#feedAliveUntilMs ? 'awaited' : 'followed'
   }
 
   /** Keeps the process alive until the call has ended. */

@@ -159,3 +159,34 @@ t.test('test store: never closed, with a feed, a watch and a lock → the proces
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { timeout: 60_000 })
   t.equal(stdout, 'put\n')
 })
+
+t.test('test store: dropped without a close → freed, unless a bucket is kept or a feed waits', async t => {
+  const program = `
+    import { setTimeout as wait } from 'node:timers/promises'
+    import { testStore } from '${new URL('../../deploy/testing/test-store.js', import.meta.url).href}'
+    const kept = (await testStore({ timeoutMs: 60_000 })).bucket('b')
+    async function dropped(use) {
+      const store = await testStore({ timeoutMs: 60_000 })
+      await use(store, store.bucket('b'))
+      return new WeakRef(store)
+    }
+    const followed = await dropped(async (store, bucket) => {
+      const feed = bucket.changes()
+      await feed.ready()
+      void feed.next()
+    })
+    const others = [
+      await dropped((store, bucket) => bucket.set('k', 1, { ttl: 3_600 })),
+      await dropped((store, bucket) => bucket.update('k', async () => (await bucket.set('other', 1), 1))),
+      await dropped((store, bucket) => (bucket.watch(), store.lock('held'))),
+      await dropped(store => store.admin('buckets'))
+    ]
+    // A new feed is awaited for 3 s. Only after that could its store be freed.
+    await wait(3_500)
+    do await wait(50), gc()
+    while (others.some(store => store.deref() !== undefined))
+    await kept.set('k', 'works')
+    console.log(followed.deref() !== undefined, (await kept.get('k')).value)`
+  const words = ['--expose-gc', '--input-type=module', '-e', program]
+  t.equal((await promisify(execFile)(process.execPath, words, { timeout: 100_000 })).stdout, 'true works\n')
+})
