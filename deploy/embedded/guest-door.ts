@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { chmodSync, renameSync, rmSync } from 'node:fs'
+import { renameSync, rmSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { dirname, join } from 'node:path'
 import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
@@ -15,7 +15,7 @@ import { systemClock } from '../../runtime/time/system-clock.ts'
 import { type EmbeddedBus, isGuestName } from '../threads/embedded-bus.ts'
 import type { DataThreadSettings } from '../threads/thread-settings.ts'
 import { backlogBytesMax, type Hello, type Packet, packetBytes, receivePackets, sendPacket } from './packets.ts'
-import { continuedOpening, recordGuest, removeSocket, socketInode, withSocketPath } from './shared-folder.ts'
+import { continuedOpening, recordGuest, removeSocket, restrictSocket, socketInode, withSocketPath } from './shared-folder.ts'
 import { termsOf } from './shared-terms.ts'
 
 /** How long a connection may take to say hello. */
@@ -78,7 +78,7 @@ export class GuestDoor {
       rmSync(path, { force: true })
       // Without `exclusive`, a worker of node:cluster asks its primary to listen.
       await once(this.#server.listen({ path, exclusive: true }), 'listening')
-      chmodSync(path, 0o600)
+      restrictSocket(path)
       renameSync(path, finalPath)
       this.#inode = socketInode(data)
     })

@@ -54,6 +54,11 @@ export class HolderConnection {
     return isSent
   }
 
+  /** Lets the process end while the connection is open. */
+  unref(): void {
+    this.#socket.unref()
+  }
+
   close(): void {
     this.#socket.destroy()
   }

@@ -1,6 +1,6 @@
 import { closeSync } from 'node:fs'
 import { pause } from '../../runtime/time/clock.ts'
-import { systemClock } from '../../runtime/time/system-clock.ts'
+import { backgroundClock, systemClock } from '../../runtime/time/system-clock.ts'
 import { thisProcess } from '../../storage/directory/directory-lock.ts'
 import { HostStartError } from '../host-start-error.ts'
 import { newGuestName } from '../threads/embedded-bus.ts'
@@ -23,6 +23,7 @@ export class HolderSearch {
   /** The settings with which this store starts the host; undefined if it cannot. */
   settings: OpenSettings | undefined
   readonly #data: string
+  readonly #allowsExit: boolean
   readonly #onFailure: (error: Error) => void
   /** Set for as long as this store has the lock of the election. */
   #thread: HostThread | undefined
@@ -33,6 +34,7 @@ export class HolderSearch {
   constructor(settings: OpenSettings, onFailure: (error: Error) => void) {
     this.settings = settings
     this.#data = settings.host.data
+    this.#allowsExit = settings.allowsExit
     this.#onFailure = onFailure
   }
 
@@ -41,6 +43,7 @@ export class HolderSearch {
     let deadlineMs = systemClock.now() + searchMsMax
     let elections = 0
     let electionMs = Number.NEGATIVE_INFINITY
+    let refusal: HostStartError | undefined
     while (!this.#isClosed && systemClock.now() < deadlineMs) {
       const connection = await HolderConnection.open(this.#data, {
         kind: 'hello',
@@ -51,15 +54,28 @@ export class HolderSearch {
       })
       if (connection !== undefined) {
         this.#isRecorded = true
+        if (this.#allowsExit) connection.unref()
         return connection
       }
+      if (refusal !== undefined) throw refusal
       const isDue = systemClock.now() >= electionMs
       if (isDue) electionMs = systemClock.now() + Math.min(electionPauseMsMin * 2 ** elections++, electionPauseMsMax)
-      if (isDue && (await this.#tryToHold())) deadlineMs = systemClock.now() + searchMsMax
-      else await pause(systemClock, connectPauseMs)
+      try {
+        if (isDue && (await this.#tryToHold())) deadlineMs = systemClock.now() + searchMsMax
+        else await this.pause(connectPauseMs)
+      } catch (error) {
+        if (!(error instanceof HostStartError) || error.code !== 'data_in_use') throw error
+        // If the file system grants a lock twice, another store may have won the election too. So its socket gets one more try.
+        refusal = error
+      }
     }
     const text = `the process that holds ${this.#data} has not answered for ${searchMsMax / 1000} s: resume it, or end it`
-    throw new HostStartError('data_in_use', text)
+    throw refusal ?? new HostStartError('data_in_use', text)
+  }
+
+  /** Waits between attempts. Once the store is open, the search alone does not keep a process alive that may exit. */
+  pause(ms: number, signal?: AbortSignal): Promise<void> {
+    return pause(this.#allowsExit && this.#isRecorded ? backgroundClock : systemClock, ms, signal)
   }
 
   /** Stops the host if this store runs it. @returns the error with which that host ended, if any */
@@ -86,6 +102,7 @@ export class HolderSearch {
       resign()
       throw error
     }
+    if (this.#allowsExit) this.#thread.unref()
     void this.#thread.exited.then(error => {
       resign()
       if (error !== undefined && !this.#isClosed) this.#onFailure(error)

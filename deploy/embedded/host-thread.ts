@@ -32,6 +32,7 @@ export class HostThread {
   #open: (opened: Opened) => void = () => {}
   #failure: Error | undefined
   #attached = 0
+  #isStopping = false
 
   constructor({ host, isNamed, isCommand, isShared, log }: OpenSettings) {
     const { port1, port2: program } = new MessageChannel()
@@ -76,8 +77,17 @@ export class HostThread {
     this.#port.postMessage(order)
   }
 
+  /** Lets the process end while the host runs. The exit then stops the host. */
+  unref(): void {
+    if (this.#isStopping) return
+    this.#worker.unref()
+    this.#port.unref()
+  }
+
   /** Idempotent. */
   stop(): Promise<Error | undefined> {
+    this.#isStopping = true
+    this.#worker.ref()
     guardExit(this.#worker)
     this.tell({ kind: 'stop' })
     return this.exited

@@ -20,6 +20,8 @@ export interface OpenOptions extends GivenHostSettings, RequestLimits {
   readonly name?: string | undefined
   /** Whether several processes may have the directory open at once. All of them have to set it. Default false. */
   readonly shared?: boolean | undefined
+  /** Whether the process may end while no call, feed, watch or lock is active. The store then closes. Default false. */
+  readonly allowExitOnIdle?: boolean | undefined
   /** Receives the store's log, from `logLevel` up. Default: the log stays in memory, where the admin request `log` finds it. */
   readonly log?: HostLogger | undefined
 }
@@ -33,6 +35,8 @@ export interface OpenSettings {
   /** A command adopts the holder's options, and renames no files. A program has to agree with the holder. */
   readonly isCommand: boolean
   readonly isShared: boolean
+  /** If so, threads, ports and sockets do not keep the process alive. The timers of calls, watches and locks still do. */
+  readonly allowsExit: boolean
   readonly client: ReturnType<typeof requestLimitsOf> & Pick<HostSettings, 'pairBytesMax'>
   readonly log: Log | undefined
 }
@@ -42,7 +46,7 @@ export interface OpenSettings {
  * @throws {ConfigurationError} a setting of the host is not valid
  */
 export function openSettings(options: OpenOptions, role: 'program' | 'command' = 'program'): OpenSettings {
-  checkNames(options, ['data', 'name', 'shared', 'log', ...requestLimitNames, ...hostSettingNames])
+  checkNames(options, ['data', 'name', 'shared', 'allowExitOnIdle', 'log', ...requestLimitNames, ...hostSettingNames])
   const { data, name, log } = options
   if (typeof data !== 'string') throw bad('data', data, 'the path of a directory')
   if (name !== undefined && typeof name !== 'string') throw bad('name', name, 'a text')
@@ -58,6 +62,7 @@ export function openSettings(options: OpenOptions, role: 'program' | 'command' =
     isNamed: name !== undefined,
     isCommand: role === 'command',
     isShared,
+    allowsExit: flag('allowExitOnIdle', options.allowExitOnIdle) === true,
     client: { ...requestLimits, pairBytesMax: host.pairBytesMax },
     log: log === undefined ? undefined : logInto(log, host)
   }

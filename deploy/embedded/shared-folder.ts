@@ -6,11 +6,12 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   unlinkSync,
   writeFileSync
 } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { mayBeRunning, type ProcessName } from '../../storage/directory/directory-lock.ts'
 import { lockFile } from '../../storage/directory/kernel-lock.ts'
 import { dataFailure } from '../disk/data-room.ts'
@@ -69,6 +70,15 @@ export async function withSocketPath<T>(data: string, use: (path: string) => Pro
     return await use(join(short, 'shared', 'socket'))
   } finally {
     rmSync(short, { recursive: true, force: true })
+  }
+}
+
+/** Closes the socket to other users, if the file system can. virtiofs cannot, but the folder keeps them out as well. */
+export function restrictSocket(path: string): void {
+  try {
+    chmodSync(path, 0o600)
+  } catch (error) {
+    if ((statSync(dirname(path)).mode & 0o077) !== 0) throw error
   }
 }
 

@@ -7,7 +7,6 @@ import { codecRegistry } from '../../bus/codec.ts'
 import { EncodedBus } from '../../bus/delivery/encoded-bus.ts'
 import { fault } from '../../model/fault.ts'
 import { type LocalAct, localPorts } from '../../ops/local-store.ts'
-import { pause } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { ConfigurationError } from '../configuration/configuration-error.ts'
 import { GuestBus } from './guest-bus.ts'
@@ -164,7 +163,7 @@ class SharedStore implements StoreParts {
       } catch (error) {
         if (signal.aborted) break
         if (failures === 0) onFailure(error as Error)
-        await pause(systemClock, Math.min(retryMsMin * 2 ** failures, retryMsMax), signal)
+        await this.#search.pause(Math.min(retryMsMin * 2 ** failures, retryMsMax), signal)
       }
     }
     return undefined

@@ -1,7 +1,8 @@
 // test: seconds 240, own process
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
+import fs, { closeSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { createConnection } from 'node:net'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -9,7 +10,7 @@ import { until } from '../../bench/targets/waiting.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { openSettings } from '../../deploy/embedded/open-options.ts'
 import { packetBytes } from '../../deploy/embedded/packets.ts'
-import { continuedOpening, electHolder, prepareFolder } from '../../deploy/embedded/shared-folder.ts'
+import { continuedOpening, electHolder, prepareFolder, restrictSocket } from '../../deploy/embedded/shared-folder.ts'
 import { openShared } from '../../deploy/embedded/shared-store.ts'
 import { runHost } from '../../deploy/host.ts'
 import { version } from '../../deploy/version.ts'
@@ -237,4 +238,37 @@ t.test('shared store: its data thread crashes → it serves again; no holder →
   closeSync(election)
   t.same([await bucket.has('kept'), await bucket.has('late')], [true, false])
   await store.close()
+})
+
+t.test('shared store: the mode of a socket cannot be set → accepted only in a private folder', async t => {
+  const folder = temporaryDirectory(t)
+  const { chmodSync } = fs
+  const replace = (by: typeof chmodSync): void => (Object.assign(fs, { chmodSync: by }), syncBuiltinESMExports())
+  t.teardown(() => replace(chmodSync))
+  replace(() => {
+    throw new Error('EINVAL')
+  })
+  chmodSync(folder, 0o700)
+  t.doesNotThrow(() => restrictSocket(join(folder, 'socket')))
+  chmodSync(folder, 0o755)
+  t.throws(() => restrictSocket(join(folder, 'socket')), /EINVAL/)
+})
+
+t.test('shared store: locks do not exclude, and two stores win the election → the second joins the first', async t => {
+  const data = temporaryDirectory(t)
+  await (await open(t, data)).bucket('b').set('k', 1)
+  const [election, socket] = [join(data, 'shared/holder'), join(data, 'shared/socket')]
+  for (const path of [election, join(data, 'lock.held')]) rmSync(path)
+  renameSync(socket, `${socket}-hidden`)
+  process.once('worker', () => renameSync(`${socket}-hidden`, socket))
+  t.equal((await (await open(t, data)).bucket('b').get('k'))?.value, 1)
+})
+
+t.test('shared store: its last holder cannot be looked up, and stays silent → the open waits, and succeeds', async t => {
+  const data = temporaryDirectory(t)
+  const touched = new Date(Date.now() - 16_000)
+  writeFileSync(join(data, 'lock'), JSON.stringify({ pid: 1, started: '1', boot: 'earlier', namespace: 'other' }))
+  utimesSync(join(data, 'lock'), touched, touched)
+  await open(t, data)
+  t.ok(Date.now() - touched.getTime() >= 20_000)
 })

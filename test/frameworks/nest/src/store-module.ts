@@ -3,7 +3,7 @@ import { openStore, Store } from 'carillon'
 
 @Global()
 @Module({
-  providers: [{ provide: Store, useFactory: () => openStore({ data: './data/app' }) }],
+  providers: [{ provide: Store, useFactory: () => openStore({ data: './data/app', allowExitOnIdle: true }) }],
   exports: [Store]
 })
 export class StoreModule implements OnApplicationShutdown {
