@@ -139,7 +139,7 @@ export class BusyCluster {
     const news: RingNews = { kind: 'ring', view: ringViewOf(views, owners), table: {} }
     for (const index of this.names.keys()) this.hosts.push(new BusyHost(index, this))
     for (const { system } of this.hosts)
-      for (const actor of ['coordinator', 'nats-door']) system.signal(refTo(addressOf(system.thread, actor)), news)
+      for (const actor of ['coordinator', 'nats-door']) system.signal<RingNews>(refTo(addressOf(system.thread, actor)), news)
     this.run(100)
   }
 

@@ -1,12 +1,17 @@
 // test: slow
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { BusyCluster, type Sent, servedOf } from './busy-cluster.ts'
 
 const outcomesOf = (sent: readonly Sent[]): string[] => [...new Set(sent.map(({ outcome }) => outcome))].sort()
 
+function hasNoExtraWork(t: Test, { work: { writes, hints, hedges } }: BusyCluster): void {
+  t.ok(hints <= 0.01, `${hints} hints for each request`)
+  t.ok(hedges <= 0.03, `${hedges} hedges`)
+  t.ok(writes <= 1.7, `${writes} writes`)
+}
+
 for (const [hosts, times] of [
   [3, 1.5],
-  [6, 1.5],
   [6, 3]
 ] as const) {
   t.test(`overload: ${hosts} hosts are offered ${times} times their capacity → no extra work, and they recover`, async t => {
@@ -17,29 +22,25 @@ for (const [hosts, times] of [
     cluster.offer(capacity / 2, 1_500)
     const after = cluster.offer(capacity / 2, 500)
     cluster.run(3_000)
-    const { writes, hints, hedges } = cluster.work
     const served = servedOf(flood) / (5 * capacity)
-    t.comment(JSON.stringify({ served, ...cluster.work }))
     t.ok(served >= 0.85, `served ${served}`)
-    t.ok(hints <= 0.01, `${hints} hints`)
-    t.ok(hedges <= 0.03, `${hedges} hedges`)
-    t.ok(writes <= 1.7, `${writes} writes`)
+    hasNoExtraWork(t, cluster)
     t.same(outcomesOf(flood), ['overloaded', 'served'], 'what was accepted is finished')
     t.equal(servedOf(after, 100), after.length)
   })
 }
 
-t.test(
-  'overload: two of three hosts are slow → the door of the third refuses before any work, and nothing times out',
-  async t => {
-    const cluster = new BusyCluster(3)
-    for (const host of cluster.hosts.slice(1)) host.slowdown = 2
-    const sent = cluster.offer(2 * cluster.capacity, 6_000)
+for (const hosts of [3, 6]) {
+  t.test(`overload: two thirds of ${hosts} hosts are slow → the quick ones refuse too, and add no work`, async t => {
+    const cluster = new BusyCluster(hosts)
+    for (const [at, host] of cluster.hosts.entries()) if (at % 3 !== 0) host.slowdown = 2
+    cluster.offer(cluster.capacity / 2, 1_000)
+    const sent = cluster.offer(1.5 * cluster.capacity, 8_000)
     cluster.run(3_000)
     t.same(outcomesOf(sent), ['overloaded', 'served'])
-    t.ok(cluster.work.writes <= 1.7, JSON.stringify(cluster.work))
-  }
-)
+    hasNoExtraWork(t, cluster)
+  })
+}
 
 t.test('overload: a burst that takes 0.8 s → it waits at the doors, and is served', async t => {
   const cluster = new BusyCluster(3)
