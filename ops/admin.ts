@@ -250,8 +250,8 @@ export class Admin {
     return reply.text.replaceAll(bucketSeries, (line, bucket: string) => (knowsBucket(access, bucket) ? line : '')) + groups
   }
 
-  locks(access: Access, prefix: string, limit: number): Promise<LocksShown> {
-    return heldLocks(this.#core, query => this.listPage(query), access, { prefix, limit })
+  locks(access: Access, prefix: string, limit: number, cursor = ''): Promise<LocksShown> {
+    return heldLocks(this.#core, query => this.listPage(query), access, { prefix, limit, cursor })
   }
 
   /** What each replica holds for one key. A replica that does not answer is shown as such. */

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { wholeList } from '../../api/client/whole-list.ts'
 import type { AdminReply } from '../../ops/operations.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
@@ -14,13 +15,16 @@ seconds.`
 export function define(command: Command, terminal: Terminal): void {
   addAdminOptions(command, timeoutMsDefault).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
-      const shown = (await cluster.admin('buckets', { sizes: true }, flags.timeout)) as AdminReply<'buckets'>
+      const reply = await wholeList('buckets', { sizes: true }, request => cluster.admin('buckets', request, flags.timeout))
+      const shown = reply as AdminReply<'buckets'>
       if (flags.json === true) return terminal.output.write(jsonLine(cluster, shown))
       const { buckets, sizes = [], coverage = 1 } = shown
-      const names = [...new Set([...sizes.map(({ bucket }) => bucket), ...buckets])].sort()
+      const sizeOf = new Map(sizes.map(size => [size.bucket, size]))
+      const configured = new Set(buckets)
+      const names = [...new Set([...sizeOf.keys(), ...buckets])].sort()
       const rows = names.map(name => {
-        const { keys = 0, bytes = 0 } = sizes.find(({ bucket }) => bucket === name) ?? {}
-        return [name, keys, bytes, buckets.includes(name) ? 'yes' : '']
+        const { keys = 0, bytes = 0 } = sizeOf.get(name) ?? {}
+        return [name, keys, bytes, configured.has(name) ? 'yes' : '']
       })
       await terminal.output.write(await tableOf(terminal.output, ['BUCKET', 'KEYS', 'BYTES', 'OWN PROPERTIES'], rows))
       if (coverage < 1)

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { wholeList } from '../../api/client/whole-list.ts'
 import { keyLine } from '../../api/key-text.ts'
 import { counted, printable } from '../../api/wording.ts'
 import { effectOfRemoval, effectOfReset, effectOfSkip, groupText, stateOfGroup } from '../../ops/groups/group-words.ts'
@@ -80,7 +81,8 @@ function changeCommand(parent: Command, name: string, summary: string): Command 
 
 function list(terminal: Terminal, { bucket, ...flags }: ListFlags): Promise<void> {
   return withCluster(terminal, flags, async cluster => {
-    const shown = shaped<GroupsShown>(await cluster.admin('groups', { bucket }, flags.timeout), 'groups', 'groups')
+    const reply = await wholeList('groups', { bucket }, request => cluster.admin('groups', request, flags.timeout))
+    const shown = shaped<GroupsShown>(reply, 'groups', 'groups')
     if (flags.json === true) return terminal.output.write(jsonLine(cluster, shown))
     const rows = shown.groups.map(each => {
       const oldest = each.behind === 0 ? '' : durationText(each.behind_ms / 1_000)

@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
 import { locksListedDefault, locksListedMax } from '../../ops/locks/lock-operations.ts'
-import type { LocksShown } from '../../ops/locks/locks.ts'
+import type { LockShown, LocksShown } from '../../ops/locks/locks.ts'
 import { shaped } from '../../ops/reply-shape.ts'
+import type { Cluster } from '../connection/cluster.ts'
 import { addAdminOptions, type AdminFlags, wholeOption, withCluster } from '../options.ts'
 import { durationText } from '../quantity.ts'
 import type { Terminal } from '../terminal.ts'
@@ -14,6 +15,7 @@ interface Flags extends AdminFlags {
 }
 
 const timeoutMsDefault = 15_000
+const limitMax = 1_000_000
 
 export const notes = `A holder in TypeScript appears as MACHINE:PID:RANDOM. Users see the locks of their grants. Operators see all locks, but their
 holders only with a grant.`
@@ -21,11 +23,11 @@ holders only with a grant.`
 export function define(command: Command, terminal: Terminal): void {
   command
     .option('-p, --prefix <TEXT>', 'only locks whose names begin with this')
-    .addOption(wholeOption('--limit <N>', 'most locks to list', 1, locksListedMax).default(locksListedDefault))
-  addAdminOptions(command, timeoutMsDefault).action(({ prefix, limit, ...flags }: Flags) =>
+    .addOption(wholeOption('--limit <N>', 'most locks to list', 1, limitMax).default(locksListedDefault))
+  addAdminOptions(command, timeoutMsDefault).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const { output, errors } = terminal
-      const shown = shaped<LocksShown>(await cluster.admin('locks', { prefix, limit }, flags.timeout), 'locks', 'locks')
+      const shown = await listed(cluster, flags)
       if (flags.json === true) return output.write(jsonLine(cluster, shown))
       const rows = shown.locks.map(lock => [
         lock.name,
@@ -36,4 +38,15 @@ export function define(command: Command, terminal: Terminal): void {
       if (shown.more) await errors.write('there may be more locks: use --prefix, or a higher --limit\n')
     })
   )
+}
+
+async function listed(cluster: Cluster, { prefix, limit, timeout }: Flags): Promise<LocksShown> {
+  const locks: LockShown[] = []
+  for (let next = {}; ; ) {
+    const request = { prefix, limit: Math.min(limit - locks.length, locksListedMax), ...next }
+    const { cursor, ...page } = shaped<LocksShown>(await cluster.admin('locks', request, timeout), 'locks', 'locks')
+    locks.push(...page.locks)
+    if (cursor === undefined || locks.length >= limit) return { ...page, locks }
+    next = { cursor }
+  }
 }

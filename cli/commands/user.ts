@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import { wholeList } from '../../api/client/whole-list.ts'
 import { printable } from '../../api/wording.ts'
 import { grantText } from '../../model/access/grant.ts'
 import { type Role, roles } from '../../model/access/role.ts'
@@ -122,7 +123,7 @@ async function savingToken(
 
 async function list(terminal: Terminal, cluster: Cluster, flags: UserFlags): Promise<void> {
   const shown = shaped<{ readonly users: readonly UserShown[] }>(
-    await cluster.admin('users', {}, flags.timeout),
+    await wholeList('users', {}, request => cluster.admin('users', request, flags.timeout)),
     'users',
     'users'
   )

@@ -24,6 +24,8 @@ const gap = borderless.middle.length
 const wrappedColumnMin = 24
 /** Number of leading columns that always stay in the table, because they identify the row. */
 const keptColumns = 2
+/** Rows that are laid out together. The library's time grows with the square of their number. */
+const partRowsMax = 200
 
 type Cells = readonly (readonly (string | number)[])[]
 type Texts = readonly (readonly string[])[]
@@ -131,13 +133,21 @@ async function tableText(
   rows: readonly (readonly string[])[]
 ): Promise<string> {
   const { default: Table } = await import('cli-table3')
-  const table = new Table({
-    head: [...head],
-    chars: borderless,
-    style: { 'padding-left': 0, 'padding-right': 0, head: [], border: [] },
-    colAligns: isNumeric.map(each => (each ? 'right' : 'left'))
-  })
-  for (const row of rows) table.push([...row])
-  const lines = table.toString().split('\n')
+  const layOut = (part: number, colWidths: readonly number[] = []) => {
+    const table = new Table({
+      head: part === 0 ? [...head] : [],
+      chars: borderless,
+      style: { 'padding-left': 0, 'padding-right': 0, head: [], border: [] },
+      colAligns: isNumeric.map(each => (each ? 'right' : 'left')),
+      colWidths: [...colWidths]
+    })
+    for (const row of rows.slice(part * partRowsMax, (part + 1) * partRowsMax)) table.push([...row])
+    return { text: table.toString(), widths: table.options.colWidths }
+  }
+  const parts = Array.from({ length: Math.max(1, Math.ceil(rows.length / partRowsMax)) }, (_, part) => layOut(part))
+  const widest = head.map((_, column) => Math.max(...parts.map(({ widths }) => widths[column] ?? 0)))
+  const lines = parts.flatMap((each, part) =>
+    (String(each.widths) === String(widest) ? each : layOut(part, widest)).text.split('\n')
+  )
   return `${lines.map(line => line.trimEnd()).join('\n')}\n`
 }

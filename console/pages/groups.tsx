@@ -214,13 +214,19 @@ function Actions({ group }: { readonly group: GroupShown }) {
 
 function Locks() {
   const [prefix, setPrefix] = useState('')
-  const poll = usePoll<LocksShown>(`api/v1/locks?${new URLSearchParams({ prefix })}`, polling)
-  const { locks, more = false } = poll.value ?? {}
+  /** The cursors that led to this page. */
+  const [cursors, setCursors] = useState<readonly string[]>([])
+  const query = new URLSearchParams({ prefix, ...(cursors.length > 0 && { cursor: cursors.at(-1)! }) })
+  const poll = usePoll<LocksShown>(`api/v1/locks?${query}`, polling)
+  const { locks, cursor } = poll.value ?? {}
   const search = (
     <input
       aria-label="Prefix of the locks"
       placeholder="Prefix, then Enter"
-      onChange={event => setPrefix(event.currentTarget.value)}
+      onChange={event => {
+        setPrefix(event.currentTarget.value)
+        setCursors([])
+      }}
     />
   )
   return (
@@ -231,7 +237,16 @@ function Locks() {
       ) : (
         locks && <SortedTable columns={lockColumns} rows={locks} keyOf={({ name }) => name} noun="lock" first={25} />
       )}
-      {more && <p class="muted">There may be more locks. Enter a prefix to find them.</p>}
+      {(cursors.length > 0 || cursor !== undefined) && (
+        <p class="actions">
+          <button type="button" disabled={cursors.length === 0} onClick={() => setCursors(cursors.slice(0, -1))}>
+            Previous page
+          </button>
+          <button type="button" disabled={cursor === undefined} onClick={() => setCursors([...cursors, cursor!])}>
+            Next page
+          </button>
+        </p>
+      )}
       {locks !== undefined && locks.length > 0 && (
         <div class="footnote">
           <small>

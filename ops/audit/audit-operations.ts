@@ -1,8 +1,10 @@
 import type { AuditKind } from '../../model/audit/audit-note.ts'
 import { limits } from '../../model/limits.ts'
+import { fittingRows } from '../list-page.ts'
 import { operation } from '../operation.ts'
 import { parameter, takingNumbers } from '../parameter.ts'
 import { askedHost, json, schema } from '../schema.ts'
+import type { AuditShown } from './audit.ts'
 
 const { text, texts, whole, flag, choice, object, objects, orNull } = schema
 
@@ -42,7 +44,11 @@ export const auditOperations = {
       hosts: objects(askedHost)
     }),
     errors: [400, 404],
-    handle: (admin, search) => admin.audit.search(search)
+    async handle(admin, search, { door }): Promise<AuditShown> {
+      const found = await admin.audit.search(search)
+      const entries = door === 'nats' ? fittingRows(found.entries) : found.entries
+      return { ...found, entries, more: found.more || entries.length < found.entries.length }
+    }
   }),
   'audit-check': operation({
     summary: 'Whether the files of the audit were changed',

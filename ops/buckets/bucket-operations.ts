@@ -6,6 +6,7 @@ import { badRequest, errorOf } from '../../api/client/errors.ts'
 import { jsonTextOf } from '../../api/json-text.ts'
 import { keyEncodings } from '../../api/key-text.ts'
 import type { Admin } from '../admin.ts'
+import { nextCursor, pageCursor, type Paged, pageOf } from '../list-page.ts'
 import { type Effect, httpOperation, operation, route } from '../operation.ts'
 import { parameter } from '../parameter.ts'
 import { keyPartOf, type Members, textOf, valid } from '../../api/request-members.ts'
@@ -29,9 +30,18 @@ const changedProperties = parameter.requiredJson<Members>()
 
 async function listBuckets(
   admin: Admin,
-  { sizes }: { readonly sizes: boolean }
-): Promise<{ readonly buckets: readonly string[] } & Partial<BucketSizes>> {
-  return { buckets: await admin.buckets.names(), ...(sizes ? await admin.bucketSizes() : {}) }
+  { sizes, cursor }: { readonly sizes: boolean; readonly cursor: string | undefined }
+): Promise<{ readonly buckets: readonly string[] } & Partial<BucketSizes> & Paged> {
+  const configured = new Set(await admin.buckets.names())
+  const counted = sizes ? await admin.bucketSizes() : undefined
+  const sizeOf = new Map(counted?.sizes.map(size => [size.bucket, size]))
+  const all = [...new Set([...configured, ...sizeOf.keys()])].sort().map(name => ({ name, size: sizeOf.get(name) }))
+  const { rows, ...next } = pageOf(all, cursor, ({ name }) => name)
+  return {
+    buckets: rows.map(({ name }) => name).filter(name => configured.has(name)),
+    ...(counted && { sizes: rows.flatMap(({ size }) => size ?? []), coverage: counted.coverage }),
+    ...next
+  }
 }
 
 function propertiesIn(bytes: unknown): Members {
@@ -67,16 +77,20 @@ export const bucketOperations = {
     tag: 'buckets',
     right: 'operator',
     effect: 'reads',
-    parameters: { sizes: parameter.flag() },
+    parameters: { sizes: parameter.flag(), cursor: pageCursor },
     handle: listBuckets,
     routes: [
       route({
         route: 'GET /api/v1/buckets',
-        parameters: { sizes: parameter.flag('Whether to count keys and bytes, which asks every partition', true) },
+        parameters: {
+          sizes: parameter.flag('Whether to count keys and bytes, which asks every partition', true),
+          cursor: pageCursor
+        },
         reply: json('Names and sizes', {
           buckets: texts(),
           sizes: objects({ bucket: text(), keys: whole(), bytes: whole() }),
-          coverage: number('Share of the partitions that were counted in time')
+          coverage: number('Share of the partitions that were counted in time'),
+          cursor: nextCursor
         }),
         errors: [400, 503],
         handle: listBuckets

@@ -1,3 +1,4 @@
+import { nextCursor, pageCursor, pageOf } from '../list-page.ts'
 import { httpOperation, operation } from '../operation.ts'
 import { parameter } from '../parameter.ts'
 import { json, schema } from '../schema.ts'
@@ -75,11 +76,18 @@ export const clusterOperations = {
     route: 'GET /api/v1/ring/moves',
     right: 'reader',
     effect: 'reads',
+    parameters: { cursor: pageCursor },
     reply: json('Moves', {
       moves: objects({ partition: whole(), host: text(), copied: flag() }),
-      bytes: whole('Fetched so far')
+      bytes: whole('Fetched so far'),
+      cursor: nextCursor
     }),
-    handle: admin => admin.moves()
+    errors: [400],
+    async handle(admin, { cursor }) {
+      const { moves, bytes } = await admin.moves()
+      const { rows, ...next } = pageOf(moves, cursor, ({ partition, host }) => `${String(partition).padStart(5, '0')} ${host}`)
+      return { moves: rows, bytes, ...next }
+    }
   }),
   events: httpOperation({
     summary: 'Changes of the cluster as server-sent events',

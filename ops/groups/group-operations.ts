@@ -1,6 +1,7 @@
 import { failingListedMax } from '../../actors/feed/group-protocol.ts'
 import { bucketName } from '../buckets/bucket-operations.ts'
 import { keyOfMembers } from '../keys/key-operations.ts'
+import { nextCursor, pageCursor, pageOf } from '../list-page.ts'
 import { operation } from '../operation.ts'
 import { parameter } from '../parameter.ts'
 import { json, schema } from '../schema.ts'
@@ -22,7 +23,7 @@ export const groupOperations = {
     tag: 'buckets',
     right: 'reader',
     effect: 'reads',
-    parameters: { bucket: parameter.text('Only the groups of this bucket') },
+    parameters: { bucket: parameter.text('Only the groups of this bucket'), cursor: pageCursor },
     reply: json('The groups of this datacenter', {
       groups: objects({
         ...named,
@@ -37,10 +38,15 @@ export const groupOperations = {
         ),
         starts_over: flag('Whether the group gets all existing keys again'),
         position: text('All changes before it are confirmed')
-      })
+      }),
+      cursor: nextCursor
     }),
     errors: [400, 503],
-    handle: (admin, { bucket }, { sender }) => admin.groups.list(sender, bucket)
+    async handle(admin, { bucket, cursor }, { sender }) {
+      const { groups } = await admin.groups.list(sender, bucket)
+      const { rows, ...next } = pageOf(groups, cursor, each => `${each.bucket}\0${each.group}\0${each.prefix}`)
+      return { groups: rows, ...next }
+    }
   }),
   'group-reset': operation({
     summary: 'Move a consumer group to another position',

@@ -16,7 +16,8 @@ export const lockOperations = {
     effect: 'reads',
     parameters: {
       prefix: parameter.text('Only locks whose names begin with this'),
-      limit: parameter.whole(1, locksListedMax, locksListedDefault)
+      limit: parameter.whole(1, locksListedMax, locksListedDefault),
+      cursor: parameter.text('The cursor of the last reply, for the next page')
     },
     reply: json('Locks, in the order of their names', {
       locks: objects({
@@ -26,9 +27,10 @@ export const lockOperations = {
         fence: whole('The fence that its renewals name, or else that of its latest write'),
         age_ms: whole('Time since that fence was given out')
       }),
-      more: flag('Whether the list was cut short')
+      more: flag('Whether the list was cut short'),
+      cursor: text('Only if it was: where the next page begins')
     }),
     errors: [400, 503],
-    handle: (admin, { prefix = '', limit }, { sender }) => admin.locks(sender, prefix, limit)
+    handle: (admin, { prefix = '', limit, cursor }, { sender }) => admin.locks(sender, prefix, limit, cursor)
   })
 }

@@ -6,9 +6,11 @@ import type { ListingQuery } from '../../api/listing/listing-query.ts'
 import { readingOf } from '../../api/reading.ts'
 import { type Access, knowsKeys, mayUse } from '../../model/access/access.ts'
 import { type Key, keyBytesOf, keyOf, lockBucket } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { claimIn, fenceOf } from '../../model/consistent/lock-holder.ts'
 import { timeOfStamp } from '../../model/consistent/shown-value.ts'
 import { keyPartOf } from '../../api/request-members.ts'
+import { cursorAfter, nameInCursor } from '../list-page.ts'
 
 export interface LockShown {
   readonly name: string
@@ -24,6 +26,8 @@ export interface LocksShown {
   readonly locks: readonly LockShown[]
   /** Whether the list was cut short. */
   readonly more: boolean
+  /** Where the next page begins, if there are more. Hosts of earlier releases send none. */
+  readonly cursor?: string
 }
 
 const timeoutMs = 5_000
@@ -36,21 +40,40 @@ export async function heldLocks(
   core: StoreCore,
   list: (query: ListingQuery) => Promise<ListingPage>,
   access: Access,
-  { prefix, limit }: { readonly prefix: string; readonly limit: number }
+  { prefix, limit, cursor }: { readonly prefix: string; readonly limit: number; readonly cursor: string }
 ): Promise<LocksShown> {
   const ranges = visibleRanges(access, keyOf(lockBucket, keyPartOf({ prefix }, 'prefix')!))
-  const terms = { bucket: lockBucket, cursor: '', strict: true, level: 'union', content: 'keys', timeoutMs } as const
+  const terms = { bucket: lockBucket, strict: true, level: 'union', content: 'keys', timeoutMs } as const
   const bytesMax = Math.ceil(nameBytesMax / ranges.length)
+  const after = nameInCursor(cursor).slice(0, limits.keyBytesMax)
+  const from = after === '' ? undefined : Buffer.from(after, 'latin1')
   const names: Key[] = []
   let more = false
   for (const range of ranges) {
-    const { pairs, cursor } = await list({ ...terms, prefix: keyBytesOf(range), limit: limit + 1, bytesMax })
-    names.push(...pairs.map(({ key }) => key))
-    more = cursor !== undefined || names.length > limit
+    let next: string | undefined = ''
+    // A page needs a name for its cursor, even if the listing first finds only released locks.
+    do {
+      const page: ListingPage = await list({
+        ...terms,
+        cursor: next,
+        prefix: keyBytesOf(range),
+        from,
+        limit: limit + 2,
+        bytesMax
+      })
+      names.push(...page.pairs.map(({ key }) => key).filter(key => nameOf(key) !== after))
+      next = page.cursor
+    } while (next !== undefined && names.length === 0)
+    more = next !== undefined || names.length > limit
     if (more) break
   }
-  const locks = await together(names.slice(0, limit), readsInFlightMax, name => lockNamed(core, access, name))
-  return { locks: locks.filter(lock => lock !== undefined), more }
+  const listed = names.slice(0, limit)
+  const locks = await together(listed, readsInFlightMax, name => lockNamed(core, access, name))
+  return { locks: locks.filter(lock => lock !== undefined), more, ...(more && { cursor: cursorAfter(nameOf(listed.at(-1)!)) }) }
+}
+
+function nameOf(key: Key): string {
+  return key.slice(lockBucket.length + 1)
 }
 
 /** The parts of a prefix that the user may see, in order and without overlaps. */

@@ -1,6 +1,7 @@
 import { grantTexts } from '../../model/access/access.ts'
 import { type Role, roles } from '../../model/access/role.ts'
 import { badRequest } from '../../api/client/errors.ts'
+import { nextCursor, pageCursor, pageOf } from '../list-page.ts'
 import { httpOperation, operation } from '../operation.ts'
 import { type Call, type Parameter, parameter } from '../parameter.ts'
 import { requiredTextOf } from '../../api/request-members.ts'
@@ -98,8 +99,13 @@ export const userOperations = {
     tag: 'users',
     right: 'admin',
     effect: 'reads',
-    reply: json('Users', { users: objects(shownUser) }),
-    handle: admin => admin.users.list()
+    parameters: { cursor: pageCursor },
+    reply: json('Users', { users: objects(shownUser), cursor: nextCursor }),
+    errors: [400],
+    async handle(admin, { cursor }) {
+      const { rows, ...next } = pageOf((await admin.users.list()).users, cursor, each => each.user)
+      return { users: rows, ...next }
+    }
   }),
   'user-add': operation({
     summary: 'Add a user, and draw its token',
