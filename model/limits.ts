@@ -230,6 +230,9 @@ export const limits = Object.freeze({
   ratedClientsMax: 16_384,
   /** Requests that one client has in flight. */
   clientRequestsMax: 16_384,
+  /** Calls of one program that are in flight or wait for room, and the bytes of their values. */
+  clientCallsMax: 131_072,
+  clientCallBytesMax: 256 * 1024 * 1024,
   /** Most stores that are open on one embedded host, in all processes together. */
   embeddedStoresMax: 512,
   logSegmentBytes: 16 * 1024 * 1024,

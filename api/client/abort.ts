@@ -1,6 +1,5 @@
 import { fault } from '../../model/fault.ts'
-import { AbortError, badRequest, StoreError } from './errors.ts'
-import type { KeyStore } from './store-core.ts'
+import { AbortError, badRequest, type StoreError } from './errors.ts'
 
 export interface AbortOptions {
   /** Ends the call with an `AbortError`. For a write, its `outcome` says whether the write may have happened. */
@@ -81,35 +80,4 @@ export async function abortable<R>(
   } finally {
     stopListening()
   }
-}
-
-/**
- * As `abortable`, for work that writes keys. It gets a store that begins no request after the abort. A write in flight is left to
- * complete, so that later writes of its session follow it.
- */
-export function abortableWrite<R>(options: AbortOptions, core: KeyStore, work: (core: KeyStore) => Promise<R>): Promise<R> {
-  const { signal } = options
-  /** Writes that were begun, and not refused. */
-  let writes = 0
-  const write = async <W>(send: () => Promise<W>): Promise<W> => {
-    checkAbort(signal, 'refused')
-    writes += 1
-    try {
-      return await send()
-    } catch (error) {
-      if (error instanceof StoreError && error.outcome === 'refused') writes -= 1
-      throw error
-    }
-  }
-  const guarded: KeyStore = {
-    view: core.view,
-    get: (...request) => (checkAbort(signal), core.get(...request)),
-    put: (...request) => write(() => core.put(...request)),
-    delete: (...request) => write(() => core.delete(...request))
-  }
-  return abortable(
-    options,
-    () => work(guarded),
-    () => writes > 0
-  )
 }

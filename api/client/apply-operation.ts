@@ -75,7 +75,7 @@ export async function applyOperation(
       }
     }
   }
-  return ports.order.run(key, kindOf(operation, put.ttlSeconds), timeoutMs, send, ports.window)
+  return ports.order.run(key, kindOf(operation, put.ttlSeconds), timeoutMs, send, ports.window, put.value.length)
 }
 
 /** Increments and additions give the same value in any order. Two concurrent removals may leave no key in place of an empty one. */

@@ -5,19 +5,35 @@ import type { Bus, Message, Ref, ThreadAddress, UndeliveredReason } from '../../
 import { stampsId } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { bucketOf } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { undeliveredKind, undeliveredReasonOf } from '../../runtime/scheduling/signal.ts'
+import { abortError } from './abort.ts'
+import { AttemptBudget } from './attempt-budget.ts'
 import type { PauseWatch } from './blocked-time.ts'
 import { type DirectRead, DirectReads, PeekList } from './direct-reads.ts'
 import { errorOf } from './errors.ts'
-import { type Answer, identifyFailure, notTaken, ownDoubt, type Request, unanswered, whereOf, withoutEffect } from './request.ts'
 import {
+  type Answer,
+  identifyFailure,
+  noRoom,
+  notTaken,
+  ownDoubt,
+  type Request,
+  unanswered,
+  whereOf,
+  withoutEffect
+} from './request.ts'
+import { RequestWindow } from './request-window.ts'
+import {
+  backOffMs,
   goneMs,
   HedgeDelay,
   hedgesMax,
   hostFailed,
   isLost,
+  nextLookMs,
   noRoute,
   pauseMsAfter,
   type RetryCause,
@@ -79,6 +95,8 @@ export interface AttemptFigures {
  * The state machine of requests in flight. `RequestState` names the states; `routes.ts` and `retry-policy.ts` make the choices.
  *
  * ```text
+ * get, write:  queued ← backing-off      only a program's calls: if its window is full, or after a refusal for overload
+ *                 ↓
  * get:         peeking → peeking-more    the owners; on any doubt, a coordinator
  *                 ↓
  * get, write:  sent ⇄ paused             a slow get is sent again, and the first answer wins
@@ -90,6 +108,9 @@ export class Attempts {
   /** By correlation. */
   readonly inFlight = new IdTable<Request>()
   readonly figures: AttemptFigures = { retries: 0, direct: 0, hedges: 0, timeouts: 0, refused: 0, lost: 0 }
+  /** Reads have a window of their own, so that they go on while hosts are slow to write. */
+  readonly reads = new RequestWindow<Request>()
+  readonly writes = new RequestWindow<Request>()
   routes: Routes | undefined = undefined
   /** The latest number that was given to a message. */
   correlation = 0
@@ -99,6 +120,7 @@ export class Attempts {
   readonly #options: AttemptsOptions
   readonly #wheel: TimeoutWheel<Request>
   readonly #hedgeDelay = new HedgeDelay()
+  readonly #budget = new AttemptBudget()
   readonly #directReads: DirectReads
   /** Lists of peeks that are not sent yet. There are few, because the requests of a turn share owners. */
   #openLists: PeekList<Request>[] = []
@@ -140,11 +162,22 @@ export class Attempts {
   /** @param request a request to the store, or to the actor in its `to` */
   begin(request: Request, nowMs: number): void {
     this.inFlight.set(request.correlation, request)
+    if (request.window === undefined || request.window.add(request)) this.#start(request, nowMs)
+    else this.#enter(request, 'queued', request.deadlineMs)
+  }
+
+  /** The request's signal has aborted. If it is at a host, it is left to complete. */
+  aborted(request: Request): void {
+    if (request.isUnsent) this.#giveUp(request, abortError(request.signal!, 'refused'))
+  }
+
+  #start(request: Request, nowMs: number): void {
+    request.begunMs = nowMs
     const holdMs = this.#options.pauses?.holdMs(nowMs) ?? 0
     request.deadlineMs += holdMs
     if (request.to !== undefined) this.#send(request, request.to, nowMs)
     else if (holdMs > 0) this.#enter(request, 'paused', nowMs + holdMs)
-    else if (request.isWrite || this.#options.asksOwners !== true) this.#askCoordinator(request, nowMs)
+    else if (request.isWrite || request.backOffs > 0 || this.#options.asksOwners !== true) this.#askCoordinator(request, nowMs)
     else this.#read(request, nowMs)
   }
 
@@ -211,7 +244,7 @@ export class Attempts {
    */
   suspend(lastFlush: number, why: string): void {
     for (const request of this.inFlight.values()) {
-      if (request.state === 'paused') continue
+      if (request.isUnsent) continue
       if (request.flush > lastFlush || request.message.kind === 'get') this.#awaitResume(request)
       else {
         if (request.isWrite) this.figures.lost += 1
@@ -246,6 +279,7 @@ export class Attempts {
 
   /** While the program was blocked, its requests could neither leave nor take their next step. */
   #resumed(lateMs: number): void {
+    this.#admitSoon()
     if (lateMs < blockedMsMin) return
     this.resumedMs = this.#clock.now()
     for (const request of this.inFlight.values()) {
@@ -264,6 +298,8 @@ export class Attempts {
   #due(request: Request): void {
     if (request.state === 'ended') return
     const nowMs = this.#clock.now()
+    if (request.state === 'queued') return this.#foundNoRoom(request)
+    if (request.state === 'backing-off') return this.#requeue(request)
     if (request.deadlineMs <= nowMs) {
       request.coordinator?.penalise(nowMs)
       this.figures.timeouts += 1
@@ -283,6 +319,58 @@ export class Attempts {
       case 'overdue':
         return this.#awaitOverdue(request, request.coordinator!, nowMs)
     }
+  }
+
+  // ---- waiting for room
+
+  /** Places are handed on at the end of the turn, so that no request starts in the middle of another's transition. */
+  #admitSoon(): void {
+    if (this.reads.next !== undefined || this.writes.next !== undefined) this.flushSoon()
+  }
+
+  /** @returns false if that has to wait: the program was blocked, and `#resumed` is about to give the time back */
+  #admit(window: RequestWindow<Request>): boolean {
+    if (window.next === undefined) return true
+    const nowMs = this.#clock.now()
+    if (nowMs - this.#wheel.wakeMs >= blockedMsMin) return false
+    for (let request: Request | undefined = window.next; request !== undefined; request = window.next) {
+      window.admit(request)
+      if (request.deadlineMs - nowMs < window.reserveMs(request.timeoutMs)) this.#foundNoRoom(request)
+      else this.#start(request, nowMs)
+    }
+    return true
+  }
+
+  #backOff(request: Request, window: RequestWindow<Request>, why: Fault, nowMs: number): void {
+    const retryAfterMs = why.retryAfterMs || limits.overloadRetryMs
+    window.refused(request.begunMs, nowMs)
+    // A refusal comes quickly, but must not make its host look quicker than the other owners.
+    request.coordinator?.took(nowMs - request.begunMs + retryAfterMs, nowMs)
+    request.coordinator = undefined
+    const dueMs = nowMs + backOffMs(retryAfterMs, request.backOffs, this.#options.random())
+    const isLate = request.deadlineMs - dueMs < window.reserveMs(request.timeoutMs)
+    if (isLate || request.signal?.aborted === true) return this.#fail(request, errorOf(why))
+    request.backOffs += 1
+    this.figures.retries += 1
+    if (request.isWrite) this.#renumber(request)
+    this.#enter(request, 'backing-off', dueMs)
+  }
+
+  #requeue(request: Request): void {
+    request.window!.requeue(request)
+    this.#enter(request, 'queued', request.deadlineMs)
+    this.#admitSoon()
+  }
+
+  /** The request goes on without its place, since what it waits for must not hold up the program's other calls. */
+  #stepAside(request: Request): void {
+    request.window?.release(request)
+    this.#admitSoon()
+  }
+
+  #foundNoRoom(request: Request): void {
+    this.figures.refused += 1
+    this.#giveUp(request, noRoom(request))
   }
 
   // ---- gets that ask the owners
@@ -320,7 +408,10 @@ export class Attempts {
   #peeked(request: Request, answer: Peeked, nowMs: number): void {
     const { directRead: read } = request
     if (read === undefined) return
-    if (answer.takesLists === true && answer.slot < read.owners.length) read.owners[answer.slot]!.takesLists = true
+    const owner = read.owners[answer.slot]
+    if (owner === undefined) return
+    if (answer.takesLists === true) owner.takesLists = true
+    this.#budget.heard(owner, read.startedMs, nowMs)
     const outcome = read.answered(answer)
     if (outcome === 'waiting') return
     if (outcome === 'too-few') this.#directReads.learn(request.message as GetRequest, answer)
@@ -328,7 +419,7 @@ export class Attempts {
     this.figures.direct += 1
     // A slow read was already timed when it was found slow.
     if (request.state === 'peeking') this.#directReads.ended(read, nowMs)
-    this.#answer(request, read.got())
+    this.#succeed(request, read.got(), nowMs)
   }
 
   #listAnswered(list: number, { answers }: PeekedList): void {
@@ -354,10 +445,12 @@ export class Attempts {
       for (const owner of read.awaited) owner.took(overdueFactor * (nowMs - read.startedMs), nowMs)
     }
     const slowMs = read.startedMs + this.#hedgeDelay.msFor(request.timeoutMs, 0)
-    if (nowMs >= slowMs) return this.#askCoordinator(request, nowMs)
+    const another = nowMs < slowMs ? this.routes?.anotherOwner(request.position, read.owners) : undefined
+    if (nowMs < slowMs && another === undefined) return this.#enter(request, 'peeking-more', slowMs)
+    if (!this.#budget.allowsHedge(read.awaited, read.startedMs, nowMs))
+      return this.#enter(request, 'peeking-more', nextLookMs(read.startedMs, nowMs))
+    if (another === undefined) return this.#askCoordinator(request, nowMs)
     this.#enter(request, 'peeking-more', slowMs)
-    const another = this.routes?.anotherOwner(request.position, read.owners)
-    if (another === undefined) return
     this.figures.hedges += 1
     this.#peek(request, read, read.owners.push(another) - 1, false)
     this.#flushIfFull()
@@ -390,8 +483,12 @@ export class Attempts {
     if (!this.#bus.send({ to, lane: 'data', budgetMs: deadlineMs - nowMs, traceparent, message })) {
       if (!this.#bus.connected && this.#options.awaitsResume === true) return this.#awaitResume(request)
       if (!this.#bus.connected) return this.#retry(request, noRoute, 'there is no connection to the cluster', nowMs)
+      const error = notTaken(request)
+      request.coordinator = undefined
+      if (request.window !== undefined && error.code === 'overloaded')
+        return this.#backOff(request, request.window, error.fault, nowMs)
       this.figures.refused += 1
-      return this.#fail(request, notTaken(request))
+      return this.#fail(request, error)
     }
     // It may have to wait for credit, and leave with a later flush.
     request.flush = this.#bus.isShort === true ? 0 : this.#flush
@@ -411,9 +508,14 @@ export class Attempts {
     if (reply.epoch !== this.routes?.view.epoch) this.#doubtRing(nowMs)
     // Only the contexts of consistent buckets have this vnode id.
     if (reply.kind === 'written' && reply.context.vector[0] === stampsId) this.#learnVoted(request)
-    request.coordinator?.took(nowMs - request.sentMs, nowMs)
-    if (request.coordinator !== undefined) this.#hedgeDelay.answered(nowMs - request.deadlineMs + request.timeoutMs)
-    this.#answer(request, reply)
+    const { coordinator, sentMs } = request
+    if (coordinator !== undefined) {
+      coordinator.took(nowMs - sentMs, nowMs)
+      this.#hedgeDelay.answered(request.tookMs(nowMs))
+      // The reply to a hedged get may come from any coordinator that was asked.
+      this.#budget.heard(request.hedges === 0 ? coordinator : undefined, sentMs, nowMs)
+    }
+    this.#succeed(request, reply, nowMs)
   }
 
   #refused(request: Request, refusal: Refused, nowMs: number): void {
@@ -441,15 +543,21 @@ export class Attempts {
 
   /** An attempt had no effect. @param why the refusal or a description, for the error if there is no further attempt */
   #retry(request: Request, cause: RetryCause, why: Fault | string, nowMs: number): void {
-    const { coordinator: failed, retries } = request
+    const { coordinator: failed, retries, window } = request
+    const error = () =>
+      typeof why === 'string'
+        ? withoutEffect(request, cause.code, `${why}: tried ${retries + request.backOffs + 1} times`)
+        : errorOf(why)
+    const code = typeof why === 'string' ? cause.code : why.code
+    if (code === 'overloaded' && window !== undefined)
+      return this.#backOff(request, window, typeof why === 'string' ? error().fault : why, nowMs)
+    if (code === 'rate_limited') this.#stepAside(request)
     if (cause.isOfHost === true) failed?.penalise(nowMs)
     request.coordinator = undefined
     const terms = this.#bus.connected ? cause : reconnecting
     const pauseMs = pauseMsAfter(terms, retries, request.deadlineMs - nowMs, this.#options.random())
-    if (pauseMs === undefined || request.to !== undefined) {
-      const isOwn = typeof why === 'string'
-      return this.#fail(request, isOwn ? withoutEffect(request, cause.code, `${why}: tried ${retries + 1} times`) : errorOf(why))
-    }
+    const isFinal = pauseMs === undefined || request.to !== undefined || request.signal?.aborted === true
+    if (isFinal || (code === 'overloaded' && !this.#budget.spend(nowMs))) return this.#fail(request, error())
     request.retries += 1
     this.figures.retries += 1
     if (request.isWrite) this.#renumber(request)
@@ -462,14 +570,19 @@ export class Attempts {
   /** Sends a slow get to another coordinator as well. */
   #hedge(request: Request, nowMs: number): void {
     this.#foundSlow(request, nowMs)
+    if (!this.#budget.allowsHedge([request.coordinator!], request.sentMs, nowMs))
+      return this.#enter(request, 'sent', nextLookMs(request.sentMs, nowMs))
     request.hedges += 1
     this.figures.hedges += 1
     this.#askCoordinator(request, nowMs, request.coordinator)
   }
 
-  #foundSlow({ coordinator, hedges }: Request, nowMs: number): void {
+  #foundSlow(request: Request, nowMs: number): void {
+    const { coordinator, hedges, sentMs } = request
+    if (this.#budget.isBusy(coordinator!, sentMs, nowMs)) return
+    this.#stepAside(request)
     if (hedges >= hedgesMax) return
-    coordinator?.penalise(nowMs)
+    coordinator!.penalise(nowMs)
     this.#doubtRing(nowMs)
   }
 
@@ -499,6 +612,7 @@ export class Attempts {
       this.figures.lost += 1
       return this.#fail(request, unanswered(request, 'unavailable', `the path of its reply was lost${whereOf(request)}`))
     }
+    if (!this.#budget.isBusy(coordinator, sentMs, nowMs)) this.#stepAside(request)
     const goneAtMs = Math.max(coordinator.goneMs, this.#cutMs)
     const isGone = goneAtMs >= sentMs && goneAtMs + goneMs > nowMs
     this.#enter(request, 'overdue', (isGone ? goneAtMs : nowMs) + goneMs)
@@ -513,14 +627,26 @@ export class Attempts {
     this.#wheel.add(request, Math.min(dueMs, request.deadlineMs))
   }
 
+  #succeed(request: Request, reply: Got | Written, nowMs: number): void {
+    this.#budget.succeeded()
+    // A wait for the connection says nothing about the hosts.
+    request.window?.answered(Math.min(request.tookMs(nowMs), nowMs - request.sentMs))
+    this.#answer(request, reply)
+  }
+
   #answer(request: Request, answer: Answer): void {
     this.#end(request)
     request.resolve(answer)
   }
 
   #fail(request: Request, error: Error): void {
+    this.#giveUp(request, identifyFailure(request, error))
+  }
+
+  /** Fails a request that no host knows, and that therefore has no id to look up. */
+  #giveUp(request: Request, error: Error): void {
     this.#end(request)
-    request.reject(identifyFailure(request, error))
+    request.reject(error)
   }
 
   #end(request: Request): void {
@@ -528,6 +654,9 @@ export class Attempts {
     request.directRead = undefined
     this.inFlight.delete(request.correlation)
     this.#wheel.remove(request)
+    request.window?.remove(request)
+    request.window = undefined
+    this.#admitSoon()
   }
 
   #renumber(request: Request): void {
@@ -565,8 +694,10 @@ export class Attempts {
   }
 
   readonly #endTurn = (): void => {
+    const isAdmitted = this.#admit(this.reads) && this.#admit(this.writes)
     this.#flushNow()
     this.#isFlushDue = false
+    if (isAdmitted) this.#admitSoon()
   }
 
   #flushIfFull(): void {

@@ -1,4 +1,5 @@
 import type { AbortOptions } from './abort.ts'
+import type { AdminWindow } from './admin-window.ts'
 import type { BatchWindow } from './batch-window.ts'
 import type { GroupMembers } from './change-feed.ts'
 import type { Cleared, ClearOptions } from './clear.ts'
@@ -32,7 +33,7 @@ export interface KeysOptions extends AbortOptions {
   readonly strict?: boolean | undefined
   /** Keys per request, at most `limits.listPageMax`. */
   readonly pageSize?: number | undefined
-  /** Time for each page, retries included. Default: the client's `timeoutMs`, but at least 10 s. */
+  /** Time for each page, with its wait for room and its retries. Default: the client's `timeoutMs`, but at least 10 s. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -48,7 +49,10 @@ export interface BucketPorts {
   pause(ms: number): Promise<void>
   clear(bucket: string, options: ClearOptions): Promise<Cleared>
   watch(bucket: string, options: WatchOptions): StoreWatch
-  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
+  /** @param signal ends the wait for room */
+  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number, signal?: AbortSignal): Promise<unknown>
+  /** Pages of listings wait in a window of their own. `admin` sends at once. */
+  readonly pages: Pick<BucketPorts, 'admin'> & { readonly window: AdminWindow }
   readonly order: KeyOrder
   /** Set for the calls of a batch. */
   readonly window: BatchWindow | undefined

@@ -11,7 +11,8 @@ import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { wireOfAll, wireOfSetsAndLocks } from '../../model/wire-version.ts'
 import type { AdminReply } from '../../ops/operations.ts'
 import { bytesType } from '../json-value.ts'
-import { abortable, type AbortOptions, abortableWrite, type CallOptions, checkAbort, signalOf } from './abort.ts'
+import { abortable, type AbortOptions, type CallOptions, checkAbort, signalOf } from './abort.ts'
+import { abortableWrite } from './abortable-write.ts'
 import { type AppliedValue, applyOperation, type ApplyOptions, type ValueOperation } from './apply-operation.ts'
 import { BatchWindow } from './batch-window.ts'
 import { type BatchOptions, carryOut, checkBatch, type KeyOutcome, type Operation, type Outcome, together } from './batch.ts'
@@ -368,8 +369,8 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       ? applyOperation(this.#ports, keyIn(this.name, key), operation, options)
       : this.#abortably(options, (bucket, rest) => bucket.#apply(key, operation, rest))
 
-  #inTurn<R>(key: Key, kind: CallKind, timeoutMs: number, work: (line: KeyLine) => Promise<R>): Promise<R> {
-    return this.#ports.order.run(key, kind, timeoutMs, work, this.#ports.window)
+  #inTurn<R>(key: Key, kind: CallKind, timeoutMs: number, work: (line: KeyLine) => Promise<R>, bytes = 0): Promise<R> {
+    return this.#ports.order.run(key, kind, timeoutMs, work, this.#ports.window, bytes)
   }
 
   /** A twin of this bucket that has at most `inFlightMax` calls in flight. */
@@ -379,7 +380,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
 
   /** Runs a write that has a signal. @param write gets a twin of this bucket that obeys the signal, and the other options */
   #abortably<O extends AbortOptions, R>(options: O, write: (bucket: Bucket<T>, rest: O) => Promise<R>): Promise<R> {
-    return abortableWrite(options, this.#ports.core, core =>
+    return abortableWrite(options.signal!, this.#ports.core, core =>
       write(new Bucket(this.name, { ...this.#ports, core }, this.#codec, this.#session), { ...options, signal: undefined })
     )
   }
@@ -387,7 +388,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   async #properties(name: 'bucket-get' | 'bucket-set', request: object, options: CallOptions): Promise<Properties> {
     checkNames(options, ['timeoutMs', 'signal'])
     const timeoutMs = timeoutOf(options.timeoutMs, this.#ports.timeoutMs + (name === 'bucket-set' ? spreadMs : 0))
-    const ask = () => this.#ports.admin(name, { bucket: this.name, ...request }, timeoutMs)
+    const ask = () => this.#ports.admin(name, { bucket: this.name, ...request }, timeoutMs, options.signal)
     const { bucket: _, ...properties } = (await abortable(options, ask, name === 'bucket-set')) as AdminReply<'bucket-get'>
     return properties
   }
@@ -419,7 +420,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const signal = options?.signal
     const read = (line: KeyLine): Promise<R> => {
       checkAbort(signal)
-      const asked = this.#ports.core.get(name, quorum, timeoutMs, traceparent)
+      const asked = this.#ports.core.get(name, quorum, timeoutMs, traceparent, signal && { signal, request: undefined })
       return finish === undefined ? (asked as Promise<R>) : asked.then(got => finish(got, line))
     }
     if (signal === undefined) return this.#inTurn(name, 'shared read', timeoutMs, read)
@@ -487,15 +488,16 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     // A burst relies on its last writes to replace the others. One with a signal has a core of its own, and may never be sent.
     const isBlind = mode !== 'create' && ifMatch === '' && given === undefined && ttlSeconds !== keepTtl
     const kind = isBlind && core instanceof StoreCore ? mode : 'alone'
-    if (session === undefined)
-      return this.#inTurn(key, kind, timeoutMs, line => core.put(put, quorum, timeoutMs, traceparent, line.first?.kind === mode))
-    return this.#inTurn(key, 'alone', timeoutMs, async () => {
+    const send = (line: KeyLine) => core.put(put, quorum, timeoutMs, traceparent, line.first?.kind === mode)
+    if (session === undefined) return this.#inTurn(key, kind, timeoutMs, send, bytes.length)
+    const sendInSession = async () => {
       const own = session.recall(key)
       const context = own === undefined ? given : given === undefined ? own : join(given, own)
       const written = await core.put({ isContextImplied: given === undefined, ...put, context }, quorum, timeoutMs, traceparent)
       session.remember(key, written.context)
       return written
-    })
+    }
+    return this.#inTurn(key, 'alone', timeoutMs, sendInSession, bytes.length)
   }
 
   #updated(line: KeyLine, timeoutMs: number, ttlSeconds: number): UpdatedKey<T> {

@@ -48,7 +48,7 @@ export interface ConnectOptions {
   readonly timeoutMs?: number | undefined
   /** Timeout for connecting and learning the ring; default 10,000. If it is given, `connect` also waits for a host to start. */
   readonly connectTimeoutMs?: number | undefined
-  /** Limit on requests in flight; further ones are refused with `Overloaded`. Default 16,384. */
+  /** Limit on calls that are in flight or wait for room; further ones are refused at once with `Overloaded`. Default 131,072. */
   readonly requestsMax?: number | undefined
   /** Limit on the bytes of key and value together. Default: the limit that the hosts report, or else 10,240. */
   readonly pairBytesMax?: number | undefined
@@ -96,7 +96,7 @@ export const clientDefaults = Object.freeze({
   cluster: defaultCluster,
   timeoutMs: limits.requestTimeoutMsDefault,
   connectTimeoutMs: 10_000,
-  requestsMax: limits.clientRequestsMax,
+  requestsMax: limits.clientCallsMax,
   pairBytesMax: limits.pairBytesDefault,
   inFlightMax: 1_024,
   readsFrom: 'owners',

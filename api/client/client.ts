@@ -158,6 +158,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     bus,
     clock: systemClock,
     random: Math.random,
+    waitsForRoom: true,
     requestsMax: settings.requestsMax,
     preferredHost: place.preferredHost,
     asksOwners: settings.readsFrom === 'owners',

@@ -36,6 +36,8 @@ export class KeyCall extends Waiting {
   readonly work: (line: KeyLine) => Promise<unknown>
   readonly window: BatchWindow | undefined
   readonly caller: Callback | undefined
+  /** Size of its value. */
+  bytes = 0
   /** Undefined while it waits for a clear. */
   line: KeyLine | undefined = undefined
   /** Settles the caller's promise. Set exactly while the call waits. */

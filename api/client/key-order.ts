@@ -39,6 +39,8 @@ export class KeyOrder {
   readonly #waiting = new Set<KeyCall>()
   /** Waiting calls that are part of a batch. The program holds those anyway, so they do not count towards the limit. */
   #batched = 0
+  /** Size of the values of the other waiting calls. */
+  #waitingBytes = 0
   readonly #wheel: TimeoutWheel<KeyCall>
   /** Oldest first. */
   #clears: readonly Clear[] = []
@@ -68,9 +70,17 @@ export class KeyOrder {
    * @param work starts when its turn has come: at once, if the key is idle
    * @throws {StoreError} also `timeout`, `overloaded` or `unavailable` if the work was never started
    */
-  run<T>(key: Key, kind: CallKind, timeoutMs: number, work: (line: KeyLine) => Promise<T>, window?: BatchWindow): Promise<T> {
+  run<T>(
+    key: Key,
+    kind: CallKind,
+    timeoutMs: number,
+    work: (line: KeyLine) => Promise<T>,
+    window?: BatchWindow,
+    bytes = 0
+  ): Promise<T> {
     const caller = this.#caller()
     const call = new KeyCall(key, kind, timeoutMs, work, window, caller)
+    call.bytes = bytes
     const clear = this.#clears.length === 0 ? undefined : this.#clearsOf(key, false, caller).at(-1)
     if (clear === undefined && caller?.line.key === key && caller.line.kind === 'update')
       return this.#followCaller(call, caller) as Promise<T>
@@ -169,7 +179,7 @@ export class KeyOrder {
   #enter(call: KeyCall, place: KeyLine | Clear): Promise<unknown> {
     if (place instanceof KeyLine && place.admits(call)) return this.#start(call, place)
     const size = this.#waiting.size - this.#batched
-    const limit = this.#waitingMax
+    const limit = this.#waitingBytes < limits.clientCallBytesMax ? this.#waitingMax : limits.clientRequestsMax
     if (size < limit) return this.#wait(call, place)
     const detail = `${size} operations are waiting for others on their keys, over the limit of ${limit}: wait for some to complete`
     return refusal(call, fault('overloaded', detail, { limit, size }))
@@ -184,6 +194,7 @@ export class KeyOrder {
       call.caller?.calls.add(call)
       this.#waiting.add(call)
       if (call.window !== undefined) this.#batched += 1
+      else this.#waitingBytes += call.bytes
       if (place instanceof KeyLine) return this.#join(call, place)
       place.held.add(call)
       if (call.timeoutMs < this.#timeoutMs) this.#startTimer(call)
@@ -292,6 +303,7 @@ export class KeyOrder {
     this.#wheel.remove(call)
     this.#waiting.delete(call)
     if (call.window !== undefined) this.#batched -= 1
+    else this.#waitingBytes -= call.bytes
     return resolve
   }
 

@@ -17,6 +17,7 @@ import type { BucketPorts, KeysOptions } from './bucket-ports.ts'
 import { badRequest, errorOf, StoreError } from './errors.ts'
 import { type Found, type Reading, readingOf } from './found.ts'
 import { bad, checkNames, flag, type ReadOptions, timeoutOf, wholeNumber } from './operation-options.ts'
+import { backOffMs } from './retry-policy.ts'
 import { copyOfKey, keyIn, type StoreKey } from './store-key.ts'
 
 /** Listing a page takes longer on a large cluster. */
@@ -31,7 +32,7 @@ const quickPageMsMax = 100
 const retryPauseMs = 100
 /** Failures that may pass. A page is only read, so it is safe to ask for it again. */
 const passingCodes: readonly string[] = ['timeout', 'unavailable', 'overloaded', 'quorum_unavailable']
-/** Most requests for one page. The pause doubles after each. */
+/** Most requests for one page; the pause doubles after each. Refusals for overload do not count, and are retried until the timeout. */
 const attemptsMax = 5
 
 const optionNames = [
@@ -49,7 +50,7 @@ const optionNames = [
 ]
 const nothing = new Uint8Array(0)
 
-type ListingPorts = Pick<BucketPorts, 'admin' | 'timeoutMs'> & { readonly core: Pick<BucketPorts['core'], 'view'> }
+type ListingPorts = Pick<BucketPorts, 'pages' | 'timeoutMs'> & { readonly core: Pick<BucketPorts['core'], 'view'> }
 type Page = Partial<AdminReply<'keys'>>
 
 /** How a bucket reads the values of a listing. */
@@ -153,17 +154,23 @@ async function* listedPages(
     ...(wantsRecords && isUpgraded && { records: true })
   }
   if (limit === 0) return
-  let page = await pageOf(ports, request, waitMs, options.signal)
+  const { signal } = options
+  const { window } = ports.pages
+  const read = (asked: typeof request) => window.run(waitMs, signal, leftMs => pageOf(ports, asked, leftMs, signal))
+  let page = await read(request)
   for (let readsAhead = false; typeof page.cursor === 'string' && page.cursor !== ''; ) {
     const next = { cursor: page.cursor, ...request }
-    const ahead = readsAhead ? askForPage(ports, next, waitMs).catch(() => undefined) : undefined
+    const ahead =
+      readsAhead && window.hasRoom
+        ? window.run(waitMs, signal, leftMs => askForPage(ports, next, leftMs)).catch(() => undefined)
+        : undefined
     // The request has to leave before the loop takes the thread.
     if (readsAhead) await new Promise<void>(sent => systemClock.defer(() => systemClock.defer(sent)))
     const yieldedMs = performance.now()
     yield page
     readsAhead = options.pageSize === undefined && limit >= pageSize && performance.now() - yieldedMs < quickPageMsMax
     const early = readsAhead ? await abortable(options, async () => await ahead) : undefined
-    page = early ?? (await pageOf(ports, next, waitMs, options.signal))
+    page = early ?? (await read(next))
   }
   yield page
 }
@@ -215,14 +222,15 @@ async function pageOf(
   signal?: AbortSignal
 ): Promise<Page> {
   const untilMs = performance.now() + timeoutMs
-  for (let attempt = 1; ; attempt++) {
+  for (let failures = 0, refusals = 0; ; ) {
     const leftMs = Math.max(1, Math.round(untilMs - performance.now()))
     try {
       return (await abortable({ signal }, () => askForPage(ports, request, leftMs))) ?? {}
     } catch (error) {
-      const pauseMs = retryPauseMs * 2 ** (attempt - 1)
+      const isRefused = error instanceof StoreError && error.code === 'overloaded'
+      const pauseMs = isRefused ? backOffMs(retryPauseMs, refusals++, Math.random()) : retryPauseMs * 2 ** failures++
       const mayPass = error instanceof StoreError && passingCodes.includes(error.code)
-      if (!mayPass || attempt === attemptsMax || performance.now() + 2 * pauseMs >= untilMs) throw error
+      if (!mayPass || failures === attemptsMax || performance.now() + 2 * pauseMs >= untilMs) throw error
       await pause(systemClock, pauseMs, signal)
     }
   }
@@ -230,7 +238,7 @@ async function pageOf(
 
 /** A request to a host that has just died gets no answer. So a second one follows halfway, and the earlier answer counts. */
 function askForPage(ports: ListingPorts, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown> {
-  const ask = (ms: number): Promise<unknown> => ports.admin('keys', { timeout_ms: ms, ...request }, ms)
+  const ask = (ms: number): Promise<unknown> => ports.pages.admin('keys', { timeout_ms: ms, ...request }, ms)
   const halfMs = Math.ceil(timeoutMs / 2)
   return new Promise((resolve, reject) => {
     const first = ask(timeoutMs)

@@ -5,6 +5,7 @@ import { fault, type Fault, isTrouble } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import type { DirectRead } from './direct-reads.ts'
 import { errorOf, identify, StoreError } from './errors.ts'
+import type { RequestWindow, Windowed } from './request-window.ts'
 import type { CoordinatorHandle } from './routes.ts'
 import { Waiting } from './timeout-wheel.ts'
 
@@ -13,6 +14,10 @@ export type Answer = StoreReply | Message
 
 /** What a request waits for. `Attempts` makes every transition; the deadline ends a request in any state. */
 export type RequestState =
+  /** For a place in its window. */
+  | 'queued'
+  /** For the end of its pause after a refusal for overload. It keeps its place meanwhile, which slows the program down. */
+  | 'backing-off'
   /** For its next attempt at a coordinator. */
   | 'paused'
   /** A get, for the owners. */
@@ -67,17 +72,30 @@ export class Request extends Waiting {
   /** Number of the flush that carried the current attempt. */
   flush = 0
   retries = 0
+  /** Retries after waiting for room, which do not use up those for failing hosts. */
+  backOffs = 0
   /** For a write: it goes to the first owner, so that it stays behind those that left before it. */
   isInSeries = false
   /** How often the deadline was moved because the program was blocked. */
   extensions = 0
   /** How many coordinators a get has asked because earlier ones were slow. */
   hedges = 0
+  /** When it last got a place, or else when it was made. */
+  begunMs = 0
+  /** Size of its value. */
+  readonly bytes: number
+  /** Undefined if it never waits for room. */
+  window: RequestWindow<Request> | undefined = undefined
+  place: Windowed<Request>['place'] = 'none'
+  ahead: Request | undefined = undefined
+  behind: Request | undefined = undefined
+  signal: AbortSignal | undefined = undefined
 
   constructor(correlation: number, message: Message, position: number, deadlineMs: number, timeoutMs: number) {
     super()
     this.correlation = correlation
     this.message = message
+    this.bytes = message.kind === 'put' ? (message as PutRequest).value.length : 0
     this.position = position
     this.deadlineMs = deadlineMs
     this.timeoutMs = timeoutMs
@@ -94,6 +112,16 @@ export class Request extends Waiting {
     const request = this.message as StoreRequest
     this.correlation = correlation
     this.message = { ...request, replyTo: { ...request.replyTo, correlation } }
+  }
+
+  /** Its age, without the time in which it waited for room or the program was blocked. */
+  tookMs(nowMs: number): number {
+    return nowMs - Math.max(this.begunMs, this.deadlineMs - this.timeoutMs)
+  }
+
+  /** Whether it is before an attempt or between two. */
+  get isUnsent(): boolean {
+    return this.state === 'queued' || this.state === 'backing-off' || this.state === 'paused'
   }
 
   get isWrite(): boolean {
@@ -137,9 +165,14 @@ export function identifyFailure({ message, to, traceparent }: Request, error: Er
   return error
 }
 
+/** The request got no place in its window in time. */
+export function noRoom({ message, timeoutMs }: Request): StoreError {
+  const detail = `${message.kind}: earlier calls left no room within the timeout of ${timeoutMs} ms: raise timeoutMs, or use batch`
+  return errorOf(fault('overloaded', detail, { outcome: 'refused' }))
+}
+
 /** The bus did not accept the request. */
-export function notTaken(request: Request): StoreError {
-  const size = request.message.kind === 'put' ? (request.message as PutRequest).value.length : 0
+export function notTaken({ bytes: size }: Request): StoreError {
   const limit = limits.pairBytesCeiling
   return errorOf(
     size > limit

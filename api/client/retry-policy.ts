@@ -66,6 +66,19 @@ export function pauseMsAfter(cause: RetryCause, retries: number, leftMs: number,
   return pauseMs < leftMs ? pauseMs : undefined
 }
 
+/** How often the pause of a request that waits for room doubles. */
+const doublingsMax = 3
+
+/** The pause after a refusal for overload, for a request that is retried until its deadline. @param chance 0 ≤ x < 1 */
+export function backOffMs(retryAfterMs: number, retries: number, chance: number): number {
+  return retryAfterMs * 2 ** Math.min(retries, doublingsMax) * (1 + chance)
+}
+
+/** When a slow get that the budget has held back is looked at again: once it has waited for an eighth longer. */
+export function nextLookMs(sentMs: number, nowMs: number): number {
+  return nowMs + (nowMs - sentMs) / 8
+}
+
 /** How long to wait for the last replies of a host that is gone, and how often a slow write checks for that. */
 export const goneMs = 500
 

@@ -19,10 +19,11 @@ import {
   type ThreadAddress
 } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { positionOf, type Key } from '../../model/key.ts'
+import { lockBucket, positionOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { bytesType } from '../json-value.ts'
+import { abortError, onAbort } from './abort.ts'
 import { type AttemptFigures, Attempts, type AttemptsOptions } from './attempts.ts'
 import type { ClientSpan } from './client-spans.ts'
 import { errorOf, type StoreError } from './errors.ts'
@@ -31,13 +32,26 @@ import { type Answer, Request } from './request.ts'
 /** Most subscriptions of `listen`. */
 const listenersMax = 1024
 const incarnations = 0x7fff_ffff
+const lockPrefix = `${lockBucket}\0`
 
 export interface StoreCoreOptions extends AttemptsOptions {
   readonly view?: RingView | undefined
-  /** Default: `limits.clientRequestsMax`. */
+  /**
+   * Set for a program's store: its calls on keys wait for room, except those on locks. Default false, since a door has to pass
+   * overload on to its clients.
+   */
+  readonly waitsForRoom?: boolean | undefined
+  /** Most requests that are in flight or wait for room. Default: `limits.clientRequestsMax`. */
   readonly requestsMax?: number | undefined
   /** Begins the client's own span for each request. */
   readonly beginSpan?: ((request: StoreRequest, above: string | undefined) => ClientSpan) | undefined
+}
+
+/** A call with a signal. If that aborts while the call's request waits in the client, the request is never sent. */
+export interface AbortableCall {
+  readonly signal: AbortSignal
+  /** Its latest request, which the core sets. */
+  request: Pick<Request, 'isWrite' | 'isUnsent' | 'isResent'> | undefined
 }
 
 export type PutOf = Omit<PutRequest, 'kind' | 'options' | 'hops' | 'replyTo'>
@@ -75,6 +89,7 @@ export class StoreCore implements Receiver {
   readonly #bus: Bus
   readonly clock: Clock
   readonly requestsMax: number
+  readonly #waitsForRoom: boolean
   readonly #beginSpan: StoreCoreOptions['beginSpan']
   readonly #self: Address
   readonly #incarnation: number
@@ -90,6 +105,7 @@ export class StoreCore implements Receiver {
     this.#bus = bus
     this.clock = clock
     this.requestsMax = options.requestsMax ?? limits.clientRequestsMax
+    this.#waitsForRoom = options.waitsForRoom === true
     this.#beginSpan = options.beginSpan
     this.#self = addressOf(bus.thread, 'store')
     // After a restart, a host's door has the same address. This number tells replies to the old door from new ones.
@@ -144,10 +160,10 @@ export class StoreCore implements Receiver {
    * @param traceparent W3C trace context, if the request is traced
    * @throws {StoreError}
    */
-  get(key: Key, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Got> {
+  get(key: Key, options: QuorumOptions, timeoutMs: number, traceparent?: string, call?: AbortableCall): Promise<Got> {
     const correlation = this.#attempts.nextCorrelation()
     const message: GetRequest = { kind: 'get', key, options, hops: 0, timeoutMs, replyTo: this.#ref(correlation) }
-    return this.#submit(correlation, message, timeoutMs, traceparent) as Promise<Got>
+    return this.#submit(correlation, message, timeoutMs, traceparent, call) as Promise<Got>
   }
 
   /**
@@ -155,7 +171,14 @@ export class StoreCore implements Receiver {
    * @param isInSeries whether more writes of the key may leave with it, which then all take one path
    * @throws {StoreError} its `outcome` says whether the write may have been stored
    */
-  put(put: PutOf, options: QuorumOptions, timeoutMs: number, traceparent?: string, isInSeries = false): Promise<Written> {
+  put(
+    put: PutOf,
+    options: QuorumOptions,
+    timeoutMs: number,
+    traceparent?: string,
+    isInSeries = false,
+    call?: AbortableCall
+  ): Promise<Written> {
     const tooNew = this.#attempts.routes?.tooNewFault(put)
     if (tooNew !== undefined) return Promise.reject(errorOf(tooNew))
     const correlation = this.#attempts.nextCorrelation()
@@ -174,11 +197,11 @@ export class StoreCore implements Receiver {
       timeoutMs,
       replyTo: this.#ref(correlation)
     }
-    return this.#submit(correlation, message, timeoutMs, traceparent, isInSeries) as Promise<Written>
+    return this.#submit(correlation, message, timeoutMs, traceparent, call, isInSeries) as Promise<Written>
   }
 
   /** @throws {StoreError} its `outcome` says whether the delete may have been stored */
-  delete(del: DeleteOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
+  delete(del: DeleteOf, options: QuorumOptions, timeoutMs: number, traceparent?: string, call?: AbortableCall): Promise<Written> {
     const correlation = this.#attempts.nextCorrelation()
     const message: DeleteRequest = {
       kind: 'delete',
@@ -190,7 +213,7 @@ export class StoreCore implements Receiver {
       timeoutMs,
       replyTo: this.#ref(correlation)
     }
-    return this.#submit(correlation, message, timeoutMs, traceparent) as Promise<Written>
+    return this.#submit(correlation, message, timeoutMs, traceparent, call) as Promise<Written>
   }
 
   /**
@@ -199,7 +222,7 @@ export class StoreCore implements Receiver {
    * @throws {StoreError} for example `Unavailable` if nothing listens at that thread
    */
   ask<R extends Message = Message>(to: Ref<never>, message: { readonly kind: string }, timeoutMs: number): Promise<R> {
-    const refusal = this.#refusal()
+    const refusal = this.#refusal(undefined)
     if (refusal !== undefined) return Promise.reject(refusal)
     const correlation = this.#attempts.nextCorrelation()
     const nowMs = this.clock.now()
@@ -288,9 +311,12 @@ export class StoreCore implements Receiver {
     message: GetRequest | PutRequest | DeleteRequest,
     timeoutMs: number,
     traceparent: string | undefined,
+    call: AbortableCall | undefined,
     isInSeries = false
   ): Promise<Answer> {
-    const refusal = this.#refusal()
+    const { reads, writes } = this.#attempts
+    const window = !this.#waitsForRoom || message.key.startsWith(lockPrefix) ? undefined : message.kind === 'get' ? reads : writes
+    const refusal = call?.signal.aborted === true ? abortError(call.signal, 'refused') : this.#refusal(window)
     if (refusal !== undefined) return Promise.reject(refusal)
     if (this.view === undefined) {
       return Promise.reject(errorOf(fault('unavailable', 'the ring is not known yet: wait for ready()', { outcome: 'refused' })))
@@ -298,6 +324,8 @@ export class StoreCore implements Receiver {
     const nowMs = this.clock.now()
     const request = new Request(correlation, message, positionOf(message.key), nowMs + timeoutMs, timeoutMs)
     request.isInSeries = isInSeries
+    request.window = window
+    if (call !== undefined) this.#obey(call, request)
     const span = this.#beginSpan?.(message, traceparent)
     request.traceparent = span === undefined ? traceparent : span.traceparent
     if (span !== undefined)
@@ -309,14 +337,28 @@ export class StoreCore implements Receiver {
     return request.promise
   }
 
-  #refusal(): StoreError | undefined {
+  #obey(call: AbortableCall, request: Request): void {
+    call.request = request
+    request.signal = call.signal
+    const stopListening: () => void = onAbort(call.signal, () => (stopListening(), this.#attempts.aborted(request)))
+    request.promise.then(stopListening, stopListening)
+  }
+
+  #refusal(window: Request['window']): StoreError | undefined {
     if (this.#isClosed) return errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' }))
     if (this.#unauthorized !== undefined) return errorOf({ ...this.#unauthorized, outcome: 'refused' })
-    const { size } = this.#attempts.inFlight
-    const limit = this.requestsMax
+    const { inFlight, reads, writes } = this.#attempts
+    const calls = reads.requests + writes.requests
+    if (window !== undefined)
+      return this.#excess(calls, this.requestsMax, 'requests') ?? this.#excess(window.bytes, limits.clientCallBytesMax, 'bytes')
+    // A program's locks and feeds are counted apart from its calls, so that no burst keeps them from being renewed.
+    return this.#excess(inFlight.size - calls, this.#waitsForRoom ? limits.clientRequestsMax : this.requestsMax, 'requests')
+  }
+
+  #excess(size: number, limit: number, unit: string): StoreError | undefined {
     if (size < limit) return undefined
     this.#attempts.figures.refused += 1
-    const detail = `${size} requests are in flight, over the limit of ${limit}: wait for some to complete`
+    const detail = `${size} ${unit} are in flight, over the limit of ${limit}: wait for some to complete`
     return errorOf(fault('overloaded', detail, { limit, size, outcome: 'refused' }))
   }
 }

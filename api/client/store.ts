@@ -7,6 +7,7 @@ import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.t
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { SessionStore } from '../session/session-store.ts'
 import { abortable, type CallOptions, signalOf } from './abort.ts'
+import { AdminWindow } from './admin-window.ts'
 import type { Backup, BackupOptions } from './backup.ts'
 import { Bucket } from './bucket.ts'
 import type { BucketPorts } from './bucket-ports.ts'
@@ -23,6 +24,7 @@ import type { StoreCore, StoreCoreFigures } from './store-core.ts'
 import type { StoreKey } from './store-key.ts'
 import { anyValue, anyValueWithBigints, type ValueCodec } from './value-codec.ts'
 import { watchEventsDefault, watchEventsMax, type StoreWatch, type WatchOptions } from './watch.ts'
+import { wholeList } from './whole-list.ts'
 
 export interface BucketOptions<T> {
   /** How values are converted to bytes. Default: bytes are stored unchanged, everything else as JSON. */
@@ -98,6 +100,7 @@ export class Store implements Session {
   readonly #resolvers: Resolvers
   readonly #locks: Locks
   readonly #order: KeyOrder
+  readonly #adminWindow: AdminWindow
 
   constructor(ports: StorePorts, settings: StoreSettings) {
     const { core, clock } = ports
@@ -106,6 +109,7 @@ export class Store implements Session {
     const pairBytesMax = (): number => ports.pairBytesMax?.() ?? settings.pairBytesMax
     this.#locks = new Locks(ports, settings.timeoutMs, pairBytesMax)
     this.#order = new KeyOrder(core, settings.timeoutMs)
+    this.#adminWindow = new AdminWindow(core.clock)
     this.#resolvers = new Resolvers(
       bucket => this.#mergeOf(bucket),
       () => clock.now()
@@ -118,9 +122,10 @@ export class Store implements Session {
       nowMs: () => clock.now(),
       random: () => ports.random(),
       pause: ms => ports.pause?.(ms) ?? pause(clock, ms),
-      clear: (bucket, options) => clearKeys(ports.admin, bucket, options, this.#order),
+      clear: (bucket, options) => clearKeys(this.#admin, bucket, options, this.#order),
       watch: (bucket, options) => this.#watch(bucket, options),
-      admin: (name, request, timeoutMs) => ports.admin(name, request, timeoutMs),
+      admin: this.#admin,
+      pages: { window: new AdminWindow(core.clock), admin: (name, request, timeoutMs) => ports.admin(name, request, timeoutMs) },
       order: this.#order,
       window: undefined,
       doubtful: new DoubtfulReads(),
@@ -141,7 +146,7 @@ export class Store implements Session {
    * @throws {StoreError} some keys may be left: call it again
    */
   dropBucket(name: string, options: DropOptions = {}): Promise<Cleared> {
-    return dropBucket(this.#ports.admin, name, options, this.#order)
+    return dropBucket(this.#admin, name, options, this.#order)
   }
 
   /**
@@ -234,8 +239,9 @@ export class Store implements Session {
     const call = typeof options === 'object' ? options : { timeoutMs: options }
     checkNames(call, ['timeoutMs', 'signal'])
     const timeoutMs = timeoutOf(call.timeoutMs, this.#settings.timeoutMs)
+    const ask = (members: typeof request) => this.#admin(name, members, timeoutMs, call.signal)
     // The client does not know which requests only read.
-    return await abortable(call, () => this.#ports.admin(name, request, timeoutMs), true)
+    return await abortable(call, () => wholeList(name, request, ask), true)
   }
 
   /** Releases locks, ends requests in flight with `Unavailable`, ends watches, and closes the connections. */
@@ -243,11 +249,19 @@ export class Store implements Session {
     const leaving = [...this.#forBuckets.groupMembers].map(feed => feed.return())
     for (const ended of [...this.#locks.close(), ...leaving]) await ended
     this.#order.close()
+    this.#adminWindow.close()
+    this.#forBuckets.pages.window.close()
     await Promise.all([this.#ports.close(), this.#resolvers.calls.close()])
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  /** A request is copied if it has to wait, since the program may reuse its objects. */
+  readonly #admin: BucketPorts['admin'] = (name, request, timeoutMs, signal) => {
+    const taken = this.#adminWindow.hasRoom ? request : (JSON.parse(JSON.stringify(request)) as typeof request)
+    return this.#adminWindow.run(timeoutMs, signal, leftMs => this.#ports.admin(name, taken, leftMs))
   }
 
   #bucket<T, K extends StoreKey>(
@@ -268,9 +282,7 @@ export class Store implements Session {
 
   /** The merge function that a bucket names; '' if it names none. */
   async #mergeOf(bucket: string): Promise<string> {
-    const properties = (await this.#ports.admin('bucket-get', { bucket }, this.#settings.timeoutMs)) as
-      | { merge?: unknown }
-      | undefined
+    const properties = (await this.#admin('bucket-get', { bucket }, this.#settings.timeoutMs)) as { merge?: unknown } | undefined
     return typeof properties?.merge === 'string' ? properties.merge : ''
   }
 

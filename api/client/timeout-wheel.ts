@@ -29,6 +29,7 @@ export class TimeoutWheel<E extends Waiting> {
   #passed: number
   /** Number of the slot that the timer waits for. */
   #armedFor = Number.POSITIVE_INFINITY
+  #wakeMs = Number.POSITIVE_INFINITY
   #timer: Cancellable | undefined = undefined
 
   /** @param onLate called with the delay of a late timer, before any entry is due */
@@ -42,6 +43,11 @@ export class TimeoutWheel<E extends Waiting> {
   /** Number of waiting entries. */
   get size(): number {
     return this.#count
+  }
+
+  /** When the timer should fire. If that is long past, the thread was blocked, and `onLate` is about to be called. */
+  get wakeMs(): number {
+    return this.#wakeMs
   }
 
   /** @param entry an entry that is not in any wheel */
@@ -84,12 +90,14 @@ export class TimeoutWheel<E extends Waiting> {
   #arm(number: number): void {
     this.#timer?.cancel()
     this.#armedFor = number
+    this.#wakeMs = number * slotMs
     this.#timer = this.#clock.after(number * slotMs - this.#clock.now(), () => this.#wake(number * slotMs, true))
   }
 
   /** @param mayWait false after one wait, so that entries become due on a thread that is always late, too */
   #wake(expectedMs: number, mayWait: boolean): void {
     const nowMs = this.#clock.now()
+    this.#wakeMs = Number.POSITIVE_INFINITY
     if (nowMs - expectedMs <= 2 * slotMs) return this.#turn()
     this.#onLate?.(nowMs - expectedMs)
     if (!mayWait) return this.#turn()

@@ -3,7 +3,7 @@ import type { Key } from '../../model/key.ts'
 import { Session } from '../../model/session/session.ts'
 import { tokenOf } from '../../model/session/session-token.ts'
 import { errorOf, StoreError } from '../client/errors.ts'
-import type { DeleteOf, KeyStore, PutOf } from '../client/store-core.ts'
+import type { AbortableCall, DeleteOf, KeyStore, PutOf } from '../client/store-core.ts'
 import { datacenterOf, noteWrite, SessionRead, withReceipt } from './session-read.ts'
 
 export interface SessionTerms {
@@ -39,18 +39,18 @@ export class SessionStore implements KeyStore {
   }
 
   /** @throws {StoreError} `quorum_unavailable` if no reply covers the session in time */
-  async get(key: Key, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Got> {
+  async get(key: Key, options: QuorumOptions, timeoutMs: number, traceparent?: string, call?: AbortableCall): Promise<Got> {
     const { view } = this
-    if (view === undefined) return this.#store.get(key, options, timeoutMs, traceparent)
+    if (view === undefined) return this.#store.get(key, options, timeoutMs, traceparent, call)
     const { nowMs, pause, isCoordinated } = this.#settings
     const read = new SessionRead(this.#session, key, options, view, isCoordinated)
     const endMs = nowMs() + timeoutMs
     for (let leftMs = timeoutMs; ; leftMs = Math.max(1, Math.round(endMs - nowMs()))) {
       try {
-        const got = read.take(await this.#store.get(key, read.options, leftMs, traceparent))
+        const got = read.take(await this.#store.get(key, read.options, leftMs, traceparent, call))
         if (got !== undefined) return this.#trimSession(got)
       } catch (error) {
-        if (!(error instanceof StoreError) || read.isFinal(error.fault)) throw error
+        if (!(error instanceof StoreError) || error.code === 'aborted' || read.isFinal(error.fault)) throw error
       }
       const waitMs = read.next(endMs - nowMs())
       if (waitMs === undefined) throw errorOf(read.failure)
@@ -58,12 +58,26 @@ export class SessionStore implements KeyStore {
     }
   }
 
-  async put(put: PutOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
-    return this.#recordWrite(put, await this.#store.put(put, withReceipt(options), timeoutMs, traceparent), options)
+  async put(
+    put: PutOf,
+    options: QuorumOptions,
+    timeoutMs: number,
+    traceparent?: string,
+    isInSeries?: boolean,
+    call?: AbortableCall
+  ): Promise<Written> {
+    const written = await this.#store.put(put, withReceipt(options), timeoutMs, traceparent, isInSeries, call)
+    return this.#recordWrite(put, written, options)
   }
 
-  async delete(del: DeleteOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
-    return this.#recordWrite(del, await this.#store.delete(del, withReceipt(options), timeoutMs, traceparent), options)
+  async delete(
+    del: DeleteOf,
+    options: QuorumOptions,
+    timeoutMs: number,
+    traceparent?: string,
+    call?: AbortableCall
+  ): Promise<Written> {
+    return this.#recordWrite(del, await this.#store.delete(del, withReceipt(options), timeoutMs, traceparent, call), options)
   }
 
   #recordWrite(write: PutOf | DeleteOf, written: Written, options: QuorumOptions): Written {

@@ -34,7 +34,7 @@ async function openUnshared(settings: OpenSettings): Promise<StoreParts> {
   const clock = systemClock
   const bus = new EmbeddedBus(address, port)
   const note: StoreParts['note'] = act => thread.tell({ kind: 'note', act })
-  const core = new StoreCore({ bus, clock, random: Math.random, requestsMax: settings.client.requestsMax })
+  const core = new StoreCore({ bus, clock, random: Math.random, waitsForRoom: true, requestsMax: settings.client.requestsMax })
   // Another store on the same host keeps the process alive by its own port.
   if (settings.allowsExit) for (const handle of [port, thread]) handle.unref()
   const ports = localPorts({ core, clock, host, note })

@@ -107,6 +107,7 @@ class SharedStore implements StoreParts {
       bus: this.#bus,
       clock,
       random: Math.random,
+      waitsForRoom: true,
       requestsMax,
       preferredHost: host,
       awaitsResume: true

@@ -96,7 +96,7 @@ class TestCore extends StoreCore {
   #feedAliveUntilMs = 0
 
   constructor(bus: Bus, time: TestClock, requestsMax: number) {
-    super({ bus, clock: time.host, random: Math.random, preferredHost: host, requestsMax })
+    super({ bus, clock: time.host, random: Math.random, preferredHost: host, waitsForRoom: true, requestsMax })
     this.#time = time
   }
 

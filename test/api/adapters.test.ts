@@ -9,7 +9,6 @@ import SessionStore from '../../api/adapters/express-session.ts'
 import { createKeyv, KeyvCarillon } from '../../api/adapters/keyv.ts'
 import RateLimitStore from '../../api/adapters/rate-limit.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
-import { limits } from '../../model/limits.ts'
 import { root } from '../project/checkout.ts'
 import { fits, rejectsWith, throwsWith } from '../patterns.ts'
 import { type AdaptedStores, keyvContract, rateLimitContract, sessionContract } from './adapter-contract.ts'
@@ -113,11 +112,12 @@ t.test('Keyv: a set fails for its size or its ttl → no process reads the old v
 })
 
 t.test('Keyv: a set fails while the client takes no requests → later a miss, which deletes the old value', async t => {
-  const store = await storeOf(t)
+  const store = await testStore({ requestsMax: 8 })
+  t.teardown(() => store.close())
   const [cache, other] = [createKeyv(store), createKeyv(store)]
   await cache.set('menu', 'old')
   const busy = store.bucket('busy')
-  const flood = Promise.allSettled(Array.from({ length: limits.clientRequestsMax }, (_, at) => busy.has(`${at}`)))
+  const flood = Promise.allSettled(Array.from({ length: 8 }, (_, at) => busy.has(`${at}`)))
   t.equal(await cache.set('menu', 'new'), false)
   await flood
   t.strictSame([await other.get('menu'), await cache.get('menu'), await other.get('menu')], ['old', undefined, undefined])

@@ -11,7 +11,7 @@ export const view = ringOf(hosts)
 export function storeRig(ports: Partial<StorePorts> = {}, answer?: RequestHandler, inFlightMax = 16) {
   const replica = new OneReplica(view.epoch)
   const cluster = new Coordinators(hosts, answer ?? replica.answer)
-  const core = cluster.core({ view })
+  const core = cluster.core({ view, waitsForRoom: true })
   const store = new Store(
     {
       core,

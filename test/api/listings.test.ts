@@ -1,14 +1,21 @@
 import t from 'tap'
 import { cursorOf } from '../../api/listing/cursor.ts'
 import { adminAnswer } from '../../ops/admin-requests.ts'
+import { AdminWindow } from '../../api/client/admin-window.ts'
+import type { BucketPorts } from '../../api/client/bucket-ports.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import { listedKeys } from '../../api/client/listed-keys.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import { rejectsWith } from '../patterns.ts'
 import { SmallStore } from './small-store.ts'
 
 const names = Array.from({ length: 40 }, (_, index) => `k${10 + index}`)
+
+function portsOf(admin: BucketPorts['admin']) {
+  return { pages: { admin, window: new AdminWindow(systemClock) }, core: { view: undefined }, timeoutMs: 60_000 }
+}
 
 async function filledStore(t: { teardown(end: () => unknown): void }, hosts: readonly string[]) {
   const store = new SmallStore(hosts, 2)
@@ -57,15 +64,10 @@ t.test('keys(): the first requests fail → the page is asked for again, with th
     if (failures.length > 0) throw errorOf(failures.shift()!)
     return { keys: ['k'], cursor: null }
   }
-  t.same(await listedKeys({ admin, core: { view: undefined }, timeoutMs: 60_000 }, 'b', {}).next(), { value: 'k', done: false })
+  t.same(await listedKeys(portsOf(admin), 'b', {}).next(), { value: 'k', done: false })
   t.same(timeouts, [true, true, true])
   failures.push(fault('forbidden', 'no grant'))
-  await rejectsWith(
-    t,
-    listedKeys({ admin, core: { view: undefined }, timeoutMs: 60_000 }, 'b', {}).next(),
-    { code: 'forbidden' },
-    'a refusal is final'
-  )
+  await rejectsWith(t, listedKeys(portsOf(admin), 'b', {}).next(), { code: 'forbidden' }, 'a refusal is final')
 })
 
 t.test('listing: a cursor of an earlier release, partition by partition → it is continued to the end', async t => {
@@ -101,13 +103,13 @@ t.test('keys(): a page that was read ahead fails → it is asked for again, and 
     return { keys: [names[at]], cursor: at + 1 < names.length ? String(at + 1) : null }
   }
   const keys: unknown[] = []
-  for await (const key of listedKeys({ admin, core: { view: undefined }, timeoutMs: 60_000 }, 'b', {})) keys.push(key)
+  for await (const key of listedKeys(portsOf(admin), 'b', {})) keys.push(key)
   t.same(keys, names)
 })
 
 t.test('keys: the request for a page is lost with its host → a second one gets the page', async t => {
   let requests = 0
   const admin = (): Promise<any> => (++requests === 1 ? new Promise(() => {}) : Promise.resolve({ keys: ['k'], cursor: null }))
-  const keys = listedKeys({ admin, core: { view: undefined }, timeoutMs: 60_000 }, 'b', { timeoutMs: 100 })
+  const keys = listedKeys(portsOf(admin), 'b', { timeoutMs: 100 })
   t.same([(await keys.next()).value, requests], ['k', 2])
 })

@@ -1,0 +1,185 @@
+import t from 'tap'
+import type { StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
+import { noOptions } from '../../actors/coordinator/option-table.ts'
+import type { StoreError } from '../../api/client/errors.ts'
+import type { StoreCore, StoreCoreOptions } from '../../api/client/store-core.ts'
+import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { testStore } from '../../deploy/testing/test-store.ts'
+import { fault } from '../../model/fault.ts'
+import { keyOfText, lockBucket } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { pause } from '../../runtime/time/clock.ts'
+import { fits } from '../patterns.ts'
+import { acceptAll, Coordinators, putOf, rejection, type RequestHandler } from './client-coordinators.ts'
+import { storeRig, view } from './client-store-rig.ts'
+
+const hosts = ['a', 'b', 'c']
+const times = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at))
+const keyAt = (at: number) => keyOfText('b', `k${at}`)
+const puts = (core: StoreCore, count: number, timeoutMs: number, value = Buffer.from('1')) =>
+  times(count, at => core.put(putOf(keyAt(at), { value }), noOptions, timeoutMs))
+const gets = (core: StoreCore, count: number, timeoutMs: number) => times(count, at => core.get(keyAt(at), noOptions, timeoutMs))
+const full = { kind: 'refused', epoch: view.epoch, fault: fault('overloaded', 'full', { outcome: 'refused', retryAfterMs: 100 }) }
+
+/** How many calls ended in each way. */
+async function tally(calls: readonly Promise<unknown>[]): Promise<Record<string, number>> {
+  const counts: Record<string, number> = {}
+  const ends = calls.map(call =>
+    call.then(
+      () => 'ok',
+      ({ code, outcome }: StoreError) => `${code} ${outcome ?? ''}`.trim()
+    )
+  )
+  for (const end of await Promise.all(ends)) counts[end] = (counts[end] ?? 0) + 1
+  return counts
+}
+
+function rigOf(answer: RequestHandler, options: Partial<StoreCoreOptions> = {}) {
+  const cluster = new Coordinators(hosts, answer)
+  return { cluster, core: cluster.core({ view, waitsForRoom: true, ...options }) }
+}
+
+/** Each host serves `perTick` requests every 10 ms, in order, and refuses those beyond `queueMax`. */
+function busyRig(perTick: number, queueMax = Number.POSITIVE_INFINITY) {
+  const queues = new Map(hosts.map(host => [threadAddressOf(host, 'data-0'), [] as StoreRequest[]]))
+  const { cluster, core } = rigOf((request, at, { message }) => {
+    if (message.kind === 'host-check') return undefined
+    return queues.get(at)!.length >= queueMax ? full : void queues.get(at)!.push(request)
+  })
+  const tick = (): void => {
+    for (const host of hosts)
+      for (const request of queues.get(threadAddressOf(host, 'data-0'))!.splice(0, perTick))
+        cluster.reply(host, request.replyTo, acceptAll(request))
+    cluster.flush()
+    cluster.clock.after(10, tick)
+  }
+  tick()
+  return { cluster, core }
+}
+
+t.test('burst: hosts that refuse beyond 50 waiting requests → all writes are stored, and few are sent twice', async t => {
+  const { cluster, core } = busyRig(10, 50)
+  t.strictSame(await cluster.settle(tally(puts(core, 6_000, 15_000))), { ok: 6_000 })
+  t.ok(cluster.requests.length < 8_000, `${cluster.requests.length} requests`)
+})
+
+t.test('burst: more than can be served in time → the rest is refused unsent, within its timeout', async t => {
+  const { cluster, core } = busyRig(10)
+  const counts = await cluster.settle(tally(puts(core, 8_000, 2_000)), 2_020)
+  const sent = cluster.requests.length
+  t.strictSame(counts, { ok: sent, 'overloaded refused': 8_000 - sent })
+  t.ok(sent > 4_500, `${sent} of the 6,000 that the hosts could serve`)
+  fits(t, core.figures(), { waiting: 0, refused: 8_000 - sent })
+})
+
+t.test('overload: twice the capacity for five timeouts → the hosts go on serving all that they can', async t => {
+  const { cluster, core } = busyRig(5)
+  const rounds: Promise<Record<string, number>>[] = []
+  for (let round = 0; round < 100; round++) {
+    rounds.push(tally(puts(core, 300, 2_000)))
+    await cluster.settle(pause(cluster.clock, 100))
+  }
+  const served = (await cluster.settle(Promise.all(rounds))).reduce((sum, { ok = 0 }) => sum + ok, 0)
+  t.ok(served > 14_000, `${served} in 10 s, at 1,500 a second`)
+})
+
+t.test('overload: hosts refuse everything → a program waits and slows down; a door gives up', async t => {
+  for (const waitsForRoom of [true, false]) {
+    const { cluster, core } = rigOf(() => full, { waitsForRoom })
+    const startMs = cluster.clock.now()
+    t.strictSame(await cluster.settle(tally(puts(core, 2_000, 5_000))), { 'overloaded refused': 2_000 })
+    t.ok(cluster.requests.length < (waitsForRoom ? 4_500 : 2_150), `${cluster.requests.length} requests`)
+    t.equal(cluster.clock.now() - startMs > 1_000, waitsForRoom)
+  }
+})
+
+t.test('limits: requestsMax is reached → calls are refused at once, while locks and feeds pass', async t => {
+  const { cluster, core } = rigOf(request => (request.key?.startsWith('b\0') ? undefined : acceptAll(request)), {
+    requestsMax: 1_500
+  })
+  const burst = tally(puts(core, 1_500, 9_000))
+  fits(t, await rejection(gets(core, 1, 9_000)[0]!), { code: 'overloaded', limit: 1_500 })
+  await cluster.settle(core.delete({ key: keyOfText(lockBucket, 'leader'), context: undefined, ifMatch: '' }, noOptions, 50))
+  await cluster.settle(core.ask(refTo(addressOf(threadAddressOf('a', 'data-0'), 'feeds')), { kind: 'renew' }, 50))
+  await core.close()
+  t.strictSame(await burst, { 'unavailable indeterminate': 1_024, 'unavailable refused': 476 })
+})
+
+t.test('limits: large values → 8 MiB are in flight, and calls beyond 256 MiB are refused', async t => {
+  const { core } = rigOf(() => undefined)
+  const burst = tally(puts(core, 1_030, 9_000, Buffer.alloc(256 * 1024)))
+  await core.close()
+  t.strictSame(await burst, { 'unavailable indeterminate': 32, 'unavailable refused': 992, 'overloaded refused': 6 })
+})
+
+t.test('burst: writes that are never answered fill the window → reads pass at once, and writes after half a second', async t => {
+  const { cluster, core } = rigOf(() => undefined)
+  void tally(puts(core, 1_024, 60_000))
+  await cluster.settle(pause(cluster.clock, 5))
+  cluster.answer = acceptAll
+  t.strictSame(await cluster.settle(tally(gets(core, 5, 20))), { ok: 5 })
+  t.strictSame(await cluster.settle(tally(puts(core, 5, 800))), { ok: 5 })
+})
+
+t.test('abort: calls that wait for room, also in a session → refused and never sent; the order on the key holds', async t => {
+  const { store, cluster, run } = storeRig()
+  const [bucket, own] = [store.bucket('b'), store.session().bucket('b')]
+  const burst = tally(times(1_100, at => [bucket.put(`w${at}`, at), bucket.get(`r${at}`)]).flat())
+  const stop = new AbortController()
+  const { signal } = stop
+  const aborted = tally([bucket.put('x1', 1, { signal }), own.delete('x2', { signal }), own.get('x3', { signal })])
+  const ordered = Promise.all([bucket.put('o', 1), bucket.get('o'), bucket.delete('o'), bucket.get('o')])
+  stop.abort()
+  t.strictSame(await aborted, { 'aborted refused': 2, aborted: 1 })
+  t.strictSame(await run(burst), { ok: 2_200 })
+  const [, before, , after] = await run(ordered)
+  t.strictSame([before?.value, after], [1, undefined])
+  t.equal(cluster.requests.filter(({ request }) => request.key.includes('x')).length, 0)
+})
+
+t.test('hedges: all hosts are late but answer → about one for ten successes', async t => {
+  const { cluster, core } = busyRig(1)
+  t.strictSame(await cluster.settle(tally(gets(core, 900, 15_000))), { ok: 900 })
+  t.ok(core.figures().hedges < 250, `${core.figures().hedges} hedges`)
+})
+
+t.test('hedges: one host is frozen → all its gets go elsewhere after half a second, beyond the budget', async t => {
+  const { cluster, core } = rigOf((request, at) => (at === threadAddressOf('a', 'data-0') ? undefined : acceptAll(request)))
+  t.strictSame(await cluster.settle(tally(gets(core, 1_000, 15_000)), 530), { ok: 1_000 })
+  t.ok(core.figures().hedges > 250)
+})
+
+t.test('listings: 300 at once → 64 pages in flight; those that wait can time out, abort or be closed', async t => {
+  let [inFlight, most, sent] = [0, 0, 0]
+  const { store, cluster, run } = storeRig({
+    async admin() {
+      sent += 1
+      most = Math.max(most, ++inFlight)
+      await pause(cluster.clock, 200)
+      inFlight -= 1
+      return { keys: ['k'], cursor: null }
+    }
+  })
+  const list = (options = {}) =>
+    store
+      .bucket('b')
+      .keys({ timeoutMs: 60_000, ...options })
+      [Symbol.asyncIterator]()
+      .next()
+  const stop = new AbortController()
+  const all = tally([...times(300, () => list()), list({ timeoutMs: 300 }), list({ signal: stop.signal })])
+  cluster.clock.after(50, () => stop.abort())
+  t.strictSame(await run(all), { ok: 300, 'overloaded refused': 1, aborted: 1 })
+  t.strictSame([most, sent], [64, 300])
+  const closed = tally(times(70, () => [list(), store.admin('cluster')]).flat())
+  await store.close()
+  t.strictSame(await run(closed), { ok: 128, 'unavailable refused': 12 })
+})
+
+t.test('test store: more reads at once than a host takes → all are served', async t => {
+  const store = await testStore({ timeoutMs: 60_000 })
+  t.teardown(() => store.close())
+  const bucket = store.bucket('b')
+  const count = limits.coordinatorRequestsMax + 100
+  t.strictSame(await tally(times(count, at => bucket.has(`${at}`))), { ok: count })
+})
