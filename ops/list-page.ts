@@ -1,11 +1,9 @@
 import { badRequest } from '../api/client/errors.ts'
-import { parameter } from './parameter.ts'
 import { schema } from './schema.ts'
 
 /** Bytes of JSON in the rows of one page, which has to fit into one message over NATS. */
 const pageBytesMax = 768 * 1024
 
-export const pageCursor = parameter.text('Returns one page only: empty for the first, then the cursor of the last reply')
 export const nextCursor = schema.orNull(
   schema.text('Only if the request has a cursor: that of the next page, or null at the end')
 )

@@ -109,6 +109,8 @@ export const parameter = Object.freeze({
   })
 })
 
+export const pageCursor = parameter.text('Returns one page only: empty for the first, then the cursor of the last reply')
+
 /** The same parameter with another schema. Clients are generated from OpenAPI, so a type that was published has to stay. */
 export function describedAs<P extends Parameter>(described: Schema, other: P): P {
   return { ...other, schema: described }

@@ -1,6 +1,6 @@
-import { nextCursor, pageCursor, pageOf } from '../list-page.ts'
+import { nextCursor, pageOf } from '../list-page.ts'
 import { httpOperation, operation } from '../operation.ts'
-import { parameter } from '../parameter.ts'
+import { pageCursor, parameter } from '../parameter.ts'
 import { json, schema } from '../schema.ts'
 
 const { any, text, texts, whole, number, choice, flag, list, object, objects, orNull } = schema

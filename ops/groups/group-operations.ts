@@ -1,9 +1,9 @@
 import { failingListedMax } from '../../actors/feed/group-protocol.ts'
 import { bucketName } from '../buckets/bucket-operations.ts'
 import { keyOfMembers } from '../keys/key-operations.ts'
-import { nextCursor, pageCursor, pageOf } from '../list-page.ts'
+import { nextCursor, pageOf } from '../list-page.ts'
 import { operation } from '../operation.ts'
-import { parameter } from '../parameter.ts'
+import { pageCursor, parameter } from '../parameter.ts'
 import { json, schema } from '../schema.ts'
 
 const { text, whole, flag, objects, orNull } = schema
