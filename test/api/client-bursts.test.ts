@@ -160,12 +160,10 @@ t.test('listings: 300 at once → 64 pages in flight; those that wait can time o
       return { keys: ['k'], cursor: null }
     }
   })
-  const list = (options = {}) =>
-    store
-      .bucket('b')
-      .keys({ timeoutMs: 60_000, ...options })
-      [Symbol.asyncIterator]()
-      .next()
+  const bucket = store.bucket('b')
+  const list = async (options = {}) => {
+    for await (const _ of bucket.keys({ timeoutMs: 60_000, ...options })) break
+  }
   const stop = new AbortController()
   const all = tally([...times(300, () => list()), list({ timeoutMs: 300 }), list({ signal: stop.signal })])
   cluster.clock.after(50, () => stop.abort())
