@@ -58,12 +58,14 @@ async function watchRig(t: Test, others: 'all' | 'none' = 'all'): Promise<WatchR
     for (let turn = 0; turn <= pauses; turn++, await wait(10)) names.push(...(await write(count)))
     return names
   }
-  const untilEvents = (): Promise<unknown> =>
-    until('events arrive', async () => {
-      const [key = ''] = await write(1)
-      await connection.ring(5_000).catch(() => {})
-      return keys.includes(key)
+  // A host holds each event back for some milliseconds, so that of the newest key may never have arrived when it is looked for.
+  const untilEvents = (): Promise<unknown> => {
+    const fresh: string[] = []
+    return until('events arrive', async () => {
+      fresh.push(...(await write(1)))
+      return fresh.some(key => keys.includes(key))
     })
+  }
   await untilEvents()
   return { rig, own, connection, keys, gaps, write, writeOn, untilEvents }
 }
@@ -147,10 +149,10 @@ t.test('watch: begun while the client changes its nats-server, or has none → i
   await beginWatches()
   await own.stop()
   await beginWatches()
+  const fresh: string[] = []
   await until('every watch has an event', async () => {
-    const [key = ''] = await write(1)
-    await connection.ring(5_000)
-    return watches.every(keys => keys.has(key))
+    fresh.push(...(await write(1)))
+    return fresh.some(key => watches.every(keys => keys.has(key)))
   })
 })
 
