@@ -92,6 +92,7 @@ export function addConnectionOptions(command: Command): Command {
     .option('--tls-ca <FILE>', 'CA certificates of the cluster, PEM; requires TLS (or CARILLON_TLS_CA)')
     .option('--tls-cert <FILE>', 'client certificate, PEM, if the cluster requires one (or CARILLON_TLS_CERT)')
     .option('--tls-key <FILE>', 'private key of the client certificate, PEM (or CARILLON_TLS_KEY)')
+    .option('--tls-handshake-first', 'for NATS servers of your own that have handshake_first; requires TLS')
     .option('--cluster <NAME>', 'the cluster’s name (default: carillon; or CARILLON_CLUSTER)', clusterOf)
     .addOption(
       wholeOption('--connect-timeout <MS>', 'milliseconds to wait for a host', 1, 60_000).default(connectTimeoutMsDefault)
@@ -111,6 +112,7 @@ export function addDirectoryOptions(command: Command): Command {
     'tlsCa',
     'tlsCert',
     'tlsKey',
+    'tlsHandshakeFirst',
     'cluster',
     'connectTimeout'
   ]

@@ -1,4 +1,4 @@
-import type { NatsConnection } from 'nats'
+import type { HostConnection } from '../bus/nats/host-connection.ts'
 import type { TlsMaterial } from '../bus/nats/nats-tls.ts'
 import type { User } from '../model/access/user-table.ts'
 import { Gate } from '../api/access/gate.ts'
@@ -114,7 +114,7 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
 
 function openAdminDoor(
   host: HostSettings,
-  connection: NatsConnection,
+  connection: HostConnection,
   admin: Admin,
   log: Log,
   audit: Audit,

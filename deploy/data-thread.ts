@@ -1,4 +1,4 @@
-import type { NatsConnection } from 'nats'
+import type { HostConnection } from '../bus/nats/host-connection.ts'
 import { dataTree } from '../actors/tree.ts'
 import { type ThreadResources, storeResources, type HostRoom } from '../actors/vnode/shared/store-resources.ts'
 import { eventRelaySpec, relayAt } from '../api/client/local-watches.ts'
@@ -339,7 +339,7 @@ function clientDoor(
 function treeOf(
   { host, store, version }: DataThreadSettings,
   requests: NatsDoorArguments['connection'],
-  connection: NatsConnection,
+  connection: HostConnection,
   interest: Interest | undefined,
   users: ThreadUsers,
   shared: { readonly clients: LoadCounts; readonly traces: DoorTraces; readonly limits: ClientLimits }

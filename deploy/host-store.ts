@@ -7,6 +7,7 @@ import type { TlsMaterial } from '../bus/nats/nats-tls.ts'
 import { fault } from '../model/fault.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
 import { busLoginOf } from './nats/bus-login.ts'
+import { busTlsOf } from './nats/bus-tls.ts'
 
 /** How this process reaches the host's own nats-server, or the external ones. */
 export interface NatsAccess {
@@ -55,6 +56,7 @@ export class HostStore {
     const application = token === '' ? { user: undefined, password: undefined } : { user: 'app', password: token }
     const { servers, credentials, tls } = this.#access()
     const settings = clientSettings({ servers, cluster, timeoutMs: requestTimeoutMs, pairBytesMax, ...credentials })
-    return connectWith({ ...settings, ...busLoginOf(this.#host), tls }, { preferredHost: name, application, closed })
+    const place = { preferredHost: name, application, endpoints: { tls }, closed }
+    return connectWith({ ...settings, ...busLoginOf(this.#host), tls: busTlsOf(this.#host, tls) }, place)
   }
 }

@@ -8,13 +8,15 @@ import { clientLogin } from './client-login.ts'
 import { badRequest } from './errors.ts'
 import { bad, checkNames, flag, wholeNumber } from './operation-options.ts'
 
-/** How the client verifies servers, and identifies itself to them. All values are PEM texts. */
+/** How the client verifies servers, and identifies itself to them. Certificates and keys are PEM texts. */
 export interface TlsOptions {
   /** Trusted certificate authority; default: those that Node trusts. */
   readonly ca?: string | undefined
   /** Client certificate, with its key, if the cluster requires one. */
   readonly cert?: string | undefined
   readonly key?: string | undefined
+  /** For NATS servers of your own that have `handshake_first`; default false. */
+  readonly handshakeFirst?: boolean | undefined
 }
 
 /** How to reach a cluster, and defaults for its requests. */
@@ -164,15 +166,19 @@ function isClientName(name: unknown): boolean {
 
 function tlsOf(given: unknown, servers: readonly string[]): TlsMaterial | undefined {
   if (given === undefined) return servers.some(server => server.startsWith('tls://')) ? {} : undefined
-  if (typeof given !== 'object' || given === null) throw badRequest('tls is not an object: give one with any of ca, cert and key')
-  for (const [name, value] of Object.entries(given)) {
-    if (!['ca', 'cert', 'key'].includes(name)) throw badRequest(`tls.${name} is unknown: there are ca, cert and key`)
+  if (typeof given !== 'object' || given === null)
+    throw badRequest('tls is not an object: give one with any of ca, cert, key and handshakeFirst')
+  const { handshakeFirst = false, ...texts } = given as TlsOptions
+  if (typeof handshakeFirst !== 'boolean') throw bad('tls.handshakeFirst', handshakeFirst, 'true or false')
+  for (const [name, value] of Object.entries(texts)) {
+    if (!['ca', 'cert', 'key'].includes(name))
+      throw badRequest(`tls.${name} is unknown: there are ca, cert, key and handshakeFirst`)
     if (value !== undefined && (typeof value !== 'string' || !value.includes('-----BEGIN ')))
       throw badRequest(`tls.${name} has to be a PEM text (with a line -----BEGIN …), not a path`)
   }
-  const { ca, cert, key } = given as TlsOptions
+  const { ca, cert, key } = texts
   if ((cert === undefined) !== (key === undefined)) throw badRequest('tls.cert and tls.key go together: give both or neither')
-  return { ca, cert, key }
+  return { ca, cert, key, ...(handshakeFirst ? { handshakeFirst } : {}) }
 }
 
 function asked(name: 'readsFrom' | 'acksFrom', given: unknown): Asked {

@@ -60,6 +60,8 @@ export interface StorePlace {
   readonly preferredHost?: string
   /** Credentials for the other hosts, if those in the settings are known only to this host's server. */
   readonly application?: Pick<ClientSettings, 'user' | 'password'>
+  /** TLS for the other hosts, if that in the settings is meant only for the nats-servers. */
+  readonly endpoints?: DirectOptions['endpoints']
   /** Called when the store is closed. */
   closed?(): void
 }
@@ -237,13 +239,14 @@ async function checkAccess(
 /** @returns undefined if all requests go through NATS, whose logins and inboxes the data threads do not know */
 function linksOf(
   settings: ClientSettings,
-  { application }: StorePlace,
+  { application, endpoints }: StorePlace,
   view: () => RingView | undefined
 ): DirectOptions | undefined {
   if (application === undefined && isOnOwnNats(settings)) return undefined
   const peerSettings = { ...settings, ...application }
   return {
     linksMax: limits.directLinksMax,
+    endpoints,
     reach: address => reachable(address, peerSettings),
     serverOf: host => nearServerOf(view(), host, peerSettings)
   }

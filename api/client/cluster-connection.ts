@@ -2,6 +2,7 @@ import { errors, type Msg } from 'nats'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { isRefusal } from '../../bus/nats/nats-connect.ts'
 import { inboxPrefixOf } from '../../bus/nats/nats-login.ts'
+import { tlsFailureOf } from '../../bus/nats/nats-tls.ts'
 import { performance } from '../../bus/real-time.ts'
 import { adminSubject, pairLimitHeader, ringSubject, timeHeader } from '../../bus/subjects/subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
@@ -203,12 +204,12 @@ export function connectError(error: unknown, servers: readonly string[]): StoreE
     const detail = `${servers.join(', ')} refused the credentials, which are missing, wrong, expired or revoked: give a valid token, or user and password, or the credentials of your own NATS servers`
     return errorOf(fault('unauthorized', detail))
   }
-  const { code } = rootOf(error as Error) as NodeJS.ErrnoException
-  if (code !== undefined && /CERT|ALTNAME|SSL|TLS|SIGNED|SIGNATURE|ISSUER/.test(code)) {
+  const code = tlsFailureOf(error as Error)
+  if (code !== undefined && code !== 'not offered') {
     const detail = `${servers.join(', ')}: no TLS between this client and the server (${code}, ${message}): give tls.ca, the authority of the cluster’s certificates, and an address that they are for`
     return errorOf(fault('unavailable', detail))
   }
-  if (/'tls'/.test(message))
+  if (code === 'not offered')
     return errorOf(
       fault('unavailable', `${servers.join(', ')} does not offer TLS: to connect without it, write nats:// and omit tls`)
     )
@@ -225,11 +226,4 @@ export function isSilence(error: unknown): boolean {
 /** Whether an attempt to connect found no server, as opposed to one that refused the client. */
 export function isUnreached(error: unknown): boolean {
   return error instanceof StoreError && error.code === 'unavailable' && error.cause !== undefined
-}
-
-/** The original cause of an error. */
-function rootOf(error: Error): Error {
-  let root = error
-  for (let depth = 0; depth < 8 && root.cause instanceof Error; depth++) root = root.cause
-  return root
 }

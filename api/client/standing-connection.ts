@@ -1,5 +1,7 @@
 import { isRefusal } from '../../bus/nats/nats-connect.ts'
-import { clearTimeout, setTimeout, wait } from '../../bus/real-time.ts'
+import { reconnectPauseMs } from '../../bus/nats/reconnect-pause.ts'
+import { lingering, propagation } from '../../bus/nats/server-waits.ts'
+import { clearTimeout, performance, setTimeout, wait } from '../../bus/real-time.ts'
 import { greetingServers, tlsFor } from '../../bus/nats/server-search.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { errorOf } from './errors.ts'
@@ -7,19 +9,13 @@ import { type ConnectionEnd, ServerConnection, type ServerCredentials } from './
 
 /** Timeout for a server that has sent its greeting, while there are others to try. */
 const answerMsMax = 2_000
-const pauseMsMin = 50
-const pauseMsSpread = 100
 /** When a server freezes, all its clients leave it at once. Each waits for a random part of this time. */
 const spreadMs = 200
-/** Time for a new subscription to reach all servers. */
-const propagationMs = 250
-/** Time for a server that the client leaves to deliver its remaining messages. */
-const lingerMs = 500
 /** Most announced shutdowns that are remembered. */
 const leavingMax = 64
 /** Refused logins after which the credentials count as invalid. A single one may come from a server that is reloading its users. */
 const refusalsMin = 2
-/** Pause between logins with invalid credentials. An admin may still extend the user's access. */
+/** Additional pause between logins with invalid credentials. An admin may still extend the user's access. */
 const refusedPauseMs = 1_000
 
 const accessEnded = fault(
@@ -65,6 +61,8 @@ export class StandingConnection {
   /** Logins that were refused since the last one that succeeded. */
   #refusals = 0
   #refusal: Fault | undefined = undefined
+  /** Ends the pause of a search, which would keep the program alive. */
+  #endPause = (): void => {}
   #isSearching = false
   #isClosed = false
 
@@ -107,6 +105,7 @@ export class StandingConnection {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#endPause()
     const last = this.#current
     this.#use(undefined)
     const connections = [...(last === undefined ? [] : [last]), ...this.#replaced]
@@ -139,14 +138,26 @@ export class StandingConnection {
   async #search(left: string): Promise<void> {
     if (this.#isSearching) return
     this.#isSearching = true
+    const sinceMs = performance.now()
     while (!this.#isClosed && (this.#current === undefined || this.#leaving.has(this.#current.serverId))) {
       const next = await this.#open(left)
       this.#noteRefusal(this.#current === undefined && this.#refusals >= refusalsMin ? accessEnded : undefined)
-      if (next === undefined)
-        await wait((this.#refusal === undefined ? pauseMsMin : refusedPauseMs) + Math.random() * pauseMsSpread)
-      else if (!(await this.#moveTo(next))) await next.close()
+      if (next !== undefined && (await this.#moveTo(next))) continue
+      await next?.close()
+      if (!this.#isClosed) await this.#pause(performance.now() - sinceMs)
     }
     this.#isSearching = false
+  }
+
+  async #pause(outageMs: number): Promise<void> {
+    // A look at the application's connection costs no server anything.
+    const pauseMs = reconnectPauseMs(this.#options.credentials.connection === undefined ? outageMs : 0)
+    let timer: NodeJS.Timeout | undefined
+    await new Promise<void>(resolve => {
+      timer = setTimeout(resolve, pauseMs + (this.#refusal === undefined ? 0 : refusedPauseMs))
+      this.#endPause = resolve
+    })
+    clearTimeout(timer)
   }
 
   #noteRefusal(why: Fault | undefined): void {
@@ -164,7 +175,7 @@ export class StandingConnection {
     if (!isFlushed || this.#isClosed) return false
     // Requests can already use the new connection.
     if (this.#current === undefined) this.#use(next)
-    await wait(propagationMs)
+    await propagation()
     const before = this.#current === next ? undefined : this.#current
     if (!next.isOpen || this.#isClosed) {
       this.#use(before)
@@ -181,7 +192,7 @@ export class StandingConnection {
 
   async #retire(connection: ServerConnection): Promise<void> {
     this.#replaced.add(connection)
-    await wait(lingerMs)
+    await lingering()
     await connection.retire()
     this.#replaced.delete(connection)
   }
@@ -192,7 +203,7 @@ export class StandingConnection {
     // The application's connection finds a server by itself.
     if (credentials.connection !== undefined)
       return ServerConnection.open(servers, credentials, answerMsMax).catch(() => undefined)
-    for await (const server of greetingServers(left, servers, others())) {
+    for await (const server of greetingServers(left, servers, others(), credentials.tls)) {
       if (this.#isClosed) break
       const shown = { ...credentials, tls: tlsFor(server, servers, credentials.tls) }
       const found = await ServerConnection.open([server], shown, answerMsMax).catch(error => {

@@ -1,4 +1,4 @@
-import type { Msg, MsgHdrsImpl, NatsConnection, Payload, PublishOptions, Subscription, SubscriptionOptions } from 'nats'
+import type { Msg, MsgHdrsImpl, Payload, PublishOptions, Subscription, SubscriptionOptions } from 'nats'
 import type { Endpoint } from '../../bus/links/endpoint.ts'
 import type { EndpointRequest, EndpointRequests } from '../../bus/links/endpoint-account.ts'
 import { WireMessage } from '../../bus/nats/nats-wire.ts'
@@ -11,7 +11,7 @@ import type { DoorConnection } from './connection.ts'
 
 export interface EndpointDoorOptions {
   /** Connection in the application account, with a door's credentials. The caller closes it. */
-  readonly connection: NatsConnection
+  readonly connection: DoorConnection
   readonly endpoint: Pick<Endpoint, 'answer'>
   readonly cluster: string
   /** First token of the subjects for requests that any host of the datacenter may answer. */

@@ -21,7 +21,7 @@ import { standInShares } from './request-queue.ts'
 
 export interface RequestRelayOptions {
   /** Connection in the application account, with a door's credentials. The caller closes it. */
-  readonly connection: NatsConnection
+  readonly connection: Pick<NatsConnection, 'subscribe' | 'publish' | 'request' | 'flush' | 'isClosed'>
   readonly cluster: string
   /** First token of the subjects for requests that any host of the datacenter may answer. */
   readonly requestPrefix: string

@@ -1,4 +1,5 @@
 import type { Msg, NatsConnection } from 'nats'
+import type { HostConnection } from '../nats/host-connection.ts'
 import { unnamedClient } from '../nats/connection-name.ts'
 import { applicationAccount } from '../server/nats-config.ts'
 import { monitorPingSubject, monitorSubject } from '../subjects/subject.ts'
@@ -44,7 +45,7 @@ interface Connection {
  * @throws {Error} the server does not answer
  */
 export async function clientsAtServers(
-  connection: NatsConnection,
+  connection: NatsConnection | HostConnection,
   inboxes: readonly string[]
 ): Promise<ReadonlyMap<string, ConnectedClient>> {
   const found = new Map<string, ConnectedClient>()
@@ -68,7 +69,7 @@ export async function clientsAtServers(
 }
 
 /** Asks all servers, and returns the connections from the replies that arrive in time. */
-async function connectionsAnywhere(connection: NatsConnection, query: object): Promise<readonly Connection[]> {
+async function connectionsAnywhere(connection: NatsConnection | HostConnection, query: object): Promise<readonly Connection[]> {
   const found: Connection[] = []
   const replies = await connection.requestMany(monitorPingSubject('connz'), textOf(query), { maxWait: allAnswersMsMax })
   for await (const reply of replies) found.push(...connectionsIn(reply))

@@ -3,7 +3,7 @@ import { isRefusal } from '../nats/nats-connect.ts'
 import { NatsLink } from '../nats/nats-link.ts'
 import type { PeerConnection } from '../../model/membership/peer-connection.ts'
 import { clearInterval, performance, setInterval } from '../real-time.ts'
-import { lingering } from '../nats/server-change.ts'
+import { lingering } from '../nats/server-waits.ts'
 import type { TlsMaterial } from '../nats/nats-tls.ts'
 
 /** Where a thread accepts direct connections, see `endpoint.ts`. */
@@ -78,6 +78,8 @@ export interface DirectSlot {
 
 /** Options of a bus that connects directly to other threads. */
 export interface DirectOptions {
+  /** Set if the threads' endpoints may have other TLS than the nats-servers. */
+  readonly endpoints?: { readonly tls: TlsMaterial | undefined } | undefined
   /** Maximum number of threads with a direct connection. */
   readonly linksMax: number
   /** Adjusts the address that a thread announces; undefined: do not use it. */
@@ -93,6 +95,8 @@ export interface DirectLinksOptions {
   locate(thread: ThreadAddress): Promise<LinkAddress | undefined>
   readonly name: string
   readonly tls?: TlsMaterial | undefined
+  /** Replaces `tls` if the address is that of a nats-server. */
+  readonly serverTls?: TlsMaterial | undefined
   /** A connection to a thread is open: subscribe on it. */
   opened(link: NatsLink): void
   /** The thread has announced that it is about to end. */
@@ -216,7 +220,7 @@ export class DirectLinks {
   }
 
   async #connect(slot: DirectSlot): Promise<NatsLink | undefined> {
-    const { name, tls, locate, opened } = this.#options
+    const { name, tls, serverTls, locate, opened } = this.#options
     const address = await locate(slot.thread)
     slot.hasAddress = address !== undefined
     if (address === undefined) return undefined
@@ -225,7 +229,7 @@ export class DirectLinks {
       servers: address.url,
       user: address.user,
       password: address.password,
-      tls,
+      tls: slot.isServer ? serverTls : tls,
       name,
       reconnects: false,
       pingIntervalMs,

@@ -1,7 +1,9 @@
 import { NatsLink, type NatsLinkOptions } from './nats-link.ts'
 import { loginIn, type NatsLogin } from './nats-login.ts'
-import { wait } from '../real-time.ts'
-import { connectToOther, known, lingering } from './server-change.ts'
+import { reconnectPauseMs } from './reconnect-pause.ts'
+import { lingering } from './server-waits.ts'
+import { performance, wait } from '../real-time.ts'
+import { connectToOther, known } from './server-change.ts'
 import { serversBeside, greetingServers, tlsFor } from './server-search.ts'
 
 const pingIntervalMs = 5_000
@@ -9,9 +11,8 @@ const pingIntervalMs = 5_000
 const spreadMs = 200
 /** How long a lost connection may take to recover before other servers are tried. */
 const lostMs = 1_000
-/** Delay between searches that find no server. */
-const pauseMsMin = 250
-const pauseMsMax = 4_000
+/** Delay between questions to a connection that is lost. */
+const askAgainMs = 250
 const answerMsMax = 2_000
 
 export interface HomeStatus {
@@ -20,9 +21,9 @@ export interface HomeStatus {
   readonly detail: string
 }
 
-export interface HomeOptions extends NatsLogin, Pick<NatsLinkOptions, 'tls' | 'name' | 'waitForServer'> {
+export interface HomeOptions extends NatsLogin, Pick<NatsLinkOptions, 'tls' | 'name' | 'waitForServer' | 'owner'> {
   readonly servers: readonly string[]
-  /** Further servers of the cluster to switch to. Undefined: stay with a silent server. */
+  /** Further servers of the cluster to switch to. Undefined: the link is never replaced. */
   readonly others: (() => readonly string[]) | undefined
   /** Subscribes on a new connection. The previous connection may still deliver messages. */
   readonly listen: (link: NatsLink) => void
@@ -72,7 +73,7 @@ export class HomeConnection {
   async ready(): Promise<void> {
     while (!(await this.#link.isRead(answerMsMax))) {
       if (this.#isClosed || this.#link.hasEnded) throw new Error('the connection was closed')
-      await wait(pauseMsMin)
+      await wait(askAgainMs)
     }
   }
 
@@ -96,11 +97,12 @@ export class HomeConnection {
   #leaveBehind(before: NatsLink): Promise<void> {
     return this.#move(before, async () => {
       await wait(Math.random() * spreadMs)
+      const sinceMs = performance.now()
       while (!this.#isClosed && before.connected) {
         const next = await this.#openBeside(before)
         if (next !== undefined && next.address !== before.address && (await known(next)) !== undefined) return next
         await next?.close(0).catch(() => {})
-        await wait(pauseMsMin)
+        await wait(reconnectPauseMs(performance.now() - sinceMs))
       }
       return undefined
     })
@@ -133,13 +135,14 @@ export class HomeConnection {
 
   /** @param more overrides of the options */
   async #open(more: Partial<NatsLinkOptions>): Promise<NatsLink> {
-    const { servers, tls, name, others, onStatus, lost } = this.#options
+    const { servers, tls, name, owner, others, onStatus, lost } = this.#options
     let link: NatsLink | undefined = undefined
     link = await NatsLink.connect({
       servers,
       ...loginIn(this.#options),
       tls,
       name,
+      owner,
       reconnects: true,
       pingIntervalMs,
       findsSilence: others !== undefined,
@@ -168,8 +171,8 @@ export class HomeConnection {
   async #failOver(left: NatsLink): Promise<void> {
     if (this.#options.others === undefined || this.#isMoving || this.#isClosed) return
     this.#isMoving = true
-    let pauseMs = left.connected ? 0 : lostMs
-    await wait(pauseMs + Math.random() * spreadMs)
+    const sinceMs = performance.now()
+    await wait((left.connected ? 0 : lostMs) + Math.random() * spreadMs)
     while (this.#isAway(left)) {
       const next = await this.#openBeside(left)
       if (next !== undefined && this.#isAway(left)) {
@@ -177,8 +180,7 @@ export class HomeConnection {
         break
       }
       await next?.close(0)
-      pauseMs = Math.min(Math.max(pauseMs * 2, pauseMsMin), pauseMsMax)
-      if (this.#isAway(left)) await wait(pauseMs * (0.5 + Math.random() / 2))
+      if (this.#isAway(left)) await wait(reconnectPauseMs(performance.now() - sinceMs))
     }
     this.#isMoving = false
     if (!this.#link.connected) void this.#failOver(this.#link)
@@ -205,7 +207,7 @@ export class HomeConnection {
   /** @returns undefined if no server answers now */
   async #openBeside(left: NatsLink): Promise<NatsLink | undefined> {
     const { servers, others, tls, listen } = this.#options
-    const { value: found } = await greetingServers(left.address, servers, others?.() ?? []).next()
+    const { value: found } = await greetingServers(left.address, servers, others?.() ?? [], tls).next()
     if (found === undefined || this.#isClosed) return undefined
     // After a loss, the link tries the other configured servers by itself.
     const inOrder = servers.includes(found)

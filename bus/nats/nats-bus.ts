@@ -6,13 +6,14 @@ import { type Bus, type BusFigures, type Envelope, hostOf, type Receiver, type T
 import type { Codec, Writer } from '../codec.ts'
 import { connectionName } from './connection-name.ts'
 import { HomeConnection, type HomeStatus } from './home-connection.ts'
+import { noGroup, type ServerOwner } from './host-connection.ts'
 import { announcedAddress, DirectLinks, type DirectOptions, type LinkAddress } from '../links/direct-links.ts'
 import type { Endpoint } from '../links/endpoint.ts'
 import type { EndpointAccount, EndpointRequests, EndpointUser } from '../links/endpoint-account.ts'
 import { Inbox } from '../delivery/inbox.ts'
 import type { NatsLink } from './nats-link.ts'
 import type { Credentials } from '../server/nats-config.ts'
-import { type TlsMaterial, withNames } from './nats-tls.ts'
+import { forEndpoints, type TlsMaterial, withNames } from './nats-tls.ts'
 import type { PeerConnection } from '../../model/membership/peer-connection.ts'
 import { loginIn, type NatsLogin } from './nats-login.ts'
 import { performance, queueMicrotask } from '../real-time.ts'
@@ -36,8 +37,10 @@ const locateMsMax = 1_000
 export interface NatsBusOptions extends NatsLogin {
   /** One or more `nats://host:port`. */
   readonly servers: string | readonly string[]
-  /** Used for all connections, including direct ones; undefined: no TLS. */
+  /** Used for all connections, unless `direct.endpoints` is set; undefined: no TLS. */
   readonly tls?: TlsMaterial | undefined
+  /** Set by a host's threads, which connect with the policy of `HostConnection`. */
+  readonly owner?: ServerOwner | undefined
   readonly scheme: SubjectScheme
   readonly thread: ThreadAddress
   /** Name of all connections, by which operators recognize them. Default: see `connectionName`. */
@@ -45,7 +48,7 @@ export interface NatsBusOptions extends NatsLogin {
   readonly codec: Codec
   /**
    * Further servers of the cluster. If given, the bus switches from a silent or lost server to one of these or of `servers`.
-   * Otherwise it waits for those in `servers`, as a host's own threads do.
+   * Otherwise it uses only `servers`.
    */
   readonly others?: (() => readonly string[]) | undefined
   /** Keep trying if no server answers at first; default false: `connect` rejects. */
@@ -135,12 +138,14 @@ export class NatsBus implements Bus {
   #directLinks(direct: DirectOptions): DirectLinks {
     const { thread } = this
     const { name = connectionName(thread), scheme, tls } = this.#options
+    const { endpoints = { tls } } = direct
     return new DirectLinks({
       linksMax: direct.linksMax,
       locate: to => this.#locate(to, direct),
       name,
       // Other hosts must show a certificate for their own name.
-      tls: tls === undefined ? undefined : withNames(tls, []),
+      serverTls: tls && withNames(tls, []),
+      tls: endpoints.tls && forEndpoints(endpoints.tls),
       endsSoon: to => this.#receiver?.endsSoon?.(to),
       opened: link => {
         // The other end also answers on this connection. Endpoints do not forward messages, so nothing arrives twice.
@@ -156,13 +161,14 @@ export class NatsBus implements Bus {
   /** @throws {Error} if no server answers, or it refuses the credentials */
   static async connect(options: NatsBusOptions): Promise<NatsBus> {
     const bus = new NatsBus(options)
-    const { servers, tls, thread, others, waitForServer, name = connectionName(thread) } = options
+    const { servers, tls, thread, owner, others, waitForServer, name = connectionName(thread) } = options
     bus.#homeConnection = await HomeConnection.connect({
       servers: typeof servers === 'string' ? [servers] : servers,
       ...loginIn(options),
       tls,
       name,
       waitForServer: waitForServer ?? false,
+      owner,
       others,
       listen: link => bus.#listenOn(link),
       lost: () => bus.#disconnected(),
@@ -198,6 +204,9 @@ export class NatsBus implements Bus {
 
   #listenOn(home: NatsLink): void {
     for (const subject of threadSubscriptions(this.#options.scheme, this.thread)) home.subscribe(subject, this.#onMessage)
+    // A server reports that nothing listens only to a subscription outside a queue group.
+    if (this.#options.owner === 'operator')
+      home.subscribe(undeliveredSubscription(this.#options.scheme, this.thread), this.#onMessage, noGroup)
     const toEveryone = everyHostSubscription(this.#options.scheme, this.thread)
     if (toEveryone !== undefined) home.subscribe(toEveryone, (error, message) => this.#arrive(error, message, true))
     const { cluster, door } = this.#options.scheme

@@ -1,7 +1,8 @@
-import { type Authenticator, connect, type ConnectionOptions, errors, type NatsConnection } from 'nats'
+import { type Authenticator, connect, type ConnectionOptions, errors, type NatsConnection, type ProtocolHandler } from 'nats'
 import { inboxPrefixOf, type NatsLogin } from './nats-login.ts'
 import { takeOverWire } from './nats-wire.ts'
-import { wait } from '../real-time.ts'
+import { reconnectPauseMs } from './reconnect-pause.ts'
+import { performance, wait } from '../real-time.ts'
 
 /** Maximum number of attempts if the server keeps closing the new connection. */
 const endingsMax = 4
@@ -21,10 +22,12 @@ export async function connectToNats(options: ConnectionOptions): Promise<NatsCon
   // `reconnect` is turned on only after the first connection is established. The shorter timeout keeps later attempts from taking
   // the default 20 s.
   const first = { timeout: attemptMsMax, ...options, reconnect: false, waitOnFirstConnect: false }
+  const sinceMs = performance.now()
   for (let failures = 1; ; failures++) {
     try {
       const connection = await connect(first)
       optionsOf(connection).reconnect = reconnect
+      restoreServers(connection, [options.servers ?? []].flat())
       takeOverWire(connection)
       return connection
     } catch (error) {
@@ -32,8 +35,8 @@ export async function connectToNats(options: ConnectionOptions): Promise<NatsCon
       if (isFinal) throw error
       // The library does not try the next server after one has closed the connection.
       if (Array.isArray(first.servers)) first.servers = [...first.servers.slice(1), ...first.servers.slice(0, 1)]
-      const pauseMs = pausesMs[Math.min(failures, pausesMs.length) - 1]!
-      await wait(pauseMs * (0.5 + Math.random() / 2))
+      const pauseMs = pausesMs[failures - 1]
+      await wait(pauseMs === undefined ? reconnectPauseMs(performance.now() - sinceMs) : pauseMs * (0.5 + Math.random() / 2))
     }
   }
 }
@@ -53,6 +56,12 @@ export function loginOptions(login: NatsLogin): ConnectionOptions {
 /** The connection's live options, which the library rereads whenever it loses the connection. */
 function optionsOf(connection: NatsConnection): { reconnect?: boolean } {
   return (connection as NatsConnection & { readonly options: ConnectionOptions }).options
+}
+
+/** The library strikes a server from its list if it fails before the first success, and would never reconnect to it. */
+function restoreServers(connection: NatsConnection, given: readonly string[]): void {
+  const { servers } = (connection as NatsConnection & { readonly protocol: ProtocolHandler }).protocol
+  for (const server of given) if (!servers.getServers().some(({ src }) => src === server)) servers.addServer(server)
 }
 
 /** Whether the server was reached, but closed the connection. The library sets `cause` only if the server was not reached. */

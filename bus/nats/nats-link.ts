@@ -1,17 +1,17 @@
 import type { Msg, MsgCallback, NatsConnection, Subscription } from 'nats'
 import { BorrowedConnection, type ClientConnection } from './borrowed-connection.ts'
 import type { Writer } from '../codec.ts'
+import { HostConnection, type ServerOwner } from './host-connection.ts'
 import { connectToNats, loginOptions } from './nats-connect.ts'
 import type { NatsLogin } from './nats-login.ts'
 import { natsTls, type TlsMaterial } from './nats-tls.ts'
-import { clearTimeout, setTimeout } from '../real-time.ts'
+import { reconnectPauseMs } from './reconnect-pause.ts'
+import { clearTimeout, performance, setTimeout } from '../real-time.ts'
 import { SilenceWatch } from './silence-watch.ts'
 import { checkedInbox, checkSubject } from '../subjects/subject.ts'
 import { replySubject } from '../subjects/user-subject.ts'
 
 const connectMsMax = 5_000
-const reconnectMsMin = 50
-const reconnectMsSpread = 100
 /** After this many bytes, the server is asked how far it has read. */
 const windowBytes = 2 * 1024 * 1024
 /** How long a replaced server may take to deliver its remaining messages. */
@@ -25,6 +25,8 @@ export interface NatsLinkOptions extends NatsLogin {
   readonly name: string
   /** Keep trying if no server answers at first; default false: `connect` rejects. */
   readonly waitForServer?: boolean
+  /** Set for a host's link to its servers. The policy of `HostConnection` then replaces the next four options. */
+  readonly owner?: ServerOwner | undefined
   /** Whether to reconnect after a loss. If not, a lost connection is closed for good. */
   readonly reconnects: boolean
   readonly pingIntervalMs: number
@@ -51,21 +53,23 @@ const pingsUnansweredMax = 2
 
 /** A connection to a server that tracks how many of the sent bytes the server has not read yet. */
 export class NatsLink {
-  readonly #nc: ClientConnection
+  readonly #nc: ClientConnection | HostConnection
   readonly #onStatus: (status: NatsLinkStatus) => void
   readonly #silence: SilenceWatch | undefined
   readonly #subscriptions: Subscription[] = []
   #connected = true
+  /** When the connection was lost; undefined while it is not. */
+  #lostMs: number | undefined
   #closing: Promise<void> | undefined
   #window = 0
   #unread = 0
   /** Number of reconnects. Answers to pings from an earlier connection are ignored. */
   #reconnects = 0
 
-  private constructor(nc: NatsConnection | BorrowedConnection, options: NatsLinkOptions) {
+  private constructor(nc: NatsConnection | BorrowedConnection | HostConnection, options: NatsLinkOptions) {
     this.#nc = nc
     this.#onStatus = options.onStatus
-    if (options.findsSilence === true && !(nc instanceof BorrowedConnection)) {
+    if (options.findsSilence === true && !(nc instanceof BorrowedConnection || nc instanceof HostConnection)) {
       this.#silence = new SilenceWatch(nc, () => this.#onStatus({ type: 'silent', detail: `${this.address} says nothing` }))
     }
     void this.#watch()
@@ -75,6 +79,10 @@ export class NatsLink {
   static async connect(options: NatsLinkOptions): Promise<NatsLink> {
     const { servers, connection, tls, name, waitForServer = false, reconnects, pingIntervalMs, inOrder = false } = options
     if (connection !== undefined) return new NatsLink(new BorrowedConnection(connection, reconnects), options)
+    const { owner } = options
+    if (owner !== undefined)
+      return new NatsLink(await HostConnection.open({ ...options, owner, servers: [servers].flat() }), options)
+    let link: NatsLink | undefined = undefined
     const nc = await connectToNats({
       servers: typeof servers === 'string' ? servers : [...servers],
       ...loginOptions(options),
@@ -87,13 +95,18 @@ export class NatsLink {
       maxReconnectAttempts: -1,
       // A restarting server may refuse credentials for a moment. Whether to give up is the supervisor's decision.
       ignoreAuthErrorAbort: reconnects,
-      reconnectDelayHandler: () => reconnectMsMin + Math.random() * reconnectMsSpread,
+      reconnectDelayHandler: () => reconnectPauseMs(link === undefined ? 0 : link.#outageMs),
       noAsyncTraces: true,
       ignoreClusterUpdates: true,
       pingInterval: pingIntervalMs,
       maxPingOut: pingsUnansweredMax
     })
-    return new NatsLink(nc, options)
+    link = new NatsLink(nc, options)
+    return link
+  }
+
+  get #outageMs(): number {
+    return this.#lostMs === undefined ? 0 : performance.now() - this.#lostMs
   }
 
   get connected(): boolean {
@@ -124,7 +137,7 @@ export class NatsLink {
     return this.#nc.info?.server_name ?? ''
   }
 
-  /** @param queue one subscription of each queue group gets a message, preferably one on the server that received the message */
+  /** @param queue one subscription of each queue group gets a message, chosen at random among those of all servers */
   subscribe(subject: string, callback: MsgCallback<Msg>, queue?: string): void {
     this.#subscriptions.push(this.#nc.subscribe(subject, queue === undefined ? { callback } : { callback, queue }))
   }
@@ -192,23 +205,22 @@ export class NatsLink {
     const asked = this.#window
     const connection = this.#reconnects
     this.#window = 0
-    this.#nc.flush().then(
-      () => {
-        if (connection === this.#reconnects) this.#unread -= asked
-      },
-      () => {
-        // The connection was lost; `#watch` restarts the count.
-      }
-    )
+    // If the connection was lost, these bytes no longer wait either.
+    const settled = (): void => {
+      if (connection === this.#reconnects) this.#unread -= asked
+    }
+    this.#nc.flush().then(settled, settled)
   }
 
   async #watch(): Promise<void> {
     for await (const status of this.#nc.status()) {
       if (status.type === 'disconnect') {
+        this.#lostMs ??= performance.now()
         this.#connected = false
         this.#silence?.stop()
         this.#onStatus({ type: 'disconnected', detail: status.server })
       } else if (status.type === 'reconnect') {
+        this.#lostMs = undefined
         this.#reconnects++
         this.#unread = 0
         this.#window = 0

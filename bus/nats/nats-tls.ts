@@ -13,6 +13,8 @@ export interface TlsMaterial {
   readonly key?: string | undefined
   /** Names accepted in a server's certificate, in addition to those in the addresses. */
   readonly names?: readonly string[] | undefined
+  /** Whether the server expects the TLS handshake before it sends its greeting. */
+  readonly handshakeFirst?: boolean | undefined
 }
 
 /** Absolute paths of the files that a nats-server reads. */
@@ -33,6 +35,7 @@ export function natsTls(material: TlsMaterial, servers: string | readonly string
   const wanted = [...new Set([...named, ...(material.names ?? [])])]
   const tls: TlsOptions & Pick<ConnectionOptions, 'minVersion' | 'checkServerIdentity'> = {
     minVersion: 'TLSv1.2',
+    handshakeFirst: material.handshakeFirst === true,
     checkServerIdentity: (_: string, certificate: PeerCertificate): Error | undefined => {
       const errors = wanted.map(name => checkServerIdentity(name, certificate))
       return errors.includes(undefined) ? undefined : errors[0]
@@ -44,9 +47,23 @@ export function natsTls(material: TlsMaterial, servers: string | readonly string
   return { tls }
 }
 
+/** Why TLS kept a connection from opening: `not offered`, or Node's code. Undefined if the error has another cause. */
+export function tlsFailureOf(error: Error): string | undefined {
+  let root = error
+  for (let depth = 0; depth < 8 && root.cause instanceof Error; depth++) root = root.cause
+  const { code } = root as NodeJS.ErrnoException
+  if (code !== undefined && /CERT|ALTNAME|SSL|TLS|SIGNED|SIGNATURE|ISSUER/.test(code)) return code
+  return /'tls'/.test(error.message) ? 'not offered' : undefined
+}
+
 /** The same material with other `names`. Without any, a server's certificate must match the name in its address. */
 export function withNames(material: TlsMaterial, names: readonly string[]): TlsMaterial {
   return Object.create(material, { names: { value: names, enumerable: true } }) as TlsMaterial
+}
+
+/** The same material for a thread's endpoint, which greets before the handshake and must show a certificate for its own name. */
+export function forEndpoints(material: TlsMaterial): TlsMaterial {
+  return Object.create(withNames(material, []), { handshakeFirst: { value: false, enumerable: true } }) as TlsMaterial
 }
 
 /** Host name without brackets; undefined if `url` is not an address. */

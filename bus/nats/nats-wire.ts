@@ -185,8 +185,11 @@ class NatsWire implements ServerCommands {
         socket.once('data', () => this.#readSoon(socket))
         return
       }
+      const { heartbeats } = this.#protocol
       const parser = new ServerParser(this)
       socket.removeAllListeners('data').on('data', (chunk: Buffer) => {
+        // Any bytes answer the library's pings, since the pong may wait behind a backlog.
+        if (heartbeats.pendings.length > 0) heartbeats.pendings = []
         try {
           parser.take(chunk)
         } catch (error) {

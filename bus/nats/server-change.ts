@@ -1,12 +1,8 @@
 import type { NatsLink } from './nats-link.ts'
-import { wait } from '../real-time.ts'
+import { propagation } from './server-waits.ts'
 
 /** Attempts to reach a server that is not about to end, since servers are chosen at random. */
 const attemptsMax = 12
-/** Time until all servers know about a new subscription. */
-const knownMs = 250
-/** Time for a replaced server to deliver its remaining messages. */
-const lingerMs = 500
 
 /**
  * Connects to a server that is not about to end, and subscribes there. Never rejects: if it fails, the caller stays where it is.
@@ -30,13 +26,9 @@ export async function connectToOther(
   return undefined
 }
 
-export function lingering(): Promise<void> {
-  return wait(lingerMs)
-}
-
 /** Waits until every server knows the subscriptions of that connection. @returns undefined if it was lost meanwhile */
 export async function known(link: NatsLink): Promise<NatsLink | undefined> {
   await link.flush().catch(() => {})
-  await wait(knownMs)
+  await propagation()
   return link.connected ? link : undefined
 }

@@ -1,5 +1,7 @@
-import { connect } from 'node:net'
-import { hostnameOf, type TlsMaterial, withNames } from './nats-tls.ts'
+import { lookup } from 'node:dns'
+import { connect, isIP, type LookupFunction, type Socket } from 'node:net'
+import { connect as connectByTls } from 'node:tls'
+import { hostnameOf, natsTls, type TlsMaterial, withNames } from './nats-tls.ts'
 import { wait } from '../real-time.ts'
 
 /** What a nats-server sends on every new connection. */
@@ -32,11 +34,12 @@ const loopback = /^(?:127\.|localhost$|::1$)/
 export async function* greetingServers(
   left: string,
   given: readonly string[],
-  others: readonly string[]
+  others: readonly string[],
+  tls?: TlsMaterial
 ): AsyncGenerator<string, undefined> {
   let wanted = serversBeside(left, given, others)
   for (;;) {
-    const found = await firstToGreet(wanted)
+    const found = await firstToGreet(wanted, server => tlsFor(server, given, tls))
     if (found === undefined) return
     yield found
     wanted = wanted.filter(server => server !== found)
@@ -56,7 +59,7 @@ export function serversBeside(left: string, given: readonly string[], others: re
   return [...shuffled(given.filter(server => !isLeft(server))), ...shuffled(further).slice(0, othersMax), ...given.filter(isLeft)]
 }
 
-function shuffled(servers: readonly string[]): string[] {
+function shuffled<Server>(servers: readonly Server[]): Server[] {
   return servers
     .map(server => ({ server, order: Math.random() }))
     .sort((a, b) => a.order - b.order)
@@ -64,28 +67,47 @@ function shuffled(servers: readonly string[]): string[] {
 }
 
 /** @returns the first server that greets, tried in this order; undefined if none does */
-async function firstToGreet(servers: readonly string[]): Promise<string | undefined> {
+async function firstToGreet(
+  servers: readonly string[],
+  tlsOf: (server: string) => TlsMaterial | undefined
+): Promise<string | undefined> {
   const asked: Promise<string>[] = []
   const first = (): Promise<string | undefined> => Promise.any(asked).catch(() => undefined)
   for (const server of servers) {
-    asked.push(greetingOf(server, AbortSignal.timeout(greetingMsMax)).then(() => server))
+    asked.push(greetingOf(server, AbortSignal.timeout(greetingMsMax), tlsOf(server)).then(() => server))
     const found = await Promise.race([first(), wait(nextMs, undefined)])
     if (found !== undefined) return found
   }
   return first()
 }
 
+/** The name with which a server greets; undefined if it does not greet in time. */
+export async function nameInGreeting(server: string, tls: TlsMaterial | undefined): Promise<string | undefined> {
+  return (await greetingOf(server, AbortSignal.timeout(greetingMsMax), tls).catch(() => undefined))?.host
+}
+
+/** One name may stand for several servers, of which the first may be frozen. */
+const lookUpShuffled: LookupFunction = (name, options, found) =>
+  lookup(name, { ...options, all: true }, (error, addresses) => found(error, error === null ? shuffled(addresses) : []))
+
+function socketTo(server: string, host: string, tls: TlsMaterial | undefined): Socket {
+  const { port } = new URL(server.includes('://') ? server : `nats://${server}`)
+  const address = { host, port: port === '' ? natsPort : Number(port), lookup: lookUpShuffled, autoSelectFamily: true }
+  if (tls?.handshakeFirst !== true) return connect(address)
+  return connectByTls({ ...address, servername: isIP(host) === 0 ? host : '', ...natsTls(tls, server).tls })
+}
+
 /**
  * Waits for a server's greeting. The kernel accepts connections even for a frozen server, which then sends nothing.
  * @param server `nats://HOST:PORT`, `tls://HOST:PORT` or `HOST:PORT`
+ * @param tls matters only with `handshakeFirst`
  * @throws {Error} the server cannot be reached, sends something else, or sends nothing before the signal
  */
-export function greetingOf(server: string, signal: AbortSignal): Promise<Greeting> {
-  const { port } = new URL(server.includes('://') ? server : `nats://${server}`)
+export function greetingOf(server: string, signal: AbortSignal, tls?: TlsMaterial): Promise<Greeting> {
   const hostname = hostnameOf(server) ?? server
   return new Promise((resolve, reject) => {
     let text = ''
-    const socket = connect({ host: hostname, port: port === '' ? natsPort : Number(port) })
+    const socket = socketTo(server, hostname, tls)
     const end = (): void => {
       signal.removeEventListener('abort', giveUp)
       socket.destroy()

@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { createInbox, type NatsConnection } from 'nats'
+import type { HostConnection } from '../nats/host-connection.ts'
 import type { PeerConnection } from '../../model/membership/peer-connection.ts'
 import { monitorSubject, serverPingSubject } from '../subjects/subject.ts'
 
@@ -12,7 +13,7 @@ export interface RouteMember {
 
 export interface RouteWatchOptions {
   /** Connection to the system account of the host's own nats-server. The caller closes it. */
-  readonly connection: NatsConnection
+  readonly connection: NatsConnection | HostConnection
   /** Routes configured by the operator. */
   readonly seeds: readonly string[]
   /** Routes that the server was started with. */

@@ -7,6 +7,7 @@ import { ConfigurationError, type ConfigurationProblem } from '../../deploy/conf
 import { printedSettings, shownValue } from '../../deploy/configuration/configuration-print.ts'
 import type { Configuration } from '../../deploy/configuration/configuration.ts'
 import { withSecrets } from '../../deploy/security/host-secrets.ts'
+import { checkBusTls } from '../../deploy/nats/bus-tls.ts'
 import { hostTlsOf } from '../../deploy/security/host-tls.ts'
 
 interface Flags {
@@ -72,6 +73,7 @@ function checked(flags: HostFlags): Configuration | ConfigurationError {
 function fileProblem({ settings }: Configuration): ConfigurationProblem | undefined {
   try {
     hostTlsOf(withSecrets(settings), systemClock.wallMs())
+    checkBusTls(settings)
     return undefined
   } catch (error) {
     const { message } = error as Error

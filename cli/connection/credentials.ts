@@ -11,6 +11,7 @@ export interface CredentialFlags {
   readonly tlsCa?: string
   readonly tlsCert?: string
   readonly tlsKey?: string
+  readonly tlsHandshakeFirst?: boolean
   readonly creds?: string
   readonly nkey?: string
   readonly inboxPrefix?: string
@@ -40,6 +41,7 @@ export function tlsOf(flags: CredentialFlags, environment: ClientEnvironment): T
   const key = pemIn('--tls-key', flags.tlsKey, 'CARILLON_TLS_KEY', environment.tlsKey)
   if ((cert === undefined) !== (key === undefined))
     throw new UsageError('--tls-cert and --tls-key go together: give both or neither.')
+  if (flags.tlsHandshakeFirst === true) return { ca, cert, key, handshakeFirst: true }
   return ca === undefined && cert === undefined ? undefined : { ca, cert, key }
 }
 

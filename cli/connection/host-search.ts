@@ -35,14 +35,15 @@ async function contactOf(
   signal: AbortSignal,
   greeted: (greeting: Greeting) => void
 ): Promise<HostContact> {
-  const greeting = await greetingOf(server, signal)
+  const { cluster, servers } = settings
+  const tls = tlsFor(server, servers, settings.tls)
+  const greeting = await greetingOf(server, signal, tls)
   greeted(greeting)
-  const { cluster, tls, servers } = settings
   const connection = await ClusterConnection.connect({
     servers: [server],
     cluster,
     ...loginIn(settings),
-    tls: tlsFor(server, servers, tls)
+    tls
   })
   const close = (): void => void connection.close()
   signal.addEventListener('abort', close)

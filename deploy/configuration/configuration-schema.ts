@@ -115,7 +115,8 @@ export const hostSettingsSchema = Type.Object(
       default: [],
       maxItems: 64,
       allowed: 'a list of at most 64 of nats://HOST:PORT',
-      description: 'External NATS servers to use. Empty: each host runs its own nats-server.'
+      description:
+        'External NATS servers to use. If one is written with `tls://`, TLS is required of all. Empty: each host runs its own nats-server.'
     }),
     busUser: Type.String({
       key: 'bus.user',
@@ -145,6 +146,18 @@ export const hostSettingsSchema = Type.Object(
       'bus.credsFile'
     ),
     busNkeyFile: filePath('File with the seed of an nkey for `bus.servers`. It is read again at each login.', 'bus.nkeyFile'),
+    busTlsCa: filePath(
+      'Authorities (PEM) of the certificates of `bus.servers`. Empty: `tls.ca`, or without it those that Node trusts.',
+      'bus.tls.ca'
+    ),
+    busTlsCert: filePath('Certificate (PEM) for `bus.servers` that ask for one. Empty: `tls.cert`.', 'bus.tls.cert'),
+    busTlsKey: filePath('Private key (PEM) of `bus.tls.cert`.', 'bus.tls.key'),
+    busTlsHandshakeFirst: Type.Boolean({
+      key: 'bus.tls.handshakeFirst',
+      default: false,
+      allowed: 'true or false',
+      description: 'Whether `bus.servers` expect the TLS handshake before their greeting, as they do with `handshake_first`.'
+    }),
     join: Type.Array(
       Type.String({ pattern: '^(bus|(\\[[0-9A-Fa-f:.]+\\]|[0-9A-Za-z._-]+):[0-9]{1,5})$', allowed: 'HOST:ROUTEPORT' }),
       {
@@ -359,7 +372,7 @@ export interface Setting {
   readonly key: string
   readonly variable: string
   readonly flag: string
-  readonly type: 'string' | 'integer' | 'number' | 'array'
+  readonly type: 'string' | 'integer' | 'number' | 'boolean' | 'array'
   readonly description: string
   /** What is allowed, as the end of an error sentence. */
   readonly allowed: string

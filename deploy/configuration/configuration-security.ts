@@ -10,7 +10,10 @@ export const pathSettings = Object.freeze([
   'tlsCert',
   'tlsKey',
   'busCredsFile',
-  'busNkeyFile'
+  'busNkeyFile',
+  'busTlsCa',
+  'busTlsCert',
+  'busTlsKey'
 ] as const)
 
 /** Whether the address can only be reached from this machine. */
@@ -57,6 +60,14 @@ export function securityProblems(
   if (logins.length > 1) refuse(login, `${logins.map(keyOf).join(' and ')} exclude each other: set only one.`)
   else if (login !== 'busUser' && checked.busServers.length === 0)
     refuse(login, `${keyOf(login)} has no effect without bus.servers: set that as well.`)
+  if ((checked.busTlsCert === '') !== (checked.busTlsKey === ''))
+    refuse(
+      checked.busTlsCert === '' ? 'busTlsCert' : 'busTlsKey',
+      'bus.tls.cert and bus.tls.key go together: set both or neither.'
+    )
+  const busTls = (['busTlsCa', 'busTlsCert', 'busTlsHandshakeFirst'] as const).find(name => Boolean(checked[name]))
+  if (busTls !== undefined && checked.busServers.length === 0)
+    refuse(busTls, `${keyOf(busTls)} has no effect without bus.servers: set that as well.`)
   const parts = (['tlsCa', 'tlsCert', 'tlsKey'] as const).filter(name => checked[name] === '')
   if (parts.length > 0 && parts.length < 3)
     refuse(parts[0]!, `tls.ca, tls.cert and tls.key go together: set ${parts.map(keyOf).join(' and ')} as well, or none of them.`)

@@ -287,6 +287,7 @@ function valueOf(setting: Setting, text: string): unknown {
       .filter(part => part !== '')
   }
   if (setting.type === 'string') return text
+  if (setting.type === 'boolean') return /^(true|false)$/.test(text.trim()) ? text.trim() === 'true' : text
   return /^-?[0-9]+(\.[0-9]+)?$/.test(text.trim()) ? Number(text) : text
 }
 
@@ -357,7 +358,7 @@ function mistyped(setting: Setting, value: unknown, source: string): Configurati
   return because(
     setting.type === 'array'
       ? `is${shown} a text, but must be a list: put it in [brackets]`
-      : `is${shown} a text, but must be a number: remove the quotes`
+      : `is${shown} a text, but must be a ${setting.type === 'boolean' ? 'boolean' : 'number'}: remove the quotes`
   )
 }
 

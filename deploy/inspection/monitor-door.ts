@@ -1,12 +1,11 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import type { NatsConnection } from 'nats'
 import type { Gate } from '../../api/access/gate.ts'
 import { tokenIn } from '../../api/http/caller.ts'
 import type { Credentials } from '../../bus/server/nats-config.ts'
 import { isAtLeast } from '../../model/access/role.ts'
 import { monitorSubject } from '../../bus/subjects/subject.ts'
-import { connectToNats } from '../../bus/nats/nats-connect.ts'
-import { natsTls, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
+import { HostConnection } from '../../bus/nats/host-connection.ts'
+import type { TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import type { Audit } from '../../model/audit/audit.ts'
 
 export interface MonitorDoorOptions {
@@ -29,11 +28,11 @@ const headerBytesMax = 8 * 1024
 /** Monitor of a nats-server for operators. It serves the same pages, obtained through the system account. */
 export class MonitorDoor {
   readonly #server: Server
-  readonly #nats: NatsConnection
+  readonly #nats: HostConnection
   readonly #audit: Audit
   readonly #gate: Gate
 
-  private constructor(server: Server, nats: NatsConnection, gate: Gate, audit: Audit) {
+  private constructor(server: Server, nats: HostConnection, gate: Gate, audit: Audit) {
     this.#server = server
     this.#nats = nats
     this.#gate = gate
@@ -49,17 +48,7 @@ export class MonitorDoor {
       server.listen({ host: '127.0.0.1', port }, resolve)
     })
     try {
-      const nats = await connectToNats({
-        servers: url,
-        user: credentials.user,
-        pass: credentials.password,
-        ...(tls === undefined ? {} : natsTls(tls, url)),
-        name: 'carillon monitor',
-        maxReconnectAttempts: -1,
-        ignoreAuthErrorAbort: true,
-        noAsyncTraces: true,
-        ignoreClusterUpdates: true
-      })
+      const nats = await HostConnection.open({ servers: [url], owner: 'host', ...credentials, tls, name: 'carillon monitor' })
       return new MonitorDoor(server, nats, gate, audit)
     } catch (error) {
       server.close()

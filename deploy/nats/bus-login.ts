@@ -1,7 +1,20 @@
+import type { HostConnectionOptions } from '../../bus/nats/host-connection.ts'
+import type { Credentials } from '../../bus/server/nats-config.ts'
 import { authenticatorIn, type KeyFileKind } from '../../bus/nats/nats-keys.ts'
 import type { Authenticator, NatsLogin } from '../../bus/nats/nats-login.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import { textOfFile } from '../security/host-secrets.ts'
+import type { CommonSettings } from '../threads/thread-settings.ts'
+import { busTlsOf } from './bus-tls.ts'
+
+/** How a host reaches its nats-servers. @throws {Error} a sentence that names a file that cannot be used */
+export function serverAccessOf(
+  { host, natsServers, tls }: Pick<CommonSettings, 'host' | 'natsServers' | 'tls'>,
+  credentials: Credentials | undefined
+): Omit<HostConnectionOptions, 'name'> {
+  const owner = host.busServers.length === 0 ? 'host' : 'operator'
+  return { servers: natsServers, owner, tls: busTlsOf(host, tls), ...credentials, ...busLoginOf(host) }
+}
 
 /**
  * A host's login at `bus.servers`, unless it is a user and a password. Each thread reads the files itself, so no seed is among the

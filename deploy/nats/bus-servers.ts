@@ -1,14 +1,14 @@
-import { errors, type NatsConnection } from 'nats'
+import { errors } from 'nats'
 import type { Credentials } from '../../bus/server/nats-config.ts'
-import { connectToNats, isRefusal, loginOptions } from '../../bus/nats/nats-connect.ts'
-import type { NatsLogin } from '../../bus/nats/nats-login.ts'
-import { natsTls, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
+import { HostConnection, type HostConnectionOptions } from '../../bus/nats/host-connection.ts'
+import { isRefusal } from '../../bus/nats/nats-connect.ts'
+import { tlsFailureOf, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
+import { wait } from '../../bus/real-time.ts'
 import { limits } from '../../model/limits.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import { HostStartError } from '../host-start-error.ts'
-import { busLoginOf } from './bus-login.ts'
-
-const connectMsMax = 5_000
+import { serverAccessOf } from './bus-login.ts'
+import { checkBusTls } from './bus-tls.ts'
 
 /** Credentials for external NATS servers; undefined if none are set. */
 export function busCredentialsOf({
@@ -32,23 +32,12 @@ export async function checkBusServers(host: HostSettings, tls: TlsMaterial | und
   const where = `the NATS servers of busServers (${busServers.join(', ')})`
   const refuse = (why: string, cause?: unknown): HostStartError =>
     new HostStartError('nats_unusable', `${where} ${why}`, { cause })
-  const login = checkedLogin(host)
-  let connection: NatsConnection
+  const access = checkedAccess(host, tls)
+  let connection: HostConnection
   try {
-    connection = await connectToNats({
-      servers: [...busServers],
-      ...loginOptions(login),
-      ...(tls === undefined ? {} : natsTls(tls, busServers)),
-      name: `carillon check ${name}`,
-      timeout: connectMsMax,
-      reconnect: false,
-      noAsyncTraces: true,
-      ignoreClusterUpdates: true
-    })
+    connection = await HostConnection.open({ ...access, name: `carillon check ${name}` })
   } catch (error) {
-    throw isRefusal(error)
-      ? refuse('refuse the credentials: set busUser and busPassword, busCredsFile, busNkeyFile or busToken', error)
-      : refuse(`do not answer: ${(error as Error).message}`, error)
+    throw refuse(failureOf(error as Error), error)
   }
   try {
     const payload = connection.info?.max_payload ?? 0
@@ -64,9 +53,21 @@ export async function checkBusServers(host: HostSettings, tls: TlsMaterial | und
   }
 }
 
-function checkedLogin(host: HostSettings): NatsLogin {
+function failureOf(error: Error): string {
+  if (isRefusal(error)) return 'refuse the credentials: set busUser and busPassword, busCredsFile, busNkeyFile or busToken'
+  const tls = tlsFailureOf(error)
+  if (tls === 'not offered')
+    return 'do not offer TLS, which tls://, bus.tls and tls.cert each require: turn TLS on at the servers, or write nats:// and omit those settings'
+  if (tls !== undefined)
+    return `failed the TLS handshake (${tls}, ${error.message.trim()}): check bus.tls.ca, bus.tls.cert and bus.tls.handshakeFirst, and use an address that their certificate names`
+  const hint = error instanceof errors.TimeoutError ? '. If they have handshake_first, set bus.tls.handshakeFirst' : ''
+  return `do not answer: ${error.message}${hint}`
+}
+
+function checkedAccess(host: HostSettings, tls: TlsMaterial | undefined): Omit<HostConnectionOptions, 'name'> {
   try {
-    return { ...busCredentialsOf(host), ...busLoginOf(host) }
+    checkBusTls(host)
+    return serverAccessOf({ host, natsServers: host.busServers, tls }, busCredentialsOf(host))
   } catch (cause) {
     throw new HostStartError('credentials', (cause as Error).message, { cause })
   }
@@ -74,7 +75,7 @@ function checkedLogin(host: HostSettings): NatsLogin {
 
 /** Tries all subjects. @returns the first that the server forbids */
 async function forbiddenSubject(
-  connection: NatsConnection,
+  connection: HostConnection,
   wildcards: readonly string[],
   name: string
 ): Promise<string | undefined> {
@@ -86,9 +87,11 @@ async function forbiddenSubject(
     for await (const status of connection.status()) if (status.type === 'error') note(status.error)
   })()
   for (const wildcard of wildcards) {
-    connection.subscribe(wildcard, { callback: error => note(error), max: 1 })
+    connection.subscribe(wildcard, { callback: error => note(error) }).unsubscribe()
     connection.publish(wildcard.replace('>', `check.${name}`))
   }
   await connection.flush()
+  // The errors came before the pong, but may not have passed through `status` yet.
+  await wait(0)
   return forbidden
 }

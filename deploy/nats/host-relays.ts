@@ -1,4 +1,4 @@
-import type { NatsConnection } from 'nats'
+import type { HostConnection } from '../../bus/nats/host-connection.ts'
 import { RequestRelay } from '../../api/nats/request-relay.ts'
 import type { Log } from '../../runtime/log.ts'
 import { MetricRegistry, type MetricSnapshot } from '../../runtime/metrics/metrics.ts'
@@ -13,7 +13,7 @@ import type { CommonSettings } from '../threads/thread-settings.ts'
  */
 export class HostRelays {
   readonly #metrics = new MetricRegistry()
-  #connection: NatsConnection | undefined
+  #connection: HostConnection | undefined
   #isClosed = false
   #data: RequestRelay | undefined
   #api: RequestRelay | undefined

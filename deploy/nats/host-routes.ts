@@ -1,9 +1,8 @@
 import { connect } from 'node:net'
-import type { NatsConnection } from 'nats'
 import { clientsAtServers, type ConnectedClient } from '../../bus/links/connected-client.ts'
-import { connectToNats } from '../../bus/nats/nats-connect.ts'
+import { HostConnection } from '../../bus/nats/host-connection.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
-import { natsTls, type TlsMaterial } from '../../bus/nats/nats-tls.ts'
+import type { TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import type { PeerConnection } from '../../model/membership/peer-connection.ts'
 import { type RouteMember, RouteWatch } from '../../bus/server/route-watch.ts'
 import { isGone } from '../../model/membership/membership.ts'
@@ -56,10 +55,10 @@ function serverNameAt(seed: string): Promise<string | undefined> {
 
 /** Monitors the routes of a host's nats-server until it is closed. */
 export class HostRoutes {
-  readonly #connection: NatsConnection
+  readonly #connection: HostConnection
   readonly #watch: RouteWatch
 
-  private constructor(connection: NatsConnection, watch: RouteWatch) {
+  private constructor(connection: HostConnection, watch: RouteWatch) {
     this.#connection = connection
     this.#watch = watch
   }
@@ -67,16 +66,12 @@ export class HostRoutes {
   /** @param server a server that has just been started with the routes of these settings */
   static async watch(server: NatsServer, settings: Place, tls: TlsMaterial | undefined, log: Log): Promise<HostRoutes> {
     const { url, system } = server
-    const connection = await connectToNats({
-      servers: url,
-      user: system.user,
-      pass: system.password,
-      ...(tls === undefined ? {} : natsTls(tls, url)),
-      name: `carillon routes ${settings.name}`,
-      maxReconnectAttempts: -1,
-      ignoreAuthErrorAbort: true,
-      noAsyncTraces: true,
-      ignoreClusterUpdates: true
+    const connection = await HostConnection.open({
+      servers: [url],
+      owner: 'host',
+      ...system,
+      tls,
+      name: `carillon routes ${settings.name}`
     })
     const watch = new RouteWatch({
       connection,

@@ -55,9 +55,9 @@ export function withCertificates(host: HostSettings, users: readonly User[]): re
 }
 
 /** Reads a file. @throws {Error} a sentence that names the setting and the file */
-export function textOfFile(path: string, key: string): string {
+export function textOfFile(path: string, key: string, bytesMax = fileBytesMax): string {
   try {
-    checkSize(statSync(path).size)
+    checkSize(statSync(path).size, bytesMax)
     return textOfFileBytes(readFileSync(path))
   } catch (error) {
     throw unreadable(path, key, error)
@@ -74,8 +74,8 @@ export async function readTextOfFile(path: string, key: string): Promise<string>
   }
 }
 
-function checkSize(bytes: number): void {
-  if (bytes > fileBytesMax) throw new Error(`it is ${bytes} bytes, over the limit of ${fileBytesMax}`)
+function checkSize(bytes: number, bytesMax = fileBytesMax): void {
+  if (bytes > bytesMax) throw new Error(`it is ${bytes} bytes, over the limit of ${bytesMax}`)
 }
 
 function unreadable(path: string, key: string, error: unknown): Error {

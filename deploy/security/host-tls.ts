@@ -54,7 +54,8 @@ export function checkedTls(host: HostSettings, { ca, cert, key }: TlsTexts, nowM
   const [leaf, ...between] = certificatesIn(cert, `tls.cert names ${tlsCert}`)
   const wrong = (what: string): Error => new Error(`tls.cert names ${tlsCert}, ${what}`)
   if (leaf === undefined) throw wrong('which contains no certificate')
-  if (!leaf.checkPrivateKey(privateKeyOf(key, tlsKey))) throw wrong(`which is not for the key in ${tlsKey} (tls.key)`)
+  if (!leaf.checkPrivateKey(privateKeyOf(key, `tls.key names ${tlsKey}`)))
+    throw wrong(`which is not for the key in ${tlsKey} (tls.key)`)
   const expiresMs = chainEndMs(leaf, between, authorities)
   if (expiresMs === undefined) throw wrong(`which the authority in ${tlsCa} (tls.ca) did not sign`)
   if (Date.parse(leaf.validFrom) > nowMs) throw wrong(`which is not valid before ${leaf.validFrom}: check this machine’s clock`)
@@ -80,7 +81,8 @@ export function daysLeft({ expiresMs }: Pick<HostTls, 'expiresMs'>, nowMs: numbe
   return Math.floor((expiresMs - nowMs) / 86_400_000)
 }
 
-function certificatesIn(pem: string, where: string): X509Certificate[] {
+/** @param where begins the sentence of an error @throws {Error} */
+export function certificatesIn(pem: string, where: string): X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
   if (blocks.length < (pem.match(/-----BEGIN CERTIFICATE-----/g) ?? []).length)
     throw new Error(`${where}, which is cut off within a certificate: copy the whole file`)
@@ -92,11 +94,12 @@ function certificatesIn(pem: string, where: string): X509Certificate[] {
   }
 }
 
-function privateKeyOf(pem: string, path: string): KeyObject {
+/** @param where begins the sentence of an error @throws {Error} */
+export function privateKeyOf(pem: string, where: string): KeyObject {
   try {
     return createPrivateKey(pem)
   } catch (error) {
-    throw new Error(`tls.key names ${path}, which contains no private key without a passphrase (PEM)`, { cause: error })
+    throw new Error(`${where}, which contains no private key without a passphrase (PEM)`, { cause: error })
   }
 }
 

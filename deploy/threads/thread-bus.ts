@@ -8,7 +8,7 @@ import { subjectScheme } from '../../bus/subjects/subject.ts'
 import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
-import { busLoginOf } from '../nats/bus-login.ts'
+import { serverAccessOf } from '../nats/bus-login.ts'
 import { EmbeddedBus } from './embedded-bus.ts'
 import type { ThreadEndpoint } from './thread-endpoint.ts'
 import type { CommonSettings } from './thread-settings.ts'
@@ -33,15 +33,12 @@ export async function threadBus(
   // Only threads that send a lot are worth connections of their own.
   const isDirect = door === 'a' && (thread.startsWith('data-') || thread.startsWith('api'))
   const bus = await NatsBus.connect({
-    servers: settings.natsServers,
-    ...credentials,
-    ...busLoginOf(settings.host),
-    tls: settings.tls,
+    ...serverAccessOf(settings, credentials),
     scheme: subjectScheme(settings.host.cluster, door),
     thread: address,
     codec: door === 'a' ? codecRegistry(wireCodecs) : codecRegistry([...clientCodecs, ...feedCodecs], { plain: false }),
     waitForServer: true,
-    ...(isDirect ? { direct: { linksMax: limits.directLinksMax, reach: address => address } } : {}),
+    ...(isDirect ? { direct: { linksMax: limits.directLinksMax, reach: address => address, endpoints: settings } } : {}),
     onMalformed: error => log.warn({ error: error.message }, 'a message that could not be decoded was dropped'),
     onStatus: status =>
       log[status.type === 'reconnected' ? 'info' : 'warn']({ bus: door }, `bus ${status.type}: ${status.detail}`)

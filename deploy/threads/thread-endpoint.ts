@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import type { NatsConnection } from 'nats'
+import type { HostConnection } from '../../bus/nats/host-connection.ts'
 import type { DoorConnection } from '../../api/nats/connection.ts'
 import { EndpointDoor } from '../../api/nats/endpoint-door.ts'
 import type { ConnectedClient } from '../../bus/links/connected-client.ts'
@@ -88,7 +88,7 @@ export class ThreadEndpoint {
    * @param connection the door's own connection
    * @returns the connection that the door should use instead
    */
-  serve(connection: NatsConnection): DoorConnection {
+  serve(connection: HostConnection): DoorConnection {
     const { cluster, name } = this.#host
     this.#door = new EndpointDoor({
       connection,

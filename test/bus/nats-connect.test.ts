@@ -5,9 +5,10 @@ import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { connectToNats } from '../../bus/nats/nats-connect.ts'
 import { WireMessage } from '../../bus/nats/nats-wire.ts'
+import { reconnectPauseMs } from '../../bus/nats/reconnect-pause.ts'
 import fc from '../properties.ts'
 import { fits } from '../patterns.ts'
-import { natsServerFor } from './nats-fixture.ts'
+import { natsServerFor, ownPorts } from './nats-fixture.ts'
 import { type Treatment, unsteadyFront } from './unsteady-front.ts'
 
 /** Longer than a test may take, so that waiting for it fails. */
@@ -83,6 +84,49 @@ t.test('connect: the connection is lost later → it reconnects only if that is 
     else await connection.closed()
     t.equal(connection.isClosed(), !reconnect)
   }
+})
+
+t.test('connect: the first of two servers is down, and later the only one → it reconnects there', async t => {
+  const [first, second] = [
+    await natsServerFor(t, { ports: await ownPorts() }),
+    await natsServerFor(t, { name: 'b', ports: await ownPorts() })
+  ]
+  await first.stop()
+  const again = { maxReconnectAttempts: -1, reconnectTimeWait: 10 }
+  const connection = await connectToNats({ servers: [first.url, second.url], noRandomize: true, ...again, noAsyncTraces })
+  t.teardown(() => connection.close())
+  t.equal(connection.info?.server_name, 'b')
+  await first.restart()
+  await second.stop()
+  await until('a connection to the first', () => connection.info?.server_name === 'a')
+})
+
+t.test('reconnect pauses: a minute without a server → quick at first, then few, and different for each client', async t => {
+  const attempts = (): number[] => {
+    const times = []
+    for (let ms = 0; ms < 60_000; ms += reconnectPauseMs(ms)) times.push(ms)
+    return times
+  }
+  t.ok(attempts().filter(ms => ms < 500).length >= 5)
+  const late = attempts().filter(ms => ms >= 30_000).length
+  t.ok(late >= 15 && late <= 30, `${late} in the last 30 s`)
+  t.notSame(attempts(), attempts())
+})
+
+t.test('wire: messages keep arriving, but no pong → the connection stays until they stop', async t => {
+  let pings = 0
+  const servers = await unsteadyFront(t, 1, [
+    client => {
+      client.setNoDelay().write('INFO {"server_id":"a","version":"2.9.10","proto":1,"headers":true,"max_payload":1048576}\r\n')
+      client.once('data', () => {
+        client.write('PONG\r\n')
+        client.on('data', () => void (++pings <= 40 && client.write('MSG a 1 0\r\n\r\n')))
+      })
+    }
+  ])
+  const connection = await connectToNats({ servers, reconnect: false, pingInterval: 5, maxPingOut: 20, timeout, noAsyncTraces })
+  await connection.closed()
+  t.ok(pings > 40, `${pings} pings`)
 })
 
 t.test('wire: messages of any size, before and after a reconnect → read as bytes, whole and in order', async t => {

@@ -3,8 +3,9 @@ import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { nkeys } from 'nats'
+import type { Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
-import { natsBinary } from '../bus/nats-fixture.ts'
+import { natsBinary, ownPorts } from '../bus/nats-fixture.ts'
 import { root } from '../project/checkout.ts'
 import { type Example, examplesOf } from './document-examples.ts'
 
@@ -31,11 +32,52 @@ export async function startServer(folder: string, name: string, configuration: s
     url: urlFor('client'),
     leafUrl: urlFor('leafnode'),
     log: () => log,
-    async stop() {
-      child.kill('SIGKILL')
+    signal: (signal: NodeJS.Signals) => void child.kill(signal),
+    async stop(signal: NodeJS.Signals = 'SIGKILL') {
+      child.kill(signal)
       await ended
     }
   }
+}
+
+export interface CompanyServer {
+  readonly url: string
+  signal(signal: NodeJS.Signals): void
+  /** Resolves when the process has ended. */
+  end(signal: NodeJS.Signals): Promise<void>
+  /** Starts it again, on the same ports. */
+  start(): Promise<void>
+  /** Number of connected clients. */
+  clients(): Promise<number>
+}
+
+/** Starts a cluster of servers, which are killed after the test. By default, lame duck mode keeps clients for as long as they like. */
+export async function companyServers(
+  t: Test,
+  folder: string,
+  count: number,
+  settings = 'lame_duck_grace_period: "10m", lame_duck_duration: "20m"'
+): Promise<CompanyServer[]> {
+  const ports = []
+  while (ports.length < count) ports.push(await ownPorts())
+  const servers: CompanyServer[] = []
+  for (const [at, { client, route, monitor }] of ports.entries()) {
+    // If two servers dial each other, they may drop a route that is in use as a duplicate.
+    const routes = JSON.stringify(ports.slice(0, at).map(each => `nats://127.0.0.1:${each.route}`))
+    const configuration = `host: "127.0.0.1", port: ${client}, http: "127.0.0.1:${monitor}", ${settings}
+      cluster { name: company, host: "127.0.0.1", port: ${route}, routes: ${routes} }`
+    const start = () => startServer(folder, `server-${at}`, configuration)
+    let running = await start()
+    t.teardown(() => running.stop())
+    servers.push({
+      url: running.url,
+      signal: signal => running.signal(signal),
+      end: signal => running.stop(signal),
+      start: async () => void (running = await start()),
+      clients: async () => ((await (await fetch(`http://127.0.0.1:${monitor}/connz`)).json()) as { total: number }).total
+    })
+  }
+  return servers
 }
 
 function jwtOf(issuer: KeyPair, subject: KeyPair, claims: object): string {
