@@ -79,25 +79,29 @@ t.test('three NATS servers under load, each stopped in order, killed and frozen 
   const all = Object.values(writers)
   const stopWriting = (): Promise<unknown> => Promise.all(all.map(writer => Object.assign(writer, { isOver: true }).done))
   t.teardown(stopWriting)
-  const untilServed = async (): Promise<void> => {
-    for (const writer of all) writer.streak = 0
-    await until('service returns', () => all.every(({ streak }) => streak >= streakMin), 4 * outageMsMax)
+  const untilServed = async (awaited = all): Promise<void> => {
+    for (const writer of awaited) writer.streak = 0
+    await until('service returns', () => awaited.every(({ streak }) => streak >= streakMin), 4 * outageMsMax)
   }
 
+  // Earlier servers do not ping a peer while they send to it, so a frozen one keeps its share of the plain requests.
+  const dropsFrozenPeers = plain[0]!.info!.version.localeCompare('2.9.16', 'en', { numeric: true }) >= 0
+  if (!dropsFrozenPeers) t.comment('plain requests beside a frozen server are judged only from nats-server 2.9.16 on')
   const faults: Record<string, (server: CompanyServer) => unknown> = {
     'stopped in order': server => server.end('SIGUSR2'),
     killed: server => server.end('SIGKILL'),
     frozen: server => server.signal('SIGSTOP')
   }
   for (const [fault, cause] of Object.entries(faults)) {
+    const judged = Object.entries(writers).filter(([name]) => dropsFrozenPeers || fault !== 'frozen' || name !== 'plain')
     for (const [at, server] of servers.entries()) {
       well = (at + 1) % servers.length
       await untilServed()
       const [clients, sinceMs] = [await server.clients(), performance.now()]
       for (const writer of all) Object.assign(writer, { failures: 0, recoveredMs: sinceMs })
       await cause(server)
-      await untilServed()
-      for (const [name, { failures, recoveredMs }] of Object.entries(writers)) {
+      await untilServed(judged.map(([, writer]) => writer))
+      for (const [name, { failures, recoveredMs }] of judged) {
         const outageMs = Math.round(recoveredMs - sinceMs)
         const figures = `server ${at} with ${clients} connections ${fault}, ${name}: ${failures} failed, served after ${outageMs} ms`
         t.ok(fault === 'stopped in order' ? failures === 0 : outageMs < outageMsMax, figures)
