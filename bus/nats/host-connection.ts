@@ -140,7 +140,8 @@ export class HostConnection {
 
   async drain(): Promise<void> {
     await this.#drain(this.#current)
-    await this.flush().finally(() => this.close())
+    await this.flush()
+    await this.close()
   }
 
   async close(): Promise<void> {

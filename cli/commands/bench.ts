@@ -81,7 +81,11 @@ export function define(command: Command, terminal: Terminal): void {
     const isGiven = (name: keyof Flags): boolean => command.getOptionValueSource(name) !== 'default'
     if (hasServers(terminal, flags)) refuseUnused(command, ['--hosts'], 'on a running cluster')
     else refuseUnused(command, connectionFlags, 'without --servers')
-    refuseUnused(command, ['--creds', '--nkey', '--inbox-prefix', '--tls-handshake-first'], 'on a benchmark, which logs in only with a token')
+    refuseUnused(
+      command,
+      ['--creds', '--nkey', '--inbox-prefix', '--tls-handshake-first'],
+      'on a benchmark, which logs in only with a token'
+    )
     if (flags.rate !== undefined) refuseUnused(command, ['--in-flight'], 'with --rate')
     if (flags.door?.includes('client') === false)
       refuseUnused(command, ['--reads-from', '--acks-from'], 'without the door client')

@@ -115,8 +115,7 @@ t.test('three NATS servers under load, each stopped in order, killed and frozen 
   await stopWriting()
   const keys = all.flatMap(({ acknowledged }) => acknowledged)
   const stored = new Map<string, string>()
-  for await (const { key, value } of stores[0]!.bucket<string>('notes').entries())
-    stored.set(String(key), Buffer.from(value).toString())
+  for await (const { key, value } of stores[0]!.bucket<string>('notes').entries()) stored.set(key, Buffer.from(value).toString())
   t.same(
     keys.filter(key => stored.get(key) !== key),
     [],
