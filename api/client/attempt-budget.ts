@@ -1,3 +1,4 @@
+import { RetryBudget } from '../../model/load/retry-budget.ts'
 import type { CoordinatorHandle } from './routes.ts'
 
 /** Extra attempts that can be saved up, that one success earns, and that a second earns even if nothing succeeds. */
@@ -19,20 +20,18 @@ export class AttemptBudget {
   readonly #progress = new WeakMap<CoordinatorHandle, Progress>()
   /** The latest `reachedMs` of any coordinator. */
   #reachedMs = Number.NEGATIVE_INFINITY
-  #saved = savedMax
+  readonly #budget = new RetryBudget(perSuccess, savedMax)
   #earnedMs = Number.NEGATIVE_INFINITY
 
   succeeded(): void {
-    this.#saved += perSuccess
+    this.#budget.succeeded()
   }
 
   /** @returns false if the budget is used up */
   spend(nowMs: number): boolean {
-    this.#saved = Math.min(savedMax, this.#saved + ((nowMs - this.#earnedMs) / 1_000) * perSecond)
+    this.#budget.earn(((nowMs - this.#earnedMs) / 1_000) * perSecond)
     this.#earnedMs = nowMs
-    if (this.#saved < 1) return false
-    this.#saved -= 1
-    return true
+    return this.#budget.take()
   }
 
   /** A request that was sent at `sentMs` was served. @param coordinator undefined if it is not known by which */

@@ -16,7 +16,11 @@ export class RetryBudget {
   }
 
   succeeded(): void {
-    if (this.#left < this.#most) this.#left += this.#share
+    this.earn(this.#share)
+  }
+
+  earn(repeats: number): void {
+    this.#left = Math.min(this.#most, this.#left + repeats)
   }
 
   /** @returns false, and takes nothing, if fewer are left */
