@@ -52,6 +52,7 @@ export class RequestRelay {
   readonly #options: RequestRelayOptions
   readonly #forwarded: Counter
   readonly #progress: Subscription
+  #reports = 0
   #subscriptions: Subscription[] = []
   #state: 'watching' | 'holding' | 'closed' = 'watching'
   #wake: () => void = () => {}
@@ -71,7 +72,9 @@ export class RequestRelay {
       'Requests of NATS clients that this host passed on to others because its own threads took none'
     )
     const { connection, requestPrefix, host, kinds } = options
-    this.#progress = connection.subscribe(progressSubject(requestPrefix, host, kinds[0]!), { callback() {} })
+    this.#progress = connection.subscribe(progressSubject(requestPrefix, host, kinds[0]!), {
+      callback: () => void this.#reports++
+    })
     void this.#watch()
   }
 
@@ -113,8 +116,8 @@ export class RequestRelay {
   /** @returns whether threads of this host accept requests */
   async #check(): Promise<boolean> {
     const begins = this.#begins
-    const reports = this.#progress.getReceived()
-    const threadsAnswer = this.#state === 'watching' && ((await this.#threadsAnswer()) || this.#progress.getReceived() > reports)
+    const reports = this.#reports
+    const threadsAnswer = this.#state === 'watching' && ((await this.#threadsAnswer()) || this.#reports > reports)
     if (begins !== this.#begins) return false
     this.#hasServed ||= threadsAnswer
     const others = threadsAnswer ? undefined : await this.#otherHosts()
