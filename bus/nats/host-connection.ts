@@ -100,11 +100,20 @@ export class HostConnection {
   /** Messages go to the callback. The result has only the members of the library's type that end a subscription or ask for its end. */
   subscribe(subject: string, options: Omit<Wanted, 'subject'> = {}): Subscription {
     if (this.#isClosed) throw new errors.ClosedConnectionError()
-    const wanted = { subject, ...options }
+    let received = 0
+    const wanted: Wanted = {
+      subject,
+      ...options,
+      callback(error, message) {
+        if (error === null) received++
+        return options.callback?.(error, message)
+      }
+    }
     this.#wanted.add(wanted)
     this.#current.subscribe(wanted, this.#group)
     let state: 'open' | 'draining' | 'closed' = 'open'
     return {
+      getReceived: () => received,
       isClosed: () => state === 'closed' || this.#isClosed,
       isDraining: () => state === 'draining',
       unsubscribe: () => {
