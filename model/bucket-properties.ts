@@ -129,6 +129,13 @@ export const bucketSchema = {
       'What the values are; it can be changed while the bucket is empty, but a consistent bucket stays so until it is dropped',
     more: 'See [consistent buckets](http.md#consistent-buckets) and [values that merge](http.md#counters-sets-maps).'
   },
+  jobs: {
+    type: oneOf('off', 'on'),
+    default: 'off',
+    isOptional: true,
+    about: 'Whether its values have jobs; it can be turned on in an empty consistent bucket, and stays so until that is dropped',
+    more: '`store.withJobs` sets it: see [jobs](jobs.md).'
+  },
   merge: {
     type: { kind: 'name', check: resolverNameFault },
     isOptional: true,

@@ -22,23 +22,36 @@ export const lockBucket = '_locks'
 /** The bucket that holds the positions of consumer groups. Only hosts use it: `bucketFault` refuses its name. */
 export const groupBucket = '_groups'
 
+const pointerBucketPrefix = '_jobs-'
+
+/** The plain bucket whose keys say when the jobs of `bucket` are due. Its name is not valid for any other bucket. */
+export function pointerBucketOf(bucket: string): string {
+  return pointerBucketPrefix + bucket
+}
+
+export function isPointerBucket(bucket: string): boolean {
+  return bucket.startsWith(pointerBucketPrefix) && bucketPattern.test(bucket.slice(pointerBucketPrefix.length))
+}
+
 export function isGroupKey(key: Key): boolean {
   return key.charCodeAt(0) === 0x5f && bucketOf(key) === groupBucket
 }
 
 /** Whether the bucket is Carillon's own. Such buckets are in no backup and in no list of buckets. */
 export function isReservedBucket(bucket: string): boolean {
-  return bucket === lockBucket || bucket === groupBucket
+  return bucket === lockBucket || bucket === groupBucket || isPointerBucket(bucket)
 }
 
-/** As `bucketFault`, for operations that would change the bucket of locks behind the holders' backs. */
+/** As `bucketFault`, for operations that would change locks or pointers behind their users' backs. */
 export function ordinaryBucketFault(bucket: string): Fault | undefined {
+  if (isPointerBucket(bucket))
+    return fault('bad_request', `the bucket ${bucket} is reserved for the times of jobs: name the bucket that has the jobs`)
   if (bucket !== lockBucket) return bucketFault(bucket)
   return fault('bad_request', `the bucket ${lockBucket} is reserved for locks, which expire by themselves: name another bucket`)
 }
 
 export function bucketFault(bucket: string): Fault | undefined {
-  return bucketPattern.test(bucket) || bucket === lockBucket
+  return bucketPattern.test(bucket) || bucket === lockBucket || isPointerBucket(bucket)
     ? undefined
     : fault(
         'bad_request',

@@ -186,6 +186,13 @@ export const limits = Object.freeze({
   lockSecondsMin: 0.1,
   lockSecondsMax: 86_400,
   locksTimedMax: 65_536,
+  /** How long a job stays with a worker that no longer renews its lease. */
+  jobLeaseMs: 10_000,
+  /** The pause after a job's first failure, and the longest. It doubles with each attempt. */
+  jobPauseMsFirst: 1_000,
+  jobPauseMsMax: 3_600_000,
+  /** Size of the error that a job keeps, as JSON. */
+  jobErrorBytesMax: 200,
   /** Requests in one list of a coordinator, and other threads that it asks. Each is a bit of a small integer. */
   listRequestsMax: 30,
   /** Bytes of values after which a list takes no more writes. */

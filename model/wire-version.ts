@@ -20,8 +20,9 @@ export interface WireRange {
  * 13: groups keep their positions, threads list ranges of keys, and clients choose an inbox prefix.
  * 14: hosts join together, and the cluster heals itself.
  * 15: lists of changes are stored and move with their partitions, groups lend keys, and datacenters hand over.
+ * 16: buckets have jobs.
  */
-export const wireRange: WireRange = Object.freeze({ least: 1, most: 15 })
+export const wireRange: WireRange = Object.freeze({ least: 1, most: 16 })
 
 /** First version in which a cluster can plan changes and compare data that was taken over. */
 export const wireOfPlans = 2
@@ -82,6 +83,9 @@ export const wireOfStoredLists = 15
 
 /** First version in which a datacenter can be closed to writes, to hand its data over. */
 export const wireOfHandovers = 15
+
+/** First version in which hosts accept the pointers of jobs. */
+export const wireOfJobs = 16
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })

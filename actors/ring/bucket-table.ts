@@ -2,7 +2,7 @@ import { bucketDefaults, type BucketProperties } from '../../model/bucket-proper
 import type { Era } from '../../model/versions/era.ts'
 import { hash32 } from '../../model/hash.ts'
 import { hexWord } from '../../model/hex-word.ts'
-import { groupBucket, lockBucket } from '../../model/key.ts'
+import { groupBucket, isPointerBucket, lockBucket } from '../../model/key.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { type BucketEntry, changedAt, mergeEntries } from './bucket-entry.ts'
 import { classesFrom, type KeyClasses } from './key-classes.ts'
@@ -63,8 +63,11 @@ export function filledOwnersOf({ n, smaller }: ServedProperties): number {
 
 /** The bucket of locks is consistent even before its first request adds it to the table. */
 const unusedLocks: BucketEntry = Object.freeze({ version: 0, writer: '', properties: { type: 'consistent' as const } })
-/** The bucket of groups is never in the table. Whatever the hosts' settings, a reset must survive a concurrent write. */
-const groups: BucketEntry = Object.freeze({
+/**
+ * The buckets of groups and of jobs' pointers are never in the table. Whatever the hosts' settings, a group's reset must survive a
+ * concurrent write, and a restored pointer a concurrent delete.
+ */
+const unlisted: BucketEntry = Object.freeze({
   version: 0,
   writer: '',
   properties: { resolver: 'siblings', durability: 'flushed' } as const
@@ -72,7 +75,7 @@ const groups: BucketEntry = Object.freeze({
 
 export function entryOf(table: BucketTable, bucket: string): BucketEntry | undefined {
   if (Object.hasOwn(table, bucket)) return table[bucket]
-  return bucket === lockBucket ? unusedLocks : bucket === groupBucket ? groups : undefined
+  return bucket === lockBucket ? unusedLocks : bucket === groupBucket || isPointerBucket(bucket) ? unlisted : undefined
 }
 
 /** The version of a bucket's own properties; 0 if it has none. */

@@ -1,10 +1,15 @@
+import { randomBytes } from 'node:crypto'
 import type { RingView } from '../../actors/ring/ring-view.ts'
-import { isFault } from '../../model/fault.ts'
-import { bucketFault } from '../../model/key.ts'
+import { fault, isFault } from '../../model/fault.ts'
+import { bucketFault, ordinaryBucketFault } from '../../model/key.ts'
 import { Session as SeenSession } from '../../model/session/session.ts'
 import { isSessionToken, sessionOf } from '../../model/session/session-token.ts'
 import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
+import { JobBucket } from '../jobs/job-bucket.ts'
+import { idSource } from '../jobs/job-records.ts'
+import { type JobPorts, JobSite } from '../jobs/job-site.ts'
+import { JobTurns } from '../jobs/job-turns.ts'
 import { SessionStore } from '../session/session-store.ts'
 import { abortable, type CallOptions, signalOf } from './abort.ts'
 import { AdminWindow } from './admin-window.ts'
@@ -47,6 +52,10 @@ export interface StorePorts {
   /** The hosts' limit on key and value together, which replaces that of the settings; undefined if there is none. */
   pairBytesMax?(): number | undefined
   random(): number
+  /** What the ids of its jobs begin with: see `idSource`. Default: random. */
+  readonly unique?: string
+  /** Set if the timers of the store do not keep the process alive by themselves. */
+  keepAlive?(work: Promise<void>): Promise<void>
   /** Waits before a retry; default: on `clock`. */
   pause?(ms: number): Promise<void>
   /** Sends an admin request. @returns the JSON of its reply */
@@ -101,6 +110,9 @@ export class Store implements Session {
   readonly #locks: Locks
   readonly #order: KeyOrder
   readonly #adminWindow: AdminWindow
+  readonly #forJobs: JobPorts
+  readonly #jobBuckets = new Map<string, JobBucket>()
+  readonly #closing = new AbortController()
 
   constructor(ports: StorePorts, settings: StoreSettings) {
     const { core, clock } = ports
@@ -134,11 +146,31 @@ export class Store implements Session {
       pairBytesMax,
       inFlightMax: settings.inFlightMax
     }
+    this.#forJobs = {
+      ...this.#forBuckets,
+      clock: core.clock,
+      dueClock: clock,
+      newId: idSource(ports.unique ?? randomBytes(10).toString('hex')),
+      turns: new JobTurns(),
+      closed: this.#closing.signal,
+      keepAlive: work => ports.keepAlive?.(work) ?? work
+    }
   }
 
   /** @throws {BadRequest} the name of the bucket is not valid */
   bucket<T = unknown, K extends StoreKey = StoreKey>(name: string, options: BucketOptions<T> = {}): Bucket<T, K> {
     return this.#bucket(name, options, this.#forBuckets, undefined)
+  }
+
+  /**
+   * A bucket whose values have jobs, which are stored in the same write. The first write or worker sets the bucket up.
+   * @typeParam Jobs maps the name of each job to the type of its data
+   * @throws {BadRequest} the name of the bucket is not valid
+   */
+  withJobs<Value = unknown, Jobs = Record<string, unknown>>(name: string): JobBucket<Value, Jobs> {
+    checkBucket(name, ordinaryBucketFault)
+    if (!this.#jobBuckets.has(name)) this.#jobBuckets.set(name, new JobBucket(new JobSite(name, this.#forJobs)))
+    return this.#jobBuckets.get(name) as JobBucket<Value, Jobs>
   }
 
   /**
@@ -244,8 +276,9 @@ export class Store implements Session {
     return await abortable(call, () => wholeList(name, request, ask), true)
   }
 
-  /** Releases locks, ends requests in flight with `Unavailable`, ends watches, and closes the connections. */
+  /** Releases locks, ends requests in flight with `Unavailable`, ends watches and workers, and closes the connections. */
   async close(): Promise<void> {
+    this.#closing.abort(errorOf(fault('unavailable', 'the client is closed')))
     const leaving = [...this.#forBuckets.groupMembers].map(feed => feed.return())
     for (const ended of [...this.#locks.close(), ...leaving]) await ended
     this.#order.close()
@@ -273,9 +306,7 @@ export class Store implements Session {
     checkNames(options, ['codec', 'bigints'])
     if (flag('bigints', options.bigints) === true && options.codec !== undefined)
       throw badRequest('codec and bigints exclude each other: give only one')
-    if (typeof name !== 'string') throw badRequest(`the name of a bucket must be a string, not ${typeof name}`)
-    const wrong = bucketFault(name)
-    if (wrong !== undefined) throw errorOf(wrong)
+    checkBucket(name, bucketFault)
     const json: ValueCodec<unknown> = options.bigints === true ? anyValueWithBigints : anyValue
     return new Bucket<T, K>(name, ports, options.codec ?? (json as ValueCodec<T>), memory)
   }
@@ -297,6 +328,12 @@ export class Store implements Session {
     if (signal !== undefined) events.endOn(signal)
     return events
   }
+}
+
+function checkBucket(name: string, faultOf: typeof bucketFault): void {
+  if (typeof name !== 'string') throw badRequest(`the name of a bucket must be a string, not ${typeof name}`)
+  const wrong = faultOf(name)
+  if (wrong !== undefined) throw errorOf(wrong)
 }
 
 function sessionFromToken(token: unknown): SeenSession {

@@ -90,7 +90,7 @@ export async function update<T>(
  * At first, each lost attempt doubles the longest pause, which adapts it to the number of writers. Later the pause shrinks again,
  * so that the writer that has lost most often gets its turn soonest.
  */
-function pauseMsOf(attempts: number, tookMs: number): number {
+export function pauseMsOf(attempts: number, tookMs: number): number {
   return Math.min(tookMs * Math.min(2 ** attempts, pauseFactorMax / attempts), pauseMsMax)
 }
 
@@ -111,6 +111,6 @@ async function oneOf<T>(key: UpdatedKey<T>, reading: Reading, given: UpdateOptio
 }
 
 /** Whether the write was refused because the key has changed since the read, and is certainly not stored anywhere. */
-function hasChanged(error: unknown): error is StoreError {
+export function hasChanged(error: unknown): error is StoreError {
   return (error instanceof PreconditionFailed || error instanceof KeyExists) && error.outcome !== 'indeterminate'
 }

@@ -45,8 +45,8 @@ export class TestStore extends Store {
   }
 
   /**
-   * Moves the store's clock forward, in addition to the real time that passes. Values expire and the store's timers fire. `Date`
-   * and the program's own timers are not affected.
+   * Moves the store's clock forward, in addition to the real time that passes. Values expire, jobs become due, and the store's
+   * timers fire. `Date` and the program's own timers are not affected.
    * @throws {BadRequest} `ms` is not a number from 0 to a hundred years
    */
   async advance(ms: number): Promise<void> {
@@ -77,6 +77,7 @@ export async function testStore(options: TestStoreOptions = {}): Promise<TestSto
     ...local,
     clock: time.program,
     pause: ms => core.pause(ms),
+    keepAlive: work => core.awaited(work),
     admin: (name, request, timeoutMs) => core.administered(local.admin(name, request, timeoutMs)),
     close: () => local.close().finally(() => time.close())
   }

@@ -10,7 +10,7 @@ import { fault, isFault } from '../../model/fault.ts'
 import { bucketFault, ordinaryBucketFault } from '../../model/key.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { isObject } from '../../model/value-checks.ts'
-import { wireOfAll, wireOfSetsAndLocks, wireOfResizes, wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfJobs, wireOfSetsAndLocks, wireOfResizes, wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { hasKeys } from '../../api/listing/listing-page.ts'
@@ -113,6 +113,7 @@ export class BucketAdmin {
       throw badRequest('some hosts run a release that has no writes=replace: upgrade all hosts first')
     const misfit = all.type === 'consistent' || before.type === 'consistent' ? misfitOf(change, before, view) : undefined
     if (misfit !== undefined) throw errorOf(misfit)
+    if (all.jobs === 'on' || before.jobs === 'on') await this.#checkJobs(bucket, all, before, view)
     if ((all.type ?? 'plain') !== (before.type ?? 'plain')) {
       const notYet = all.type === 'consistent' ? notYetConsistent(view) : undefined
       if (notYet !== undefined) throw errorOf(notYet)
@@ -152,13 +153,30 @@ export class BucketAdmin {
     )
   }
 
+  /** @throws {StoreError} the bucket cannot have jobs with these properties, or has to keep them */
+  async #checkJobs(bucket: string, after: BucketProperties, before: BucketProperties, view: RingView): Promise<void> {
+    if (after.jobs !== 'on') throw badRequest('a bucket with jobs keeps them: use another bucket, or drop this one')
+    if (after.type !== 'consistent') throw badRequest('a bucket with jobs has to be consistent: set type=consistent as well')
+    if (after.ttl !== 0)
+      throw badRequest(
+        `the bucket ${bucket} cannot have both jobs and a ttl, since they would expire with their value: set ttl=0`
+      )
+    if (before.jobs === 'on') return
+    if (wireOfAll(hostsOfAll(view)) < wireOfJobs)
+      throw badRequest('some hosts run a release without jobs: upgrade all hosts first')
+    if (await this.#hasKeys(bucket))
+      throw badRequest(
+        `the bucket ${bucket} has other data, so it cannot have jobs: use another bucket, or run carillon bucket drop ${bucket}`
+      )
+  }
+
   async #hasKeys(bucket: string): Promise<boolean> {
     return hasKeys(this.#core, await this.#describe(), bucket)
   }
 
   /**
-   * Waits until all hosts that answer know `type`, `writes` and `resolver`. Otherwise they would refuse the first operations, or
-   * treat concurrent values in the former way.
+   * Waits until all hosts that answer know `type`, `writes`, `resolver` and `jobs`. Otherwise they would refuse the first
+   * operations, or treat concurrent values in the former way.
    */
   async #waitUntilKnown(
     bucket: string,
@@ -166,7 +184,7 @@ export class BucketAdmin {
     before: BucketProperties,
     view: RingView
   ): Promise<void> {
-    const names = (['type', 'writes', 'resolver'] as const).filter(name => name in properties)
+    const names = (['type', 'writes', 'resolver', 'jobs'] as const).filter(name => name in properties)
     if (names.length === 0) return
     const areIn = (known: BucketProperties): boolean => names.every(name => known[name] === properties[name])
     const waitMs = areIn(before) ? repeatMsMax : spreadMsMax

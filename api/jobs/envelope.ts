@@ -1,0 +1,73 @@
+import { isFault } from '../../model/fault.ts'
+import { isPointer, type PointerTarget } from '../../model/jobs/job-pointer.ts'
+import type { JobRecord, Lease, StoredJob } from '../../model/jobs/job-record.ts'
+import { keyFault } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { isObject } from '../../model/value-checks.ts'
+import { jsonTextOf, membersOf } from '../json-text.ts'
+import { textOfBytes } from '../json-value.ts'
+
+/*
+ * The stored forms: a record is `{"envelope":1,"jobs":[…],"lease":{…},"value":…}`, and a pointer is `{"key":…,"job":…,"etag":…}`.
+ */
+
+const namePattern = /^[A-Za-z0-9][A-Za-z0-9_.:-]{0,63}$/
+export const jobNameRule = '1 to 64 of A-Z a-z 0-9 _ . : -, beginning with a letter or digit'
+/** The most that the envelope with a lease takes, and that a job takes beside its name and data. */
+const envelopeBytes = 260
+const jobBytes = 170 + limits.jobErrorBytesMax
+
+export function isJobName(name: unknown): name is string {
+  return typeof name === 'string' && namePattern.test(name)
+}
+
+export function envelopeOf({ value, jobs, lease }: JobRecord): Uint8Array {
+  const head = JSON.stringify({ envelope: 1, jobs, lease })
+  return Buffer.from(value === undefined ? head : `${head.slice(0, -1)},"value":${value}}`)
+}
+
+/** The size that workers can make the envelope grow to. An update has to fit with it, so that its jobs can be claimed and parked. */
+export function largestBytesOf({ value = '', jobs }: JobRecord): number {
+  let bytes = envelopeBytes + Buffer.byteLength(value)
+  for (const { name, data } of jobs) bytes += jobBytes + name.length + Buffer.byteLength(JSON.stringify(data))
+  return bytes
+}
+
+/** The value stays text, so that workers write it back unchanged. @returns undefined if the bytes are something else */
+export function recordIn(bytes: Uint8Array): JobRecord | undefined {
+  const text = jsonTextOf(bytes)
+  const members = isFault(text) ? text : membersOf(text, 'the record')
+  if (isFault(members) || members.get('envelope') !== '1') return undefined
+  const jobs = parsed(members.get('jobs'))
+  const lease = parsed(members.get('lease'))
+  if (!Array.isArray(jobs) || !jobs.every(isJob) || (lease !== undefined && !isLease(lease))) return undefined
+  return { value: members.get('value'), jobs, lease }
+}
+
+/** @returns undefined if this entry of the pointers' bucket is something else */
+export function targetOf(pointer: unknown, bytes: Uint8Array): PointerTarget | undefined {
+  const target = isPointer(pointer) ? parsed(textOfBytes(bytes)) : undefined
+  if (!isObject(target)) return undefined
+  const { key, job, etag } = target
+  const isKey = typeof key === 'string' && keyFault(Buffer.byteLength(key)) === undefined
+  return isKey && isJobName(job) && typeof etag === 'string' ? { key, job, etag } : undefined
+}
+
+function isJob(job: unknown): job is StoredJob {
+  if (!isObject(job) || !('data' in job)) return false
+  const { name, id, pointer, attempt, lost = 0, error = '' } = job
+  const hasTexts = isJobName(name) && isPointer(pointer) && typeof id === 'string' && typeof error === 'string'
+  return hasTexts && Number.isInteger(attempt) && Number.isInteger(lost)
+}
+
+function isLease(lease: unknown): lease is Lease {
+  return isObject(lease) && isJobName(lease.job) && isPointer(lease.pointer) && typeof lease.untilMs === 'number'
+}
+
+function parsed(json: string | undefined): unknown {
+  try {
+    return json === undefined ? undefined : JSON.parse(json)
+  } catch {
+    return undefined
+  }
+}

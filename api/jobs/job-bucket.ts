@@ -1,0 +1,205 @@
+import { fault } from '../../model/fault.ts'
+import { timeOf } from '../../model/jobs/job-pointer.ts'
+import { deleted, type JobRecord, type JobState, stateOf, updated } from '../../model/jobs/job-record.ts'
+import type { Key } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { abortable, type CallOptions, checkAbort } from '../client/abort.ts'
+import { Bucket } from '../client/bucket.ts'
+import type { KeysOptions } from '../client/bucket-ports.ts'
+import { badRequest, errorOf } from '../client/errors.ts'
+import { type Found, storedOf } from '../client/found.ts'
+import type { KeyLine } from '../client/key-line.ts'
+import { checkedListing, type Entry } from '../client/listed-keys.ts'
+import { bad, checkNames, type ReadOptions, timeoutOf, wholeNumber } from '../client/operation-options.ts'
+import { keyIn } from '../client/store-key.ts'
+import { updateAttemptsDefault, updateAttemptsMax, type Updated } from '../client/update.ts'
+import { anyValue } from '../client/value-codec.ts'
+import { mayRound } from '../json-numbers.ts'
+import { jsonType } from '../json-value.ts'
+import { envelopeOf, largestBytesOf, recordIn } from './envelope.ts'
+import { type JobChanges, type JobHandlers, JobOrders, jsonOf, type WorkOptions, workTermsOf } from './job-options.ts'
+import { type Committed, type Edit, misfitError } from './job-records.ts'
+import type { JobSite } from './job-site.ts'
+import { JobWorker } from './job-worker.ts'
+
+export interface JobUpdateOptions extends CallOptions {
+  /** Most attempts to read and write; default 64. */
+  readonly attempts?: number | undefined
+}
+
+/** A job as it is stored. */
+export interface JobStatus<Data = unknown, Name extends string = string> {
+  readonly name: Name
+  readonly data: Data
+  readonly id: string
+  readonly state: JobState
+  /** When it is due, or was parked, in milliseconds since 1970. */
+  readonly dueMs: number
+  /** Number of attempts that have begun. */
+  readonly attempt: number
+  /** Why the last attempt failed. */
+  readonly error: string | undefined
+}
+
+type StatusOf<Jobs> = { [Name in keyof Jobs & string]: JobStatus<Jobs[Name], Name> }[keyof Jobs & string]
+type JobChange<Value, Jobs> = (value: Value | undefined, jobs: JobChanges<Jobs>) => Value | undefined | Promise<Value | undefined>
+
+/**
+ * Values with jobs. A job exists if and only if its write does, and it runs at least once, not before its time.
+ * @typeParam Jobs maps the name of each job to the type of its data
+ * @see docs/jobs.md
+ */
+export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
+  readonly name: string
+  readonly #site: JobSite
+  readonly #records: Bucket<JobRecord>
+
+  /** @internal created by `Store.withJobs` */
+  constructor(site: JobSite) {
+    this.name = site.records.bucket
+    this.#site = site
+    const encode = (record: JobRecord) => ({ bytes: envelopeOf(record), contentType: jsonType })
+    const decode = (bytes: Uint8Array): JobRecord => {
+      const record = recordIn(bytes)
+      if (record === undefined) throw misfitError(this.name, 'value')
+      return record
+    }
+    this.#records = new Bucket(this.name, site.ports, { encode, decode }, undefined)
+  }
+
+  /** @returns undefined if the key has no value @throws {StoreError} */
+  async get(key: string, options?: ReadOptions): Promise<Found<Value> | undefined> {
+    return unwrapped(await this.#records.get(key, options))
+  }
+
+  /** The keys in the order of their bytes, each with what `get` returns for it. @throws {StoreError} */
+  entries(options: Omit<KeysOptions, 'keysAs'> = {}): AsyncIterable<Entry<Value>> {
+    return this.#entries(checkedListing(options))
+  }
+
+  /** The key's jobs that have not finished, in the order in which they were set. @throws {StoreError} */
+  async jobsOf(key: string, options?: ReadOptions): Promise<StatusOf<Jobs>[]> {
+    const record = (await this.#records.get(key, options))?.value
+    const wallMs = this.#site.ports.wallMs()
+    return (record?.jobs ?? []).map(job => {
+      const { name, data, id, pointer, attempt, error } = job
+      return { name, data, id, state: stateOf(job, record!, wallMs), dueMs: timeOf(pointer), attempt, error } as StatusOf<Jobs>
+    })
+  }
+
+  /**
+   * Changes a value and its jobs in one write.
+   * @param change gets undefined if there is no value. It runs again if another writer has changed the value. If it throws or
+   * returns undefined, nothing is written
+   * @returns what was written; undefined if `change` returned undefined
+   * @throws {StoreError} `outcome` is `indeterminate` if value and jobs may have been stored
+   */
+  async update(key: string, change: JobChange<Value, Jobs>, options: JobUpdateOptions = {}): Promise<Updated<Value> | undefined> {
+    if (typeof change !== 'function') throw bad('the change of an update', change, 'a function')
+    const { records, ports } = this.#site
+    let last: Awaited<ReturnType<typeof resultOf<Value, Jobs>>> | undefined
+    const { written, attempts } = await this.#commit(key, options, async (record, line) => {
+      // Workers change the record too. A slow function would never get past the renewals of a lease.
+      if (last === undefined || last.before !== record.value)
+        last = await ports.order.callBack(line, () => resultOf(change, record.value))
+      return last.json === undefined ? undefined : this.#checked(key, updated(record, last.json, last.orders, records.now()))
+    })
+    return written && Object.assign(storedOf(written), { value: last!.value!, attempts })
+  }
+
+  /** Removes a value and its jobs. It succeeds if there is none, and does not stop a job that has begun. @throws {StoreError} */
+  async delete(key: string, options: JobUpdateOptions = {}): Promise<void> {
+    await this.#commit(key, options, record => (record.value === undefined ? undefined : deleted(record)))
+  }
+
+  /**
+   * Runs the jobs with these names, together with the workers of other programs. It outlasts failures of the cluster, and resolves
+   * once the signal has aborted and running jobs have ended, or when the store is closed.
+   * @throws {StoreError} an option is not valid, the bucket cannot have jobs, a grant is missing, or another datacenter decides
+   */
+  async work(handlers: JobHandlers<Jobs>, options: WorkOptions = {}): Promise<void> {
+    await this.#site.ports.keepAlive(new JobWorker(this.#site, workTermsOf(handlers, options)).run())
+  }
+
+  /** Records without a value do not count towards the limit. */
+  async *#entries({ limit, ...options }: Omit<KeysOptions, 'keysAs'>): AsyncGenerator<Entry<Value>> {
+    if (limit === 0) return
+    const pageSize = limit === undefined ? options.pageSize : Math.min(limit, options.pageSize ?? limits.listPageMax)
+    let count = 0
+    for await (const entry of this.#records.entries({ ...options, pageSize })) {
+      const found = unwrapped<Value>(entry)
+      if (found === undefined) continue
+      yield { ...found, key: entry.key }
+      if (++count === limit) return
+    }
+  }
+
+  #commit(
+    key: string,
+    options: JobUpdateOptions,
+    edit: (record: JobRecord, line: KeyLine) => ReturnType<Edit>
+  ): Promise<Committed> {
+    const { records, ports } = this.#site
+    if (options !== null && (options as { ttl?: unknown }).ttl !== undefined)
+      throw badRequest('a value with jobs has no ttl, since they would expire with it: set a job that deletes it')
+    checkNames(options, ['attempts', 'timeoutMs', 'signal'])
+    const name = this.#keyOf(key)
+    const attemptsMax = wholeNumber('attempts', options.attempts ?? updateAttemptsDefault, 1, updateAttemptsMax)
+    const timeoutMs = timeoutOf(options.timeoutMs, ports.timeoutMs)
+    const { signal } = options
+    let isSent = false
+    const onSend = (): void => {
+      checkAbort(signal, 'refused')
+      isSent = true
+    }
+    const work = (line: KeyLine): Promise<Committed> => {
+      const tryOnce: Edit = record => {
+        isSent = false
+        checkAbort(signal, 'refused')
+        return edit(record, line)
+      }
+      return this.#site.whenSetUp(() => records.commit(key, tryOnce, { attemptsMax, timeoutMs, onSend }))
+    }
+    return abortable(
+      { signal },
+      () => ports.order.run(name, 'update', timeoutMs, work),
+      () => isSent
+    )
+  }
+
+  #keyOf(key: string): Key {
+    if (typeof key !== 'string') throw bad('a key with jobs', key, 'a string')
+    return keyIn(this.name, key)
+  }
+
+  #checked(key: string, record: JobRecord): JobRecord {
+    const size = Buffer.byteLength(key) + largestBytesOf(record)
+    const limit = this.#site.ports.pairBytesMax()
+    if (size <= limit) return record
+    const detail =
+      `key, value and jobs need ${size} bytes with the room for errors, over the limit of ${limit}: ` +
+      'make them smaller, or spread the jobs over more keys'
+    throw errorOf(fault('too_large', detail, { limit, size, outcome: 'refused' }))
+  }
+}
+
+/** Runs the function of an update. @param before the value as JSON */
+async function resultOf<Value, Jobs>(change: JobChange<Value, Jobs>, before: string | undefined) {
+  const jobs = new JobOrders()
+  const value = await change(before === undefined ? undefined : (JSON.parse(before) as Value), jobs)
+  jobs.isClosed = true
+  if (value === undefined && jobs.byName.size > 0)
+    throw badRequest(
+      'the update has set or cancelled a job, but returned undefined, which writes nothing: return the value, or null'
+    )
+  const json = value === undefined ? undefined : jsonOf('the value', value)
+  if (json !== undefined && before !== undefined && mayRound(before))
+    anyValue.checkNumbers({ bytes: Buffer.from(json), contentType: jsonType }, [before])
+  return { before, value, json, orders: jobs.byName }
+}
+
+function unwrapped<Value>(found: Found<JobRecord> | undefined): Found<Value> | undefined {
+  if (found?.value.value === undefined) return undefined
+  const value = JSON.parse(found.value.value) as Value
+  return { ...found, value, siblings: [{ ...found.siblings[0]!, value }] }
+}

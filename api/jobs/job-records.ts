@@ -1,0 +1,226 @@
+import type { QuorumOptions, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import { noOptions } from '../../actors/coordinator/option-table.ts'
+import type { CausalContext } from '../../model/causal-context.ts'
+import { stampIn } from '../../model/consistent/shown-value.ts'
+import { fault } from '../../model/fault.ts'
+import { hexOf } from '../../model/hex-word.ts'
+import type { PointerTarget } from '../../model/jobs/job-pointer.ts'
+import { emptyRecord, isEmpty, type JobRecord, type Moment, pointersOf } from '../../model/jobs/job-record.ts'
+import { keyOfText, pointerBucketOf } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import type { BucketPorts } from '../client/bucket-ports.ts'
+import { badRequest, errorOf, StoreError, Unavailable } from '../client/errors.ts'
+import { readingOf } from '../client/found.ts'
+import type { PutOf } from '../client/store-core.ts'
+import { hasChanged, pauseMsOf, updateAttemptsDefault } from '../client/update.ts'
+import { jsonType } from '../json-value.ts'
+import { etagOf } from '../reading.ts'
+import { envelopeOf, recordIn } from './envelope.ts'
+
+export interface RecordPorts extends Pick<BucketPorts, 'core' | 'wallMs' | 'nowMs' | 'random' | 'pause' | 'timeoutMs'> {
+  /** See `idSource`. */
+  newId(): string
+}
+
+/** A record as it was read or written. */
+export interface Seen {
+  readonly record: JobRecord
+  /** '' if the key has no record. */
+  readonly etag: string
+  /** Why the record must not be written: the key has a value without an envelope, or its bucket is not consistent. */
+  readonly misfit?: 'value' | 'bucket'
+}
+
+/** Runs again for each try. @returns undefined to write nothing */
+export type Edit = (record: JobRecord) => JobRecord | undefined | Promise<JobRecord | undefined>
+
+export interface CommitTerms {
+  /** Saves the first read. */
+  readonly seen?: Seen | undefined
+  /** A pointer whose context is known, which saves the read before its delete. */
+  readonly listed?: { readonly pointer: string; readonly context: CausalContext | undefined } | undefined
+  readonly attemptsMax?: number
+  readonly timeoutMs?: number
+  /** Called just before the write that commits. If it throws, that is not sent. */
+  readonly onSend?: () => void
+}
+
+export interface Committed extends Seen {
+  /** Undefined if the edit wrote nothing. */
+  readonly written: Written | undefined
+  readonly attempts: number
+}
+
+/** Whatever the hosts' defaults, a listing by quorum finds such a write. */
+const strictly: QuorumOptions = Object.freeze({ level: 'quorum', sloppy: false, durability: 'flushed' })
+
+/** Ids that sort in the order in which they were made. @param unique 20 digits or small letters that no other source has */
+export function idSource(unique: string): () => string {
+  let count = 0
+  return () => unique + (count++).toString(36).padStart(8, '0')
+}
+
+/** The bucket is not consistent, although it had been set up. */
+export class NotSetUp extends Unavailable {}
+
+export function misfitError(bucket: string, misfit: NonNullable<Seen['misfit']>): StoreError {
+  const remedy = `read or delete it through store.bucket('${bucket}')`
+  if (misfit === 'value') return badRequest(`a key of the bucket ${bucket} has a value that was not written with jobs: ${remedy}`)
+  const detail = `the bucket ${bucket} was dropped, or is still being set up for jobs: try again`
+  return new NotSetUp(fault('unavailable', detail, { outcome: 'refused' }))
+}
+
+/**
+ * The records of one bucket with jobs, and their pointers. Every pointer that a record names exists: it is written first, and is
+ * deleted only once no commit can name it any more. Every method may reject with a `StoreError`.
+ * @see docs/decisions/0057-jobs.md
+ */
+export class JobRecords {
+  readonly bucket: string
+  readonly pointerBucket: string
+  /** Called after each acknowledged commit. */
+  onCommit: (key: string, after: Seen, displaced: readonly string[]) => void = () => {}
+  readonly #ports: RecordPorts
+
+  constructor(bucket: string, ports: RecordPorts) {
+    this.bucket = bucket
+    this.pointerBucket = pointerBucketOf(bucket)
+    this.#ports = ports
+  }
+
+  now(): Moment {
+    const { wallMs, newId, random } = this.#ports
+    return { wallMs: Math.floor(wallMs()), newId, random }
+  }
+
+  async read(key: string, timeoutMs = this.#ports.timeoutMs): Promise<Seen> {
+    const got = await this.#ports.core.get(keyOfText(this.bucket, key), noOptions, timeoutMs)
+    const { versions, context } = readingOf(got, this.#ports.wallMs())
+    if (versions.length === 0) return { record: emptyRecord, etag: '' }
+    const [record, etag] = [recordIn(versions[0]!.value), etagOf(got.siblings)]
+    if (record === undefined) return { record: emptyRecord, etag, misfit: 'value' }
+    return isDecided(context!) ? { record, etag } : { record, etag, misfit: 'bucket' }
+  }
+
+  /** Changes a record, and starts over if another writer came first. Only a failure of the last write can be `indeterminate`. */
+  async commit(key: string, edit: Edit, terms: CommitTerms = {}): Promise<Committed> {
+    const { attemptsMax = updateAttemptsDefault, timeoutMs = this.#ports.timeoutMs } = terms
+    let seen = terms.seen ?? (await this.read(key, timeoutMs).catch(asRefusal))
+    for (let attempts = 1; ; attempts++) {
+      if (seen.misfit !== undefined) asRefusal(misfitError(this.bucket, seen.misfit))
+      const record = await edit(seen.record)
+      if (record === undefined) return { ...seen, written: undefined, attempts }
+      const startedMs = this.#ports.nowMs()
+      const [before, after] = [pointersOf(seen.record), pointersOf(record)]
+      const added = [...after].filter(([pointer]) => !before.has(pointer))
+      let { etag } = seen
+      try {
+        if (added.length > 0) etag = await this.#prepare(key, seen, added, timeoutMs)
+        terms.onSend?.()
+        const written = await this.#swap(key, record, etag, timeoutMs)
+        const committed = { record, etag: isEmpty(record) ? '' : hexOf(written.digest!), written, attempts }
+        const displaced = [...before.keys()].filter(pointer => !after.has(pointer))
+        this.onCommit(key, committed, displaced)
+        if (displaced.length > 0) await this.#dropAll(displaced, terms.listed)
+        return committed
+      } catch (error) {
+        if (!hasChanged(error) || attempts >= attemptsMax) throw error
+      }
+      if (attempts > 1) await this.#ports.pause(this.#ports.random() * pauseMsOf(attempts, this.#ports.nowMs() - startedMs))
+      seen = await this.read(key, timeoutMs).catch(asRefusal)
+      // The next try should follow its read at once.
+      void this.#dropAll(added.map(([pointer]) => pointer).filter(pointer => this.judge(pointer, etag, seen) === 'obsolete'))
+    }
+  }
+
+  /**
+   * What a read says about a pointer that existed before it. `pending`: its writer may still commit.
+   * @param etag that of the pointer
+   */
+  judge(pointer: string, etag: string, seen: Seen): 'named' | 'pending' | 'obsolete' {
+    if (pointersOf(seen.record).has(pointer)) return 'named'
+    return seen.misfit === 'bucket' || (etag !== '' && seen.etag === etag) ? 'pending' : 'obsolete'
+  }
+
+  /** Makes every commit on this ETag fail. An empty record is deleted. */
+  async fence(key: string, { record, etag, misfit }: Seen): Promise<void> {
+    if (misfit !== undefined || etag === '') return
+    await this.#swap(key, record, etag, this.#ports.timeoutMs).catch((error: unknown) => {
+      if (!hasChanged(error)) throw error
+    })
+  }
+
+  /** Creates an empty record. Without one there is no ETag, so a later delete would undo a fence. @returns its ETag */
+  async reserve(key: string, timeoutMs: number): Promise<string> {
+    return hexOf((await this.#create(key, emptyRecord, timeoutMs)).digest!)
+  }
+
+  /** Idempotent. */
+  writePointer(pointer: string, target: PointerTarget, timeoutMs = this.#ports.timeoutMs): Promise<unknown> {
+    return this.#ports.core.put(
+      putOf(this.pointerBucket, pointer, Buffer.from(JSON.stringify(target)), 'set'),
+      strictly,
+      timeoutMs
+    )
+  }
+
+  /** Only for a pointer that is `obsolete`. @param context of its listing, so that it stays if a restore has written it again */
+  dropPointer(pointer: string, context: CausalContext | undefined): Promise<unknown> {
+    const { core, timeoutMs } = this.#ports
+    return core.delete({ key: keyOfText(this.pointerBucket, pointer), context, ifMatch: '' }, strictly, timeoutMs)
+  }
+
+  /** Writes the new pointers of a commit. @returns the ETag to commit on */
+  async #prepare(key: string, seen: Seen, added: readonly [string, string][], timeoutMs: number): Promise<string> {
+    let { etag } = seen
+    try {
+      if (etag === '') etag = await this.reserve(key, timeoutMs)
+      await Promise.all(added.map(([pointer, job]) => this.writePointer(pointer, { key, job, etag }, timeoutMs)))
+      return etag
+    } catch (error) {
+      // If this fails too, the empty record stays until the key is written or repaired.
+      if (isEmpty(seen.record)) await this.fence(key, { record: emptyRecord, etag }).catch(() => {})
+      return asRefusal(error)
+    }
+  }
+
+  #swap(key: string, record: JobRecord, etag: string, timeoutMs: number): Promise<Written> {
+    const { core } = this.#ports
+    if (etag === '') return this.#create(key, record, timeoutMs)
+    if (isEmpty(record))
+      return core.delete({ key: keyOfText(this.bucket, key), context: undefined, ifMatch: etag }, noOptions, timeoutMs)
+    return core.put(putOf(this.bucket, key, envelopeOf(record), 'put', etag), noOptions, timeoutMs)
+  }
+
+  /** A read of a missing key does not show that its bucket was dropped, but this write does. */
+  async #create(key: string, record: JobRecord, timeoutMs: number): Promise<Written> {
+    const { core } = this.#ports
+    const create = putOf(this.bucket, key, envelopeOf(record), 'create')
+    const written = await core.put(create, noOptions, timeoutMs)
+    if (isDecided(written.context)) return written
+    await core.delete({ key: create.key, context: written.context, ifMatch: '' }, { level: 'all' }, timeoutMs)
+    throw misfitError(this.bucket, 'bucket')
+  }
+
+  /** A pointer that stays is dropped by a worker when it is due. */
+  #dropAll(pointers: readonly string[], listed?: CommitTerms['listed']): Promise<unknown> {
+    return Promise.allSettled(pointers.map(each => this.dropPointer(each, each === listed?.pointer ? listed.context : undefined)))
+  }
+}
+
+function isDecided(context: CausalContext): boolean {
+  return stampIn(context) !== 0
+}
+
+function putOf(bucket: string, key: string, value: Uint8Array, mode: PutOf['mode'], ifMatch = ''): PutOf {
+  const ttlSeconds = limits.ttlSecondsMax
+  return { key: keyOfText(bucket, key), value, contentType: jsonType, context: undefined, mode, ifMatch, ttlSeconds }
+}
+
+/** Throws the failure of a step before the commit, which has changed neither value nor jobs. */
+export function asRefusal(error: unknown): never {
+  if (!(error instanceof StoreError) || error.outcome === 'refused') throw error
+  const detail =
+    error.outcome === undefined ? error.message : `nothing was changed, since a preparing write failed (${error.message})`
+  throw errorOf({ ...error.fault, detail, outcome: 'refused' })
+}

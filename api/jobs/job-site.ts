@@ -1,0 +1,98 @@
+import { hostsOfAll } from '../../actors/ring/ring-view.ts'
+import { wireOfAll, wireOfJobs } from '../../model/wire-version.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
+import { Bucket, rawBytes } from '../client/bucket.ts'
+import type { BucketPorts } from '../client/bucket-ports.ts'
+import { badRequest, errorOf, Forbidden } from '../client/errors.ts'
+import { asRefusal, JobRecords, NotSetUp, type RecordPorts, type Seen } from './job-records.ts'
+import type { JobTurns } from './job-turns.ts'
+
+/** What the jobs of a store need from it. */
+export interface JobPorts extends BucketPorts, RecordPorts {
+  /** For polls, leases and time limits. */
+  readonly clock: Clock
+  /** For the times of jobs. A test store's advance stops at each of its timers. */
+  readonly dueClock: Clock
+  readonly turns: JobTurns
+  /** Aborts when the store is closed. */
+  readonly closed: AbortSignal
+  /** Keeps the process alive until the work has ended. */
+  keepAlive(work: Promise<void>): Promise<void>
+}
+
+/** A worker of the same store, which learns of commits without a poll. */
+export interface NearWorker {
+  readonly hasRoom: boolean
+  handles(job: string): boolean
+  offer(pointer: string, key: string, seen: Seen): void
+  forget(pointer: string): void
+}
+
+/** What the writers and workers of one store share for one bucket. */
+export class JobSite {
+  readonly ports: JobPorts
+  readonly records: JobRecords
+  readonly workers = new Set<NearWorker>()
+  /** Keys that a worker is busy with, each with what waits for the end of that. */
+  readonly busyKeys = new Map<string, (() => void)[]>()
+  /** Undefined until it has begun, and after it has failed. */
+  #setUp: Promise<void> | undefined
+
+  constructor(bucket: string, ports: JobPorts) {
+    this.ports = ports
+    this.records = new JobRecords(bucket, ports)
+    this.records.onCommit = (key, after, displaced) => this.#tellWorkers(key, after, displaced)
+  }
+
+  /** Sets the bucket up before the work, and again if the work finds that it was dropped. @throws {StoreError} */
+  async whenSetUp<T>(work: () => Promise<T>): Promise<T> {
+    for (let isFirst = true; ; isFirst = false) {
+      const setUp = (this.#setUp ??= this.#configure().catch(asRefusal))
+      await setUp
+      try {
+        return await work()
+      } catch (error) {
+        if (!(error instanceof NotSetUp && isFirst)) throw error
+        if (this.#setUp === setUp) this.#setUp = undefined
+      }
+    }
+  }
+
+  async #configure(): Promise<void> {
+    const bucket = new Bucket(this.records.bucket, this.ports, rawBytes, undefined)
+    try {
+      const { jobs, type = 'plain' } = await bucket.properties()
+      if (jobs === 'on') return
+      if (type !== 'plain' && type !== 'consistent')
+        throw badRequest(`the bucket ${bucket.name} is for values of type ${type}, which cannot have jobs: use another bucket`)
+      await bucket.configure({ type: 'consistent', jobs: 'on' }).catch(async (error: unknown) => {
+        // Another program may have done the same, and has written its first keys.
+        if ((await bucket.properties()).jobs !== 'on') throw this.#explained(error)
+      })
+    } catch (error) {
+      this.#setUp = undefined
+      throw error
+    }
+  }
+
+  #explained(error: unknown): unknown {
+    const { view } = this.ports.core
+    if (view !== undefined && wireOfAll(hostsOfAll(view)) < wireOfJobs)
+      return badRequest('some hosts run a release without jobs: upgrade all hosts first')
+    if (!(error instanceof Forbidden)) return error
+    const { bucket } = this.records
+    const detail = `the bucket ${bucket} is not set up for jobs: ask an operator to run carillon bucket set ${bucket} type=consistent jobs=on`
+    return errorOf({ ...error.fault, detail })
+  }
+
+  #tellWorkers(key: string, after: Seen, displaced: readonly string[]): void {
+    if (this.workers.size === 0) return
+    for (const worker of this.workers) for (const pointer of displaced) worker.forget(pointer)
+    for (const { name, pointer } of after.record.jobs) {
+      if (pointer === after.record.lease?.pointer) continue
+      const able = [...this.workers].filter(worker => worker.handles(name))
+      const chosen = able.find(({ hasRoom }) => hasRoom) ?? able[0]
+      chosen?.offer(pointer, key, after)
+    }
+  }
+}

@@ -1,0 +1,67 @@
+import type { CausalContext } from '../../model/causal-context.ts'
+import { isParked, timeOf } from '../../model/jobs/job-pointer.ts'
+import { abandoned, jobAt, mustRunAlone } from '../../model/jobs/job-record.ts'
+import { type AttemptHost, JobAttempt } from './job-attempt.ts'
+import { misfitError, type Seen } from './job-records.ts'
+
+/** A pointer that a worker has listed, or has heard of from its own store. */
+export interface Lead {
+  readonly pointer: string
+  readonly key: string
+  /** See `PointerTarget`. */
+  readonly etag: string
+  /** Set if it was listed. */
+  readonly context: CausalContext | undefined
+  /** When the worker first visited it, by the hosts' clock. */
+  sinceMs?: number
+}
+
+/** What has become of a lead. `taken`: another worker runs its job. */
+export type Visit = { readonly kind: 'done' | 'obsolete' } | { readonly kind: 'waits' | 'taken'; readonly untilMs: number }
+
+/** How long the writer of a pointer has for its commit. After that it has to try again. */
+const graceMs = 5_000
+const waitMsMin = 50
+const waitMsMax = 2_000
+
+/** When to look again at something that may change at any moment. The pauses grow. */
+export function laterMs(lead: Lead, wallMs: number): number {
+  return wallMs + Math.min(waitMsMax, Math.max(waitMsMin, wallMs - (lead.sinceMs ??= wallMs)))
+}
+
+/**
+ * Reads the record behind a pointer, and takes the next step for it.
+ * @param known a record that has just been committed
+ * @throws {StoreError}
+ */
+export async function visit(host: AttemptHost & { readonly isStopped: boolean }, lead: Lead, known?: Seen): Promise<Visit> {
+  const { site, terms } = host
+  const { records, ports } = site
+  const { pointer, key } = lead
+  const seen = known ?? (await records.read(key))
+  const wallMs = ports.wallMs()
+  const untilMs = laterMs(lead, wallMs)
+  if (seen.misfit !== undefined) host.report(misfitError(records.bucket, seen.misfit))
+  if (seen.misfit === 'bucket') return { kind: 'done' }
+  const verdict = records.judge(pointer, lead.etag, seen)
+  if (verdict === 'obsolete') return { kind: 'obsolete' }
+  if (verdict === 'pending') {
+    if (wallMs - lead.sinceMs! >= graceMs) await records.fence(key, seen)
+    return { kind: 'waits', untilMs }
+  }
+  if (isParked(pointer)) return { kind: 'done' }
+  if (timeOf(pointer) > wallMs) return { kind: 'waits', untilMs: timeOf(pointer) }
+  const { lease } = seen.record
+  if (lease === undefined) {
+    const job = jobAt(seen.record, pointer)!
+    if (!terms.handlers.has(job.name)) return { kind: 'done' }
+    const run = async (): Promise<boolean> => !host.isStopped && (await new JobAttempt(host, key, job, seen).run(lead))
+    return (await ports.turns.run(mustRunAlone(job, terms.attempts), run)) ? { kind: 'done' } : { kind: 'taken', untilMs }
+  }
+  if (lease.untilMs > wallMs)
+    return lease.pointer === pointer ? { kind: 'taken', untilMs: lease.untilMs } : { kind: 'waits', untilMs }
+  await records.commit(key, record => (record.lease?.untilMs === lease.untilMs ? abandoned(record, records.now()) : undefined), {
+    seen
+  })
+  return { kind: 'waits', untilMs: wallMs }
+}

@@ -1,0 +1,213 @@
+import { AsyncResource } from 'node:async_hooks'
+import { assert } from '../../model/assertion.ts'
+import { isParked, timeOf } from '../../model/jobs/job-pointer.ts'
+import type { Cancellable } from '../../runtime/time/clock.ts'
+import { onAbort } from '../client/abort.ts'
+import { Forbidden, StoreError } from '../client/errors.ts'
+import { textOf } from './job-attempt.ts'
+import type { Job, WorkTerms } from './job-options.ts'
+import type { Seen } from './job-records.ts'
+import { JobScans, type ScanHost } from './job-scans.ts'
+import type { JobSite, NearWorker } from './job-site.ts'
+import { laterMs, type Lead, visit } from './job-visit.ts'
+
+/** Most leads that a worker remembers, and most that it takes from its own store without room. Scans find the others. */
+const leadsMax = 20_000
+const offeredMax = 1_000
+/** Timers cannot be much longer. */
+const timerMsMax = 86_400_000
+
+/** A lead that a worker remembers. */
+interface Plan {
+  readonly lead: Lead
+  /** `active`: it is being visited, or waits for its key. */
+  stage: 'waiting' | 'active'
+  /** By the hosts' clock. */
+  atMs: number
+  timer: Cancellable | undefined
+}
+
+/** One call of `work`. It decides which pointer to visit when, and has a place for each visit. */
+export class JobWorker implements NearWorker, ScanHost {
+  readonly site: JobSite
+  readonly terms: WorkTerms
+  readonly #stop = new AbortController()
+  readonly stopped: AbortSignal = this.#stop.signal
+  collisions = 0
+  readonly #plans = new Map<string, Plan>()
+  /** Plans whose time has come, oldest first. */
+  readonly #ready = new Set<Plan>()
+  /** Scans that wait for a place. They come first, since their jobs are usually older. */
+  readonly #scans: (() => void)[] = []
+  /** Pointers that were obsolete at a visit. Their writer usually deletes them, so this worker does only at the next one. */
+  readonly #obsolete = new Set<string>()
+  readonly #visits = new Set<Promise<void>>()
+  readonly #warned = new Set<string>()
+  /** A handler runs in the asynchronous context of `work`, and not in that of the update that set its job. */
+  readonly #context = new AsyncResource('CarillonJobs')
+  #failure: { readonly error: unknown } | undefined
+
+  constructor(site: JobSite, terms: WorkTerms) {
+    this.site = site
+    this.terms = terms
+  }
+
+  get isStopped(): boolean {
+    return this.stopped.aborted
+  }
+
+  get hasRoom(): boolean {
+    return this.#visits.size < this.terms.concurrency
+  }
+
+  async run(): Promise<void> {
+    const signals = [this.site.ports.closed, this.terms.signal ?? []].flat()
+    if (this.site.ports.closed.aborted) throw this.site.ports.closed.reason
+    if (this.terms.signal?.aborted === true) return
+    const listeners = signals.map(signal => onAbort(signal, () => this.#end()))
+    this.site.workers.add(this)
+    await new JobScans(this).run().catch((error: unknown) => this.#end({ error }))
+    await Promise.all(this.#visits)
+    for (const stopListening of listeners) stopListening()
+    if (this.#failure !== undefined) throw this.#failure.error
+  }
+
+  handles(job: string): boolean {
+    return this.terms.handlers.has(job)
+  }
+
+  offer(pointer: string, key: string, seen: Seen): void {
+    if (isParked(pointer) || this.#plans.get(pointer)?.stage === 'active') return
+    const atMs = timeOf(pointer)
+    const begins = this.hasRoom && atMs <= this.site.ports.wallMs()
+    if (!begins && this.#plans.size >= offeredMax) return
+    const plan = this.#planFor({ pointer, key, etag: '', context: undefined })
+    this.#context.runInAsyncScope(() => (begins ? this.#begin(plan, seen) : this.#schedule(plan, atMs)))
+  }
+
+  async take(lead: Lead): Promise<void> {
+    if (this.isStopped) return
+    const plan = this.#planFor(lead)
+    if (plan.stage === 'active') return
+    if (plan.atMs > this.site.ports.wallMs()) return this.#schedule(plan, plan.atMs)
+    if (this.hasRoom) return this.#begin(plan)
+    await new Promise<void>(resolve => this.#scans.push(() => resolve(this.#begin(plan))))
+  }
+
+  forget(pointer: string): void {
+    const plan = this.#plans.get(pointer)
+    if (plan?.stage === 'waiting') this.#remove(plan)
+  }
+
+  report(error: unknown, job?: Job): void {
+    if (this.site.ports.closed.aborted) return
+    const { onError } = this.terms
+    const code = error instanceof StoreError ? error.code : 'unknown'
+    if (onError === undefined) this.#warn(job === undefined ? `a request (${code})` : `the job ${job.name}`, error)
+    else new Promise(resolve => resolve(onError(error, job))).catch((thrown: unknown) => this.#warn('onError', thrown))
+  }
+
+  #warn(what: string, error: unknown): void {
+    if (this.#warned.has(what)) return
+    this.#warned.add(what)
+    const text = `${what} failed in a worker of the bucket ${this.site.records.bucket}: ${textOf(error)}`
+    process.emitWarning(text, {
+      code: 'CARILLON_JOB_FAILED',
+      detail: 'This is said once. The option onError gets every failure.'
+    })
+  }
+
+  #planFor(lead: Lead): Plan {
+    let plan = this.#plans.get(lead.pointer)
+    if (plan === undefined)
+      this.#plans.set(lead.pointer, (plan = { lead, stage: 'waiting', atMs: timeOf(lead.pointer), timer: undefined }))
+    return plan
+  }
+
+  #schedule(plan: Plan, atMs: number): void {
+    if (this.isStopped || this.#plans.size > leadsMax) return this.#remove(plan)
+    const { dueClock, wallMs } = this.site.ports
+    this.#unschedule(plan)
+    plan.stage = 'waiting'
+    plan.atMs = atMs
+    const waitMs = Math.ceil(atMs - wallMs())
+    if (waitMs > 0) plan.timer = dueClock.after(Math.min(waitMs, timerMsMax), () => this.#schedule(plan, atMs))
+    else if (this.hasRoom) this.#begin(plan)
+    else this.#ready.add(plan)
+  }
+
+  #unschedule(plan: Plan): void {
+    plan.timer?.cancel()
+    this.#ready.delete(plan)
+  }
+
+  #remove(plan: Plan): void {
+    this.#unschedule(plan)
+    this.#plans.delete(plan.lead.pointer)
+  }
+
+  /** A plan whose key is busy waits without a place, so that it delays no other key. */
+  #begin(plan: Plan, seen?: Seen): void {
+    const { pointer, key } = plan.lead
+    this.#unschedule(plan)
+    if (plan.stage === 'active' || this.#plans.get(pointer) !== plan) return
+    assert(this.hasRoom, 'each visit has a place')
+    plan.stage = 'active'
+    const { busyKeys } = this.site
+    const waiting = busyKeys.get(key)
+    if (waiting !== undefined) return void waiting.push(() => this.#schedule(plan, 0))
+    const followers: (() => void)[] = []
+    busyKeys.set(key, followers)
+    const visiting = this.#visit(plan.lead, seen).then(againMs => {
+      this.#visits.delete(visiting)
+      busyKeys.delete(key)
+      // Those that have waited for a place come before the key's next job, which might set another for ever.
+      this.#fill()
+      if (againMs === undefined) this.#remove(plan)
+      else this.#schedule(plan, againMs)
+      for (const follow of followers) follow()
+    })
+    this.#visits.add(visiting)
+  }
+
+  #fill(): void {
+    while (this.hasRoom && this.#scans.length > 0) this.#scans.shift()!()
+    for (const plan of this.#ready) {
+      if (!this.hasRoom) return
+      this.#begin(plan)
+    }
+  }
+
+  /** @returns when to visit it again; undefined if there is no need */
+  async #visit(lead: Lead, seen: Seen | undefined): Promise<number | undefined> {
+    try {
+      const isFirst = lead.sinceMs === undefined && lead.context !== undefined
+      const result = await visit(this, lead, seen)
+      const isDropped = result.kind === 'obsolete' && (await this.#dropIfLeft(lead))
+      if (isFirst && !isDropped && (result.kind === 'taken' || result.kind === 'obsolete')) this.collisions++
+      return 'untilMs' in result ? result.untilMs : undefined
+    } catch (error) {
+      if (error instanceof Forbidden || !(error instanceof StoreError)) this.#end({ error })
+      else this.report(error)
+      return laterMs(lead, this.site.ports.wallMs())
+    }
+  }
+
+  async #dropIfLeft({ pointer, context }: Lead): Promise<boolean> {
+    if (context !== undefined && (this.#obsolete.delete(pointer) || isParked(pointer))) {
+      await this.site.records.dropPointer(pointer, context)
+      return true
+    }
+    if (this.#obsolete.size >= leadsMax) this.#obsolete.clear()
+    this.#obsolete.add(pointer)
+    return false
+  }
+
+  #end(failure?: { readonly error: unknown }): void {
+    this.#failure ??= failure
+    this.#stop.abort()
+    this.site.workers.delete(this)
+    for (const plan of this.#plans.values()) this.#remove(plan)
+    for (const resume of this.#scans.splice(0)) resume()
+  }
+}

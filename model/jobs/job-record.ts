@@ -1,0 +1,166 @@
+import { assert } from '../assertion.ts'
+import { limits } from '../limits.ts'
+import { isParked, parkedPrefix, pointerAt, timeOf } from './job-pointer.ts'
+
+/*
+ * A key's value with its jobs, and every change that is made to it. See docs/decisions/0057-jobs.md.
+ */
+
+export interface StoredJob {
+  readonly name: string
+  readonly data: unknown
+  readonly id: string
+  /** The key of its pointer, which also says when it is due, or that it is parked. */
+  readonly pointer: string
+  /** Number of attempts that have begun. */
+  readonly attempt: number
+  /** Number of attempts in a row whose lease ran out. */
+  readonly lost?: number | undefined
+  /** Why the last attempt failed. */
+  readonly error?: string | undefined
+}
+
+/** A worker's right to run one job of the key. It outlasts a cancel of that job, so that no other begins beside it. */
+export interface Lease {
+  readonly job: string
+  /** The job's pointer at the claim. It stays until the lease ends, so that workers find a lease that has run out. */
+  readonly pointer: string
+  readonly token: string
+  readonly untilMs: number
+  /** Whether the job is parked if the lease runs out. */
+  readonly isLast: boolean
+}
+
+export interface JobRecord {
+  /** As JSON; undefined if the key is only reserved, or was deleted while a job ran. */
+  readonly value: string | undefined
+  readonly jobs: readonly StoredJob[]
+  readonly lease: Lease | undefined
+}
+
+/** Time and chance for one try of a change. */
+export interface Moment {
+  readonly wallMs: number
+  newId(): string
+  random(): number
+}
+
+/** What an update does with the job of one name. */
+export type JobOrder = { readonly data: unknown; readonly delayMs: number; readonly atMs: number } | 'cancel'
+
+/** `waiting`: its time has not come. `due`: it waits for a worker, or for another job of its key. */
+export type JobState = 'waiting' | 'due' | 'running' | 'parked'
+
+export const emptyRecord: JobRecord = Object.freeze({ value: undefined, jobs: [], lease: undefined })
+
+const lostError = 'its worker died, stalled or lost its connection'
+
+export function isEmpty({ value, jobs, lease }: JobRecord): boolean {
+  return value === undefined && jobs.length === 0 && lease === undefined
+}
+
+/** The pointers that have to exist, each with the name of its job. */
+export function pointersOf({ jobs, lease }: JobRecord): Map<string, string> {
+  const pointers = new Map<string, string>()
+  for (const { pointer, name } of jobs) pointers.set(pointer, name)
+  return lease === undefined ? pointers : pointers.set(lease.pointer, lease.job)
+}
+
+export function jobAt({ jobs }: JobRecord, pointer: string): StoredJob | undefined {
+  return jobs.find(job => job.pointer === pointer)
+}
+
+export function stateOf({ pointer }: StoredJob, { lease }: JobRecord, wallMs: number): JobState {
+  if (isParked(pointer)) return 'parked'
+  if (lease?.pointer === pointer && lease.untilMs > wallMs) return 'running'
+  return timeOf(pointer) <= wallMs ? 'due' : 'waiting'
+}
+
+/** No job is due in the past, where polls would not look. */
+export function updated(record: JobRecord, value: string, orders: ReadonlyMap<string, JobOrder>, now: Moment): JobRecord {
+  const jobs = record.jobs.filter(({ name }) => !orders.has(name))
+  for (const [name, order] of orders) {
+    if (order === 'cancel') continue
+    const id = now.newId()
+    jobs.push({
+      name,
+      data: order.data,
+      id,
+      pointer: pointerAt(Math.max(now.wallMs + order.delayMs, order.atMs), id),
+      attempt: 0
+    })
+  }
+  return { value, jobs, lease: record.lease }
+}
+
+export function deleted({ lease }: JobRecord): JobRecord {
+  return { ...emptyRecord, lease }
+}
+
+export function withoutJob({ value, jobs, lease }: JobRecord, id: string): JobRecord {
+  return { value, jobs: jobs.filter(job => job.id !== id), lease }
+}
+
+/** The job is due now, and has all its attempts again. */
+export function retried(record: JobRecord, job: StoredJob, now: Moment): JobRecord {
+  return withJob(record, { ...job, pointer: pointerAt(now.wallMs, now.newId()), attempt: 0, lost: undefined })
+}
+
+/**
+ * A job that kills its worker takes the jobs beside it along. So a job is parked for a lost lease only if it ran alone. A single
+ * loss is usually not the job's fault, and not worth stopping the others for.
+ */
+export function mustRunAlone({ lost = 0, attempt }: StoredJob, attemptsMax: number): boolean {
+  return lost >= (attempt + 1 >= attemptsMax ? 1 : 2)
+}
+
+export function claimed(record: JobRecord, job: StoredJob, token: string, attemptsMax: number, now: Moment): JobRecord {
+  assert(record.lease === undefined && !isParked(job.pointer), 'a key runs one job at a time, and none that is parked')
+  const attempt = job.attempt + 1
+  const isLast = attempt >= attemptsMax && mustRunAlone(job, attemptsMax)
+  const lease = { job: job.name, pointer: job.pointer, token, untilMs: now.wallMs + limits.jobLeaseMs, isLast }
+  return withJob({ ...record, lease }, { ...job, attempt })
+}
+
+export function renewed(record: JobRecord, now: Moment): JobRecord {
+  return { ...record, lease: { ...record.lease!, untilMs: now.wallMs + limits.jobLeaseMs } }
+}
+
+/** The job is done even if its lease was lost meanwhile. @returns undefined if the record shows that already */
+export function succeeded(record: JobRecord, id: string, token: string): JobRecord | undefined {
+  if (record.lease?.token === token) return withoutJob({ ...record, lease: undefined }, id)
+  return record.jobs.some(job => job.id === id) ? withoutJob(record, id) : undefined
+}
+
+/** The handler of the leased job has thrown, or has run out of time. */
+export function failed(record: JobRecord, error: string, attemptsMax: number, now: Moment): JobRecord {
+  return released(record, job => postponed({ ...job, lost: undefined, error: shortened(error) }, job.attempt >= attemptsMax, now))
+}
+
+/** The lease has run out. */
+export function abandoned(record: JobRecord, now: Moment): JobRecord {
+  return released(record, job => postponed({ ...job, lost: (job.lost ?? 0) + 1, error: lostError }, record.lease!.isLast, now))
+}
+
+/** Ends the lease, and changes its job unless that was cancelled or replaced. */
+function released(record: JobRecord, change: (job: StoredJob) => StoredJob): JobRecord {
+  const job = jobAt(record, record.lease!.pointer)
+  const free = { ...record, lease: undefined }
+  return job === undefined ? free : withJob(free, change(job))
+}
+
+function postponed(job: StoredJob, parks: boolean, now: Moment): StoredJob {
+  if (parks) return { ...job, pointer: parkedPrefix + pointerAt(now.wallMs, now.newId()) }
+  const pauseMs = Math.min(limits.jobPauseMsMax, limits.jobPauseMsFirst * 2 ** (job.attempt - 1)) * (1 - now.random() / 4)
+  return { ...job, pointer: pointerAt(now.wallMs + pauseMs, now.newId()) }
+}
+
+function withJob({ value, jobs, lease }: JobRecord, changed: StoredJob): JobRecord {
+  return { value, jobs: jobs.map(job => (job.id === changed.id ? changed : job)), lease }
+}
+
+function shortened(error: string): string {
+  const characters = [...error.slice(0, limits.jobErrorBytesMax)]
+  while (Buffer.byteLength(JSON.stringify(characters.join(''))) > limits.jobErrorBytesMax) characters.pop()
+  return characters.join('')
+}
