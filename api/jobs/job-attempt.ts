@@ -6,7 +6,7 @@ import type { Cancellable } from '../../runtime/time/clock.ts'
 import { onAbort } from '../client/abort.ts'
 import { errorOf, StoreError } from '../client/errors.ts'
 import type { Job, WorkTerms } from './job-options.ts'
-import type { CommitTerms, Edit, Seen } from './job-records.ts'
+import type { Edit, Seen } from './job-records.ts'
 import type { JobSite } from './job-site.ts'
 
 const renewMs = limits.jobLeaseMs / 4
@@ -51,8 +51,8 @@ export class JobAttempt {
     this.#token = host.site.ports.newId()
   }
 
-  /** @returns false if the job has changed, or another worker has the key @throws {StoreError} */
-  async run(listed: NonNullable<CommitTerms['listed']>): Promise<boolean> {
+  /** @returns the record afterwards; undefined if the job has changed, or another worker has the key @throws {StoreError} */
+  async run(onHandled: () => void): Promise<Seen | undefined> {
     const { site, terms } = this.#host
     const { records } = site
     const { name, data, id, pointer, attempt } = this.#job
@@ -60,19 +60,19 @@ export class JobAttempt {
       const isFree = record.lease === undefined && jobAt(record, pointer) !== undefined
       return isFree ? claimed(record, this.#job, this.#token, terms.attempts, records.now()) : undefined
     })
-    if (!isClaimed) return false
+    if (!isClaimed) return undefined
     // The handler may change its data, which is written back if it fails.
     const copy: unknown = JSON.parse(JSON.stringify(data))
     const job = { key: this.#key, name, data: copy, id, attempt: attempt + 1, signal: this.#abort.signal }
     const outcome = await this.#handle(job)
+    onHandled()
     if (outcome.kind !== 'done') this.#host.report(outcome.error, job)
-    await this.#persist(record => {
+    return this.#persist(record => {
       if (outcome.kind === 'done') return succeeded(record, id, this.#token)
       if (record.lease?.token !== this.#token) return undefined
       if (outcome.kind === 'lost') return abandoned(record, records.now())
       return failed(record, textOf(outcome.error), terms.attempts, records.now())
-    }, listed)
-    return true
+    })
   }
 
   /** Renews the lease, or takes it with `claim`. @returns whether it is held */
@@ -138,11 +138,11 @@ export class JobAttempt {
   }
 
   /** Commits an edit that is safe to repeat, and tries for as long as a lease lasts. */
-  async #persist(edit: Edit, listed?: CommitTerms['listed']): Promise<Seen> {
+  async #persist(edit: Edit): Promise<Seen> {
     const { records, ports } = this.#host.site
     for (const untilMs = ports.clock.now() + limits.jobLeaseMs; ; await ports.pause(retryMs * (1 + ports.random()))) {
       try {
-        return (this.#seen = await records.commit(this.#key, edit, { seen: this.#seen, listed }))
+        return (this.#seen = await records.commit(this.#key, edit, { seen: this.#seen, ownPointer: this.#job.pointer }))
       } catch (error) {
         this.#seen = undefined
         if (isLasting(error) || ports.closed.aborted || ports.clock.now() >= untilMs) throw error

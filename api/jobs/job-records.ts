@@ -37,8 +37,8 @@ export type Edit = (record: JobRecord) => JobRecord | undefined | Promise<JobRec
 export interface CommitTerms {
   /** Saves the first read. */
   readonly seen?: Seen | undefined
-  /** A pointer whose context is known, which saves the read before its delete. */
-  readonly listed?: { readonly pointer: string; readonly context: CausalContext | undefined } | undefined
+  /** A pointer that the caller deletes by itself, if the commit displaces it. */
+  readonly ownPointer?: string
   readonly attemptsMax?: number
   readonly timeoutMs?: number
   /** Called just before the write that commits. If it throws, that is not sent. */
@@ -121,7 +121,8 @@ export class JobRecords {
         const committed = { record, etag: isEmpty(record) ? '' : hexOf(written.digest!), written, attempts }
         const displaced = [...before.keys()].filter(pointer => !after.has(pointer))
         this.onCommit(key, committed, displaced)
-        if (displaced.length > 0) await this.#dropAll(displaced, terms.listed)
+        const dropped = displaced.filter(pointer => pointer !== terms.ownPointer)
+        if (dropped.length > 0) await this.#dropAll(dropped)
         return committed
       } catch (error) {
         if (!hasChanged(error) || attempts >= attemptsMax) throw error
@@ -203,8 +204,8 @@ export class JobRecords {
   }
 
   /** A pointer that stays is dropped by a worker when it is due. */
-  #dropAll(pointers: readonly string[], listed?: CommitTerms['listed']): Promise<unknown> {
-    return Promise.allSettled(pointers.map(each => this.dropPointer(each, each === listed?.pointer ? listed.context : undefined)))
+  #dropAll(pointers: readonly string[]): Promise<unknown> {
+    return Promise.allSettled(pointers.map(each => this.dropPointer(each, undefined)))
   }
 }
 

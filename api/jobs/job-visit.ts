@@ -16,8 +16,16 @@ export interface Lead {
   sinceMs?: number
 }
 
-/** What has become of a lead. `taken`: another worker runs its job. */
-export type Visit = { readonly kind: 'done' | 'obsolete' } | { readonly kind: 'waits' | 'taken'; readonly untilMs: number }
+interface VisitHost extends AttemptHost {
+  readonly isStopped: boolean
+  /** The lead's handler has ended. */
+  handled(lead: Lead): void
+}
+
+/** What has become of a lead. `ran`: the worker has made its pointer obsolete. `taken`: another worker runs its job. */
+export type Visit =
+  | { readonly kind: 'done' | 'ran' | 'obsolete' }
+  | { readonly kind: 'waits' | 'taken'; readonly untilMs: number }
 
 /** How long the writer of a pointer has for its commit. After that it has to try again. */
 const graceMs = 5_000
@@ -34,7 +42,7 @@ export function laterMs(lead: Lead, wallMs: number): number {
  * @param known a record that has just been committed
  * @throws {StoreError}
  */
-export async function visit(host: AttemptHost & { readonly isStopped: boolean }, lead: Lead, known?: Seen): Promise<Visit> {
+export async function visit(host: VisitHost, lead: Lead, known?: Seen): Promise<Visit> {
   const { site, terms } = host
   const { records, ports } = site
   const { pointer, key } = lead
@@ -55,8 +63,9 @@ export async function visit(host: AttemptHost & { readonly isStopped: boolean },
   if (lease === undefined) {
     const job = jobAt(seen.record, pointer)!
     if (!terms.handlers.has(job.name)) return { kind: 'done' }
-    const run = async (): Promise<boolean> => !host.isStopped && (await new JobAttempt(host, key, job, seen).run(lead))
-    return (await ports.turns.run(mustRunAlone(job, terms.attempts), run)) ? { kind: 'done' } : { kind: 'taken', untilMs }
+    const run = async () => (host.isStopped ? undefined : new JobAttempt(host, key, job, seen).run(() => host.handled(lead)))
+    const after = await ports.turns.run(mustRunAlone(job, terms.attempts), run)
+    return after !== undefined && records.judge(pointer, '', after) === 'obsolete' ? { kind: 'ran' } : { kind: 'taken', untilMs }
   }
   if (lease.untilMs > wallMs)
     return lease.pointer === pointer ? { kind: 'taken', untilMs: lease.untilMs } : { kind: 'waits', untilMs }

@@ -14,6 +14,8 @@ import { laterMs, type Lead, visit } from './job-visit.ts'
 /** Most leads that a worker remembers, and most that it takes from its own store without room. Scans find the others. */
 const leadsMax = 20_000
 const offeredMax = 1_000
+/** Storing an outcome takes two writes, and reaching the next handler only one. */
+const trailingPerPlace = 2
 /** Timers cannot be much longer. */
 const timerMsMax = 86_400_000
 
@@ -42,6 +44,8 @@ export class JobWorker implements NearWorker, ScanHost {
   /** Pointers that were obsolete at a visit. Their writer usually deletes them, so this worker does only at the next one. */
   readonly #obsolete = new Set<string>()
   readonly #visits = new Set<Promise<void>>()
+  /** Visits whose handler has ended, and that store its outcome without a place. */
+  readonly #trailing = new Set<Lead>()
   readonly #warned = new Set<string>()
   /** A handler runs in the asynchronous context of `work`, and not in that of the update that set its job. */
   readonly #context = new AsyncResource('CarillonJobs')
@@ -57,7 +61,7 @@ export class JobWorker implements NearWorker, ScanHost {
   }
 
   get hasRoom(): boolean {
-    return this.#visits.size < this.terms.concurrency
+    return this.#visits.size - this.#trailing.size < this.terms.concurrency
   }
 
   async run(): Promise<void> {
@@ -97,6 +101,12 @@ export class JobWorker implements NearWorker, ScanHost {
   forget(pointer: string): void {
     const plan = this.#plans.get(pointer)
     if (plan?.stage === 'waiting') this.#remove(plan)
+  }
+
+  handled(lead: Lead): void {
+    if (this.#trailing.size >= trailingPerPlace * this.terms.concurrency) return
+    this.#trailing.add(lead)
+    this.#fill()
   }
 
   report(error: unknown, job?: Job): void {
@@ -160,6 +170,7 @@ export class JobWorker implements NearWorker, ScanHost {
     busyKeys.set(key, followers)
     const visiting = this.#visit(plan.lead, seen).then(againMs => {
       this.#visits.delete(visiting)
+      this.#trailing.delete(plan.lead)
       busyKeys.delete(key)
       // Those that have waited for a place come before the key's next job, which might set another for ever.
       this.#fill()
@@ -183,6 +194,7 @@ export class JobWorker implements NearWorker, ScanHost {
     try {
       const isFirst = lead.sinceMs === undefined && lead.context !== undefined
       const result = await visit(this, lead, seen)
+      if (result.kind === 'ran') await this.site.records.dropPointer(lead.pointer, lead.context)
       const isDropped = result.kind === 'obsolete' && (await this.#dropIfLeft(lead))
       if (isFirst && !isDropped && (result.kind === 'taken' || result.kind === 'obsolete')) this.collisions++
       return 'untilMs' in result ? result.untilMs : undefined

@@ -74,7 +74,7 @@ export const startDynomite: OpenTarget = async ({ signal }) => {
   )
 }
 
-function redisCommand(path: string, port: number, folder: string, ...more: readonly string[]): PeerCommand {
+export function redisCommand(path: string, port: number, folder: string, ...more: readonly string[]): PeerCommand {
   const words = [
     '--port',
     String(port),
@@ -94,7 +94,7 @@ function redisCommand(path: string, port: number, folder: string, ...more: reado
   return { path, args: [...words, ...copies, '--loglevel', 'warning', ...more] }
 }
 
-async function withConnection<T>(port: number, work: (connection: RespConnection) => Promise<T>): Promise<T> {
+export async function withConnection<T>(port: number, work: (connection: RespConnection) => Promise<T>): Promise<T> {
   const connection = await RespConnection.connect(port)
   try {
     return await work(connection)
