@@ -1,3 +1,4 @@
+import type { Clock } from '../../runtime/time/clock.ts'
 import type { AbortOptions } from './abort.ts'
 import type { AdminWindow } from './admin-window.ts'
 import type { BatchWindow } from './batch-window.ts'
@@ -52,7 +53,7 @@ export interface BucketPorts {
   /** @param signal ends the wait for room */
   admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number, signal?: AbortSignal): Promise<unknown>
   /** Pages of listings wait in a window of their own. `admin` sends at once. */
-  readonly pages: Pick<BucketPorts, 'admin'> & { readonly window: AdminWindow }
+  readonly pages: Pick<BucketPorts, 'admin'> & { readonly window: AdminWindow; readonly clock: Clock }
   readonly order: KeyOrder
   /** Set for the calls of a batch. */
   readonly window: BatchWindow | undefined

@@ -2,14 +2,12 @@ import { isUtf8 } from 'node:buffer'
 import type { Got } from '../../actors/coordinator/coordinator-protocol.ts'
 import { hostsOfAll } from '../../actors/ring/ring-view.ts'
 import { decodeParcel, type ParcelPair } from '../../actors/vnode/moves/parcel.ts'
-import { performance } from '../../bus/real-time.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { wireOfAll, wireOfGroupsAndRanges } from '../../model/wire-version.ts'
 import type { AdminReply } from '../../ops/operations.ts'
 import { pause } from '../../runtime/time/clock.ts'
-import { systemClock } from '../../runtime/time/system-clock.ts'
 import { checkDirection, listingLevels } from '../listing/listing-query.ts'
 import { abortable, checkAbort, signalOf } from './abort.ts'
 import { together } from './batch.ts'
@@ -50,7 +48,7 @@ const optionNames = [
 ]
 const nothing = new Uint8Array(0)
 
-type ListingPorts = Pick<BucketPorts, 'pages' | 'timeoutMs'> & { readonly core: Pick<BucketPorts['core'], 'view'> }
+type ListingPorts = Pick<BucketPorts, 'pages' | 'timeoutMs' | 'random'> & { readonly core: Pick<BucketPorts['core'], 'view'> }
 type Page = Partial<AdminReply<'keys'>>
 
 /** How a bucket reads the values of a listing. */
@@ -155,7 +153,7 @@ async function* listedPages(
   }
   if (limit === 0) return
   const { signal } = options
-  const { window } = ports.pages
+  const { window, clock } = ports.pages
   const read = (asked: typeof request) => window.run(waitMs, signal, leftMs => pageOf(ports, asked, leftMs, signal))
   let page = await read(request)
   for (let readsAhead = false; typeof page.cursor === 'string' && page.cursor !== ''; ) {
@@ -165,10 +163,10 @@ async function* listedPages(
         ? window.run(waitMs, signal, leftMs => askForPage(ports, next, leftMs)).catch(() => undefined)
         : undefined
     // The request has to leave before the loop takes the thread.
-    if (readsAhead) await new Promise<void>(sent => systemClock.defer(() => systemClock.defer(sent)))
-    const yieldedMs = performance.now()
+    if (readsAhead) await new Promise<void>(sent => clock.defer(() => clock.defer(sent)))
+    const yieldedMs = clock.now()
     yield page
-    readsAhead = options.pageSize === undefined && limit >= pageSize && performance.now() - yieldedMs < quickPageMsMax
+    readsAhead = options.pageSize === undefined && limit >= pageSize && clock.now() - yieldedMs < quickPageMsMax
     const early = readsAhead ? await abortable(options, async () => await ahead) : undefined
     page = early ?? (await read(next))
   }
@@ -221,17 +219,18 @@ async function pageOf(
   timeoutMs: number,
   signal?: AbortSignal
 ): Promise<Page> {
-  const untilMs = performance.now() + timeoutMs
+  const { clock } = ports.pages
+  const untilMs = clock.now() + timeoutMs
   for (let failures = 0, refusals = 0; ; ) {
-    const leftMs = Math.max(1, Math.round(untilMs - performance.now()))
+    const leftMs = Math.max(1, Math.round(untilMs - clock.now()))
     try {
       return (await abortable({ signal }, () => askForPage(ports, request, leftMs))) ?? {}
     } catch (error) {
       const isRefused = error instanceof StoreError && error.code === 'overloaded'
-      const pauseMs = isRefused ? backOffMs(retryPauseMs, refusals++, Math.random()) : retryPauseMs * 2 ** failures++
+      const pauseMs = isRefused ? backOffMs(retryPauseMs, refusals++, ports.random()) : retryPauseMs * 2 ** failures++
       const mayPass = error instanceof StoreError && passingCodes.includes(error.code)
-      if (!mayPass || failures === attemptsMax || performance.now() + 2 * pauseMs >= untilMs) throw error
-      await pause(systemClock, pauseMs, signal)
+      if (!mayPass || failures === attemptsMax || clock.now() + 2 * pauseMs >= untilMs) throw error
+      await pause(clock, pauseMs, signal)
     }
   }
 }
@@ -243,7 +242,7 @@ function askForPage(ports: ListingPorts, request: Readonly<Record<string, unknow
   return new Promise((resolve, reject) => {
     const first = ask(timeoutMs)
     // If the second fails, the first may still succeed.
-    const timer = systemClock.after(halfMs, () => void ask(halfMs).then(resolve, () => {}))
+    const timer = ports.pages.clock.after(halfMs, () => void ask(halfMs).then(resolve, () => {}))
     first.finally(() => timer.cancel()).then(resolve, reject)
   })
 }

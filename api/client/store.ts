@@ -45,6 +45,8 @@ export interface BucketOptions<T> {
 export interface StorePorts {
   readonly core: StoreCore
   readonly clock: Clock
+  /** For the timeouts and retries of listings; default: `clock`. */
+  readonly pageClock?: Clock
   /** Set for an embedded store: the id by which its host tells this program's locks from those of earlier ones. */
   readonly opening?: string
   /** The hosts' wall clock; default: that of `clock`. */
@@ -137,7 +139,11 @@ export class Store implements Session {
       clear: (bucket, options) => clearKeys(this.#admin, bucket, options, this.#order),
       watch: (bucket, options) => this.#watch(bucket, options),
       admin: this.#admin,
-      pages: { window: new AdminWindow(core.clock), admin: (name, request, timeoutMs) => ports.admin(name, request, timeoutMs) },
+      pages: {
+        clock: ports.pageClock ?? clock,
+        window: new AdminWindow(core.clock),
+        admin: (name, request, timeoutMs) => ports.admin(name, request, timeoutMs)
+      },
       order: this.#order,
       window: undefined,
       doubtful: new DoubtfulReads(),

@@ -11,6 +11,7 @@ import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { localPorts } from '../../ops/local-store.ts'
 import { pause } from '../../runtime/time/clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import type * as TestHost from '../test-host.ts'
 import { type Demand, TestClock } from './test-clock.ts'
 
@@ -76,6 +77,8 @@ export async function testStore(options: TestStoreOptions = {}): Promise<TestSto
   const ports: StorePorts = {
     ...local,
     clock: time.program,
+    // An advance must not use up the time of a listing, and a close must not leave it waiting.
+    pageClock: systemClock,
     pause: ms => core.pause(ms),
     keepAlive: work => core.awaited(work),
     admin: (name, request, timeoutMs) => core.administered(local.admin(name, request, timeoutMs)),

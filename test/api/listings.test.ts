@@ -14,7 +14,8 @@ import { SmallStore } from './small-store.ts'
 const names = Array.from({ length: 40 }, (_, index) => `k${10 + index}`)
 
 function portsOf(admin: BucketPorts['admin']) {
-  return { pages: { admin, window: new AdminWindow(systemClock) }, core: { view: undefined }, timeoutMs: 60_000 }
+  const pages = { admin, window: new AdminWindow(systemClock), clock: systemClock }
+  return { pages, random: Math.random, core: { view: undefined }, timeoutMs: 60_000 }
 }
 
 async function filledStore(t: { teardown(end: () => unknown): void }, hosts: readonly string[]) {
