@@ -59,7 +59,9 @@ const parts = {
   seeds: {
     about: '200 fresh seeds of each kind of simulation, or those that CARILLON_CI_SEEDS names',
     isScheduled: true,
-    commands: ['--minutes 0.25', '--consumers'].map(kind => `build/deploy/carillon.js simulate ${kind} --seeds ${seeds}`)
+    commands: ['--minutes 0.25', '--consumers', '--jobs'].map(
+      kind => `build/deploy/carillon.js simulate ${kind} --seeds ${seeds}`
+    )
   },
   'ring-changes': {
     about: 'each fault at each step of each kind of ring change',

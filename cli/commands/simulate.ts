@@ -38,6 +38,7 @@ interface Flags {
   readonly acts?: readonly ActKind[]
   readonly course?: CourseName
   readonly consumers?: boolean
+  readonly jobs?: boolean
   readonly ringChanges?: string
   readonly threads: number
   readonly scenario?: string
@@ -71,7 +72,8 @@ The exit status is 1 if an invariant was violated, or if a replay differs.
 should be 0. --course adds course: {grown_ms, shrunk_ms, under_load}. Many runs print {runs, events, operations, acknowledged,
 undecided, seconds, failures}, and with --course the count under_load.
 
---consumers --json prints a line for each run: {seed, events, writes, calls, gaps, trace_hash, violations}.
+--consumers --json prints a line for each run: {seed, events, writes, calls, gaps, trace_hash, violations}. With --jobs, it has
+parked instead of gaps.
 
 --ring-changes --json prints {runs, failures: [{case, invariant, text}]}.
 
@@ -120,6 +122,7 @@ export function define(command: Command, terminal: Terminal): void {
       ).choices(courseNames)
     )
     .option('--consumers', 'run consumers of feeds and groups instead; the seed draws the hosts, the load and the faults')
+    .option('--jobs', 'run writers and workers of jobs instead; the seed draws the hosts, the load and the faults')
     .option(
       '--ring-changes <SCOPE>',
       'try each fault at each step of ring changes instead: small, all, a kind of change, or one case'
@@ -139,15 +142,21 @@ export function define(command: Command, terminal: Terminal): void {
 }
 
 function refuseUnusedFlags(command: Command, flags: Flags): void {
-  const ofSeeds = [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink', '--consumers']
+  const ofSeeds = [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink', '--consumers', '--jobs']
   if (flags.replay !== undefined) refuseUnused(command, [...ofSeeds, '--ring-changes'], 'with --replay')
   if (flags.ringChanges !== undefined) refuseUnused(command, ofSeeds, 'with --ring-changes')
-  if (flags.consumers === true) {
+  if (flags.consumers === true) refuseUnused(command, ['--jobs'], 'with --consumers')
+  const programs = programsOf(flags)
+  if (programs !== undefined) {
     const drawn = drawingFlags.filter(flag => flag !== '--seed')
-    refuseUnused(command, [...drawn, '--threads', '--scenario', '--shrink'], 'with --consumers')
+    refuseUnused(command, [...drawn, '--threads', '--scenario', '--shrink'], `with --${programs}`)
   }
   if (flags.scenario !== undefined) refuseUnused(command, drawingFlags, 'with --scenario')
   if (flags.seeds !== undefined) refuseUnused(command, ['--seed', '--runs'], 'with --seeds')
+}
+
+function programsOf(flags: Flags): 'consumers' | 'jobs' | undefined {
+  return (['consumers', 'jobs'] as const).find(kind => flags[kind] === true)
 }
 
 function actsOption(): Option {
@@ -174,11 +183,12 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
   if ((flags.acts ?? []).length > 0 && flags.datacenters > 1)
     throw new UsageError('--acts supports a single datacenter: remove --datacenters')
   const seed = flags.seed ?? systemRandom().below(seedDrawn)
-  if (flags.consumers === true) {
+  const programs = programsOf(flags)
+  if (programs !== undefined) {
     const [from, to] = flags.seeds ?? [seed, seed + (flags.runs ?? 1) - 1]
     if (flags.trace !== undefined && to > from) throw new UsageError('--trace works with a single run: give only --seed')
-    const { simulateConsumers } = await import('../consumer-simulation.ts')
-    return simulateConsumers(terminal, [from, to], flags)
+    const { simulatePrograms } = await import('../program-simulation.ts')
+    return simulatePrograms(terminal, programs, [from, to], flags)
   }
   if (flags.seeds !== undefined || flags.runs !== undefined) return simulateMany(terminal, flags, seed)
   const scenario = flags.scenario === undefined ? drawScenario(optionsOf(flags, seed)) : await scenarioOf(flags.scenario)

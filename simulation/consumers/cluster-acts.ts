@@ -1,18 +1,10 @@
-import { StoreError } from '../../api/client/errors.ts'
-import { answered } from '../../ops/host-questions.ts'
 import type { Random } from '../../runtime/random.ts'
-import { hintsOnDisk } from '../hint-check.ts'
 import { pick, shuffled } from '../operator/act.ts'
-import { DeadEnd } from '../operator/way-back.ts'
-import { resizingBuckets } from '../replica-check.ts'
-import { checkRings } from '../ring-check.ts'
-import type { RingViews } from '../ring-observer.ts'
-import type { ClientProcess } from './client-process.ts'
+import type { ClientProcess } from '../programs/client-process.ts'
+import { settle } from '../programs/settling.ts'
 import { type ConsumerWorld, reconnectMs } from './consumer-world.ts'
 import type { Follower } from './follower.ts'
 import type { WriteLedger } from './write-ledger.ts'
-
-const patienceMs = 240_000
 
 /**
  * What happens to the hosts. Consumers count as connected throughout, except after a crash of a host that one of their follower
@@ -64,7 +56,7 @@ export class ClusterActs {
   async leave(host = pick(this.#world.hosts, this.#dice)): Promise<void> {
     const world = this.#world
     this.#begin(`${host} leaves`)
-    await this.insist(`leave ${host}`, async () => world.cluster.isGone(host) || this.#operator.store.admin('leave', { host }))
+    await world.insist(`leave ${host}`, async () => world.cluster.isGone(host) || this.#operator.store.admin('leave', { host }))
     await this.settle(host)
   }
 
@@ -116,32 +108,14 @@ export class ClusterActs {
     world.splitUntilMs = world.nowMs + reconnectMs
   }
 
-  /** Waits until all hosts are up with the same ring, and no data moves. @param gone a host that has to be out @throws {DeadEnd} */
+  /** Waits until the cluster has settled, which ends the consumers' excuses. @param gone a host that has to be out @throws {DeadEnd} */
   async settle(gone?: string): Promise<void> {
     const world = this.#world
-    let obstacle: string | undefined
-    const isSettled = async (): Promise<boolean> => (obstacle = await this.#obstacle(gone)) === undefined
-    await world.pause(1_000)
-    if (!(await world.until(isSettled, patienceMs, 1_000)))
-      throw new DeadEnd(`the cluster has not settled after ${patienceMs / 1000} s: ${obstacle}`)
-    world.say('the cluster has settled')
+    await settle(world, this.#operator, gone)
     world.calmSinceMs = world.nowMs
     if (world.hasLostReplicas) this.#ledger.doubtAll()
     for (const follower of this.#followers)
       follower.disconnectedUntilMs = Math.min(follower.disconnectedUntilMs, world.nowMs + reconnectMs)
-  }
-
-  /** Repeats an idempotent call until it succeeds. @throws {DeadEnd} */
-  async insist<T>(what: string, call: () => Promise<T>): Promise<T> {
-    const world = this.#world
-    for (const endMs = world.nowMs + patienceMs; ; await world.pause(1_000)) {
-      try {
-        return await call()
-      } catch (error) {
-        if (!(error instanceof StoreError)) throw error
-        if (world.nowMs >= endMs) throw new DeadEnd(`${what} still fails after ${patienceMs / 1000} s: ${error.message}`)
-      }
-    }
   }
 
   #some(all: boolean): string[] {
@@ -174,23 +148,5 @@ export class ClusterActs {
       await world.pause(this.#dice.next() * 1_000)
     }
     await this.settle()
-  }
-
-  async #obstacle(gone: string | undefined): Promise<string | undefined> {
-    const { cluster, hosts } = this.#world
-    const views: RingViews = new Map()
-    for (const host of hosts) {
-      const view = await answered(this.#operator.ringOf(host))
-      if (view !== undefined) views.set(host, view)
-    }
-    const [wrong] = checkRings(views, hosts)
-    if (wrong !== undefined) return wrong
-    const view = views.get(hosts[0]!)!
-    const unsettled = view.hosts.find(
-      ({ name, uid, state }) => state !== 'up' || name === gone || cluster.machine(name).uid !== uid
-    )
-    if (unsettled !== undefined) return `${unsettled.name} is still in the ring as ${unsettled.state}`
-    if (view.moving !== 0 || resizingBuckets(cluster).length > 0) return 'data is still moving'
-    return hosts.some(host => hintsOnDisk(cluster, host) > 0) ? 'hints are not delivered' : undefined
   }
 }

@@ -1,11 +1,8 @@
-import { BrokenInvariant } from '../../model/assertion.ts'
 import { answered } from '../../ops/host-questions.ts'
 import { DeadEnd } from '../operator/way-back.ts'
-import { NeverRests } from '../simulation.ts'
-import { TraceLog } from '../trace-log.ts'
 import type { Violation } from '../violation.ts'
 import { CallCheck } from './call-check.ts'
-import { ClientProcess } from './client-process.ts'
+import { ClientProcess } from '../programs/client-process.ts'
 import { ClusterActs } from './cluster-acts.ts'
 import { Consumer } from './consumer.ts'
 import type { ConsumerScenario, EventKind } from './consumer-scenario.ts'
@@ -47,18 +44,9 @@ const quietMs = 12_000
 export async function runConsumers(scenario: ConsumerScenario, observer: ConsumerObserver = {}): Promise<ConsumerOutcome> {
   const world = new ConsumerWorld(scenario, observer.onLine)
   const { cluster } = world
-  if (observer.onLine !== undefined) cluster.simulation.watch(new TraceLog(observer.onLine).onMessage)
   const run = new ConsumerRun(world)
   observer.onStart?.(world, run.followers)
-  try {
-    await world.run(run.play())
-  } catch (error) {
-    if (error instanceof DeadEnd) world.report('I38', undefined, error.message)
-    else if (error instanceof NeverRests) world.report('it comes to rest', undefined, error.message)
-    else if (error instanceof BrokenInvariant) world.report('assertions hold', undefined, error.message)
-    else throw error
-  }
-  for (const { actor, error } of cluster.crashes) world.report('no actor crashes', undefined, `${actor} crashed: ${error}`)
+  await world.judge(run.play())
   return {
     seed: scenario.seed,
     events: cluster.simulation.events,
@@ -137,10 +125,10 @@ class ConsumerRun {
       // Only flushed writes are promised to survive a loss of power.
       ...(events.includes('power') && { durability: 'flushed' as const })
     }
-    await this.#acts.insist('bucket set', () => this.#operator.store.bucket(followedBucket).configure(properties))
+    await world.insist('bucket set', () => this.#operator.store.bucket(followedBucket).configure(properties))
     // One replica makes a flood cheap, but would block healing.
     const other = { n: events.includes('heal') ? 2 : 1 }
-    await this.#acts.insist('bucket set', () => this.#operator.store.bucket(otherBucket).configure(other))
+    await world.insist('bucket set', () => this.#operator.store.bucket(otherBucket).configure(other))
     await this.#acts.settle()
     await this.#writer.process.core.ready()
     await inBatches(keysOf('old', oldKeys), key => this.#writer.write(key, 'set'))
@@ -215,7 +203,7 @@ class ConsumerRun {
     const bucket = new Map<string, number[]>([...this.ledger.keys.keys()].map(key => [key, []]))
     const options = this.#world.scenario.kind === 'consistent' ? {} : ({ consistency: 'all' } as const)
     await inBatches([...bucket.keys()], async key => {
-      const found = await this.#acts.insist(`a read of ${key}`, () => this.#writer.bucket.get(key, options))
+      const found = await this.#world.insist(`a read of ${key}`, () => this.#writer.bucket.get(key, options))
       bucket.set(key, versionsOf(found?.siblings ?? []))
     })
     return bucket

@@ -2,7 +2,7 @@ import type { ChangeFeed, ChangesOptions } from '../../api/client/change-feed.ts
 import { StoreError } from '../../api/client/errors.ts'
 import type { Random } from '../../runtime/random.ts'
 import { type CallCheck, callText } from './call-check.ts'
-import { ClientProcess } from './client-process.ts'
+import { ClientProcess } from '../programs/client-process.ts'
 import type { Habit } from './consumer-scenario.ts'
 import { type ConsumerWorld, followedBucket, promised } from './consumer-world.ts'
 import type { Call, Change, Follower } from './follower.ts'

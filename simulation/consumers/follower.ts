@@ -1,5 +1,5 @@
 import type { StoreChange } from '../../api/client/change-feed.ts'
-import type { ClientProcess } from './client-process.ts'
+import type { ClientProcess } from '../programs/client-process.ts'
 import type { FollowerPlan } from './consumer-scenario.ts'
 import type { Value } from './write-ledger.ts'
 

@@ -1,7 +1,7 @@
 import type { Bucket } from '../../api/client/bucket.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import { answered } from '../../ops/host-questions.ts'
-import { ClientProcess } from './client-process.ts'
+import { ClientProcess } from '../programs/client-process.ts'
 import { type ConsumerWorld, followedBucket } from './consumer-world.ts'
 import type { Value, Write, WriteLedger } from './write-ledger.ts'
 

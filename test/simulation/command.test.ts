@@ -77,6 +77,8 @@ t.test('simulate: an invalid flag → exit 2, with the allowed values', async t 
     [['--workload', 'mixed'], /Expected all, or any of set, register/],
     [['--acts', 'panic'], /Expected all, none, or any of backup, restore/],
     [['--acts', 'all', '--datacenters', '2'], /single datacenter/],
+    [['--jobs', '--hosts', '3'], /--hosts .*with --jobs/],
+    [['--jobs', '--consumers'], /--jobs .*with --consumers/],
     [['--seeds', '9..1'], /Expected two seeds/],
     [['--minutes', '0'], /Expected a number above 0/],
     [['--seeds', '1..2', '--shrink'], /work with a single run/]

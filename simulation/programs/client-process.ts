@@ -1,3 +1,4 @@
+import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { clientDefaults } from '../../api/client/client-options.ts'
@@ -7,13 +8,14 @@ import { Store } from '../../api/client/store.ts'
 import { StoreCore, type StoreCoreOptions } from '../../api/client/store-core.ts'
 import { type Envelope, type Message, type Ref, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
+import type { Key } from '../../model/key.ts'
 import { Admin } from '../../ops/admin.ts'
 import { adminAnswer } from '../../ops/admin-requests.ts'
 import type { Random } from '../../runtime/random.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import type { HostClock } from '../../runtime/time/virtual-clock.ts'
 import { pick } from '../operator/act.ts'
-import type { ConsumerWorld } from './consumer-world.ts'
+import type { ProgramWorld } from './program-world.ts'
 
 const ringTimeoutMs = 1_000
 
@@ -23,11 +25,27 @@ class WatchedCore extends StoreCore {
   feedHost = ''
   /** When the last request of a feed was sent that a host has answered. */
   feedAnsweredMs = Number.NEGATIVE_INFINITY
+  /** Called with the answer to each get. */
+  onGot: ((key: Key, got: Got) => void) | undefined
+  /** Called when a put is acknowledged. The client learns of that only once this has resolved. */
+  onWritten: ((key: Key) => Promise<void>) | undefined
   readonly #reached: () => void
 
   constructor(options: StoreCoreOptions, reached: () => void) {
     super(options)
     this.#reached = reached
+  }
+
+  override get(...call: Parameters<StoreCore['get']>): Promise<Got> {
+    const { onGot } = this
+    const answer = super.get(...call)
+    return onGot === undefined ? answer : answer.then(got => (onGot(call[0], got), got))
+  }
+
+  override put(...call: Parameters<StoreCore['put']>): Promise<Written> {
+    const { onWritten } = this
+    const answer = super.put(...call)
+    return onWritten === undefined ? answer : answer.then(() => onWritten(call[0].key)).then(() => answer)
   }
 
   override async ask<R extends Message>(to: Ref<never>, message: { readonly kind: string }, timeoutMs: number): Promise<R> {
@@ -61,16 +79,16 @@ export class ClientProcess {
   isAlive = true
   /** Whether it ended without closing its store. */
   hasDied = false
-  readonly #world: ConsumerWorld
+  readonly #world: ProgramWorld
   readonly #ownClock: HostClock
 
-  /** @param name unique in the run */
-  constructor(world: ConsumerWorld, name: string) {
+  /** @param name its letters and digits are unique in the run @param skewMs how far its wall clock is ahead */
+  constructor(world: ProgramWorld, name: string, skewMs = 0) {
     const { cluster } = world
     this.name = name
     this.#world = world
     this.startedMs = world.nowMs
-    this.#ownClock = cluster.clock.host(name)
+    this.#ownClock = cluster.clock.host(name, skewMs)
     const clock = (this.clock = world.clockOf(this.#ownClock))
     this.dice = cluster.random.fork(`program/${name}`)
     const random = (): number => this.dice.next()
@@ -90,13 +108,33 @@ export class ClientProcess {
       return core.close()
     }
     const admin = (operation: string, request: unknown): Promise<unknown> => this.#answer(operation, request)
-    this.store = new Store({ core, clock, random, watch, admin, close }, clientDefaults)
+    const unique = name.replaceAll(/[^a-z0-9]/g, '').padStart(20, '0')
+    this.store = new Store({ unique, core, clock, random, watch, admin, close }, clientDefaults)
     onStale()
   }
 
   /** Never resolves if the process dies first. */
   pause(ms: number): Promise<void> {
     return pause(this.clock, ms)
+  }
+
+  get isFrozen(): boolean {
+    return this.#ownClock.paused
+  }
+
+  /** Like SIGSTOP: timers and messages wait until `meanwhile` has ended. Never resolves if the process dies first. */
+  async freeze(meanwhile: () => Promise<unknown>): Promise<void> {
+    const { network } = this.#world.cluster
+    if (!this.isFrozen) {
+      this.#world.say(`${this.name} is paused`)
+      this.#ownClock.pause()
+      network.pause(this.name)
+      await meanwhile()
+      this.#world.say(`${this.name} continues`)
+      this.#ownClock.resume()
+      network.resume(this.name)
+    }
+    await this.pause(0)
   }
 
   /** Like SIGKILL: no timer fires and no message arrives, so none of its promises ever continues. */

@@ -1,0 +1,87 @@
+import { writeFile } from 'node:fs/promises'
+import { counted } from '../api/wording.ts'
+import { keyText } from '../model/key.ts'
+import { runConsumers } from '../simulation/consumers/consumer-run.ts'
+import { consumerScenarioText, drawConsumerScenario } from '../simulation/consumers/consumer-scenario.ts'
+import { runJobs } from '../simulation/jobs/job-run.ts'
+import { drawJobScenario, jobScenarioText } from '../simulation/jobs/job-scenario.ts'
+import type { Violation } from '../simulation/violation.ts'
+import { CommandFailure, type Terminal } from './terminal.ts'
+
+export interface ProgramFlags {
+  readonly trace?: string
+  readonly json?: boolean
+}
+
+interface Outcome {
+  readonly events: number
+  readonly writes: number
+  readonly calls: number
+  readonly traceHash: string
+  readonly violations: readonly Violation[]
+}
+
+interface Observer {
+  readonly onLine?: (line: string) => void
+}
+
+/** Each runs one seed, and describes its scenario and the figure that only its kind has. */
+const kinds = {
+  async consumers(seed: number, observer: Observer) {
+    const scenario = drawConsumerScenario(seed)
+    const outcome = await runConsumers(scenario, observer)
+    return { outcome, setting: consumerScenarioText(scenario), figure: counted(outcome.gaps, 'gap') }
+  },
+  async jobs(seed: number, observer: Observer) {
+    const scenario = drawJobScenario(seed)
+    const outcome = await runJobs(scenario, observer.onLine)
+    return { outcome, setting: jobScenarioText(scenario), figure: `${outcome.parked} parked` }
+  }
+}
+
+/** `carillon simulate --consumers` and `--jobs`: runs the seeds in turn, and prints each outcome as it comes. */
+export async function simulatePrograms(
+  terminal: Terminal,
+  kind: keyof typeof kinds,
+  [from, to]: readonly [number, number],
+  flags: ProgramFlags
+): Promise<void> {
+  const failed: number[] = []
+  for (let seed = from; seed <= to; seed++) {
+    const lines: string[] = []
+    const observer: Observer = flags.trace === undefined ? {} : { onLine: line => void lines.push(line) }
+    const { outcome, setting, figure } = await kinds[kind](seed, observer)
+    if (flags.trace !== undefined) await writeFile(flags.trace, `${lines.join('\n')}\n`)
+    if (outcome.violations.length > 0) failed.push(seed)
+    const heading = from === to || outcome.violations.length > 0 ? `${setting}\n  ` : `seed ${seed}: `
+    await terminal.output.write(
+      `${flags.json === true ? JSON.stringify(reportOf(outcome)) : heading + outcomeText(outcome, figure)}\n`
+    )
+  }
+  if (failed.length === 0) return
+  throw new CommandFailure(
+    `${failed.length} of ${counted(to - from + 1, 'run')} violated an invariant. Reproduce the first with: carillon simulate --${kind} --seed ${failed[0]}`
+  )
+}
+
+/** The figures, and the first violation of each invariant. */
+function outcomeText({ events, writes, calls, traceHash, violations }: Outcome, figure: string): string {
+  const firsts = violations.filter((each, at) => violations.findIndex(({ invariant }) => invariant === each.invariant) === at)
+  return [
+    `${events} events, ${writes} writes, ${calls} calls, ${figure}, trace ${traceHash}`,
+    ...firsts.map(({ invariant, atMs, text }) => `  ${invariant}, at ${(atMs / 1000).toFixed(3)} s: ${text}`)
+  ].join('\n')
+}
+
+function reportOf({ traceHash, violations, ...figures }: Outcome): Record<string, unknown> {
+  return {
+    ...figures,
+    trace_hash: traceHash,
+    violations: violations.map(({ invariant, atMs, key, text }) => ({
+      invariant,
+      at_ms: atMs,
+      key: key === undefined ? null : keyText(key),
+      text
+    }))
+  }
+}
