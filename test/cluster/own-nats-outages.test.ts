@@ -115,7 +115,8 @@ t.test('three NATS servers under load, each stopped in order, killed and frozen 
   await stopWriting()
   const keys = all.flatMap(({ acknowledged }) => acknowledged)
   const stored = new Map<string, string>()
-  for await (const { key, value } of stores[0]!.bucket<string>('notes').entries()) stored.set(key, Buffer.from(value).toString())
+  for await (const { key, value } of stores[0]!.bucket<string>('notes').entries({ consistency: 'quorum' }))
+    stored.set(key, Buffer.from(value).toString())
   t.same(
     keys.filter(key => stored.get(key) !== key),
     [],
