@@ -1,9 +1,10 @@
-import type { MsgHdrs, NatsConnection } from 'nats'
+import type { MsgHdrs } from 'nats'
+import type { HostConnection } from '../../bus/nats/host-connection.ts'
 import type { KvRequestSubject } from '../../bus/subjects/subject.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 
 /** Parts of an application-account connection that the doors use. The owner of the connection closes it. */
-export type DoorConnection = Pick<NatsConnection, 'subscribe' | 'publish'>
+export type DoorConnection = Pick<HostConnection, 'subscribe' | 'publish'>
 
 /** A received message. The receiver may keep its bytes. */
 export interface Incoming {

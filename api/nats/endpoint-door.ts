@@ -1,4 +1,5 @@
-import type { Msg, MsgHdrsImpl, Payload, PublishOptions, Subscription, SubscriptionOptions } from 'nats'
+import type { Msg, MsgHdrsImpl, Payload, PublishOptions, SubscriptionOptions } from 'nats'
+import type { HostSubscription } from '../../bus/nats/host-connection.ts'
 import type { Endpoint } from '../../bus/links/endpoint.ts'
 import type { EndpointRequest, EndpointRequests } from '../../bus/links/endpoint-account.ts'
 import { WireMessage } from '../../bus/nats/nats-wire.ts'
@@ -21,7 +22,7 @@ export interface EndpointDoorOptions {
 }
 
 interface Listener {
-  readonly subscription: Subscription
+  readonly subscription: HostSubscription
   callback(error: Error | null, message: Msg): void
 }
 
@@ -58,7 +59,7 @@ export class EndpointDoor implements DoorConnection, EndpointRequests {
 
   // ---- for the door
 
-  subscribe(subject: string, options: SubscriptionOptions = {}): Subscription {
+  subscribe(subject: string, options: SubscriptionOptions = {}): HostSubscription {
     const subscription = this.#options.connection.subscribe(subject, options)
     const { callback } = options
     if (callback !== undefined)

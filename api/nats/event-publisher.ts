@@ -1,4 +1,4 @@
-import type { NatsConnection, Subscription } from 'nats'
+import type { HostConnection, HostSubscription } from '../../bus/nats/host-connection.ts'
 import type { Accepted } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { Interest } from '../../bus/nats/interest.ts'
 import { withHeaders } from '../../bus/nats/nats-wire.ts'
@@ -123,7 +123,7 @@ const questionsMax = 1_024
 
 export interface EventPublisherArguments {
   /** Connection in the application account, with the door's own credentials. Its owner closes it. */
-  readonly connection: Pick<NatsConnection, 'publish' | 'status' | 'subscribe'>
+  readonly connection: Pick<HostConnection, 'publish' | 'status' | 'subscribe'>
   readonly cluster: string
   /** Current subscribers; undefined if they are unknown, and then every event is published. */
   readonly interest?: Pick<Interest, 'any' | 'has'> | undefined
@@ -153,7 +153,7 @@ interface State {
   waiting: Accepted[]
   /** Watchers by reply subject. */
   readonly watchers: Map<string, Watcher>
-  subscription: Subscription | undefined
+  subscription: HostSubscription | undefined
   /** Number of waiting requests. */
   questions: number
   /** Number of events that the connection did not accept. */

@@ -1,4 +1,4 @@
-import type { Subscription } from 'nats'
+import type { HostSubscription } from '../../bus/nats/host-connection.ts'
 import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import { withheldRepeats } from '../../actors/coordinator/peer-threads.ts'
 import type { ChangesPulled } from '../../actors/feed/feed-protocol.ts'
@@ -88,7 +88,7 @@ export interface State {
   readonly endpoints: Readonly<Record<string, EndpointFigures>>
   readonly queues: RequestQueue[]
   /** Subscriptions of the services convention. */
-  readonly subscriptions: Subscription[]
+  readonly subscriptions: HostSubscription[]
   readonly pending: IdTable<Pending>
   /** Requests for changes that wait, by correlation number. */
   readonly pulls: Map<number, { readonly reply: string; readonly untilMs: number }>

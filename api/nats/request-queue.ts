@@ -1,4 +1,5 @@
-import type { Msg, Subscription } from 'nats'
+import type { Msg } from 'nats'
+import type { HostSubscription } from '../../bus/nats/host-connection.ts'
 import { isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import {
   ownRequests,
@@ -44,9 +45,9 @@ export interface RequestQueueOptions {
 export class RequestQueue {
   readonly #options: RequestQueueOptions
   /** Subscriptions by the first tokens of their subjects. */
-  readonly #standing = new Map<string, Subscription[]>()
-  readonly #standIns = new Map<string, Subscription[]>()
-  #presence: Subscription | undefined
+  readonly #standing = new Map<string, HostSubscription[]>()
+  readonly #standIns = new Map<string, HostSubscription[]>()
+  #presence: HostSubscription | undefined
   /** Whether a relay has asked for its presence. Hosts on an operator's servers have none. */
   #hasRelay = false
   /** Work since the last report; the next is due at 1. */
@@ -101,7 +102,7 @@ export class RequestQueue {
     for (const subscription of this.#all()) subscription.unsubscribe()
   }
 
-  #all(): Subscription[] {
+  #all(): HostSubscription[] {
     const all = [...this.#standing.values(), ...this.#standIns.values()].flat()
     return this.#presence === undefined ? all : [this.#presence, ...all]
   }
@@ -110,7 +111,7 @@ export class RequestQueue {
     if (!this.#standing.has(name)) this.#standing.set(name, [this.#subscribe(name)])
   }
 
-  #subscribe(name: string): Subscription {
+  #subscribe(name: string): HostSubscription {
     const { cluster, connection, requestPrefix, kind, take } = this.#options
     return connection.subscribe(requestWildcard(name, kind), {
       queue: requestGroup(cluster, requestPrefix, kind),
@@ -133,6 +134,6 @@ export class RequestQueue {
 }
 
 /** On a closed connection, no requests are on their way. */
-async function drained(subscriptions: readonly Subscription[]): Promise<void> {
+async function drained(subscriptions: readonly HostSubscription[]): Promise<void> {
   await Promise.allSettled(subscriptions.map(subscription => subscription.drain()))
 }

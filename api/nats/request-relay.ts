@@ -1,4 +1,5 @@
-import { errors, headers as emptyHeaders, type Msg, type NatsConnection, type Subscription } from 'nats'
+import { errors, headers as emptyHeaders, type Msg } from 'nats'
+import type { HostConnection, HostSubscription } from '../../bus/nats/host-connection.ts'
 import { isReachable, isServing, type RingView } from '../../actors/ring/ring-view.ts'
 import {
   ownRequests,
@@ -21,7 +22,7 @@ import { standInShares } from './request-queue.ts'
 
 export interface RequestRelayOptions {
   /** Connection in the application account, with a door's credentials. The caller closes it. */
-  readonly connection: Pick<NatsConnection, 'subscribe' | 'publish' | 'request' | 'flush' | 'isClosed'>
+  readonly connection: Pick<HostConnection, 'subscribe' | 'publish' | 'request' | 'flush' | 'isClosed'>
   readonly cluster: string
   /** First token of the subjects for requests that any host of the datacenter may answer. */
   readonly requestPrefix: string
@@ -51,9 +52,9 @@ const forwardedHeader = 'Forwarded-By'
 export class RequestRelay {
   readonly #options: RequestRelayOptions
   readonly #forwarded: Counter
-  readonly #progress: Subscription
+  readonly #progress: HostSubscription
   #reports = 0
-  #subscriptions: Subscription[] = []
+  #subscriptions: HostSubscription[] = []
   #state: 'watching' | 'holding' | 'closed' = 'watching'
   #wake: () => void = () => {}
   /** Subject prefixes to which requests are forwarded: one for each chosen host, or the one for any host. */

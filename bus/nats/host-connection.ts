@@ -27,6 +27,9 @@ export const noGroup = ''
 /** Who runs the servers. A host's own server ends only with the host, so it is not left when it announces that. */
 export type ServerOwner = 'host' | 'operator'
 
+/** A subscription that outlasts changes of server. Its messages go to its callback. */
+export type HostSubscription = Pick<Subscription, 'getReceived' | 'isClosed' | 'isDraining' | 'unsubscribe' | 'drain'>
+
 export interface HostConnectionOptions extends NatsLogin {
   readonly servers: readonly string[]
   readonly owner: ServerOwner
@@ -97,8 +100,7 @@ export class HostConnection {
     return this.#current.nc.requestMany(...request)
   }
 
-  /** Messages go to the callback. The result has only the members of the library's type that end a subscription or ask for its end. */
-  subscribe(subject: string, options: Omit<Wanted, 'subject'> = {}): Subscription {
+  subscribe(subject: string, options: Omit<Wanted, 'subject'> = {}): HostSubscription {
     if (this.#isClosed) throw new errors.ClosedConnectionError()
     let received = 0
     const wanted: Wanted = {
@@ -126,7 +128,7 @@ export class HostConnection {
         await Promise.all([...this.#sessions].map(session => session.drain(wanted)))
         state = 'closed'
       }
-    } as Subscription
+    }
   }
 
   flush(): Promise<void> {

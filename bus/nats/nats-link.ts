@@ -1,7 +1,7 @@
-import type { Msg, MsgCallback, NatsConnection, Subscription } from 'nats'
+import type { Msg, MsgCallback, NatsConnection } from 'nats'
 import { BorrowedConnection, type ClientConnection } from './borrowed-connection.ts'
 import type { Writer } from '../codec.ts'
-import { HostConnection, type ServerOwner } from './host-connection.ts'
+import { HostConnection, type HostSubscription, type ServerOwner } from './host-connection.ts'
 import { connectToNats, loginOptions } from './nats-connect.ts'
 import type { NatsLogin } from './nats-login.ts'
 import { natsTls, type TlsMaterial } from './nats-tls.ts'
@@ -56,7 +56,7 @@ export class NatsLink {
   readonly #nc: ClientConnection | HostConnection
   readonly #onStatus: (status: NatsLinkStatus) => void
   readonly #silence: SilenceWatch | undefined
-  readonly #subscriptions: Subscription[] = []
+  readonly #subscriptions: HostSubscription[] = []
   #connected = true
   /** When the connection was lost; undefined while it is not. */
   #lostMs: number | undefined
