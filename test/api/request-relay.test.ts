@@ -6,6 +6,7 @@ import type { HostView } from '../../actors/ring/ring-view.ts'
 import type { DoorConnection } from '../../api/nats/connection.ts'
 import { RequestQueue } from '../../api/nats/request-queue.ts'
 import { RequestRelay } from '../../api/nats/request-relay.ts'
+import { HostConnection } from '../../bus/nats/host-connection.ts'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
 import { kvWildcard, ownRequests, presenceSubject, queueGroup, ringSubject } from '../../bus/subjects/subject.ts'
 import { silentLog } from '../../runtime/log.ts'
@@ -31,7 +32,7 @@ async function open(t: Test, server: NatsServer, isDoor = true, inboxPrefix = '_
 }
 
 /** Queues of a host’s threads, which answer with its name. */
-function queuesOf(connection: NatsConnection, host: string): RequestQueue[] {
+function queuesOf(connection: DoorConnection, host: string): RequestQueue[] {
   return (['kv', 'ring'] as const).map(
     kind =>
       new RequestQueue({
@@ -70,7 +71,9 @@ t.test(
   'request relay: a host’s threads start and end → its requests go to them, otherwise to other hosts, or get `no responders`',
   async t => {
     const first = await natsServerFor(t, { name: 'a', servesOwnClients: true })
-    const [doorA, client] = [await open(t, first), await open(t, first, false)]
+    const doorA = await HostConnection.open({ servers: [first.url], owner: 'host', name: 'door', ...first.door })
+    t.teardown(() => doorA.close())
+    const client = await open(t, first, false)
     const metrics = new MetricRegistry()
     const relay = new RequestRelay({ connection: doorA, ...place, host: 'a', kinds: ['kv', 'ring'], log: silentLog, metrics })
     t.teardown(() => relay.close())
