@@ -6,6 +6,7 @@ import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
 import type { Replica } from '../ring/ring-index.ts'
 import { newlyServing, type RingView } from '../ring/ring-view.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
+import { fallbackAtOf } from './request-needs.ts'
 
 /** A data thread, named by its list server. */
 type Thread = Replica['lists']
@@ -20,9 +21,16 @@ const silentFactor = 8
 interface Wait {
   readonly step: Step
   readonly nowMs: number
-  /** Bounds for the time after which a thread counts as silent. */
+  readonly startedMs: number
+  readonly deadlineMs: number
+  /** The shortest time after which a thread counts as silent. */
   readonly leastMs: number
-  readonly mostMs: number
+}
+
+/** When a thread last answered, and when the newest question that it has answered was asked. */
+interface Progress {
+  heardMs: number
+  reachedMs: number
 }
 
 /**
@@ -30,8 +38,7 @@ interface Wait {
  * @see docs/decisions/0012-overload.md
  */
 export class PeerThreads {
-  /** When each thread last answered. */
-  readonly #heardMs: Record<Step, Map<Address, number>> = { read: new Map(), write: new Map() }
+  readonly #progress: Record<Step, Map<Address, Progress>> = { read: new Map(), write: new Map() }
   /** How long the quickest quarter of answers take. Single slow hosts do not move that, but a busy cluster does. */
   readonly #quickMs: Record<Step, number> = { read: 1, write: 1 }
   /** Threads whose latest answer to a read was late. Reads that ask all owners find out at no cost when one is quick again. */
@@ -49,12 +56,12 @@ export class PeerThreads {
     for (const name of newlyServing(before, view)) this.#starts.set(name, new SlowStart())
     const names = new Set(view.hosts.map(({ name }) => name))
     for (const name of this.#starts.keys()) if (!names.has(name)) this.#starts.delete(name)
-    for (const known of [this.#heardMs.read, this.#heardMs.write, this.#late])
+    for (const known of [this.#progress.read, this.#progress.write, this.#late])
       for (const address of known.keys()) if (!names.has(hostOf(address))) known.delete(address)
   }
 
-  heard({ address }: Thread, step: Step, askedMs: number, nowMs: number): void {
-    this.#heardMs[step].set(address, nowMs)
+  heard(thread: Thread, step: Step, askedMs: number, nowMs: number): void {
+    this.#noteProgress(thread, step, askedMs, nowMs)
     const quickMs = this.#quickMs[step]
     this.#quickMs[step] = nowMs - askedMs > quickMs ? quickMs * quickStep : Math.max(1, quickMs / quickStep ** 3)
   }
@@ -62,8 +69,16 @@ export class PeerThreads {
   /** The same for a replica of an operation. This host's own says nothing about the others. */
   heardIn(slots: ReplicaSlots, slot: number, step: Step, nowMs: number): void {
     const { lists, isSelf } = slots.replicaAt(slot)!
-    if (isSelf) this.#heardMs[step].set(lists.address, nowMs)
-    else this.heard(lists, step, slots.startedMs + slots.askedMsOf(slot), nowMs)
+    const askedMs = slots.startedMs + slots.askedMsOf(slot)
+    if (isSelf) this.#noteProgress(lists, step, askedMs, nowMs)
+    else this.heard(lists, step, askedMs, nowMs)
+  }
+
+  #noteProgress({ address }: Thread, step: Step, askedMs: number, nowMs: number): void {
+    const progress = this.#progress[step].get(address)
+    if (progress === undefined) return void this.#progress[step].set(address, { heardMs: nowMs, reachedMs: askedMs })
+    progress.heardMs = nowMs
+    if (askedMs > progress.reachedMs) progress.reachedMs = askedMs
   }
 
   succeeded(): void {
@@ -71,12 +86,17 @@ export class PeerThreads {
   }
 
   /**
-   * Whether requests may ask other hosts in place of late ones. They always may if one of these is silent. If all make
-   * progress, they are only busy, and so probably are the others.
+   * Whether requests may ask other hosts in place of late ones. They always may if one of these is silent, or has answered
+   * much later questions: theirs is then lost, or waits for a disk. Otherwise all are only busy, and so probably are the others.
    */
-  mayPassBy(late: readonly Thread[], { step, nowMs, leastMs, mostMs }: Wait, requests = 1): boolean {
-    const sinceMs = nowMs - Math.max(leastMs, Math.min(mostMs, silentFactor * this.#quickMs[step]))
-    return late.some(({ address }) => (this.#heardMs[step].get(address) ?? sinceMs) <= sinceMs) || this.mayRepeat(requests)
+  mayPassBy(late: readonly Thread[], { step, nowMs, startedMs, deadlineMs, leastMs }: Wait, requests = 1): boolean {
+    const patienceMs = Math.max(leastMs, Math.min((deadlineMs - startedMs) / 2, silentFactor * this.#quickMs[step]))
+    const muchLaterMs = Math.max(startedMs + patienceMs, fallbackAtOf(startedMs, deadlineMs))
+    const isBusy = ({ address }: Thread): boolean => {
+      const progress = this.#progress[step].get(address)
+      return progress !== undefined && progress.heardMs > nowMs - patienceMs && progress.reachedMs < muchLaterMs
+    }
+    return !late.every(isBusy) || this.mayRepeat(requests)
   }
 
   /** Whether the budget allows extra work because of a busy host. */

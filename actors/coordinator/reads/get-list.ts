@@ -216,7 +216,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
     const { listHedgeMs } = state.replyTimes
     const late = this.peers.filter(({ awaited }) => (awaited & this.unanswered) !== 0).map(({ to }) => to)
     const gets = countOf(this.unanswered)
-    const wait = { step: 'read', nowMs, leastMs: listHedgeMs, mostMs: (this.deadlineMs - this.departedMs) / 2 } as const
+    const wait = { step: 'read', nowMs, leastMs: listHedgeMs, startedMs: this.departedMs, deadlineMs: this.deadlineMs } as const
     if (!state.peers.mayPassBy(late, wait, gets)) return this.#waitUntil(nowMs + listHedgeMs, state, context)
     state.figures.hedged.add(gets)
     this.expired(state, context)

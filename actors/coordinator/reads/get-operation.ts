@@ -152,7 +152,7 @@ export class GetOperation implements RequestInFlight {
     const hasOthers = (isFallbackDue && mayFallBack) || replicas.some((_, slot) => slots.is(slot, 'idle'))
     const threads = late.map(({ lists }) => lists)
     const leastMs = isFallbackDue ? this.#fallbackAtMs - slots.startedMs : hedgeMs
-    const wait = { step: 'read', nowMs, leastMs, mostMs: (this.deadlineMs - slots.startedMs) / 2 } as const
+    const wait = { step: 'read', nowMs, leastMs, startedMs: slots.startedMs, deadlineMs: this.deadlineMs } as const
     if (hasOthers && !this.#peers.mayPassBy(threads, wait)) state.wheel.add(this.id, nowMs + hedgeMs, nowMs)
     else {
       if (isFallbackDue) this.#addFallbacks()

@@ -189,19 +189,23 @@ export class PutOperation implements RequestInFlight {
     this.#unreached = none
     // A replica may have answered after all: a thread reported as unreachable may still have received the first message.
     for (const slot of unreached) if (this.slots.is(slot, 'asked')) this.#sendTo(slot, context)
-    const { startedMs } = this.slots
     const nowMs = context.now()
     if (this.#isAnswered || nowMs < this.#standInAtMs) return
-    const leastMs = fallbackAtOf(startedMs, this.deadlineMs) - startedMs
-    const wait = { step: 'write', nowMs, leastMs, mostMs: (this.deadlineMs - startedMs) / 2 } as const
     let waits = false
     for (const slot of this.#lateOwners()) {
-      if (state.peers.mayPassBy([this.slots.ownerOf(slot).lists], wait)) this.#standInFor(slot, context)
+      if (this.#mayPassBy(slot, nowMs, state)) this.#standInFor(slot, context)
       else waits = true
     }
     if (waits) state.wheel.add(this.id, (this.#standInAtMs = nowMs + lookAgainMs), nowMs)
     this.slots.waive()
     this.#proceed(state, context)
+  }
+
+  #mayPassBy(slot: number, nowMs: number, { peers }: CoordinatorState): boolean {
+    const { deadlineMs, slots } = this
+    const { startedMs } = slots
+    const leastMs = fallbackAtOf(startedMs, deadlineMs) - startedMs
+    return peers.mayPassBy([slots.ownerOf(slot).lists], { step: 'write', nowMs, leastMs, startedMs, deadlineMs })
   }
 
   expired(state: CoordinatorState, context: CoordinatorContext): void {
@@ -246,10 +250,10 @@ export class PutOperation implements RequestInFlight {
   }
 
   /** Time is up: fallbacks keep hints for the owners that did not answer, and deliver them later. */
-  #leaveHints({ peers }: CoordinatorState, context: CoordinatorContext): void {
+  #leaveHints(state: CoordinatorState, context: CoordinatorContext): void {
     if (this.#minted === undefined) return
     for (const slot of this.#lateOwners()) {
-      if (!peers.mayRepeat()) return
+      if (!this.#mayPassBy(slot, context.now(), state)) continue
       const standIn = this.slots.standIn(slot)
       if (standIn < 0) return
       context.send(

@@ -321,3 +321,25 @@ for (const [what, isBusy, hints] of [
     t.equal(rig.waiting.length, 200)
   })
 }
+
+t.test('lists: 200 gets are stuck at an owner that answers later ones → the other owner serves them in time', async t => {
+  const rig = new CoordinatorRig()
+  rig.setAside('h2')
+  rig.gets(200)
+  t.same(new Set(rig.vnodeRequests.splice(0).map(({ host }) => host)), new Set(['h3']))
+  for (let left = 150; left > 0; left--) {
+    rig.gets(1, { replicas: 3 }, 2_000, 1)
+    rig.answerAll(same)
+  }
+  t.same(outcomesOf(rig), Array(350).fill('got'))
+})
+
+t.test('lists: an owner is up, but stores nothing → each acknowledged write leaves a hint for it', async t => {
+  const rig = new CoordinatorRig()
+  rig.setBuckets({ b: { version: 1, writer: 'h1', properties: { resolver: 'last-write-wins' } } })
+  rig.puts(200)
+  for (const request of rig.vnodeRequests.splice(0)) if (request.host === 'h2') rig.replyNow(request, stored)
+  rig.run(2_100)
+  t.same(outcomesOf(rig), Array(200).fill('written'))
+  t.equal(rig.waiting.filter(each => each === 'h4 hint for h3').length, 200)
+})
