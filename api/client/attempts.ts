@@ -370,7 +370,10 @@ export class Attempts {
 
   #foundNoRoom(request: Request): void {
     this.figures.refused += 1
-    this.#giveUp(request, noRoom(request))
+    if (this.#bus.connected) return this.#giveUp(request, noRoom(request))
+    // It fails like the requests ahead of it, which wait for the connection.
+    const code = this.#options.awaitsResume === true ? 'timeout' : 'unavailable'
+    this.#giveUp(request, withoutEffect(request, code, 'there is no connection to the cluster'))
   }
 
   // ---- gets that ask the owners

@@ -72,6 +72,17 @@ t.test('burst: more than can be served in time → the rest is refused unsent, w
   fits(t, core.figures(), { waiting: 0, refused: 8_000 - sent })
 })
 
+t.test('burst: there is no connection → the waiting calls say so, and do not blame overload', async t => {
+  for (const awaitsResume of [false, true]) {
+    const cluster = new Coordinators(hosts, acceptAll)
+    const bus = cluster.network.bus(threadAddressOf('client', 'test'))
+    Object.defineProperties(bus, { connected: { value: false }, send: { value: () => false } })
+    const core = cluster.core({ view, waitsForRoom: true, awaitsResume, bus })
+    const counts = await cluster.settle(tally(puts(core, 5_000, 2_000)))
+    t.strictSame(counts, { [awaitsResume ? 'timeout refused' : 'unavailable refused']: 5_000 })
+  }
+})
+
 t.test('overload: twice the capacity for five timeouts → the hosts go on serving all that they can', async t => {
   const { cluster, core } = busyRig(5)
   const rounds: Promise<Record<string, number>>[] = []
