@@ -143,13 +143,14 @@ t.test('request relay: the threads work, but never get to its question → nothi
   new RequestQueue({ connection: busy, ...place, host: 'a', kind: 'kv', take() {} }).follow(viewOf({ a: 'up' }))
   const presence = presenceSubject('carillon', 'a', 'kv')
   const message = { subject: '', data: new Uint8Array(0) } as Msg
-  takers.get(presence)!(null, message)
+  void takers.get(presence)!(null, message)
   for (const queue of queuesOf(connection, 'b')) queue.follow(viewOf({ a: 'up', b: 'up' }))
   const request = connection.request.bind(connection)
   connection.request = async (subject, ...rest) => {
     if (subject !== presence) return request(subject, ...rest)
     questions++
-    for (let left = isWorking ? 1_000 : 0; left > 0; left--) takers.get(kvWildcard(ownRequests('carillon', 'a')))!(null, message)
+    for (let left = isWorking ? 1_000 : 0; left > 0; left--)
+      void takers.get(kvWildcard(ownRequests('carillon', 'a')))!(null, message)
     await connection.flush()
     throw new Error('timeout')
   }

@@ -253,7 +253,8 @@ export class GetOperation implements RequestInFlight {
       this.#ask(slot, { kind: 'compare', digest: isFuture ? futureDigest : this.#digest }, context, isHedge)
       asked++
     }
-    for (let step = 0; step < 2 * present && asked < count; step++) {
+    for (let step = 0; step < 2 * present; step++) {
+      if (asked >= count) break
       const slot = (this.id + step) % present
       if (step >= present || this.#peers.takesRead(replicas[slot]!, context.recently())) ask(slot)
     }
