@@ -29,6 +29,8 @@ export async function connectToNats(options: ConnectionOptions): Promise<NatsCon
       optionsOf(connection).reconnect = reconnect
       restoreServers(connection, [options.servers ?? []].flat())
       takeOverWire(connection)
+      // The library would complete a reconnect that is in flight, whose socket and pings then keep the program alive.
+      void connection.closed().then(() => protocolOf(connection).transport.discard())
       return connection
     } catch (error) {
       const isFinal = waits ? error instanceof errors.InvalidArgumentError : failures === endingsMax || !isEnding(error)
@@ -58,9 +60,13 @@ function optionsOf(connection: NatsConnection): { reconnect?: boolean } {
   return (connection as NatsConnection & { readonly options: ConnectionOptions }).options
 }
 
+function protocolOf(connection: NatsConnection): ProtocolHandler {
+  return (connection as NatsConnection & { readonly protocol: ProtocolHandler }).protocol
+}
+
 /** The library strikes a server from its list if it fails before the first success, and would never reconnect to it. */
 function restoreServers(connection: NatsConnection, given: readonly string[]): void {
-  const { servers } = (connection as NatsConnection & { readonly protocol: ProtocolHandler }).protocol
+  const { servers } = protocolOf(connection)
   for (const server of given) if (!servers.getServers().some(({ src }) => src === server)) servers.addServer(server)
 }
 

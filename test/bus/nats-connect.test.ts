@@ -101,6 +101,20 @@ t.test('connect: the first of two servers is down, and later the only one → it
   await until('a connection to the first', () => connection.info?.server_name === 'a')
 })
 
+t.test('connect: closed while a reconnect waits for its greeting → that socket is closed too', async t => {
+  const server = await natsServerFor(t)
+  let waiting: Socket | undefined
+  const servers = await unsteadyFront(t, server.ports.client, [
+    (_, forward) => void forward(),
+    client => void (waiting = client.resume())
+  ])
+  const connection = await connectToNats({ servers, timeout, reconnectTimeWait: 10, noAsyncTraces })
+  await connection.reconnect()
+  await until('the next attempt', () => waiting !== undefined)
+  await connection.close()
+  await until('its end', () => waiting!.destroyed)
+})
+
 t.test('reconnect pauses: a minute without a server → quick at first, then few, and different for each client', async t => {
   const attempts = (): number[] => {
     const times = []
