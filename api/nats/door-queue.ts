@@ -67,7 +67,7 @@ export function serveArrived(state: State, context: DoorContext): void {
   for (; taken < state.arrived.length && started < listMax; taken++) {
     const incoming = state.arrived[taken]!
     if (!mayWait(state, incoming, nowMs)) refuse(state, incoming, shed(state, overloaded), context)
-    else if (inFlightOf(state) >= state.intake.limit) break
+    else if (inFlightOf(state) >= state.intake.limitAt(nowMs, incoming.startedMs)) break
     else {
       started++
       if (incoming.about?.operation === 'batch') serveBatch(state, incoming, context)

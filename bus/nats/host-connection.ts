@@ -28,7 +28,7 @@ export const noGroup = ''
 export type ServerOwner = 'host' | 'operator'
 
 /** A subscription that outlasts changes of server. Its messages go to its callback. */
-export type HostSubscription = Pick<Subscription, 'getReceived' | 'isClosed' | 'isDraining' | 'unsubscribe' | 'drain'>
+export type HostSubscription = Pick<Subscription, 'isClosed' | 'isDraining' | 'unsubscribe' | 'drain'>
 
 export interface HostConnectionOptions extends NatsLogin {
   readonly servers: readonly string[]
@@ -102,20 +102,11 @@ export class HostConnection {
 
   subscribe(subject: string, options: Omit<Wanted, 'subject'> = {}): HostSubscription {
     if (this.#isClosed) throw new errors.ClosedConnectionError()
-    let received = 0
-    const wanted: Wanted = {
-      subject,
-      ...options,
-      callback(error, message) {
-        if (error === null) received++
-        return options.callback?.(error, message)
-      }
-    }
+    const wanted = { subject, ...options }
     this.#wanted.add(wanted)
     this.#current.subscribe(wanted, this.#group)
     let state: 'open' | 'draining' | 'closed' = 'open'
     return {
-      getReceived: () => received,
       isClosed: () => state === 'closed' || this.#isClosed,
       isDraining: () => state === 'draining',
       unsubscribe: () => {

@@ -5,6 +5,8 @@ const { intakePeriodMs, intakeRequestsMin } = limits
 const slowdownMax = 1.5
 /** A request that takes this many times as long as the average waits for something other than its turn. */
 const stuckFactor = 4
+/** Busy hosts answer something within this time. */
+const silentMs = 500
 /** Weight of one request in the running averages. */
 const weight = 1 / 128
 
@@ -18,6 +20,7 @@ export class IntakeLimit {
   limit: number = intakeRequestsMin
   #periodStartMs = 0
   #answers = 0
+  #answeredMs = 0
   #usualMs = 0
   /** The usual time of requests that began with few in flight. */
   #uncrowdedMs = 0
@@ -27,9 +30,20 @@ export class IntakeLimit {
     return Math.max(intakePeriodMs, stuckFactor * this.#usualMs)
   }
 
+  /**
+   * The limit that applies now. If nothing at all is answered, the requests in flight wait for a host that has stopped, and those
+   * behind them may not need it.
+   * @param waitingSinceMs when the oldest waiting request arrived
+   */
+  limitAt(nowMs: number, waitingSinceMs: number): number {
+    const overMs = nowMs - Math.max(this.#answeredMs, waitingSinceMs) - silentMs
+    return overMs <= 0 ? this.limit : this.limit * 4 ** (overMs / intakePeriodMs)
+  }
+
   /** @param ahead number of requests that were in flight when this one began */
   answered(tookMs: number, ahead: number, nowMs: number): void {
     this.#answers++
+    this.#answeredMs = nowMs
     this.#usualMs += (tookMs - this.#usualMs) * weight
     if (ahead < intakeRequestsMin && this.limit === intakeRequestsMin) this.#uncrowdedMs += (tookMs - this.#uncrowdedMs) * weight
     this.#uncrowdedMs = Math.min(this.#uncrowdedMs, this.#usualMs)

@@ -68,3 +68,14 @@ t.test('a host freezes that decides a third of the writes → those do not keep 
   t.same(outcomesOf(sent), ['served', 'timeout'])
   t.ok(servedOf(sent, 100) > 0.62 * sent.length, `${servedOf(sent, 100)} of ${sent.length}`)
 })
+
+t.test(
+  'two of three hosts stall for 0.9 s during a large burst → the door lets all of it in, instead of refusing the rest',
+  async t => {
+    const cluster = new BusyCluster(3)
+    for (const [at, host] of cluster.hosts.entries()) Object.assign(host, { slowdown: 0.01, isFrozen: at > 0 })
+    cluster.offer(6_000_000, 1, ['set'])
+    cluster.run(900)
+    t.ok(cluster.hosts[0]!.writes >= 6_000, `${cluster.hosts[0]!.writes} have begun`)
+  }
+)
