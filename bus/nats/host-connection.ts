@@ -27,6 +27,9 @@ export const noGroup = ''
 /** Who runs the servers. A host's own server ends only with the host, so it is not left when it announces that. */
 export type ServerOwner = 'host' | 'operator'
 
+/** A subscription that outlasts changes of server. Its messages go to its callback. */
+export type HostSubscription = Pick<Subscription, 'isClosed' | 'isDraining' | 'unsubscribe' | 'drain'>
+
 export interface HostConnectionOptions extends NatsLogin {
   readonly servers: readonly string[]
   readonly owner: ServerOwner
@@ -97,23 +100,13 @@ export class HostConnection {
     return this.#current.nc.requestMany(...request)
   }
 
-  /** Messages go to the callback. The result has only the members of the library's type that end a subscription or ask for its end. */
-  subscribe(subject: string, options: Omit<Wanted, 'subject'> = {}): Subscription {
+  subscribe(subject: string, options: Omit<Wanted, 'subject'> = {}): HostSubscription {
     if (this.#isClosed) throw new errors.ClosedConnectionError()
-    let received = 0
-    const wanted: Wanted = {
-      subject,
-      ...options,
-      callback(error, message) {
-        if (error === null) received++
-        return options.callback?.(error, message)
-      }
-    }
+    const wanted = { subject, ...options }
     this.#wanted.add(wanted)
     this.#current.subscribe(wanted, this.#group)
     let state: 'open' | 'draining' | 'closed' = 'open'
     return {
-      getReceived: () => received,
       isClosed: () => state === 'closed' || this.#isClosed,
       isDraining: () => state === 'draining',
       unsubscribe: () => {
@@ -126,7 +119,7 @@ export class HostConnection {
         await Promise.all([...this.#sessions].map(session => session.drain(wanted)))
         state = 'closed'
       }
-    } as Subscription
+    }
   }
 
   flush(): Promise<void> {

@@ -152,7 +152,7 @@ export class GetOperation implements RequestInFlight {
     const hasOthers = (isFallbackDue && mayFallBack) || replicas.some((_, slot) => slots.is(slot, 'idle'))
     const threads = late.map(({ lists }) => lists)
     const leastMs = isFallbackDue ? this.#fallbackAtMs - slots.startedMs : hedgeMs
-    const wait = { step: 'read', nowMs, leastMs, mostMs: (this.deadlineMs - slots.startedMs) / 2 } as const
+    const wait = { step: 'read', nowMs, leastMs, startedMs: slots.startedMs, deadlineMs: this.deadlineMs } as const
     if (hasOthers && !this.#peers.mayPassBy(threads, wait)) state.wheel.add(this.id, nowMs + hedgeMs, nowMs)
     else {
       if (isFallbackDue) this.#addFallbacks()
@@ -253,7 +253,8 @@ export class GetOperation implements RequestInFlight {
       this.#ask(slot, { kind: 'compare', digest: isFuture ? futureDigest : this.#digest }, context, isHedge)
       asked++
     }
-    for (let step = 0; step < 2 * present && asked < count; step++) {
+    for (let step = 0; step < 2 * present; step++) {
+      if (asked >= count) break
       const slot = (this.id + step) % present
       if (step >= present || this.#peers.takesRead(replicas[slot]!, context.recently())) ask(slot)
     }
