@@ -61,7 +61,7 @@ function isJob(job: unknown): job is StoredJob {
 }
 
 function isLease(lease: unknown): lease is Lease {
-  return isObject(lease) && isJobName(lease.job) && isPointer(lease.pointer) && typeof lease.untilMs === 'number'
+  return isObject(lease) && isJobName(lease.job) && isPointer(lease.pointer) && Number.isFinite(lease.untilMs)
 }
 
 function parsed(json: string | undefined): unknown {

@@ -100,7 +100,7 @@ export class JobScans {
       const startedMs = site.ports.clock.now()
       const { leads, next } = await this.#page(from, pointersFrom(toMs), size)
       if (leads.length === 0) idleMs += site.ports.clock.now() - startedMs
-      if (await this.#takeAll(leads)) from = next
+      from = (await this.#takeAll(leads)) ? next : leads[0]!.pointer
     }
     return idleMs
   }

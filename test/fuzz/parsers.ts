@@ -4,6 +4,7 @@ import { fileParsers } from './parsers/files.ts'
 import { frameParsers } from './parsers/frames.ts'
 import { httpParsers } from './parsers/http-requests.ts'
 import { importParsers } from './parsers/imports.ts'
+import { jobParsers } from './parsers/jobs.ts'
 import { jsonParsers } from './parsers/json.ts'
 import { natsParsers } from './parsers/nats-requests.ts'
 import { recordParsers } from './parsers/records.ts'
@@ -16,6 +17,7 @@ export const parsers: readonly FuzzedParser[] = [
   ...frameParsers,
   ...natsParsers,
   ...jsonParsers,
+  ...jobParsers,
   ...httpParsers,
   ...adminParsers,
   ...fileParsers,
