@@ -10,6 +10,7 @@ import { connect } from '../../index.ts'
 import { keyvContract, rateLimitContract, sessionContract } from '../api/adapter-contract.ts'
 import { root } from '../project/checkout.ts'
 import { run } from './document-examples.ts'
+import { shopOnFolder } from './jobs-shop.ts'
 
 const compiled = (name: string): string => fileURLToPath(new URL(`../../examples/${name}.js`, import.meta.url))
 
@@ -64,6 +65,11 @@ export async function examples(t: Test, cluster: DevCluster): Promise<void> {
       t.strictSame(await once(child, 'exit'), [0, null])
     }
   })
+
+  await t.test(
+    'examples/jobs: started twice on one directory → the order is still there, and each step sends its mail',
+    shopOnFolder
+  )
 
   const python = spawnSync('python3', ['--version']).status === 0 ? false : 'python3 is not installed'
   await t.test('examples/python: put, get, replace and delete over a plain connection', { skip: python }, async t => {

@@ -53,6 +53,14 @@ for (const shared of [false, true])
       await idle()
       await watch.return()
 
+      const orders = store.withJobs('orders')
+      const stop = new AbortController()
+      const working = orders.work({ mail: () => idle().then(() => stop.abort()).then(idle) }, { signal: stop.signal })
+      for (let turn = 0; turn < 3; turn++) await idle()
+      await orders.update('later', (_, jobs) => (jobs.set('mail', null, { delay: 3600 }), 1))
+      await orders.update('now', (_, jobs) => (jobs.set('mail', null), 1))
+      await working
+
       const { createKeyv } = await import('${moduleAt('api/adapters/keyv')}')
       await createKeyv(store).set('k', 1, 3_600_000)
       await store.admin('buckets')

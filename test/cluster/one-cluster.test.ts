@@ -2,6 +2,7 @@
 import t from 'tap'
 import { onOneCluster } from './cluster-sections.ts'
 import { frozenHost } from './frozen-host.ts'
+import { shopWithKills } from './jobs-shop.ts'
 import { paymentsBackend } from './payments-backend.ts'
 import { stoppedHosts } from './quorum.ts'
 import { readiness } from './readiness.ts'
@@ -10,5 +11,5 @@ import { silentHost } from './silent-host.ts'
 
 // The last section stops two hosts.
 t.test('three hosts, one fault after the other', t =>
-  onOneCluster(t, [siblings, readiness, frozenHost, silentHost, paymentsBackend, stoppedHosts])
+  onOneCluster(t, [siblings, readiness, frozenHost, silentHost, paymentsBackend, shopWithKills, stoppedHosts])
 )

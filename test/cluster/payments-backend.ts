@@ -1,5 +1,3 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
 import { jetstream } from '@nats-io/jetstream'
@@ -10,9 +8,8 @@ import type { DevCluster } from '../../deploy/dev.ts'
 import { Ledger, type Payment } from '../../examples/backend/ledger.ts'
 import { connect as connectStore } from '../../index.ts'
 import { loggedMax } from '../../model/mergeable/mutation-log.ts'
-import { natsBinary } from '../bus/nats-fixture.ts'
 import { fits } from '../patterns.ts'
-import { temporaryDirectory } from './cluster-rig.ts'
+import { started, startJetStream } from './started-program.ts'
 
 interface Total {
   readonly totalCents: number
@@ -22,24 +19,9 @@ interface Total {
 const main = fileURLToPath(new URL('../../examples/backend/main.js', import.meta.url))
 const waitMs = 90_000
 
-/** Starts a program, which is killed after the test, and waits until it prints something. */
-async function started(t: Test, program: string, words: readonly string[], ready: RegExp) {
-  const child = spawn(program, words)
-  const exited = once(child, 'exit')
-  const end = (signal: NodeJS.Signals) => (child.kill(signal), exited)
-  t.teardown(() => end('SIGKILL'))
-  let printed = ''
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', text => void (printed += text))
-  child.on('exit', status => status && t.fail(`${program} has failed: ${printed}`))
-  await until(`${program} prints ${ready}`, () => ready.test(printed), waitMs)
-  return { end, printed }
-}
-
 export async function paymentsBackend(t: Test, cluster: DevCluster): Promise<void> {
   await t.test('examples/backend: instances and a host are killed, and old events come again → exact totals', async t => {
-    const flags = ['--jetstream', '--addr', '127.0.0.1', '--port', '-1', '--store_dir', temporaryDirectory(t)]
-    const { printed } = await started(t, (await natsBinary()).path, flags, /Server is ready/)
-    const servers = /client connections on (\S+)/.exec(printed)![1]!
+    const servers = await startJetStream(t)
     const instance = () => started(t, process.execPath, [main, cluster.servers.join(), servers], /taking payments/)
     const [first, second] = await Promise.all([instance(), instance()])
     const [nats, store] = await Promise.all([connect({ servers }), connectStore({ servers: cluster.servers, timeoutMs: 30_000 })])

@@ -13,7 +13,7 @@ import { hasProc } from './processes.ts'
 import { askTls, securedFiles, startHosts } from './secured-rig.ts'
 import { benchAtEveryDoor } from './bench-doors.ts'
 import { certificateLogins } from './certificate-logins.ts'
-import { adminsChangeThemselves, removalWithoutRoom, unattendedBackup, usersAtEveryDoor } from './user-access.ts'
+import { adminsChangeThemselves, jobsOfWriter, removalWithoutRoom, unattendedBackup, usersAtEveryDoor } from './user-access.ts'
 
 interface Cluster {
   readonly hosts: readonly { readonly name: string; readonly state: string; readonly http: string; readonly nats: string }[]
@@ -106,6 +106,9 @@ t.test('three hosts on separate addresses with TLS and credentials → one clust
   })
   await t.test('users with roles and grants, at every door', t => usersAtEveryDoor(t, { hosts, ca, token }))
   await t.test('a backup by a user → a reader sees its time at every host', t => unattendedBackup(t, { hosts, ca, token }))
+  await t.test('jobs of a writer → they run after the set-up and with two grants; errors name what is missing', t =>
+    jobsOfWriter(t, { hosts, ca, token })
+  )
   await t.test('the benchmark, as a user, at every door', t => benchAtEveryDoor(t, hosts[0]!, ca, token))
   await t.test('admins that change themselves', t => adminsChangeThemselves(t, { hosts, ca, token }))
   await t.test('a host cannot replace its files → it refuses a removed user at once, and saves that later', t =>

@@ -9,6 +9,7 @@ import type { UserChanged } from '../../ops/users/users.ts'
 import SessionStore from '../../api/adapters/express-session.ts'
 import RateLimitStore from '../../api/adapters/rate-limit.ts'
 import { connect } from '../../api/client/client.ts'
+import type { JobBucket } from '../../api/jobs/job-bucket.ts'
 import { connectToNats } from '../../bus/nats/nats-connect.ts'
 import { natsTls } from '../../bus/nats/nats-tls.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
@@ -117,6 +118,48 @@ export async function usersAtEveryDoor(t: Test, { hosts, ca, token }: Place): Pr
   await ended
   await rejectsWith(t, store.admin('cluster'), { code: 'unauthorized', message: /expired or were revoked/ })
   t.ok(tookMs < revokedMsMax, `a removed user was out everywhere after ${Math.round(tookMs)} ms`)
+}
+
+export async function jobsOfWriter(t: Test, { hosts, ca, token }: Place): Promise<void> {
+  const storeOf = async (token: string | undefined) => {
+    const store = await connect({
+      servers: hosts.map(host => host.nats),
+      token,
+      tls: { ca },
+      timeoutMs,
+      connectTimeoutMs: timeoutMs
+    })
+    t.teardown(() => store.close())
+    return store
+  }
+  const tokens = []
+  for (const [user, grants] of Object.entries({
+    both: ['orders', '_jobs-orders'],
+    values: ['orders'],
+    times: ['_jobs-orders']
+  })) {
+    const body = JSON.stringify({ user, role: 'writer', grants })
+    const added = await askTls(`${hosts[0]!.http}/api/v1/users`, { ca, token, method: 'POST', body })
+    tokens.push((JSON.parse(added.body) as UserChanged).token)
+  }
+  const [both, values, times] = await Promise.all(tokens.map(async each => (await storeOf(each)).withJobs('orders')))
+  const place = (orders: JobBucket) => orders.update('o-1', (_, jobs) => (jobs.set('mail', null), 'placed'))
+  const refuses = async (orders: JobBucket, message: RegExp): Promise<void> => {
+    await rejectsWith(t, place(orders), { code: 'forbidden', outcome: 'refused', message })
+    await rejectsWith(t, orders.work({ mail() {} }), { code: 'forbidden', message })
+  }
+
+  await refuses(both!, /carillon bucket set orders type=consistent jobs=on/)
+  const envelopes = (await storeOf(token)).bucket('orders')
+  await envelopes.configure({ type: 'consistent', jobs: 'on' })
+  await refuses(values!, /carillon grant values _jobs-orders/)
+  await refuses(times!, /carillon grant times orders/)
+  t.equal(await envelopes.get('o-1'), undefined)
+
+  await place(both!)
+  const stop = new AbortController()
+  await both!.work({ mail: () => stop.abort() }, { signal: stop.signal })
+  t.same([(await both!.get('o-1'))?.value, await both!.jobsOf('o-1')], ['placed', []])
 }
 
 /** Admins that change themselves. Each step follows the reply to the one before without a pause. */

@@ -2,7 +2,8 @@
 import t from 'tap'
 import { membersIn } from '../../model/ring/datacenter.ts'
 import { ringOf } from '../../model/ring/ring.ts'
-import { fits } from '../patterns.ts'
+import { Site } from '../../simulation/operator/site.ts'
+import { fits, rejectsWith } from '../patterns.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { datacenters, keysNamed, partitions } from './datacenters-cluster.ts'
 
@@ -44,6 +45,26 @@ t.test('the link between datacenters is cut → both serve local_quorum requests
   t.same([rig.epochOf('dc1', 'h1'), rig.epochOf('dc2', 'h4')], before)
   t.same(crashesOf(rig.cluster), [])
 })
+
+t.test(
+  'jobs: a program in the datacenter that does not decide the bucket → work and update fail, and name the other',
+  async t => {
+    const rig = datacenters({ seed: 6, threads: 1, isRepairing: false })
+    const site = new Site(rig.cluster)
+    const orders = site.store.withJobs('orders')
+    const place = () => site.during(orders.update('o-1', (_, jobs) => (jobs.set('mail', null), 'placed')))
+    const stop = new AbortController()
+    const work = () => site.during(orders.work({ mail: () => stop.abort() }, { signal: stop.signal }))
+    await place()
+    rig.run(16_000)
+
+    await site.describe('h4')
+    for (const call of [work, place]) await rejectsWith(t, call(), { code: 'bad_request', message: /datacenter dc1/ })
+    await site.describe('h1')
+    await work()
+    t.same(await site.during(orders.jobsOf('o-1')), [])
+  }
+)
 
 t.test('a host joins one of two datacenters → the ring of the other does not change', async t => {
   const rig = datacenters({ seed: 4 })
