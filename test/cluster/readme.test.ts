@@ -21,7 +21,7 @@ t.test('README.md, docs/http.md: their examples run in order on three hosts → 
   const examples = examplesOf(readFileSync(join(root, 'README.md'), 'utf8')).filter(example => !example.code.startsWith('npm '))
   t.same(
     examples.map(example => example.language),
-    ['js', 'sh', 'sh', 'js', 'wire', 'js']
+    ['js', 'sh', 'sh', 'js', 'wire', 'js', 'js']
   )
   const overHttp = examplesOf(readFileSync(join(root, 'docs', 'http.md'), 'utf8')).filter(example => example.printed !== '')
   t.equal(overHttp.length, 4)
@@ -40,7 +40,7 @@ t.test('README.md, docs/http.md: their examples run in order on three hosts → 
       fits(t, (await run(process.execPath, [file])).trim(), patternOf(printed), name)
     }
   }
-  const counter = join(directory, `example-${examples.length - 1}.mjs`)
+  const counter = join(directory, `example-${examples.findIndex(({ code }) => code.includes('increment'))}.mjs`)
   const visits = await Promise.all(Array.from({ length: 5 }, () => run(process.execPath, [counter])))
   t.same(
     visits.map(Number).sort((a, b) => a - b),
