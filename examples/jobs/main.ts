@@ -43,10 +43,14 @@ async function answer({ method, url = '' }: IncomingMessage): Promise<readonly [
   return [method === 'PUT' && order.status === 'cancelled' ? 409 : 200, order]
 }
 
-const server = createServer(async (request, response) => {
-  // The write may have been stored all the same, so the caller repeats its request.
-  const [status, body] = await answer(request).catch((error: Error) => [503, { error: error.message }] as const)
-  response.writeHead(status, { 'Content-Type': 'application/json' }).end(`${JSON.stringify(body)}\n`)
+const server = createServer((request, response) => {
+  const reply = (status: number, body: object) =>
+    response.writeHead(status, { 'Content-Type': 'application/json' }).end(`${JSON.stringify(body)}\n`)
+  answer(request).then(
+    ([status, body]) => reply(status, body),
+    // The write may have been stored all the same, so the caller repeats its request.
+    (error: unknown) => reply(503, { error: String(error) })
+  )
 })
 await once(server.listen(Number(PORT), '127.0.0.1'), 'listening')
 const stop = new AbortController()

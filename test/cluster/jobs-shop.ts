@@ -16,12 +16,13 @@ const waitMs = 90_000
 /** Instances of the example, and their mail service. That never answers or sends the mails of a `stuck` instance. */
 async function shopRig(t: Test, words: readonly string[]) {
   const mails = { stuck: new Set<string>(), sent: new Set<string>() }
-  const server = createServer(async (request, response) => {
-    const mail = (await json(request).catch(() => undefined)) as Mail | undefined
-    if (mail === undefined) return
-    const isStuck = request.url === '/stuck'
-    mails[isStuck ? 'stuck' : 'sent'].add(`${mail.text}/${String(request.headers['idempotency-key'])}`)
-    if (!isStuck) response.end()
+  const server = createServer((request, response) => {
+    const take = (mail: unknown): void => {
+      const isStuck = request.url === '/stuck'
+      mails[isStuck ? 'stuck' : 'sent'].add(`${(mail as Mail).text}/${String(request.headers['idempotency-key'])}`)
+      if (!isStuck) response.end()
+    }
+    json(request).then(take, () => response.destroy())
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => server.close().closeAllConnections())
@@ -63,9 +64,9 @@ export async function shopWithKills(t: Test, cluster: DevCluster): Promise<void>
     const instances = await Promise.all([instance('sent'), instance('stuck')])
     const expected: string[] = []
     let orders = 0
-    let isOver = false
+    const load = new AbortController()
     const customer = async (): Promise<void> => {
-      for (let id = orders++; !isOver; id = orders++) {
+      for (let id = orders++; !load.signal.aborted; id = orders++) {
         await put(instances, `${id}?email=a@example.com`, id)
         await put(instances, `${id}/payment`, id + 1)
         expected.push(`order ${id} is placed`, `order ${id} is paid`)
@@ -79,7 +80,7 @@ export async function shopWithKills(t: Test, cluster: DevCluster): Promise<void>
       cluster.processOf(cluster.hosts[1]!.name)!.kill('SIGKILL')
       await untilOrders(orders + 100)
     }
-    await Promise.all([faults().finally(() => (isOver = true)), ...Array.from({ length: 8 }, customer)])
+    await Promise.all([faults().finally(() => load.abort()), ...Array.from({ length: 8 }, customer)])
 
     await until('no mail is missing', () => new Set(texts()).size >= expected.length, waitMs)
     t.same(texts(), expected.sort())
