@@ -2,7 +2,7 @@ import { type Ref, refTo, threadOf, type ThreadAddress } from '../../bus/bus.ts'
 import { assert } from '../../model/assertion.ts'
 import type { Fault } from '../../model/fault.ts'
 import { mix32 } from '../../model/hash.ts'
-import { groupBucket, type Key } from '../../model/key.ts'
+import { groupBucket, type Key, pointerBucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { arrivalOf } from '../../model/moves/ring-change.ts'
 import { wireOfAll, wireOfPlans } from '../../model/wire-version.ts'
@@ -11,7 +11,7 @@ import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import type { ListsAdopted } from '../feed/list-protocol.ts'
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
-import { type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
+import { bucketsWithJobs, type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
 import { basisOfCopies, gainsOf, isCovered, isLostSource, mayCopy } from '../ring/gained-partitions.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { hostNamed, hostsOfAll, type HostView, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
@@ -312,7 +312,7 @@ function vnodeOf(host: HostView, partition: number): Ref<VnodeMessage> {
 
 function resolversIn(table: BucketTable, { resources }: TransferContext): [string, Resolver][] {
   const { defaults } = resources
-  return [...Object.keys(table), groupBucket]
+  return [...Object.keys(table), groupBucket, ...bucketsWithJobs(table).map(pointerBucketOf)]
     .map((bucket): [string, Resolver] => [bucket, propertiesOf(table, bucket, defaults).resolver])
     .filter(([, resolver]) => resolver !== defaults.resolver)
 }

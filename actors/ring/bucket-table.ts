@@ -184,6 +184,10 @@ export function bucketsWithProperties(table: BucketTable): string[] {
   )
 }
 
+export function bucketsWithJobs(table: BucketTable): string[] {
+  return bucketsWithProperties(table).filter(bucket => table[bucket]!.properties.jobs === 'on')
+}
+
 /** Number of the latest removal; 0 if there was none. */
 export function lastRemovalOf(table: BucketTable): number {
   return Math.max(droppedOf(table), ...Object.values(table).map(({ removal }) => removal ?? 0))

@@ -10,7 +10,7 @@ import { areOptions } from '../../actors/coordinator/wire/options-wire.ts'
 import type { Message } from '../../bus/bus.ts'
 import { type CausalContext, entriesOf } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { bucketFault, type Key, keyFault } from '../../model/key.ts'
+import { bucketFault, type Key, keyFault, pointerBucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isWholeNumber } from '../../model/value-checks.ts'
@@ -108,8 +108,11 @@ function isEpoch(epoch: unknown): epoch is string {
   return typeof epoch === 'string' && epoch.length <= epochCharactersMax
 }
 
+/** The buckets of pointers have the longest names. */
+const keyCharactersMax = pointerBucketOf('').length + limits.bucketNameCharactersMax + 1 + limits.keyBytesMax
+
 function checkedKey(key: unknown): Key | Fault {
-  if (typeof key !== 'string' || key.length > limits.bucketNameCharactersMax + 1 + limits.keyBytesMax + 1) {
+  if (typeof key !== 'string' || key.length > keyCharactersMax) {
     return typeof key === 'string' ? (keyFault(key.length - key.indexOf('\0') - 1) ?? malformedKey) : malformedKey
   }
   const end = key.indexOf('\0')

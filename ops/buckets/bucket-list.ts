@@ -2,6 +2,7 @@ import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protoc
 import { bucketsWithProperties, chosenProperties, entryOf } from '../../actors/ring/bucket-table.ts'
 import { type Access, knowsBucket, knowsKeys } from '../../model/access/access.ts'
 import { type BucketProperties, propertyNames } from '../../model/bucket-properties.ts'
+import { isPointerBucket } from '../../model/key.ts'
 import type { BusiestOfHosts, BusyBucket } from '../busiest/busiest.ts'
 import type { BucketSizes } from './bucket-sizes.ts'
 import { type BucketShown, bucketShown } from './buckets.ts'
@@ -47,7 +48,7 @@ export function bucketListOf(
       ...(busy && { requests: { minute: busy.minute.requests, per_minute: busy.requests_per_minute } })
     }
   }
-  const known = names.filter(bucket => knowsBucket(access, bucket)).sort()
+  const known = names.filter(bucket => !isPointerBucket(bucket) && knowsBucket(access, bucket)).sort()
   return {
     buckets: known.map(listed),
     defaults: chosenProperties(undefined, defaults),

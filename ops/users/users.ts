@@ -15,8 +15,8 @@ import type { UserChange } from '../../model/access/user-change.ts'
 import { mergeUsers, type UserRow, type UserTable, type UserSecret } from '../../model/access/user-table.ts'
 import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { lockBucket } from '../../model/key.ts'
-import { wireOfAll, wireOfSetsAndLocks, wireOfUsers, wireSpoken } from '../../model/wire-version.ts'
+import { isPointerBucket, lockBucket } from '../../model/key.ts'
+import { wireOfAll, wireOfJobs, wireOfSetsAndLocks, wireOfUsers, wireSpoken } from '../../model/wire-version.ts'
 import { type Members, textOf } from '../../api/request-members.ts'
 
 /** 192 bits cannot be guessed, however many attempts are made. */
@@ -180,6 +180,7 @@ export class UserAdmin {
         outcomes[this.#isOpen ? 'unneeded' : row === undefined ? 'taken' : isNews ? 'restored' : 'known'].push(name)
     }
     if (changed.length > 0) checkWire(view)
+    for (const [, { rights }] of changed) checkGrants(rights?.grants ?? [], view)
     if (isDry || changed.length === 0) return outcomes
     for (const [name, row] of changed)
       await this.#ask(this.#host, { kind: 'change-user', name, change: { what: 'restore', row } })
@@ -198,9 +199,7 @@ export class UserAdmin {
     if (this.#isOpen) throw badRequest('this cluster requires no credentials, so users would have no effect: set a token first')
     const { view } = await this.#describe()
     checkWire(view)
-    const namesLocks = 'grants' in change && change.grants.some(({ bucket }) => bucket === lockBucket)
-    if (namesLocks && wireOfAll(hostsOfAll(view)) < wireOfSetsAndLocks)
-      throw badRequest('some hosts run a release without locks: upgrade all hosts first')
+    if ('grants' in change) checkGrants(change.grants, view)
     const row = (await this.#ask(this.#host, { kind: 'change-user', name, change }))[name]!
     return [row, await this.#unconfirmed(view, { [name]: row }, time)]
   }
@@ -296,4 +295,13 @@ function expiryOf(given: unknown): number | undefined {
   throw badRequest(
     `"expires" is ${JSON.stringify(given).slice(0, 64)}: expected a duration such as 12h or 90d, a time within the next ten years in ISO 8601, or never`
   )
+}
+
+/** An earlier release takes the name of a reserved bucket for invalid. */
+function checkGrants(grants: readonly Grant[], view: RingView): void {
+  const wire = wireOfAll(hostsOfAll(view))
+  if (wire < wireOfSetsAndLocks && grants.some(({ bucket }) => bucket === lockBucket))
+    throw badRequest('some hosts run a release without locks: upgrade all hosts first')
+  if (wire < wireOfJobs && grants.some(({ bucket }) => isPointerBucket(bucket)))
+    throw badRequest('some hosts run a release without jobs: upgrade all hosts first')
 }

@@ -4,6 +4,7 @@ import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import { currentUsers } from '../../model/access/user-table.ts'
 import { fault } from '../../model/fault.ts'
+import { versionWithRange, wireOfJobs } from '../../model/wire-version.ts'
 import { rejectsWith } from '../patterns.ts'
 import { SmallStore } from './small-store.ts'
 
@@ -57,4 +58,13 @@ t.test('users: a row with an invalid hash → refused; a host of an earlier rele
   const earlier = new CutRequests({ admin: () => Promise.reject(errorOf(fault('not_found', 'there is no request'))) })
   t.equal(await earlier.users(), undefined)
   await rejectsWith(t, earlier.restoreUsers('other', store.users, false), { message: /upgrade it, or give --no-users/ })
+})
+
+t.test('users: a grant for pointers, and a host of a release without jobs → neither given nor restored', async t => {
+  const [from, to] = [clusterFor(t), clusterFor(t)]
+  const ann = { user: 'ann', role: 'writer', grants: [`_jobs-${'b'.repeat(64)}`] }
+  await from.users.add(ann)
+  Object.assign(to.store.view.hosts[1]!, { version: versionWithRange('0.3.0', { least: 1, most: wireOfJobs - 1 }) })
+  await rejectsWith(t, to.users.add(ann), { message: /without jobs/ })
+  await rejectsWith(t, to.requests.restoreUsers('other', from.store.users, false), { message: /without jobs/ })
 })
