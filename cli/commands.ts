@@ -170,6 +170,13 @@ const watch = grouped('Watch', [
     load: () => import('./commands/groups.ts')
   },
   {
+    name: 'jobs',
+    needs: { list: 'admin.jobs', retry: 'admin.job-retry', cancel: 'admin.job-cancel', repair: 'admin.jobs-repair' },
+    takesData: true,
+    summary: 'show due, late and parked jobs; retry, cancel or repair',
+    load: () => import('./commands/jobs.ts')
+  },
+  {
     name: 'locks',
     needs: 'admin.locks',
     takesData: true,

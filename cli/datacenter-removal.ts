@@ -4,6 +4,7 @@ import { pause } from '../runtime/time/clock.ts'
 import type { Cluster } from './connection/cluster.ts'
 import { askAdmin, describeCluster } from './connection/cluster-shapes.ts'
 import { interruptible } from './interruption.ts'
+import { repairAfterLoss } from './job-repairs.ts'
 import type { AdminFlags, WaitFlags } from './options.ts'
 import { CommandFailure, type Terminal } from './terminal.ts'
 import { jsonLine } from './text/silent-host.ts'
@@ -48,6 +49,7 @@ export async function removeDatacenter(terminal: Terminal, flags: Flags, cluster
   const hosts = shown.removed.length === 0 ? '' : `, with ${shown.removed.join(', ')}`
   const heir = shown.heir === undefined ? '' : `; ${shown.heir} now decides its consistent keys`
   await print(shown, `datacenter ${datacenter} was removed from the cluster${hosts}${heir}`)
+  if (shown.heir !== undefined) await repairAfterLoss(terminal, cluster, true)
 }
 
 /** Drives the handover, then waits until the operator has stopped the hosts. */

@@ -6,6 +6,7 @@ import type { Cluster } from './connection/cluster.ts'
 import { describeCluster, askAdmin } from './connection/cluster-shapes.ts'
 import { removeDatacenter } from './datacenter-removal.ts'
 import { interruptible } from './interruption.ts'
+import { repairAfterLoss } from './job-repairs.ts'
 import { refuseUnused, withCluster, type AdminFlags, type WaitFlags, addAdminOptions, addWaitOptions } from './options.ts'
 import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
 import { stageChange } from './text/plan-text.ts'
@@ -66,6 +67,8 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
       const ask = (order: ChangeOrder) => requestChange(cluster, change, host, order, flags)
       let shown = await ask(flags.abort === true ? 'give-up' : 'begin')
       if (shown.warning !== undefined && flags.json !== true) await terminal.output.write(`warning: ${shown.warning}\n`)
+      const mayLose = flags.acceptLoss === true || shown.warning !== undefined
+      if (mayLose && flags.wait !== true) await repairAfterLoss(terminal, cluster, false)
       if (flags.wait !== true) return print(terminal, flags, cluster, shown)
       const endMs = terminal.clock.now() + flags.within * 1_000
       let lastText = ''
@@ -80,6 +83,7 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
         return signal.aborted
       })
       await print(terminal, flags, cluster, shown)
+      if (mayLose) await repairAfterLoss(terminal, cluster, shown.stands === change.done)
       if (isInterrupted) throw new CommandFailure('interrupted, but the hosts continue: --abort cancels the change')
       if (isInProgress(shown)) throw new CommandFailure(`not complete after ${flags.within} seconds, but the hosts continue`)
       if (shown.stands !== change.done)

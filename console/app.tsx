@@ -11,6 +11,7 @@ import { ActorsPage } from './pages/actors.tsx'
 import { DataPage } from './pages/data.tsx'
 import { GroupsPage } from './pages/groups.tsx'
 import { HostPage } from './pages/host.tsx'
+import { JobsPage } from './pages/jobs.tsx'
 import { LoadPage } from './pages/load.tsx'
 import { LogPage } from './pages/log.tsx'
 import { MovesPage } from './pages/moves.tsx'
@@ -49,6 +50,7 @@ const pages: readonly Page[] = [
     icon: 'M3 4c0-2.7 10-2.7 10 0s-10 2.7-10 0v8c0 2.7 10 2.7 10 0V4M3 8c0 2.7 10 2.7 10 0',
     Content: DataPage
   },
+  { name: 'jobs', title: 'Jobs', icon: 'M4 2h8M4 14h8M5 2c0 6 6 6 6 12M11 2c0 6-6 6-6 12', Content: JobsPage },
   { name: 'groups', title: 'Groups and locks', icon: 'M1.5 8h13M5 8l4-5h5.5M5 8l4 5h5.5', Content: GroupsPage },
   {
     name: 'actors',

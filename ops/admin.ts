@@ -32,6 +32,7 @@ import { DatacenterAdmin } from './datacenters/datacenters.ts'
 import { GroupAdmin } from './groups/groups.ts'
 import { type HistoryQuery, type HostHistoryShown, historyOf } from './history/history.ts'
 import { askHost } from './host-questions.ts'
+import { JobAdmin } from './jobs/jobs.ts'
 import { type Explanation, explainKey } from './keys/explain.ts'
 import { heldLocks, type LocksShown } from './locks/locks.ts'
 import { LogAdmin } from './log/log.ts'
@@ -62,8 +63,8 @@ const timeoutMsDefault = 2_000
  */
 const surveyMsMax = 1_000
 const metricsTimeoutMs = 5_000
-/** A line of metrics with the label `bucket`, unless that is `_others`. */
-const bucketSeries = /^\w+\{(?:[^\n]*,)?bucket="([^_"][^"]*)".*\n?/gm
+/** A line of metrics with the label `bucket`, unless that is `_others`. Pointers count as the bucket of their jobs. */
+const bucketSeries = /^\w+\{(?:[^\n]*,)?bucket="(?:_jobs-)?([^_"][^"]*)".*\n?/gm
 
 /** How long the sizes of buckets are kept, and how long counting them may take. */
 const sizesKeptMs = 10_000
@@ -91,6 +92,7 @@ export class Admin {
   readonly audit: AuditAdmin
   readonly users: UserAdmin
   readonly groups: GroupAdmin
+  readonly jobs: JobAdmin
   readonly datacenters: DatacenterAdmin
 
   /** @param host the door's own host, whose ring keeper, gossip agent and inspector are asked */
@@ -110,11 +112,14 @@ export class Admin {
     this.recordings = new RecordingAdmin(options.core, this.#timeoutMs)
     this.plans = new PlanAdmin(options.core, options.host, this.#timeoutMs, () => this.#describe())
     this.buckets = new BucketAdmin(options.core, options.host, this.#timeoutMs, timeoutMs => this.#describe(timeoutMs))
+    const describe = async (mayBeKnown: boolean) => (mayBeKnown ? this.#known() : undefined) ?? this.#describe()
+    this.jobs = new JobAdmin(options.core, options.host, describe)
     this.clears = new ClearAdmin(
       options.core,
-      async mayBeKnown => (mayBeKnown ? this.#known() : undefined) ?? this.#describe(),
+      describe,
       bucket => this.buckets.removeProperties(bucket),
-      () => (this.#sizes = undefined)
+      () => (this.#sizes = undefined),
+      (bucket, cursor) => this.jobs.dropPointers(bucket, cursor)
     )
     this.audit = new AuditAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
     this.log = new LogAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
@@ -243,11 +248,14 @@ export class Admin {
 
   /** Metrics of this host, in the Prometheus text format, without the series of buckets that the caller may not see. */
   async metrics(access: Access): Promise<string> {
-    const [reply, groups] = await Promise.all([
+    const [reply, groups, jobs] = await Promise.all([
       askHost(this.#core, this.#host, { kind: 'collect-metrics' }, 'host-metrics', metricsTimeoutMs),
-      this.groups.metrics(access)
+      this.groups.metrics(access),
+      this.jobs.metrics(access)
     ])
-    return reply.text.replaceAll(bucketSeries, (line, bucket: string) => (knowsBucket(access, bucket) ? line : '')) + groups
+    return (
+      reply.text.replaceAll(bucketSeries, (line, bucket: string) => (knowsBucket(access, bucket) ? line : '')) + groups + jobs
+    )
   }
 
   locks(access: Access, prefix: string, limit: number, cursor = ''): Promise<LocksShown> {

@@ -6,6 +6,7 @@ import { busiestOperations } from './busiest/busiest-operations.ts'
 import { clusterOperations } from './cluster/cluster-operations.ts'
 import { groupOperations } from './groups/group-operations.ts'
 import { historyOperations } from './history/history-operations.ts'
+import { jobOperations } from './jobs/job-operations.ts'
 import { keyOperations } from './keys/key-operations.ts'
 import { lockOperations } from './locks/lock-operations.ts'
 import { logOperations } from './log/log-operations.ts'
@@ -27,6 +28,7 @@ const table = {
   ...bucketOperations,
   ...keyOperations,
   ...groupOperations,
+  ...jobOperations,
   ...lockOperations,
   ...historyOperations,
   ...slowOperations,

@@ -1,4 +1,5 @@
 import { type Command, Option, InvalidArgumentError } from 'commander'
+import { recordIn } from '../../api/jobs/envelope.ts'
 import { counted } from '../../api/wording.ts'
 import { bucketFault } from '../../model/key.ts'
 import type { Cluster } from '../connection/cluster.ts'
@@ -6,6 +7,7 @@ import { DamagedDump } from '../dumps/byte-reader.ts'
 import { fileItems, type ImportFormat, importFormats } from '../dumps/file-items.ts'
 import type { TypedBuckets } from '../dumps/redis/redis-items.ts'
 import { interruptible } from '../interruption.ts'
+import { repairAfterImport } from '../job-repairs.ts'
 import {
   bucketName,
   bucketOption,
@@ -163,7 +165,12 @@ async function run(
   }))
   try {
     const say = (remark: string): void => progress.say(flags.json === true ? JSON.stringify({ remark }) : remark)
-    await work.run(itemsOf(terminal, cluster, file, flags, bucket, say), signal)
+    const withJobs = new Set<string>()
+    try {
+      await work.run(itemsOf(terminal, cluster, file, flags, bucket, say, withJobs), signal)
+    } finally {
+      await repairAfterImport(terminal, cluster, withJobs, say)
+    }
     if (counts.read === 0 && !signal.aborted) {
       const which = flags.prefix === undefined ? '' : ` whose key begins with ${JSON.stringify(flags.prefix)}`
       say(`warning: ${file.about.name} has no pairs${which}, so nothing was imported`)
@@ -189,14 +196,15 @@ async function run(
   if (counts.refused > 0) throw new CommandFailure(`${counts.refused} of ${counts.stored + counts.refused} pairs were refused`)
 }
 
-/** @param bucket `--bucket`, if it was given */
+/** @param bucket `--bucket`, if it was given @param withJobs receives the buckets of records that have the form of values with jobs */
 async function* itemsOf(
   terminal: Terminal,
   cluster: Cluster,
   file: ImportFile,
   flags: Flags,
   bucket: string | undefined,
-  say: (remark: string) => void
+  say: (remark: string) => void,
+  withJobs: Set<string>
 ): AsyncGenerator<ImportItem> {
   const { into, prefix } = flags
   const options = {
@@ -223,8 +231,14 @@ async function* itemsOf(
       ignored.add(member)
       say(`warning: the member ${JSON.stringify(member.slice(0, 64))} is not imported, first in line ${item.line}`)
     }
+    if ('pair' in item && !withJobs.has(item.pair.bucket) && isJobRecord(item.pair.value)) withJobs.add(item.pair.bucket)
     yield item
   }
+}
+
+/** The search spares most values the parser. */
+function isJobRecord(value: Uint8Array): boolean {
+  return Buffer.from(value.buffer, value.byteOffset, value.length).includes('"envelope"') && recordIn(value) !== undefined
 }
 
 function jsonOf({ line, key, why, code, isIndeterminate }: Refusal): string {

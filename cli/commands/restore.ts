@@ -13,6 +13,7 @@ import { VerifyRun } from '../../ops/backup/verify-run.ts'
 import type { UsersRestored } from '../../ops/users/users.ts'
 import { confirm } from '../confirmation.ts'
 import { interruptible } from '../interruption.ts'
+import { repairedText } from '../job-repairs.ts'
 import { addConnectionOptions, bucketName, type ConnectionFlags, refuseUnused, withCluster } from '../options.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { keyText } from '../text/pair-text.ts'
@@ -45,7 +46,7 @@ status is 1 if a record failed or is doubtful, the backup is damaged, a mirror w
 
 --json prints {cut, bucket, dry_run, records, bytes, merged, known, deleted, obsolete, doubtful, minted, replaced, removed, failed,
 new, buckets_set, buckets_kept, unreached, away_datacenters, users: {restored, known, taken, unneeded}}, or with --close
-{closed, unreached}.`
+{closed, unreached}. Buckets with jobs add jobs: [{bucket, pointers, empty, stale}]; if their repair fails, the status is 1.`
 
 /** Counts go to standard output; keys that are not restored and progress go to standard error. */
 export function define(command: Command, terminal: Terminal): void {
@@ -188,7 +189,7 @@ async function restore(
   const { records, is_partial: isPartial, unread, away_datacenters: away } = shownOf(cut)
   const progress = await startProgress(terminal, 'restore', records, () => ({
     doneUnits: figures.records,
-    text: `${figures.records} of ${records} records, ${figures.failed} failed`
+    text: `${figures.records} of ${records} records, ${figures.failed} failed${run.jobs.pointers === 0 ? '' : `, ${counted(run.jobs.pointers, 'job')}`}`
   }))
   if (isPartial) progress.say(`backup ${cut.id} is partial: ${unread.join(', ')} could not be read when it was made`)
   const warn = (warning: string): void =>
@@ -237,6 +238,7 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, run: Resto
       buckets_kept: bucketsKept,
       unreached,
       away_datacenters: run.unseenDatacenters,
+      ...(run.jobs.repaired.length > 0 && { jobs: run.jobs.repaired }),
       users: users ?? null
     }
     return terminal.output.write(`${JSON.stringify(text)}\n`)
@@ -261,6 +263,7 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, run: Resto
   if (bucketsSet > 0) lines.push(`properties of ${counted(bucketsSet, 'bucket')} ${would}restored`)
   if (bucketsKept > 0) lines.push(`properties of ${counted(bucketsKept, 'bucket')} ${would}left as they are`)
   for (const step of steps) lines.push(...stepLines(step, flags.mirror === true, would))
+  lines.push(...run.jobs.repaired.map(repairedText))
   if (users !== undefined) lines.push(...userLines(users, would))
   if (unreached.length > 0) lines.push(closedText(unreached))
   return terminal.output.write(`${lines.join('\n')}\n`)

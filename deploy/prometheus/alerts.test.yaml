@@ -225,6 +225,41 @@ tests:
               summary: The group billing of orders is 12m 0s behind
               do: See in `carillon groups` whether a key fails. If none does, start or add consumers, or remove a group that is no longer used.
 
+  - name: jobs that stay late while another host takes over the reporting, are late briefly, are parked, or cannot be counted
+    interval: 1m
+    input_series:
+      - { series: 'carillon_jobs_late{instance="a",bucket="orders"}', values: 7x3 stale }
+      - { series: 'carillon_jobs_late{instance="b",bucket="orders"}', values: _x4 9x4 0x10 }
+      - { series: 'carillon_jobs_late{instance="b",bucket="mails"}', values: 0x3 50x3 0x10 }
+      - { series: 'carillon_jobs_parked{instance="b",bucket="orders"}', values: 0x3 2x4 0x10 }
+      - { series: 'carillon_jobs_parked{instance="b",bucket="mails"}', values: 0x18 }
+      - { series: 'carillon_jobs_unmeasured{instance="b",bucket="carts"}', values: 1x12 0x5 }
+    alert_rule_test:
+      - alertname: CarillonJobsLate
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, bucket: orders }
+            exp_annotations:
+              summary: The bucket orders has late jobs, at least 9
+              do: Start or add workers that handle these jobs; `carillon jobs` names them.
+      - { alertname: CarillonJobsLate, eval_time: 15m, exp_alerts: [] }
+      - alertname: CarillonJobsParked
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, bucket: orders }
+            exp_annotations:
+              summary: The bucket orders has parked jobs, at least 2
+              do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry`, or give up with `carillon jobs cancel`.
+      - { alertname: CarillonJobsParked, eval_time: 15m, exp_alerts: [] }
+      - alertname: CarillonJobsUnmeasured
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: warning, bucket: carts }
+            exp_annotations:
+              summary: The jobs of carts cannot be counted
+              do: See `carillon jobs` for the reason.
+      - { alertname: CarillonJobsUnmeasured, eval_time: 15m, exp_alerts: [] }
+
   - name: a key that keeps failing, one whose name Prometheus may not read, and one that fails briefly
     interval: 1m
     input_series:

@@ -165,6 +165,30 @@ groups:
           summary: "{{ $labels.instance }} cannot read or store the positions of groups"
           do: See its log and `carillon groups` for the reason.
 
+      - alert: CarillonJobsLate
+        expr: max by (job, bucket) (carillon_jobs_late) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The bucket {{ $labels.bucket }} has late jobs, at least {{ $value }}
+          do: Start or add workers that handle these jobs; `carillon jobs` names them.
+
+      - alert: CarillonJobsParked
+        expr: max by (job, bucket) (carillon_jobs_parked) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The bucket {{ $labels.bucket }} has parked jobs, at least {{ $value }}
+          do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry`, or give up with `carillon jobs cancel`.
+
+      - alert: CarillonJobsUnmeasured
+        expr: max by (job, bucket) (carillon_jobs_unmeasured) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The jobs of {{ $labels.bucket }} cannot be counted
+          do: See `carillon jobs` for the reason.
+
       # A data thread times 65,536 locks. Beyond that, abandoned ones expire late.
       - alert: CarillonLocksPileUp
         expr: carillon_locks_held > 50000

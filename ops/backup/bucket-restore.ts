@@ -14,12 +14,13 @@ export interface BucketStep {
   readonly bucket: string
   /**
    * - `set`: the bucket gets the cut's properties, and no others.
-   * - `recreate`: as `set`, after a drop, since a bucket with keys cannot change its type.
+   * - `recreate`: as `set`, after a drop, since a bucket with keys cannot change its type, or whether it has jobs.
    * - `type`: it keeps its properties, and gets the cut's type if it can.
+   * - `jobs`: it keeps its properties, and has to get the cut's type and jobs.
    * - `keep`: it keeps its properties.
    * - `removed`: its properties were removed, and stay so.
    */
-  readonly action: 'set' | 'recreate' | 'type' | 'keep' | 'removed'
+  readonly action: 'set' | 'recreate' | 'type' | 'jobs' | 'keep' | 'removed'
   readonly present: Properties
   readonly wanted: Properties
 }
@@ -33,6 +34,7 @@ export function mergeSteps(cut: Manifest, begun: CutBegun, history: CutHistory, 
     const isRevived = (asNew || (cut.cluster_id !== begun.cluster_id && !wasHeld)) && !history.in_use.includes(bucket)
     const staysRemoved = (wasHeld || history.removed.includes(bucket)) && !isRevived
     if (!Object.hasOwn(begun.buckets, bucket)) return { ...step, action: staysRemoved ? 'removed' : 'set' }
+    if (hasJobs(step.wanted) && !hasJobs(step.present) && !staysRemoved) return { ...step, action: 'jobs' }
     const lacksType = step.present.type === undefined && step.wanted.type !== undefined
     return { ...step, action: lacksType && !staysRemoved ? 'type' : 'keep' }
   })
@@ -42,8 +44,13 @@ export function mirrorSteps(cut: Manifest, begun: CutBegun): BucketStep[] {
   return Object.keys({ ...cut.buckets, ...begun.buckets }).map(bucket => {
     const step = stepOf(bucket, cut, begun)
     if ((step.present.type ?? 'plain') !== (step.wanted.type ?? 'plain')) return { ...step, action: 'recreate' }
+    if (hasJobs(step.present) !== hasJobs(step.wanted)) return { ...step, action: 'recreate' }
     return { ...step, action: isDeepStrictEqual(step.present, step.wanted) ? 'keep' : 'set' }
   })
+}
+
+function hasJobs({ jobs }: Properties): boolean {
+  return jobs === 'on'
 }
 
 function stepOf(bucket: string, cut: Manifest, begun: CutBegun): Omit<BucketStep, 'action'> {
@@ -61,6 +68,7 @@ export async function takeStep(requests: CutRequests, step: BucketStep): Promise
   const { bucket, action, present, wanted } = step
   // A bucket that has keys, or properties that rule the type out, stays plain. Its records are then restored by their values.
   if (action === 'type') await isAccepted(requests.bucketSet(bucket, { type: wanted.type }))
+  if (action === 'jobs') await requests.bucketSet(bucket, { type: wanted.type, jobs: 'on' })
   if (!setsProperties(step)) return
   const cleared = Object.fromEntries(Object.keys(present).map(name => [name, null]))
   const isReset = Object.keys(wanted).length === 0

@@ -6,6 +6,7 @@ import { type Key, keyBase64Of } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { encodeWords } from '../../model/repair/tree-codec.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
+import type { JobBucketNamed, JobsRepaired } from '../jobs/job-words.ts'
 import { shaped } from '../reply-shape.ts'
 import type { UsersRestored } from '../users/users.ts'
 import { WorkFailure } from '../work-failure.ts'
@@ -15,6 +16,7 @@ import type { PartRecord } from './part-records.ts'
 import type { CutHistory, RestoredRecord, RestoreOutcome, RestoreTerms } from './restore-outcome.ts'
 
 const requestMs = 30_000
+export const attemptsMax = 6
 const pauseMsMin = 100
 const pauseMsMax = 3_000
 
@@ -113,6 +115,16 @@ export class CutRequests {
 
   async restoreGroup({ bucket, prefix, group }: GroupName): Promise<void> {
     await this.#cluster.admin('restore-group', { bucket, prefix, group }, requestMs)
+  }
+
+  /** A host of an earlier release has none. */
+  async jobBuckets(): Promise<readonly JobBucketNamed[]> {
+    const reply = await this.#cluster.admin('job-buckets', {}, requestMs).catch(unlessUnknown)
+    return reply === undefined ? [] : shaped<{ buckets: JobBucketNamed[] }>(reply, 'buckets', 'job-buckets').buckets
+  }
+
+  async repairJobs(bucket: string, cursor: string): Promise<JobsRepaired & { readonly cursor: string | null }> {
+    return shaped(await this.#cluster.admin('jobs-repair', { bucket, cursor }, requestMs), 'pointers', 'jobs-repair')
   }
 
   /** @returns undefined if the host runs a release that does not back up users */
@@ -236,6 +248,18 @@ export function isPassing(error: unknown): error is StoreError {
   if (!(error instanceof StoreError)) return false
   const status = faultStatus[error.code]
   return status === 429 || status === 503 || status === 504
+}
+
+/** See `Retried`. */
+export async function withRetries<T>(clock: Clock, ask: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await ask()
+    } catch (error) {
+      if (!isPassing(error) || attempt === attemptsMax) throw error
+      await pauseBetween(clock, attempt)
+    }
+  }
 }
 
 /** @param attempt number of the attempt, from 1 */

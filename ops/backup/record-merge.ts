@@ -13,10 +13,12 @@ import {
   deleteSeen,
   fitsType,
   isHalfWritten,
+  isOnlyReserved,
   keptValuesOf,
   replaceSeen,
   restoreByValue,
-  restoreIfLater
+  restoreIfLater,
+  restoreWithJobs
 } from './restore-as-new.ts'
 import {
   done,
@@ -37,13 +39,14 @@ export async function mergeRecord(
   { key, siblings }: RestoreRecord,
   terms: RestoreTerms
 ): Promise<RestoredRecord> {
-  const { type } = owners.properties
+  const { type, jobs } = owners.properties
   const values = () => keptValuesOf(siblings, owners.properties, core.wallMs())
-  const byValue = () => restoreByValue(core, key, values(), terms.isDry)
+  const byValue = () => (jobs === 'on' ? restoreWithJobs : restoreByValue)(core, key, values(), terms.isDry)
   const isLive = hasValue(siblings, core.wallMs())
   const leftOut = (outcome: RestoreOutcome) => (terms.asNew ? byValue() : done(isLive ? outcome : 'known'))
   const before = await owners.read()
   if (terms.asNew && isHalfWritten(before, values())) return replaceSeen(core, key, values(), before.context, terms.isDry)
+  const isReserved = isOnlyReserved(before, owners.properties, core.wallMs())
   const how = relation(siblings, before)
   const wasHeld = isHeld(terms.held, bucketOf(key))
   const mayHide = !wasHeld && !terms.isForeign && mayHideParts(before, siblings)
@@ -56,7 +59,7 @@ export async function mergeRecord(
   // If the cluster has held the cut, whatever it has now came later, even under dots that do not show it.
   if (how === 'equal' || how === 'before' || (wasHeld && before !== emptySiblings)) {
     if (!terms.isDry) await spread(owners, before)
-    if (before.versions.every(({ tombstone }) => tombstone)) return leftOut('deleted')
+    if (isReserved || before.versions.every(({ tombstone }) => tombstone)) return leftOut('deleted')
     return isInDoubt ? leftOut('obsolete') : done('known')
   }
   // The rounds of two clusters are unrelated: a higher one would replace what the owners here have voted for.
@@ -79,7 +82,9 @@ export async function mergeRecord(
   if (isByValue) return byValue()
   // The rounds before and after a return to a snapshot are unrelated, too. A read of a missing key may leave a tombstone.
   if (type === 'consistent' && how === 'concurrent')
-    return hasValue(before, core.wallMs()) ? restoreIfLater(core, key, heldIn(siblings).value, terms.isDry) : leftOut('obsolete')
+    return hasValue(before, core.wallMs()) && !isReserved
+      ? restoreIfLater(core, key, heldIn(siblings).value, terms.isDry)
+      : leftOut('obsolete')
   if (!terms.isDry) await store()
   return isInDoubt ? leftOut('obsolete') : done(before === emptySiblings ? 'new' : 'merged')
 }

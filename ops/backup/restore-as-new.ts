@@ -2,6 +2,7 @@ import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import { hasBallot } from '../../model/consistent/ballot.ts'
 import { shownRecord } from '../../model/consistent/shown-value.ts'
+import { isEmpty } from '../../model/jobs/job-record.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'
@@ -15,6 +16,7 @@ import { isSameDot } from '../../model/versions/version-vector.ts'
 import { done, type RestoredRecord } from './restore-outcome.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
+import { recordIn } from '../../api/jobs/envelope.ts'
 
 const requestMs = 10_000
 const flushed = { durability: 'flushed' } as const
@@ -57,6 +59,27 @@ export async function restoreByValue(
     if (error instanceof StoreError && error.code === 'key_exists') return done('known')
     throw error
   }
+}
+
+/** Whether the key has only the empty record that a writer of jobs creates first. For a restore, that is no value. */
+export function isOnlyReserved(siblings: Siblings, { jobs }: Pick<BucketProperties, 'jobs'>, nowMs: number): boolean {
+  const shown = jobs === 'on' ? valuesOf(siblings, nowMs).at(-1) : undefined
+  const record = shown && recordIn(shown.value)
+  return record !== undefined && isEmpty(record)
+}
+
+/** As `restoreByValue`, in a bucket with jobs. @throws {StoreError} precondition_failed if the key changes meanwhile */
+export async function restoreWithJobs(
+  core: StoreCore,
+  key: Key,
+  values: readonly Sibling[],
+  isDry: boolean
+): Promise<RestoredRecord> {
+  const restored = await restoreByValue(core, key, values, isDry)
+  if (restored.outcome !== 'known' || values.length === 0) return restored
+  const [present, nowMs] = [await readRecord(core, key), core.wallMs()]
+  if (hasValue(present, nowMs) && !isOnlyReserved(present, { jobs: 'on' }, nowMs)) return restored
+  return replaceSeen(core, key, values, present.context, isDry)
 }
 
 /**

@@ -5,12 +5,13 @@ import { limits } from '../../model/limits.ts'
 import { emptySiblings } from '../../model/versions/siblings.ts'
 import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
+import { JobRepair } from '../jobs/job-repair.ts'
 import type { UsersRestored } from '../users/users.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { CutBegun } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { type BucketStep, mergeSteps, mirrorSteps, setsProperties, takeStep } from './bucket-restore.ts'
-import { type CutRequests, isPassing, pauseBetween } from './cut-requests.ts'
+import { attemptsMax, type CutRequests, pauseBetween, withRetries } from './cut-requests.ts'
 import { BadManifest, type Manifest } from './manifest.ts'
 import { type PartRecord, recordsOfPart } from './part-records.ts'
 import { formOf, isHeld, type RestoredRecord, type RestoreOutcome, type RestoreTerms } from './restore-outcome.ts'
@@ -50,7 +51,6 @@ export interface NotRestored {
 }
 
 const batchBytesMax = 256 * 1024
-const attemptsMax = 6
 const reported: ReadonlySet<RestoreOutcome> = new Set(['failed', 'obsolete', 'doubtful', 'deleted', 'replaced', 'removed'])
 /** Stands for a key that the cut lacks. */
 const noRecord = encodeSiblings(emptySiblings)
@@ -86,6 +86,8 @@ export class RestoreRun {
   users: UsersRestored | undefined
   /** Why consumer groups of the cut were not restored; undefined if all were. */
   groupsFailure: string | undefined
+  /** Writes the pointers of jobs, which no backup has. */
+  readonly jobs: JobRepair
   readonly #requests: CutRequests
   readonly #directory: BackupDirectory
   readonly #clock: Clock
@@ -101,6 +103,7 @@ export class RestoreRun {
     options: RestoreOptions,
     onRefusal: (refusal: NotRestored) => void
   ) {
+    this.jobs = new JobRepair(requests, clock)
     this.#requests = requests
     this.#directory = directory
     this.#clock = clock
@@ -112,7 +115,7 @@ export class RestoreRun {
   /**
    * It has succeeded if no record has `failed` or is `doubtful`.
    * @throws {StoreError} the cluster does not answer, or refuses; restored records are kept, and the restore stays open
-   * @throws {WorkFailure} the cut does not fit the options; nothing was changed
+   * @throws {WorkFailure} the cut does not fit the options, and nothing was changed; or all is restored but the pointers of jobs
    */
   async run(cut: Manifest, signal: AbortSignal): Promise<void> {
     const { isDry, staysOpen, isMirror = false, bucket = cut.bucket ?? undefined } = this.#options
@@ -125,6 +128,7 @@ export class RestoreRun {
     if (!isDry) await this.#everywhere(begun, (from, count) => this.#requests.openRestore(cut.cluster_id, from, count))
     await this.#restoreParts(cut.partitions, partition => this.#recordsOf(cut, partition), terms, signal)
     if (isMirror) await this.#removeSurplus(cut, begun, bucket, terms, signal)
+    if (!isDry && !signal.aborted) await this.#repairJobs(cut, begun, bucket, signal)
     if (signal.aborted) return
     if (!isDry) await this.#restoreGroups(cut, bucket)
     // Last, so that applications do not get in before their data.
@@ -133,6 +137,14 @@ export class RestoreRun {
     if (isDry || this.figures.failed > 0) return
     if (this.figures.doubtful === 0) await this.#requests.leaveReceipt(cut, bucket)
     if (!staysOpen) await this.#close(cut, begun)
+    this.jobs.check()
+  }
+
+  /** It goes by the cluster's records, so it also covers those of an earlier run that was interrupted. */
+  async #repairJobs(cut: Manifest, begun: CutBegun, only: string | undefined, signal?: AbortSignal): Promise<void> {
+    if (![cut, begun].some(({ buckets }) => Object.values(buckets).some(({ jobs }) => jobs === 'on'))) return
+    const buckets = (await this.jobs.buckets()).filter(({ bucket }) => bucket === (only ?? bucket))
+    await this.jobs.run(buckets, signal)
   }
 
   #begin(): Promise<CutBegun> {
@@ -166,9 +178,12 @@ export class RestoreRun {
     return this.#retried(() => this.#requests.restoreUsers(cluster_id, users, isDry))
   }
 
-  /** Ends the restore, complete or not. Floors may be raised again. */
+  /** Ends the restore, complete or not. Floors may be raised again. @throws {WorkFailure} jobs may lack their pointers */
   async close(cut: Manifest): Promise<void> {
-    await this.#close(cut, await this.#retried(() => this.#requests.begin()))
+    const begun = await this.#retried(() => this.#requests.begin())
+    await this.#repairJobs(cut, begun, cut.bucket ?? undefined)
+    await this.#close(cut, begun)
+    this.jobs.check()
   }
 
   async #close({ cluster_id }: Manifest, begun: CutBegun): Promise<void> {
@@ -301,15 +316,8 @@ export class RestoreRun {
     if (reported.has(outcome)) this.#onRefusal({ key, outcome, why: restored.why })
   }
 
-  async #retried<T>(ask: () => Promise<T>): Promise<T> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await ask()
-      } catch (error) {
-        if (!isPassing(error) || attempt === attemptsMax) throw error
-        await pauseBetween(this.#clock, attempt)
-      }
-    }
+  #retried<T>(ask: () => Promise<T>): Promise<T> {
+    return withRetries(this.#clock, ask)
   }
 }
 

@@ -14,6 +14,7 @@ import { isOfLaterEra, withoutEra } from '../../model/versions/era.ts'
 import { fault } from '../../model/fault.ts'
 import { bucketOf, partitionOf, positionOf } from '../../model/key.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
+import { emptySiblings } from '../../model/versions/siblings.ts'
 import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfParcels, wireOfRecovery } from '../../model/wire-version.ts'
@@ -24,7 +25,7 @@ import { askMs, isQuorum, KeyOwners, storeOwing, tooFew } from './key-owners.ts'
 import { heldBuckets } from './receipts.ts'
 import { mergeRecord } from './record-merge.ts'
 import { mirrorRecord } from './record-mirror.ts'
-import { fitsType } from './restore-as-new.ts'
+import { fitsType, isOnlyReserved } from './restore-as-new.ts'
 import {
   type CutHistory,
   done,
@@ -62,12 +63,23 @@ export async function restoreRecords(
     if (type === 'consistent' && (isForeign || isMirror)) return false
     return fitsType(record.siblings, type) && !(isMirror && isForeign && writerAmong(view, record) !== undefined)
   }
-  const offered = records.filter(record => mayMerge(record) && (!isMirror || hasValue(record.siblings, core.wallMs())))
+  const reserved = new Set(
+    records.filter(({ key, siblings }) =>
+      isOnlyReserved(siblings, entryOf(table, bucketOf(key))?.properties ?? {}, core.wallMs())
+    )
+  )
+  const offered = records.filter(
+    record => mayMerge(record) && !reserved.has(record) && (!isMirror || hasValue(record.siblings, core.wallMs()))
+  )
   const restored = new Map<RestoreRecord, RestoredRecord>()
   if (wireOfAll(view.hosts) >= wireOfParcels)
     await Promise.all(parcelsOf(described, offered).map(parcel => restoreParcel(core, parcel, isDry, restored)))
-  const restoreRecord = (record: RestoreRecord): Promise<RestoredRecord> => {
+  const restoreRecord = async (record: RestoreRecord): Promise<RestoredRecord> => {
     const owners = new KeyOwners(core, described, record.key)
+    if (reserved.has(record))
+      return isMirror
+        ? mirrorRecord(core, owners, { ...record, siblings: emptySiblings }, { isDry, mayMerge: false })
+        : done('known')
     return isMirror
       ? mirrorRecord(core, owners, record, { isDry, mayMerge: mayMerge(record) })
       : mergeRecord(core, owners, record, terms)

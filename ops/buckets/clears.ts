@@ -31,6 +31,8 @@ export interface ClearShown {
 /** Within this time, a request with a cursor also begins the next pass. That only finds keys, so a late request does no harm. */
 const furtherStepsMs = 100
 const cursorCharactersMax = 64 * 1024
+/** The cursor of a drop that has only pointers left: the bucket, its deleted keys, and the cursor of the pointers' listing. */
+const pointersCursor = /^([\w-]+)\.(\d{1,15})\.(.+)$/
 const abandoned = fault('unavailable', 'the connection was closed, so keys may be left: try again', { outcome: 'indeterminate' })
 
 /** Deletes keys by their prefix, and drops buckets. */
@@ -39,13 +41,16 @@ export class ClearAdmin {
   readonly #describe: (mayBeKnown: boolean) => Promise<RingKeeperReply>
   readonly #removeProperties: (bucket: string) => Promise<void>
   readonly #forgetSizes: () => void
+  readonly #dropPointers: (bucket: string, cursor: string) => Promise<string | undefined>
 
   constructor(
     core: StoreCore,
     describe: (mayBeKnown: boolean) => Promise<RingKeeperReply>,
     removeProperties: (bucket: string) => Promise<void>,
-    forgetSizes: () => void
+    forgetSizes: () => void,
+    dropPointers: (bucket: string, cursor: string) => Promise<string | undefined>
   ) {
+    this.#dropPointers = dropPointers
     this.#forgetSizes = forgetSizes
     this.#core = core
     this.#describe = describe
@@ -53,9 +58,12 @@ export class ClearAdmin {
   }
 
   /** @throws {StoreError} */
-  async run({ bucket, prefix, cursor, isAwaited }: ClearQuery): Promise<ClearShown> {
+  async run(query: ClearQuery): Promise<ClearShown> {
+    const { bucket, prefix, cursor, isAwaited } = query
     valid(ordinaryBucketFault(bucket))
     const isDrop = prefix === 'drop'
+    const [, dropped, deleted, listed] = pointersCursor.exec(cursor ?? '') ?? []
+    if (isDrop && dropped === bucket) return this.#endDrop(query, Number(deleted), listed!)
     const keys = keyOf(bucket, isDrop ? new Uint8Array(0) : prefix)
     const about = `${isDrop ? 'drop' : 'clear'} ${keyBase64Of(keys)}`
     let progress = cursor === undefined || cursor === '' ? noProgress : progressOf(cursor, about)
@@ -73,11 +81,26 @@ export class ClearAdmin {
       progress = valid(step.after(await Promise.all(replies)))
       if (isCleared(progress)) {
         this.#forgetSizes()
-        return { bucket, deleted: progress.deleted, cursor: null }
+        return isDrop ? this.#endDrop(query, progress.deleted, '') : { bucket, deleted: progress.deleted, cursor: null }
       }
       if (cursor !== undefined && (isDrop || !isBetweenPasses(progress) || this.#core.now() > untilMs)) break
     }
     return { bucket, deleted: progress.deleted, cursor: Buffer.from(JSON.stringify([about, progress])).toString('base64url') }
+  }
+
+  /** The pointers of jobs go last, so that no job is left without one. Every drop looks for them: it may repeat one that failed. */
+  async #endDrop({ bucket, cursor, isAwaited }: ClearQuery, deleted: number, listed: string): Promise<ClearShown> {
+    let next: string | undefined = listed
+    do {
+      if (this.#core.isClosed || isAwaited?.() === false) throw errorOf(abandoned)
+      next = await this.#dropPointers(bucket, next).catch((error: unknown) => {
+        const { code, detail } = faultOf(error)
+        const text = `the bucket is dropped, but pointers of jobs may be left: drop it again. It failed because ${detail}`
+        throw errorOf(fault(code, text, { outcome: 'indeterminate' }))
+      })
+      if (next !== undefined && cursor !== undefined) return { bucket, deleted, cursor: `${bucket}.${deleted}.${next}` }
+    } while (next !== undefined)
+    return { bucket, deleted, cursor: null }
   }
 }
 

@@ -1,3 +1,4 @@
+import { until } from '../../bench/targets/waiting.ts'
 import { openStore } from '../../index.ts'
 import { CarillonProcess } from '../cluster/carillon-process.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
@@ -33,6 +34,26 @@ export const embeddedSteps: Steps = {
       const { fence } = await store.lock('report', { ttl: 600 })
       await visit(page, 'Groups and locks')
       await page.getByRole('row', { name: new RegExp(`^report .* ${fence} `) }).waitFor()
+
+      const orders = store.withJobs('orders')
+      const key = 'a&b +é'
+      await orders.update(key, (_, jobs) => (jobs.set('mail', null), 1))
+      const stop = new AbortController()
+      const mail = () => Promise.reject(new Error('no such mailbox'))
+      const worker = orders.work({ mail }, { attempts: 1, signal: stop.signal, onError: () => {} })
+      await until('the job is parked', async () => (await orders.jobsOf(key))[0]?.state === 'parked', 60_000)
+      stop.abort()
+      await worker
+      await visit(page, 'Jobs')
+      for (const [row, name] of [
+        [/^mail of .* parked .*no such mailbox/, 'Retry'],
+        [/^mail of .* due /, 'Cancel job']
+      ] as const) {
+        await page.getByRole('row', { name: row }).getByRole('button', { name }).click()
+        await page.getByRole('dialog').getByRole('button', { name }).click()
+      }
+      await page.getByRole('row', { name: /^orders 0 0 0 0/ }).waitFor()
+      t.same(await orders.jobsOf(key), [])
     })
   }
 }

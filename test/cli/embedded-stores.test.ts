@@ -211,7 +211,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
         t.notMatch(page.url(), token)
         const pages = page.getByRole('navigation', { name: 'Pages' }).getByRole('link')
         await pages.getByText('Log').waitFor()
-        t.same(await pages.allInnerTexts(), ['Overview', 'Load', 'Data', 'Groups and locks', 'Actors', 'Log'])
+        t.same(await pages.allInnerTexts(), ['Overview', 'Load', 'Data', 'Jobs', 'Groups and locks', 'Actors', 'Log'])
         await visit(page, 'Data')
         await page.getByText(/^Requests are counted for the busiest buckets/).waitFor()
         t.equal(await page.getByRole('columnheader', { name: 'Replicas' }).count(), 0)

@@ -125,6 +125,22 @@ const replies: Readonly<Record<string, unknown>> = {
   ring: { epoch: '0000000a', partitions: 4, replicas: 3, owners: Array.from({ length: 4 }, () => names) },
   actors: { host: names[0], tree: actors },
   plan: { plan },
+  jobs: {
+    buckets: [
+      { bucket: 'orders', other_datacenter: null, running: 16, due: 984, late: 984, parked: 1, oldest_due_ms: 9e6, more: true }
+    ],
+    jobs: [
+      {
+        bucket: 'orders',
+        key: 'eu-central-1/invoice-4711',
+        name: 'send-confirmation',
+        state: 'parked',
+        age_ms: 9e6,
+        attempts: 10,
+        error: 'the mail server has rejected the address of the recipient, since there is no such mailbox'
+      }
+    ]
+  },
   groups: {
     groups: [
       {
@@ -204,6 +220,7 @@ const cases: readonly (readonly [words: readonly string[], kept: readonly string
     ['billing-service-in-production-01', 'shop', 'carts:eu-central-1']
   ],
   [['plan'], allHosts],
+  [['jobs'], ['984', 'eu-central-1/invoice-4711', 'send-confirmation', 'mailbox']],
   [['groups'], ['billing-eu', '1234567', names[0], 'eu-central-1/invoice-4711']],
   [['locks'], ['nightly-report-of-the-shop', '1d4b4acf9bf1']],
   [

@@ -1,0 +1,138 @@
+import type { Command } from 'commander'
+import { keyLine, textOfKey } from '../../api/key-text.ts'
+import { counted } from '../../api/wording.ts'
+import { limits } from '../../model/limits.ts'
+import { CutRequests } from '../../ops/backup/cut-requests.ts'
+import { JobRepair } from '../../ops/jobs/job-repair.ts'
+import { type JobsShown, remarksOn } from '../../ops/jobs/job-words.ts'
+import { askAdmin } from '../connection/cluster-shapes.ts'
+import { interruptible } from '../interruption.ts'
+import { repairedText } from '../job-repairs.ts'
+import {
+  addAdminOptions,
+  addConnectionOptions,
+  type AdminFlags,
+  bucketName,
+  type ConnectionFlags,
+  keyOfArgument,
+  wholeOption,
+  withCluster
+} from '../options.ts'
+import { durationText } from '../quantity.ts'
+import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
+import { startProgress } from '../text/progress.ts'
+import { jsonLine } from '../text/silent-host.ts'
+import { tableOf } from '../text/table.ts'
+import { widthOf, wrapped } from '../text/wrapping.ts'
+
+interface BucketFlag {
+  readonly bucket?: string
+}
+
+interface ListFlags extends AdminFlags, BucketFlag {
+  readonly limit: number
+}
+
+const timeoutMsDefault = 15_000
+const bucketHeadings = ['BUCKET', 'RUNNING', 'DUE', 'LATE', 'PARKED', 'OLDEST DUE']
+const jobHeadings = ['KEY', 'JOB', 'BUCKET', 'STATE', 'FOR', 'ATTEMPTS', 'ERROR']
+const none = 'no bucket has jobs\n'
+const changes = [
+  { verb: 'retry', summary: 'make a parked or failed job due now, with all its attempts', done: 'is due now' },
+  { verb: 'cancel', summary: 'remove a job; an attempt that has begun goes on', done: 'was cancelled' }
+] as const
+
+export const notes = `A job is due if its time has come and it does not run. After a minute it also counts as late. A parked job has used up its
+attempts. Jobs that wait for their time are not shown. In each bucket, counting stops after ${limits.jobsCountedMax} jobs whose time has come, and
+as many parked ones. The exit status is 1 if a bucket could not be counted or repaired. --json prints {buckets, jobs}.
+
+The list names the jobs whose keys you may read. Retry and cancel need a grant to write the key. Repair needs an operator, or a
+grant to write the whole bucket. It is safe while programs run.`
+
+export function define(command: Command, terminal: Terminal): void {
+  const listing = command
+    .command('list', { isDefault: true })
+    .summary('count and list the jobs that run, or are due, late or parked')
+    .option('-b, --bucket <NAME>', 'only the jobs of this bucket', bucketName)
+    .addOption(wholeOption('--limit <N>', 'most jobs of each state to list', 1, limits.jobsCountedMax).default(20))
+  addAdminOptions(listing, timeoutMsDefault).action((flags: ListFlags) => list(terminal, flags))
+  for (const each of changes) {
+    const changing = command
+      .command(each.verb)
+      .summary(each.summary)
+      .argument('KEY', 'the key, as the list shows it')
+      .argument('NAME', 'name of the job')
+      .option('-b, --bucket <NAME>', 'its bucket (default: the only one that has jobs)', bucketName)
+    addAdminOptions(changing, timeoutMsDefault).action((key: string, name: string, flags: AdminFlags & BucketFlag) =>
+      change(terminal, each, keyOfArgument(key, false), name, flags)
+    )
+  }
+  const repairing = command
+    .command('repair')
+    .summary('let workers find every job again after a loss of data, and remove leftovers')
+    .option('-b, --bucket <NAME>', 'only this bucket', bucketName)
+  addConnectionOptions(repairing).action((flags: ConnectionFlags & BucketFlag) => repair(terminal, flags))
+}
+
+function list(terminal: Terminal, { bucket, limit, ...flags }: ListFlags): Promise<void> {
+  return withCluster(terminal, flags, async cluster => {
+    const shown = await askAdmin(cluster, 'jobs', { bucket, limit }, flags.timeout, 'jobs')
+    await terminal.output.write(flags.json === true ? jsonLine(cluster, shown) : await listText(terminal, shown))
+    const failed = shown.buckets.filter(({ failure }) => failure !== undefined)
+    if (failed.length > 0) throw new CommandFailure(`the jobs of ${counted(failed.length, 'bucket')} could not be counted`)
+  })
+}
+
+async function listText({ output }: Terminal, shown: JobsShown): Promise<string> {
+  if (shown.buckets.length === 0) return none
+  const counts = shown.buckets.map(({ bucket, running, due, late, parked, oldest_due_ms: oldestMs = 0 }) => [
+    bucket,
+    ...[running, due, late, parked].map(count => count ?? '?'),
+    oldestMs === 0 ? '' : durationText(oldestMs / 1_000)
+  ])
+  const jobs = shown.jobs.map(({ key, name, bucket, state, age_ms: ageMs, attempts, error }) => {
+    return [keyLine(Buffer.from(key)), name, bucket, state, durationText(ageMs / 1_000), attempts, error ?? '']
+  })
+  const remarks = remarksOn(shown)
+  if (shown.jobs.some(({ state }) => state === 'parked'))
+    remarks.push('A parked job stays until you run carillon jobs retry KEY JOB, or carillon jobs cancel KEY JOB.')
+  const parts = [await tableOf(output, bucketHeadings, counts)]
+  if (jobs.length > 0) parts.push(await tableOf(output, jobHeadings, jobs))
+  if (remarks.length > 0) parts.push(`${remarks.flatMap(each => wrapped(each, widthOf(output))).join('\n')}\n`)
+  return parts.join('\n')
+}
+
+function change(
+  terminal: Terminal,
+  { verb, done }: (typeof changes)[number],
+  bytes: Uint8Array,
+  name: string,
+  { bucket, ...flags }: AdminFlags & BucketFlag
+): Promise<void> {
+  const key = textOfKey(Buffer.from(bytes))
+  if (key === undefined) throw new UsageError('a key with jobs is text: give it as carillon jobs shows it')
+  return withCluster(terminal, flags, async cluster => {
+    const job = await askAdmin(cluster, `job-${verb}`, { bucket, key, name }, flags.timeout, 'id')
+    const text = `the job ${name} of ${keyLine(bytes)} in ${job.bucket} ${done}\n`
+    await terminal.output.write(flags.json === true ? jsonLine(cluster, job) : text)
+  })
+}
+
+function repair(terminal: Terminal, { bucket, ...flags }: ConnectionFlags & BucketFlag): Promise<void> {
+  return withCluster(terminal, flags, async cluster => {
+    const work = new JobRepair(new CutRequests(cluster), terminal.clock)
+    const buckets = bucket === undefined ? await work.buckets() : [{ bucket }]
+    const progress = await startProgress(terminal, 'repair', 0, () => ({
+      doneUnits: work.pointers,
+      text: `${counted(work.pointers, 'pointer')} written`
+    }))
+    try {
+      await interruptible(terminal, signal => work.run(buckets, signal))
+    } finally {
+      await progress.end()
+    }
+    const text = buckets.length === 0 ? none : work.repaired.map(each => `${repairedText(each)}\n`).join('')
+    await terminal.output.write(flags.json === true ? jsonLine(cluster, { buckets: work.repaired }) : text)
+    work.check()
+  })
+}

@@ -1,0 +1,98 @@
+import { shownStates } from '../../model/jobs/job-record.ts'
+import { limits } from '../../model/limits.ts'
+import { operation } from '../operation.ts'
+import { parameter } from '../parameter.ts'
+import { json, schema } from '../schema.ts'
+
+const { text, whole, flag, choice, objects, orNull } = schema
+
+const onlyBucket = parameter.text('May be left out if only one bucket has jobs')
+const named = { bucket: text(), key: text(), name: text(), id: text() }
+const change = {
+  tag: 'buckets',
+  right: 'operator',
+  effect: 'changes',
+  parameters: {
+    bucket: onlyBucket,
+    key: parameter.requiredText(),
+    name: parameter.requiredText('Name of the job'),
+    id: parameter.text('Only if the job still has this id')
+  },
+  reply: json('The job', named),
+  errors: [400, 404, 503]
+} as const
+
+export const jobOperations = {
+  jobs: operation({
+    summary: 'The jobs that run, or are due, late or parked',
+    route: 'GET /api/v1/jobs',
+    tag: 'buckets',
+    right: 'reader',
+    effect: 'reads',
+    parameters: {
+      bucket: parameter.text('Only the jobs of this bucket'),
+      limit: parameter.whole(1, limits.jobsCountedMax, 100, 'Most jobs of each state to list')
+    },
+    reply: json('Counts and jobs', {
+      buckets: objects({
+        bucket: text(),
+        other_datacenter: orNull(text('The datacenter that decides the bucket, if that is another. There are no counts then')),
+        running: whole(),
+        due: whole('Jobs whose time has come, and that do not run'),
+        late: whole('Those that have been due for over a minute'),
+        parked: whole(),
+        oldest_due_ms: whole('How long the oldest due job has waited'),
+        more: flag('Whether there may be more jobs than were counted'),
+        failure: text('Only if the jobs could not be counted')
+      }),
+      jobs: objects(
+        {
+          ...named,
+          state: choice(shownStates),
+          age_ms: whole('Time since it became due, or was parked'),
+          attempts: whole('Attempts that have begun'),
+          error: orNull(text('Why the last attempt failed'))
+        },
+        'The oldest of each state whose keys the caller may read'
+      )
+    }),
+    errors: [400, 404, 503],
+    handle: (admin, { bucket, limit }, { sender }) => admin.jobs.list(sender, bucket, limit)
+  }),
+  'job-buckets': operation({
+    summary: 'The buckets with jobs that the caller may see',
+    tag: 'buckets',
+    right: 'reader',
+    effect: 'reads',
+    handle: async (admin, _, { sender }) => ({ buckets: await admin.jobs.buckets(sender) })
+  }),
+  'job-retry': operation({
+    ...change,
+    summary: 'Make a failed job due now, with all its attempts; needs a grant to write its key',
+    route: 'POST /api/v1/jobs/retry',
+    handle: (admin, query, { sender }) => admin.jobs.retry(sender, query)
+  }),
+  'job-cancel': operation({
+    ...change,
+    summary: 'Remove a job; needs a grant to write its key',
+    route: 'POST /api/v1/jobs/cancel',
+    handle: (admin, query, { sender }) => admin.jobs.cancel(sender, query)
+  }),
+  'jobs-repair': operation({
+    summary: 'One step of `carillon jobs repair`; a writer needs a grant for the whole bucket',
+    route: 'POST /api/v1/jobs/repair',
+    tag: 'buckets',
+    right: 'writer',
+    effect: 'idempotent',
+    parameters: { bucket: onlyBucket, cursor: parameter.text('That of the last reply; none for the first step') },
+    reply: json('What this step has done', {
+      bucket: text(),
+      pointers: whole('Pointers that were written'),
+      empty: whole('Empty records that were removed'),
+      stale: whole('Pointers without a job that were removed'),
+      cursor: orNull(text('For the next step; null once the repair is complete'))
+    }),
+    errors: [400, 404, 503],
+    handle: (admin, { bucket, cursor = '' }, { sender }) => admin.jobs.repair(sender, bucket, cursor)
+  })
+}

@@ -1,0 +1,124 @@
+import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { together } from '../../api/client/batch.ts'
+import type { StoreCore } from '../../api/client/store-core.ts'
+import { recordIn, targetOf } from '../../api/jobs/envelope.ts'
+import type { JobRecords, Seen } from '../../api/jobs/job-records.ts'
+import { textOfKey } from '../../api/key-text.ts'
+import { listPage } from '../../api/listing/listing-page.ts'
+import type { CausalContext } from '../../model/causal-context.ts'
+import { parkedPrefix, type PointerTarget, pointersFrom } from '../../model/jobs/job-pointer.ts'
+import { isEmpty, pointersOf } from '../../model/jobs/job-record.ts'
+import { keyBytesOf } from '../../model/key.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
+import { valuesOf } from '../backup/restore-as-new.ts'
+
+/** Bounds of the keys of pointers. */
+export interface PointerRange {
+  readonly from?: Uint8Array
+  readonly to?: Uint8Array
+}
+
+export const parkedPointers: PointerRange = Object.freeze({ from: Buffer.from(parkedPrefix) })
+
+export function pointersDueBy(wallMs: number): PointerRange {
+  return { to: Buffer.from(pointersFrom(wallMs + 1)) }
+}
+
+interface Page<Row> {
+  readonly rows: readonly Row[]
+  /** Undefined after the last page. */
+  readonly cursor: string | undefined
+}
+
+interface Listed {
+  readonly name: string
+  readonly value: Uint8Array
+  readonly context: CausalContext
+}
+
+/** A pointer with the record that was read after it. */
+export interface FollowedPointer extends PointerTarget {
+  readonly pointer: string
+  readonly context: CausalContext
+  readonly seen: Seen
+}
+
+export const jobRequestMs = 5_000
+const pageKeysMax = 250
+const pageBytesMax = 256 * 1024
+const inFlightMax = 32
+
+/** Works through the records or pointers of one bucket, a page at a time. Every method may reject with a `StoreError`. */
+export class JobPages {
+  readonly #core: StoreCore
+  readonly #described: RingKeeperReply
+  readonly #records: JobRecords
+
+  constructor(core: StoreCore, described: RingKeeperReply, records: JobRecords) {
+    this.#core = core
+    this.#described = described
+    this.#records = records
+  }
+
+  /** Leaves out entries that are no pointers. */
+  async follow(range: PointerRange, cursor: string): Promise<Page<FollowedPointer>> {
+    const page = await this.#list(this.#records.pointerBucket, range, cursor)
+    const rows = await together(page.rows, inFlightMax, async ({ name, value, context }) => {
+      const target = targetOf(name, value)
+      return target === undefined ? [] : [{ pointer: name, context, seen: await this.#records.read(target.key), ...target }]
+    })
+    return { rows: rows.flat(), cursor: page.cursor }
+  }
+
+  /** Deletes the pointers that no record names, or can come to name. */
+  async dropStale(range: PointerRange, cursor: string): Promise<{ stale: number; cursor: string | undefined }> {
+    const records = this.#records
+    const page = await this.follow(range, cursor)
+    const stale = page.rows.filter(({ pointer, etag, seen }) => records.judge(pointer, etag, seen) === 'obsolete')
+    await together(stale, inFlightMax, ({ pointer, context }) => records.dropPointer(pointer, context))
+    return { stale: stale.length, cursor: page.cursor }
+  }
+
+  /**
+   * Writes the pointers that records name, and deletes empty records. A pointer that exists is written too: a worker that read the
+   * key before its restore may be about to delete that version.
+   */
+  async repairRecords(cursor: string): Promise<{ pointers: number; empty: number; cursor: string | undefined }> {
+    const records = this.#records
+    const page = await this.#list(records.bucket, {}, cursor)
+    const found = page.rows.flatMap(({ name, value }) => {
+      const record = recordIn(value)
+      return record === undefined ? [] : { key: name, record }
+    })
+    const named = found.flatMap(({ key, record }) => [...pointersOf(record)].map(([pointer, job]) => ({ pointer, key, job })))
+    await together(named, inFlightMax, ({ pointer, key, job }) => records.writePointer(pointer, { key, job, etag: '' }))
+    const empty = found.filter(({ record }) => isEmpty(record))
+    // A writer that is still at work starts over.
+    await together(empty, inFlightMax, async ({ key }) => {
+      const seen = await records.read(key)
+      if (isEmpty(seen.record)) await records.fence(key, seen)
+    })
+    return { pointers: named.length, empty: empty.length, cursor: page.cursor }
+  }
+
+  async #list(bucket: string, range: PointerRange, cursor: string): Promise<Page<Listed>> {
+    const page = await listPage(this.#core, this.#described, {
+      bucket,
+      prefix: new Uint8Array(0),
+      cursor,
+      limit: pageKeysMax,
+      bytesMax: pageBytesMax,
+      content: 'values',
+      level: 'quorum',
+      strict: true,
+      timeoutMs: jobRequestMs,
+      ...range
+    })
+    const rows = page.pairs.flatMap(pair => {
+      const [name, siblings] = [textOfKey(keyBytesOf(pair.key)), decodeSiblings(pair.siblings)]
+      const value = valuesOf(siblings, this.#core.wallMs()).at(-1)?.value
+      return name === undefined || value === undefined ? [] : { name, value, context: siblings.context }
+    })
+    return { rows, cursor: page.cursor }
+  }
+}
