@@ -6,7 +6,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join, resolve as absolute } from 'node:path'
 import { together } from '../api/client/batch.ts'
 import { connect } from '../api/client/client.ts'
 import type { Store } from '../api/client/store.ts'
@@ -55,7 +55,7 @@ function carillon(store: Store): Subject {
 }
 
 async function bullmq(installed: string): Promise<Subject> {
-  const load = createRequire(resolve(installed, 'package.json'))
+  const load = createRequire(absolute(installed, 'package.json'))
   const { Queue, Worker, Redis } = { ...load('ioredis'), ...load('bullmq') } as Libraries
   const flushes = ['--appendonly', 'yes', '--appendfsync', 'always']
   const port = await startPeer<number>(
@@ -92,9 +92,9 @@ async function measure(subject: Subject, keys: readonly string[], inFlight: numb
   await together(keys, inFlight, key => subject.set(key))
   const setMs = performance.now()
   const left = new Set(keys)
-  await new Promise((done, fail) => {
+  await new Promise(resolve => {
     const stop = subject.work(inFlight, key => {
-      if (left.delete(key) && left.size === 0) stop().then(done, fail)
+      if (left.delete(key) && left.size === 0) resolve(stop())
     })
   })
   return { set: (1_000 * keys.length) / (setMs - startedMs), run: (1_000 * keys.length) / (performance.now() - setMs) }

@@ -6,7 +6,7 @@ import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
 import type { Replica } from '../ring/ring-index.ts'
 import { newlyServing, type RingView } from '../ring/ring-view.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
-import { fallbackAtOf } from './request-needs.ts'
+import { fallbackAtOf } from './reply-times.ts'
 
 /** A data thread, named by its list server. */
 type Thread = Replica['lists']

@@ -38,3 +38,11 @@ export class ReplyTimes {
     return Math.max(hedgeMsMin, 2 * this.#usualMs)
   }
 }
+
+/** When a fallback replaces an owner that has not answered: after a quarter of the remaining time, within 50 to 500 ms. */
+export function fallbackAtOf(nowMs: number, deadlineMs: number): number {
+  return nowMs + Math.min(fallbackMsMax, Math.max(fallbackMsMin, (deadlineMs - nowMs) / 4))
+}
+
+const fallbackMsMin = 50
+const fallbackMsMax = 500

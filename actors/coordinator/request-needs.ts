@@ -12,14 +12,6 @@ export function deadlineOf({ deadlineMs, resources }: CoordinatorContext, nowMs:
   return Math.min(deadlineMs, nowMs + limits.requestTimeoutMsMax)
 }
 
-/** When a fallback replaces an owner that has not answered: after a quarter of the remaining time, within 50 to 500 ms. */
-export function fallbackAtOf(nowMs: number, deadlineMs: number): number {
-  return nowMs + Math.min(fallbackMsMax, Math.max(fallbackMsMin, (deadlineMs - nowMs) / 4))
-}
-
-const fallbackMsMin = 50
-const fallbackMsMax = 500
-
 const plainNeeds = Array.from({ length: limits.replicasMax + 1 }, (_, needed) => ({ needed, primaries: 0, durable: 0 }))
 
 /** Number of replies that the request needs from the present owners. */

@@ -79,9 +79,9 @@ export class JobAttempt {
   async #hold(claim: Edit = () => undefined): Promise<boolean> {
     const { records, ports } = this.#host.site
     let askedMs = 0
-    const { record } = await this.#persist(before => {
+    const { record } = await this.#persist((before, etag) => {
       askedMs = ports.clock.now()
-      return before.lease?.token === this.#token ? renewed(before, records.now()) : claim(before)
+      return before.lease?.token === this.#token ? renewed(before, records.now()) : claim(before, etag)
     })
     if (record.lease?.token !== this.#token) return false
     this.#heldUntilMs = askedMs + trustMs

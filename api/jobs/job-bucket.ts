@@ -10,7 +10,7 @@ import { badRequest, errorOf } from '../client/errors.ts'
 import { type Found, storedOf } from '../client/found.ts'
 import type { KeyLine } from '../client/key-line.ts'
 import { checkedListing, type Entry } from '../client/listed-keys.ts'
-import { bad, checkNames, type ReadOptions, timeoutOf, wholeNumber } from '../client/operation-options.ts'
+import { bad, checkNames, ifMatchOf, type ReadOptions, timeoutOf, wholeNumber } from '../client/operation-options.ts'
 import { keyIn } from '../client/store-key.ts'
 import { updateAttemptsDefault, updateAttemptsMax, type Updated } from '../client/update.ts'
 import { anyValue } from '../client/value-codec.ts'
@@ -27,6 +27,11 @@ export interface JobUpdateOptions extends CallOptions {
   readonly attempts?: number | undefined
 }
 
+export interface JobDeleteOptions extends JobUpdateOptions {
+  /** The `etag` of a read. It also changes whenever a worker claims, renews or ends a job of the key. */
+  readonly ifMatch?: string | undefined
+}
+
 /** A job as it is stored. */
 export interface JobStatus<Data = unknown, Name extends string = string> {
   readonly name: Name
@@ -40,6 +45,8 @@ export interface JobStatus<Data = unknown, Name extends string = string> {
   /** Why the last attempt failed. */
   readonly error: string | undefined
 }
+
+const optionNames = ['attempts', 'timeoutMs', 'signal']
 
 type StatusOf<Jobs> = { [Name in keyof Jobs & string]: JobStatus<Jobs[Name], Name> }[keyof Jobs & string]
 type JobChange<Value, Jobs> = (value: Value | undefined, jobs: JobChanges<Jobs>) => Value | undefined | Promise<Value | undefined>
@@ -108,8 +115,15 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
   }
 
   /** Removes a value and its jobs. It succeeds if there is none, and does not stop a job that has begun. @throws {StoreError} */
-  async delete(key: string, options: JobUpdateOptions = {}): Promise<void> {
-    await this.#commit(key, options, record => (record.value === undefined ? undefined : deleted(record)))
+  async delete(key: string, options: JobDeleteOptions = {}): Promise<void> {
+    checkNames(options, ['ifMatch', ...optionNames])
+    const { ifMatch, ...others } = options
+    const wanted = ifMatchOf(ifMatch)
+    await this.#commit(key, others, (record, _, etag) => {
+      if (wanted !== '' && (record.value === undefined || (wanted !== '*' && wanted !== etag)))
+        throw errorOf(fault('precondition_failed', 'the key has changed, or has no value: read it again', { outcome: 'refused' }))
+      return record.value === undefined ? undefined : deleted(record)
+    })
   }
 
   /**
@@ -137,12 +151,12 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
   #commit(
     key: string,
     options: JobUpdateOptions,
-    edit: (record: JobRecord, line: KeyLine) => ReturnType<Edit>
+    edit: (record: JobRecord, line: KeyLine, etag: string) => ReturnType<Edit>
   ): Promise<Committed> {
     const { records, ports } = this.#site
     if (options !== null && (options as { ttl?: unknown }).ttl !== undefined)
       throw badRequest('a value with jobs has no ttl, since they would expire with it: set a job that deletes it')
-    checkNames(options, ['attempts', 'timeoutMs', 'signal'])
+    checkNames(options, optionNames)
     const name = this.#keyOf(key)
     const attemptsMax = wholeNumber('attempts', options.attempts ?? updateAttemptsDefault, 1, updateAttemptsMax)
     const timeoutMs = timeoutOf(options.timeoutMs, ports.timeoutMs)
@@ -153,10 +167,10 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
       isSent = true
     }
     const work = (line: KeyLine): Promise<Committed> => {
-      const tryOnce: Edit = record => {
+      const tryOnce: Edit = (record, etag) => {
         isSent = false
         checkAbort(signal, 'refused')
-        return edit(record, line)
+        return edit(record, line, etag)
       }
       return this.#site.whenSetUp(() => records.commit(key, tryOnce, { attemptsMax, timeoutMs, onSend }))
     }

@@ -32,7 +32,7 @@ export interface Seen {
 }
 
 /** Runs again for each try. @returns undefined to write nothing */
-export type Edit = (record: JobRecord) => JobRecord | undefined | Promise<JobRecord | undefined>
+export type Edit = (record: JobRecord, etag: string) => JobRecord | undefined | Promise<JobRecord | undefined>
 
 export interface CommitTerms {
   /** Saves the first read. */
@@ -108,7 +108,7 @@ export class JobRecords {
     let seen = terms.seen ?? (await this.read(key, timeoutMs).catch(asRefusal))
     for (let attempts = 1; ; attempts++) {
       if (seen.misfit !== undefined) asRefusal(misfitError(this.bucket, seen.misfit))
-      const record = await edit(seen.record)
+      const record = await edit(seen.record, seen.etag)
       if (record === undefined) return { ...seen, written: undefined, attempts }
       const startedMs = this.#ports.nowMs()
       const [before, after] = [pointersOf(seen.record), pointersOf(record)]

@@ -163,7 +163,7 @@ function withJob({ value, jobs, lease }: JobRecord, changed: StoredJob): JobReco
 }
 
 function shortened(error: string): string {
-  const characters = [...error.slice(0, limits.jobErrorBytesMax)]
+  const characters = Array.from(error.slice(0, limits.jobErrorBytesMax))
   while (Buffer.byteLength(JSON.stringify(characters.join(''))) > limits.jobErrorBytesMax) characters.pop()
   return characters.join('')
 }

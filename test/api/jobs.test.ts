@@ -50,7 +50,10 @@ t.test('jobs: one at once, one after 15 minutes unless it is cancelled → each 
   t.same(ran.splice(0), ['mail a 1 x'], 'without a poll')
   for (const key of ['a', 'b', 'c']) await set(key, 'cancel', { delay: 900 })
   await orders.update('b', (_, jobs) => (jobs.cancel('cancel'), 2))
-  await orders.delete('c')
+  const { etag } = (await orders.get('c'))!
+  const renewed = await orders.update('c', () => 2)
+  await rejectsWith(t, orders.delete('c', { ifMatch: etag }), { code: 'precondition_failed', outcome: 'refused' })
+  await orders.delete('c', { ifMatch: renewed!.etag })
   await store.advance(10 * minute)
   fits(t, await orders.jobsOf('a'), [{ name: 'cancel', state: 'waiting', attempt: 0 }])
   await store.advance(5 * minute)
@@ -81,7 +84,11 @@ t.test('jobs: a handler throws, in a full record → growing pauses with the sam
   void work({ [name]: fail }, { attempts: 6 })
   await fill(20_000 - size + limit)
   await store.advance(hour)
-  fits(t, tries, Array(6).fill({ id: tries[0]!.id, data: '1' }))
+  fits(
+    t,
+    tries,
+    Array.from({ length: 6 }, () => ({ id: tries[0]!.id, data: '1' }))
+  )
   t.ok(tries.slice(1).every(({ atMs }, at) => atMs - tries[at]!.atMs >= 750 * 2 ** at))
   fits(t, await orders.jobsOf('a'), [{ state: 'parked', attempt: 6, error: /^no mail ü/ }])
   t.equal(errors.length, 6)

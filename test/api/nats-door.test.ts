@@ -1,7 +1,6 @@
 import t from 'tap'
 import { fault } from '../../model/fault.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
 import { undeliveredMessage } from '../../runtime/scheduling/signal.ts'
 import { fits } from '../patterns.ts'
 import { natsRig } from './nats-rig.ts'

@@ -1,4 +1,4 @@
-import type { Msg, Subscription, SubscriptionOptions } from 'nats'
+import type { Msg, MsgHdrsImpl, Subscription, SubscriptionOptions } from 'nats'
 import type { RingNews } from '../../actors/ring/ring-news.ts'
 import { dataTree } from '../../actors/tree.ts'
 import { storeResources, type ThreadResources } from '../../actors/vnode/shared/store-resources.ts'
@@ -78,7 +78,7 @@ class BusyHost {
         spend('answer')
         const request = sent[Number(subject.split('.').at(-1))]!
         request.tookMs = clock.now() - request.sentMs
-        request.outcome = /Carillon-Code: (?!not_found)(\w+)/.exec(String(options?.headers))?.[1] ?? 'served'
+        request.outcome = /Carillon-Code: (?!not_found)(\w+)/.exec((options!.headers as MsgHdrsImpl).toString())?.[1] ?? 'served'
       }
     }
     const dots = new CountingDotClock({ vnode: vnodeIdOf(1_000 + index, 1), counter: 0 })
@@ -107,7 +107,7 @@ class BusyHost {
   ask(message: Pick<Msg, 'subject' | 'reply' | 'data'>, atMs: number): void {
     this.clock.at(atMs, () => {
       this.clock.spend(costs.arrival)
-      this.#take!(null, message as Msg)
+      void this.#take!(null, message as Msg)
     })
   }
 
@@ -172,7 +172,7 @@ export class BusyCluster {
     return {
       writes: each(({ writes }) => writes),
       hints: each(({ hints }) => hints),
-      hedges: each(({ metrics }) => metrics.snapshot().find(({ name }) => name === 'reads_hedged_total')!.series[0]!.value!)
+      hedges: each(({ metrics }) => metrics.snapshot().find(({ name }) => name === 'reads_hedged_total')!.series[0]!.value)
     }
   }
 }

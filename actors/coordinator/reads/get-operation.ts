@@ -18,7 +18,8 @@ import {
 } from '../coordinator-state.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 import type { PeerThreads } from '../peer-threads.ts'
-import { fallbackAtOf, slotsOf } from '../request-needs.ts'
+import { fallbackAtOf } from '../reply-times.ts'
+import { slotsOf } from '../request-needs.ts'
 import { wantsRepair } from '../../ring/ring-view.ts'
 import { futureDigest, type VnodeMessage, type VnodeReply } from '../../vnode/vnode-protocol.ts'
 

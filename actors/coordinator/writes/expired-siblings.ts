@@ -21,7 +21,8 @@ import {
 } from '../coordinator-state.ts'
 import { startRead } from '../reads/client-read.ts'
 import type { GetConsumer } from '../reads/get-operation.ts'
-import { fallbackAtOf, readStrengthOf } from '../request-needs.ts'
+import { fallbackAtOf } from '../reply-times.ts'
+import { readStrengthOf } from '../request-needs.ts'
 
 /** Hosts whose clocks have to agree that a value has expired, if the cluster has as many. */
 const clocksMin = 2

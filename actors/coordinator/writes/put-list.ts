@@ -32,7 +32,8 @@ import {
   replicasIn,
   RequestList
 } from '../request-list.ts'
-import { fallbackAtOf, groupNeedsOf } from '../request-needs.ts'
+import { fallbackAtOf } from '../reply-times.ts'
+import { groupNeedsOf } from '../request-needs.ts'
 
 interface ListedPut extends Listed<WriteRequest> {
   readonly basis: WriteBasis

@@ -23,7 +23,8 @@ import { missingDatacenter, type OtherDatacenters, otherDatacentersOf, shipTo } 
 import { findUnexpired } from './expired-siblings.ts'
 import { acceptWrite, durabilityOf, type Minted, type RoutedWrite, type WriteBasis, writeOf } from './put-terms.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
-import { fallbackAtOf, needsOf, slotsOf } from '../request-needs.ts'
+import { fallbackAtOf } from '../reply-times.ts'
+import { needsOf, slotsOf } from '../request-needs.ts'
 import { passToFirst, routeBy, routeAgain } from '../request-route.ts'
 
 /** How many times a write may get a later stamp because an owner has a newer version. */

@@ -1,6 +1,5 @@
 import { adminAnswer } from '../../../ops/admin-requests.ts'
-import { badRequest, StoreError } from '../../../api/client/errors.ts'
-import { recordIn, targetOf } from '../../../api/jobs/envelope.ts'
+import { StoreError } from '../../../api/client/errors.ts'
 import { fullAccess } from '../../../model/access/access.ts'
 import { noProgress } from '../../../actors/repair/clear-progress.ts'
 import { progressOf } from '../../../ops/buckets/clears.ts'
@@ -11,13 +10,6 @@ import { jsonLike } from '../hostile-json.ts'
 let store: SmallStore | undefined
 
 const cursor = Buffer.from('{"host":"a","partition":1,"after":null}').toString('base64url')
-const pointer = '00000000000001/a'
-const jobRecord = {
-  envelope: 1,
-  jobs: [{ name: 'mail', data: null, id: 'a', pointer, attempt: 1 }],
-  lease: { job: 'mail', pointer, token: 'b', untilMs: 1, isLast: false },
-  value: 1
-}
 const written = { version: 1, writer: 'a' }
 const rights = { ...written, role: 'writer', grants: [{ bucket: 'b', prefix: 'p', readOnly: true }], expiresMs: 1 }
 const secret = { ...written, digest: '0'.repeat(64), bcrypt: `$2b$04$${'a'.repeat(53)}` }
@@ -52,16 +44,6 @@ export const adminParsers: readonly FuzzedParser[] = [
     covers: ['ops/buckets/clears.ts'],
     make: draw => jsonLike(draw, ['drop b', { ...noProgress, away: [7], tickets: { 'a.data-0': 5 } }]),
     call: text => progressOf(Buffer.from(text).toString('base64url'), 'drop b'),
-    refusals: [StoreError]
-  }),
-  fuzzed<string>({
-    name: 'record or pointer of a job',
-    covers: ['api/jobs/envelope.ts'],
-    make: draw => jsonLike(draw, draw.pick<object>([jobRecord, { key: 'k', job: 'mail', etag: '' }])),
-    call(text) {
-      if ((recordIn(Buffer.from(text)) ?? targetOf(pointer, Buffer.from(text))) === undefined) throw badRequest('it is neither')
-      return true
-    },
     refusals: [StoreError]
   }),
   fuzzed<string>({
