@@ -25,8 +25,8 @@ function override<T extends object>(t: Test, prototype: T, methods: Partial<T> &
 function spoil(t: Test, change: (record: JobRecord, before: JobRecord) => JobRecord): void {
   override(t, records, {
     commit(key, edit, terms) {
-      const spoiled = async (before: JobRecord) => {
-        const record = await edit(before)
+      const spoiled = async (before: JobRecord, etag: string) => {
+        const record = await edit(before, etag)
         return record && change(record, before)
       }
       return commit.value!.call(this, key, spoiled, terms)
