@@ -172,7 +172,8 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
         checkAbort(signal, 'refused')
         return edit(record, line, etag)
       }
-      return this.#site.whenSetUp(() => records.commit(key, tryOnce, { attemptsMax, timeoutMs, onSend }))
+      checkAbort(signal, 'refused')
+      return this.#site.whenSetUp(() => records.update(key, tryOnce, { attemptsMax, timeoutMs, onSend }))
     }
     return abortable(
       { signal },

@@ -54,6 +54,9 @@ export interface Committed extends Seen {
 /** Whatever the hosts' defaults, a listing by quorum finds such a write. */
 const strictly: QuorumOptions = Object.freeze({ level: 'quorum', sloppy: false, durability: 'flushed' })
 
+/** After this many new keys in a row, the next one is expected to be new too. */
+const newKeysMin = 3
+
 /** Ids that sort in the order in which they were made. @param unique 20 digits or small letters that no other source has */
 export function idSource(unique: string): () => string {
   let count = 0
@@ -81,6 +84,8 @@ export class JobRecords {
   /** Called after each acknowledged commit. */
   onCommit: (key: string, after: Seen, displaced: readonly string[]) => void = () => {}
   readonly #ports: RecordPorts
+  /** Number of updates in a row that created a key with jobs. */
+  #newKeys = 0
 
   constructor(bucket: string, ports: RecordPorts) {
     this.bucket = bucket
@@ -100,6 +105,20 @@ export class JobRecords {
     const [record, etag] = [recordIn(versions[0]!.value), etagOf(got.siblings)]
     if (record === undefined) return { record: emptyRecord, etag, misfit: 'value' }
     return isDecided(context!) ? { record, etag } : { record, etag, misfit: 'bucket' }
+  }
+
+  /** As `commit`. A key that is likely to be new is reserved without a read, since a reservation shows that it was. */
+  async update(key: string, edit: Edit, terms: CommitTerms & { readonly timeoutMs: number }): Promise<Committed> {
+    const unlessTaken = (error: unknown): string => (hasChanged(error) ? '' : asRefusal(error))
+    const etag = this.#newKeys < newKeysMin ? '' : await this.reserve(key, terms.timeoutMs).catch(unlessTaken)
+    const seen = etag === '' ? await this.read(key, terms.timeoutMs).catch(asRefusal) : { record: emptyRecord, etag }
+    let committed: Committed | undefined
+    try {
+      return (committed = await this.commit(key, edit, { seen, ...terms }))
+    } finally {
+      this.#newKeys = isEmpty(seen.record) && (committed?.record.jobs.length ?? 0) > 0 ? this.#newKeys + 1 : 0
+      if (etag !== '' && committed?.written === undefined) await this.fence(key, seen).catch(() => {})
+    }
   }
 
   /** Changes a record, and starts over if another writer came first. Only a failure of the last write can be `indeterminate`. */

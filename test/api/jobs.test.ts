@@ -236,3 +236,27 @@ t.test('jobs: the bucket is dropped → the next write sets it up again; the sto
   await working
   t.ok(running!.signal.aborted)
 })
+
+t.test(
+  'jobs: new keys in a row → no read; an old key still shows its value, and a function that writes nothing leaves nothing',
+  async t => {
+    const { store, orders, set } = await jobRig(t)
+    let count = 0
+    const afterNewKeys = async <T>(call: () => Promise<T>): Promise<T> => {
+      for (let left = 3; left > 0; left--) await set(`k${count++}`, 'mail')
+      return call()
+    }
+    const before = await afterNewKeys(async () => store.figures().requests)
+    await set('a', 'mail')
+    t.equal(store.figures().requests - before, 3)
+    fits(t, await orders.update('a', value => [value]), { value: [1] })
+    for (const call of [
+      () => orders.update('b', () => undefined),
+      () => set('b', 'mail', { delay: -1 }),
+      () => orders.delete('b')
+    ]) {
+      await afterNewKeys<unknown>(call).catch(() => {})
+      t.notOk(await store.bucket('orders').has('b'))
+    }
+  }
+)
