@@ -105,8 +105,8 @@ export const capacityConstants = Object.freeze({
   joinPairUs: constant(18, 'µs', 'that a joining host needs for a pair', muchData),
   joinByteUs: constant(0.07, 'µs/B', 'more for each byte of key and value', muchData),
   routeBytes: constant(370_000, 'B', 'a route of a nats-server', idleMeshes),
-  putUs: constant(201, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
-  getUs: constant(105, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
+  putUs: constant(106, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
+  getUs: constant(30, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
   putMessagesPerBatch: constant(7.6, '', 'bus messages in a NATS message on 3 hosts, puts', batchMetrics),
   getMessagesPerBatch: constant(9.2, '', 'the same, gets', batchMetrics),
   putByteUs: constant(

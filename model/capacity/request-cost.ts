@@ -2,18 +2,18 @@
 type Costs = readonly (readonly [size: number, cost: number])[]
 
 /**
- * CPU of a request, summed over all hosts, relative to three hosts with one data thread each. The figures suit busy TypeScript
- * clients; decision 53 has a measurement.
+ * CPU of a request, summed over all hosts, relative to three hosts with one data thread each. The figures suit warm hosts with busy
+ * plain NATS clients: see docs/performance.md.
  */
 export const measuredCosts: Readonly<Record<'hosts' | 'threads', Costs>> = Object.freeze({
   hosts: [
     [3, 1],
-    [6, 1.5],
-    [12, 2.5]
+    [6, 1.7],
+    [12, 2.3]
   ],
   threads: [
     [1, 1],
-    [4, 1.3]
+    [4, 1.8]
   ]
 })
 
