@@ -157,7 +157,7 @@ export class Store implements Session {
       clock: core.clock,
       dueClock: clock,
       newId: idSource(ports.unique ?? randomBytes(10).toString('hex')),
-      turns: new JobTurns(),
+      turns: new JobTurns(core.clock),
       closed: this.#closing.signal,
       keepAlive: work => ports.keepAlive?.(work) ?? work
     }

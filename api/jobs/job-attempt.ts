@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { fault } from '../../model/fault.ts'
-import { abandoned, claimed, failed, jobAt, renewed, type StoredJob, succeeded } from '../../model/jobs/job-record.ts'
+import { abandoned, claimed, failed, isFree, renewed, type StoredJob, succeeded } from '../../model/jobs/job-record.ts'
 import { limits } from '../../model/limits.ts'
 import type { Cancellable } from '../../runtime/time/clock.ts'
 import { onAbort } from '../client/abort.ts'
@@ -56,10 +56,9 @@ export class JobAttempt {
     const { site, terms } = this.#host
     const { records } = site
     const { name, data, id, pointer, attempt } = this.#job
-    const isClaimed = await this.#hold(record => {
-      const isFree = record.lease === undefined && jobAt(record, pointer) !== undefined
-      return isFree ? claimed(record, this.#job, this.#token, terms.attempts, records.now()) : undefined
-    })
+    const isClaimed = await this.#hold(record =>
+      isFree(record, pointer) ? claimed(record, this.#job, this.#token, terms.attempts, records.now()) : undefined
+    )
     if (!isClaimed) return undefined
     // The handler may change its data, which is written back if it fails.
     const copy: unknown = JSON.parse(JSON.stringify(data))

@@ -1,10 +1,10 @@
 import { fault } from '../../model/fault.ts'
 import { timeOf } from '../../model/jobs/job-pointer.ts'
-import { deleted, type JobRecord, type JobState, stateOf, updated } from '../../model/jobs/job-record.ts'
+import { deleted, emptyRecord, type JobRecord, type JobState, stateOf, updated } from '../../model/jobs/job-record.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { abortable, type CallOptions, checkAbort } from '../client/abort.ts'
-import { Bucket } from '../client/bucket.ts'
+import { Bucket, rawBytes } from '../client/bucket.ts'
 import type { KeysOptions } from '../client/bucket-ports.ts'
 import { badRequest, errorOf } from '../client/errors.ts'
 import { type Found, storedOf } from '../client/found.ts'
@@ -16,7 +16,7 @@ import { updateAttemptsDefault, updateAttemptsMax, type Updated } from '../clien
 import { anyValue } from '../client/value-codec.ts'
 import { mayRound } from '../json-numbers.ts'
 import { jsonType } from '../json-value.ts'
-import { envelopeOf, largestBytesOf, recordIn } from './envelope.ts'
+import { largestBytesOf, recordIn } from './envelope.ts'
 import { type JobChanges, type JobHandlers, JobOrders, jsonOf, type WorkOptions, workTermsOf } from './job-options.ts'
 import { type Committed, type Edit, misfitError } from './job-records.ts'
 import type { JobSite } from './job-site.ts'
@@ -59,24 +59,18 @@ type JobChange<Value, Jobs> = (value: Value | undefined, jobs: JobChanges<Jobs>)
 export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
   readonly name: string
   readonly #site: JobSite
-  readonly #records: Bucket<JobRecord>
+  readonly #records: Bucket<Uint8Array>
 
   /** @internal created by `Store.withJobs` */
   constructor(site: JobSite) {
     this.name = site.records.bucket
     this.#site = site
-    const encode = (record: JobRecord) => ({ bytes: envelopeOf(record), contentType: jsonType })
-    const decode = (bytes: Uint8Array): JobRecord => {
-      const record = recordIn(bytes)
-      if (record === undefined) throw misfitError(this.name, 'value')
-      return record
-    }
-    this.#records = new Bucket(this.name, site.ports, { encode, decode }, undefined)
+    this.#records = new Bucket(this.name, site.ports, rawBytes, undefined)
   }
 
   /** @returns undefined if the key has no value @throws {StoreError} */
   async get(key: string, options?: ReadOptions): Promise<Found<Value> | undefined> {
-    return unwrapped(await this.#records.get(key, options))
+    return this.#unwrapped(key, await this.#records.get(key, options))
   }
 
   /** The keys in the order of their bytes, each with what `get` returns for it. @throws {StoreError} */
@@ -86,11 +80,11 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
 
   /** The key's jobs that have not finished, in the order in which they were set. @throws {StoreError} */
   async jobsOf(key: string, options?: ReadOptions): Promise<StatusOf<Jobs>[]> {
-    const record = (await this.#records.get(key, options))?.value
+    const record = this.#recordIn(key, await this.#records.get(key, options))
     const wallMs = this.#site.ports.wallMs()
-    return (record?.jobs ?? []).map(job => {
+    return record.jobs.map(job => {
       const { name, data, id, pointer, attempt, error } = job
-      return { name, data, id, state: stateOf(job, record!, wallMs), dueMs: timeOf(pointer), attempt, error } as StatusOf<Jobs>
+      return { name, data, id, state: stateOf(job, record, wallMs), dueMs: timeOf(pointer), attempt, error } as StatusOf<Jobs>
     })
   }
 
@@ -141,11 +135,24 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     const pageSize = limit === undefined ? options.pageSize : Math.min(limit, options.pageSize ?? limits.listPageMax)
     let count = 0
     for await (const entry of this.#records.entries({ ...options, pageSize })) {
-      const found = unwrapped<Value>(entry)
+      const found = this.#unwrapped(entry.key, entry)
       if (found === undefined) continue
       yield { ...found, key: entry.key }
       if (++count === limit) return
     }
+  }
+
+  #recordIn(key: string, found: Found<Uint8Array> | undefined): JobRecord {
+    const record = found === undefined ? emptyRecord : recordIn(found.value)
+    if (record === undefined) throw misfitError(this.name, key, 'value')
+    return record
+  }
+
+  #unwrapped(key: string, found: Found<Uint8Array> | undefined): Found<Value> | undefined {
+    const json = this.#recordIn(key, found).value
+    if (found === undefined || json === undefined) return undefined
+    const value = JSON.parse(json) as Value
+    return { ...found, value, siblings: [{ ...found.siblings[0]!, value }] }
   }
 
   #commit(
@@ -211,10 +218,4 @@ async function resultOf<Value, Jobs>(change: JobChange<Value, Jobs>, before: str
   if (json !== undefined && before !== undefined && mayRound(before))
     anyValue.checkNumbers({ bytes: Buffer.from(json), contentType: jsonType }, [before])
   return { before, value, json, orders: jobs.byName }
-}
-
-function unwrapped<Value>(found: Found<JobRecord> | undefined): Found<Value> | undefined {
-  if (found?.value.value === undefined) return undefined
-  const value = JSON.parse(found.value.value) as Value
-  return { ...found, value, siblings: [{ ...found.siblings[0]!, value }] }
 }

@@ -66,9 +66,10 @@ export function idSource(unique: string): () => string {
 /** The bucket is not consistent, although it had been set up. */
 export class NotSetUp extends Unavailable {}
 
-export function misfitError(bucket: string, misfit: NonNullable<Seen['misfit']>): StoreError {
+export function misfitError(bucket: string, key: string, misfit: NonNullable<Seen['misfit']>): StoreError {
   const remedy = `read or delete it through store.bucket('${bucket}')`
-  if (misfit === 'value') return badRequest(`a key of the bucket ${bucket} has a value that was not written with jobs: ${remedy}`)
+  if (misfit === 'value')
+    return badRequest(`the key ${JSON.stringify(key)} has a value that was not written with jobs: ${remedy}`)
   const detail = `the bucket ${bucket} was dropped, or is still being set up for jobs: try again`
   return new NotSetUp(fault('unavailable', detail, { outcome: 'refused' }))
 }
@@ -126,7 +127,7 @@ export class JobRecords {
     const { attemptsMax = updateAttemptsDefault, timeoutMs = this.#ports.timeoutMs } = terms
     let seen = terms.seen ?? (await this.read(key, timeoutMs).catch(asRefusal))
     for (let attempts = 1; ; attempts++) {
-      if (seen.misfit !== undefined) asRefusal(misfitError(this.bucket, seen.misfit))
+      if (seen.misfit !== undefined) asRefusal(misfitError(this.bucket, key, seen.misfit))
       const record = await edit(seen.record, seen.etag)
       if (record === undefined) return { ...seen, written: undefined, attempts }
       const startedMs = this.#ports.nowMs()
@@ -219,7 +220,7 @@ export class JobRecords {
     const written = await core.put(create, noOptions, timeoutMs)
     if (isDecided(written.context)) return written
     await core.delete({ key: create.key, context: written.context, ifMatch: '' }, { level: 'all' }, timeoutMs)
-    throw misfitError(this.bucket, 'bucket')
+    throw misfitError(this.bucket, key, 'bucket')
   }
 
   /** A pointer that stays is dropped by a worker when it is due. */

@@ -1,6 +1,6 @@
 import type { CausalContext } from '../../model/causal-context.ts'
 import { isParked, timeOf } from '../../model/jobs/job-pointer.ts'
-import { abandoned, jobAt, mustRunAlone } from '../../model/jobs/job-record.ts'
+import { abandoned, isFree, jobAt, mustRunAlone } from '../../model/jobs/job-record.ts'
 import { type AttemptHost, JobAttempt } from './job-attempt.ts'
 import { misfitError, type Seen } from './job-records.ts'
 
@@ -49,7 +49,7 @@ export async function visit(host: VisitHost, lead: Lead, known?: Seen): Promise<
   const seen = known ?? (await records.read(key))
   const wallMs = ports.wallMs()
   const untilMs = laterMs(lead, wallMs)
-  if (seen.misfit !== undefined) host.report(misfitError(records.bucket, seen.misfit))
+  if (seen.misfit !== undefined) host.report(misfitError(records.bucket, key, seen.misfit))
   if (seen.misfit === 'bucket') return { kind: 'done' }
   const verdict = records.judge(pointer, lead.etag, seen)
   if (verdict === 'obsolete') return { kind: 'obsolete' }
@@ -64,7 +64,11 @@ export async function visit(host: VisitHost, lead: Lead, known?: Seen): Promise<
     const job = jobAt(seen.record, pointer)!
     if (!terms.handlers.has(job.name)) return { kind: 'done' }
     const run = async () => (host.isStopped ? undefined : new JobAttempt(host, key, job, seen).run(() => host.handled(lead)))
-    const after = await ports.turns.run(mustRunAlone(job, terms.attempts), run)
+    const isAlone = mustRunAlone(job, terms.attempts)
+    // A job that waits to run alone holds up all others, so it must not go on waiting once it is taken or gone.
+    const isWanted = async () =>
+      !host.isStopped && (!isAlone || isFree((await records.read(key).catch(() => seen)).record, pointer))
+    const after = await ports.turns.run(isAlone, run, isWanted)
     return after !== undefined && records.judge(pointer, '', after) === 'obsolete' ? { kind: 'ran' } : { kind: 'taken', untilMs }
   }
   if (lease.untilMs > wallMs)

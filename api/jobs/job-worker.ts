@@ -13,7 +13,9 @@ import { laterMs, type Lead, visit } from './job-visit.ts'
 
 /** Most leads that a worker remembers, and most that it takes from its own store without room. Scans find the others. */
 const leadsMax = 20_000
-const offeredMax = 1_000
+const offeredMax = 2_000
+/** Jobs that are due later than this get only half of those places, since polls find them in time. */
+const soonMs = 1_000
 /** Storing an outcome takes two writes, and reaching the next handler only one. */
 const trailingPerPlace = 2
 /** Timers cannot be much longer. */
@@ -83,8 +85,9 @@ export class JobWorker implements NearWorker, ScanHost {
   offer(pointer: string, key: string, seen: Seen): void {
     if (isParked(pointer) || this.#plans.get(pointer)?.stage === 'active') return
     const atMs = timeOf(pointer)
-    const begins = this.hasRoom && atMs <= this.site.ports.wallMs()
-    if (!begins && this.#plans.size >= offeredMax) return
+    const waitMs = atMs - this.site.ports.wallMs()
+    const begins = this.hasRoom && waitMs <= 0
+    if (!begins && this.#plans.size >= (waitMs > soonMs ? offeredMax / 2 : offeredMax)) return
     const plan = this.#planFor({ pointer, key, etag: '', context: undefined })
     this.#context.runInAsyncScope(() => (begins ? this.#begin(plan, seen) : this.#schedule(plan, atMs)))
   }

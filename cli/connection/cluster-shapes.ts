@@ -1,3 +1,4 @@
+import { errorOf, StoreError } from '../../api/client/errors.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'
@@ -16,7 +17,13 @@ export async function askAdmin<Name extends AdminName>(
   timeoutMs: number,
   member: keyof AdminReply<Name> & string
 ): Promise<AdminReply<Name>> {
-  return shaped(await cluster.admin(name, request, timeoutMs), member, name)
+  return shaped(await cluster.admin(name, request, timeoutMs).catch(explainEarlierRelease), member, name)
+}
+
+/** A host answers a request that it does not know with the names of all others, which do not help the user of a command. */
+function explainEarlierRelease(error: unknown): never {
+  if (!(error instanceof StoreError && error.message.startsWith('there is no request "'))) throw error
+  throw errorOf({ ...error.fault, detail: 'the host that answered runs a release without this command: upgrade all hosts first' })
 }
 
 export function describeCluster(cluster: Cluster, timeoutMs: number): Promise<ClusterShown> {

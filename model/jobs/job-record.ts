@@ -73,6 +73,11 @@ export function jobAt({ jobs }: JobRecord, pointer: string): StoredJob | undefin
   return jobs.find(job => job.pointer === pointer)
 }
 
+/** Whether the job is still there, and no worker has its key. */
+export function isFree(record: JobRecord, pointer: string): boolean {
+  return record.lease === undefined && jobAt(record, pointer) !== undefined
+}
+
 export function stateOf({ pointer }: StoredJob, { lease }: JobRecord, wallMs: number): JobState {
   if (isParked(pointer)) return 'parked'
   if (lease?.pointer === pointer && lease.untilMs > wallMs) return 'running'

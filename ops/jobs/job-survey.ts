@@ -20,6 +20,7 @@ export interface JobSurvey {
 const lateAfterMs = 60_000
 /** No further page is begun after this time. */
 const surveyMsMax = 5_000
+const noQuorum = 'too few hosts answer, so jobs may not run either: see carillon status'
 const hidden = 'stale or deleted pointers hide its jobs: start any hosts that are down, and run carillon jobs repair'
 
 export async function surveyJobs(core: StoreCore, pages: JobPages, bucket: string): Promise<JobSurvey> {
@@ -41,7 +42,7 @@ export async function surveyJobs(core: StoreCore, pages: JobPages, bucket: strin
     return { bucket, jobs: parts.flatMap(({ jobs }) => jobs), more: parts.some(({ more }) => more), failure }
   } catch (error) {
     if (!(error instanceof StoreError)) throw error
-    return { bucket, jobs: [], more: true, failure: error.message }
+    return { bucket, jobs: [], more: true, failure: error.code === 'quorum_unavailable' ? noQuorum : error.message }
   }
 }
 

@@ -175,6 +175,49 @@ t.test('jobs: stored records of dead workers → tried again, alone after two lo
   fits(t, await orders.jobsOf('last'), [{ state: 'parked', error: /worker died/ }])
 })
 
+for (const event of ['it is cancelled', 'its worker stops'])
+  t.test(`jobs: one waits behind a slow job to run alone, and ${event} → the others go on`, async t => {
+    const { store, set, work } = await jobRig(t)
+    const [stop, ran] = [new AbortController(), [] as string[]]
+    const note = ({ key }: Job) => ran.push(key)
+    void work({ slow: job => (note(job), gate().opened), quick: note }, { handlerTimeoutMs: hour })
+    await set('slow', 'slow')
+    await until('it runs', () => ran.length === 1)
+    const pointer = pointerAt(store.wallMs(), 'x')
+    const jobs = [{ name: 'mail', data: null, id: 'x', pointer, attempt: 2, lost: 2 }]
+    await store.bucket('orders').set('alone', { envelope: 1, jobs, value: 1 })
+    await store.bucket('_jobs-orders').set(pointer, { key: 'alone', job: 'mail', etag: '' })
+    void work({ mail: note }, { signal: stop.signal })
+    await store.advance(5_000)
+    await set('quick', 'quick')
+    await store.advance(5_000)
+    t.same(ran, ['slow'])
+    if (event === 'its worker stops') stop.abort()
+    else await store.admin('job-cancel', { key: 'alone', name: 'mail' })
+    await store.advance(5_000)
+    t.same(ran, ['slow', 'quick'])
+  })
+
+t.test('jobs: thousands wait for their time, and one for room → that one needs no poll', async t => {
+  const { store, orders, set, work } = await jobRig(t)
+  const names = Array.from({ length: 20 }, (_, at) => `later${at}`)
+  const [slow, ran] = [gate(), [] as string[]]
+  const mail = ({ key }: Job) => (ran.push(key), slow.opened)
+  void work({ ...Object.fromEntries(names.map(name => [name, mail])), mail }, { concurrency: 1, handlerTimeoutMs: hour })
+  for (let at = 0; at < 101; at++)
+    await orders.update(`k${at}`, (_, jobs) => {
+      for (const name of names) jobs.set(name, null, { delay: 86_400 })
+      return 1
+    })
+  for (const key of ['a', 'b']) await set(key, 'mail')
+  // Without its pointer, no later poll can find it.
+  const [job] = await orders.jobsOf('b')
+  await store.bucket('_jobs-orders').delete(pointerAt(job!.dueMs, job!.id))
+  slow.open()
+  await store.advance(5_000)
+  t.same(ran.sort(), ['a', 'b'])
+})
+
 t.test('jobs: bad input → a clear error, and nothing changes', async t => {
   const { store, orders, set, work, stored } = await jobRig(t)
   const refuses = (call: Promise<unknown>, message: RegExp, code = 'bad_request') => rejectsWith(t, call, { code, message })
@@ -208,7 +251,8 @@ t.test('jobs: bad input → a clear error, and nothing changes', async t => {
   t.throws(() => late.set('mail', 1), /has returned/)
   t.same(await stored(), [])
   await store.bucket('orders').set('raw', { jobs: [] })
-  for (const call of [() => set('raw', 'mail'), () => orders.get('raw')]) await refuses(call(), /not written with jobs/)
+  for (const call of [() => set('raw', 'mail'), () => orders.get('raw'), () => orders.entries()[Symbol.asyncIterator]().next()])
+    await refuses(call(), /^the key "raw" .* not written with jobs/)
   await store.bucket('used').set('k', 1)
   await store.bucket('expiring').configure({ ttl: 60 })
   await store.bucket('hits').configure({ type: 'counter' })

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { together } from '../../api/client/batch.ts'
+import { askAdmin } from '../../cli/connection/cluster-shapes.ts'
 import { accessOf } from '../../model/access/access.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import type { JobsShown } from '../../ops/jobs/job-words.ts'
@@ -66,6 +67,10 @@ t.test('jobs in each state, stale pointers and no worker → counted, listed and
   t.same(await rig.metrics(), [], 'only one host reports')
   for (const name of ['h1', 'h3']) rig.cluster.kill(name, false)
   fits(t, await rig.carillon('jobs -b orders'), { status: 1, out: /orders +\? .*could not be counted/s })
+  rig.wait(20_000)
+  t.match((await rig.carillon('jobs -b orders')).out, /too few hosts answer/)
+  const earlier = { admin: () => rig.admin('h2', 'unknown' as 'jobs', {}) }
+  await rejectsWith(t, askAdmin(earlier as never, 'jobs', {}, 1_000, 'jobs'), { code: 'not_found', message: /upgrade all hosts/ })
 })
 
 t.test('repair and drop: more than a page of jobs without pointers, behind more stale pointers than a count follows', async t => {
