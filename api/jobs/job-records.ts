@@ -110,7 +110,10 @@ export class JobRecords {
 
   /** As `commit`. A key that is likely to be new is reserved without a read, since a reservation shows that it was. */
   async update(key: string, edit: Edit, terms: CommitTerms & { readonly timeoutMs: number }): Promise<Committed> {
-    const unlessTaken = (error: unknown): string => (hasChanged(error) ? '' : asRefusal(error))
+    const unlessTaken = (error: unknown): string => {
+      this.#newKeys = 0
+      return hasChanged(error) ? '' : asRefusal(error)
+    }
     const etag = this.#newKeys < newKeysMin ? '' : await this.reserve(key, terms.timeoutMs).catch(unlessTaken)
     const seen = etag === '' ? await this.read(key, terms.timeoutMs).catch(asRefusal) : { record: emptyRecord, etag }
     let committed: Committed | undefined
