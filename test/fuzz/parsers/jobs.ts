@@ -20,12 +20,12 @@ export const jobParsers: readonly FuzzedParser[] = [
         draw.chance(0.8) ? { envelope: 1, jobs: [job], lease, value: { a: [1] } } : { key: 'k', job: 'mail', etag: 'ab' }
       ),
     call(text) {
-      targetOf(pointer, Buffer.from(text))
       const record = recordIn(Buffer.from(text))
-      if (record === undefined) return
+      if (record === undefined) return targetOf(pointer, Buffer.from(text))
       pointersOf(record)
       largestBytesOf(record)
       equal(recordIn(envelopeOf(record))!.value, record.value)
+      return record
     }
   })
 ]
