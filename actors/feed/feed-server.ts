@@ -17,12 +17,12 @@ import type { FeedPorts } from './feed-ports.ts'
 import { type ChangesPulled, leaseMs, noChanges, type PullChanges } from './feed-protocol.ts'
 import { FeedRequests } from './feed-requests.ts'
 import { FeedSession, startOf } from './feed-session.ts'
-import { GroupFeed, type GroupPorts } from './group-feed.ts'
-import { GroupOrderRun } from './group-orders.ts'
+import { GroupServer, type GroupPorts } from './groups/group-server.ts'
+import { GroupOrderRun } from './groups/group-orders.ts'
 import type { ListerReply } from './list-protocol.ts'
-import type { DescribeGroup, FailingKeySkipped, GroupDescribed, GroupOrder, SkipFailingKey } from './group-protocol.ts'
-import { groupIdOf, GroupRecords } from './group-records.ts'
-import { GroupRelays, type MemberPull } from './group-relays.ts'
+import type { DescribeGroup, FailingKeySkipped, GroupDescribed, GroupOrder, SkipFailingKey } from './groups/group-protocol.ts'
+import { groupIdOf, GroupRecords } from './groups/group-records.ts'
+import { GroupRelays, type MemberPull } from './groups/group-relays.ts'
 import { orderFault, requestFault } from './request-faults.ts'
 
 /** How long a refused consumer should wait before it retries. Short, since another feed may close at any time. */
@@ -100,7 +100,7 @@ interface State {
   readonly groupPorts: GroupPorts
   readonly feeds: Set<Feed>
   /** Feeds that several consumers share, by bucket, prefix and name. */
-  readonly groups: Map<string, GroupFeed>
+  readonly groups: Map<string, GroupServer>
   readonly relays: GroupRelays
   readonly watchers: WatcherLimits
   readonly later: IdTable<() => void>
@@ -314,7 +314,7 @@ function pullShare(state: State, pull: MemberPull, context: ServerContext, silen
   if (feed === undefined) {
     const now = makeRoom(state, context.now()) ?? startOf(name, '', state.ports)
     if (isFault(now)) return refuse(replyTo, now, context)
-    state.groups.set(id, (feed = new GroupFeed(name, pull.client, now, state.groupPorts)))
+    state.groups.set(id, (feed = new GroupServer(name, pull.client, now, state.groupPorts)))
   }
   feed.pull(pull, silent)
 }
@@ -378,7 +378,7 @@ function end(state: State, feed: Feed): void {
   state.feeds.delete(feed)
 }
 
-function endGroup(state: State, name: string, group: GroupFeed): void {
+function endGroup(state: State, name: string, group: GroupServer): void {
   group.end()
   state.groups.delete(name)
 }

@@ -3,7 +3,7 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { bucketFault, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { type FeedShare, lentChangesMax, type PullChanges } from './feed-protocol.ts'
-import type { GroupOrder } from './group-protocol.ts'
+import type { GroupOrder } from './groups/group-protocol.ts'
 
 const malformed = fault(
   'bad_request',

@@ -1,4 +1,4 @@
-import type { GroupName } from '../../actors/feed/group-protocol.ts'
+import type { GroupName } from '../../actors/feed/groups/group-protocol.ts'
 import { classesHash } from '../../actors/ring/key-classes.ts'
 import { printable } from '../../api/wording.ts'
 import type { Clock } from '../../runtime/time/clock.ts'

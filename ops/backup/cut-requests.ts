@@ -1,4 +1,4 @@
-import type { GroupName } from '../../actors/feed/group-protocol.ts'
+import type { GroupName } from '../../actors/feed/groups/group-protocol.ts'
 import { errorOf, StoreError } from '../../api/client/errors.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
 import { fault, faultStatus } from '../../model/fault.ts'

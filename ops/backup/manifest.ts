@@ -1,4 +1,4 @@
-import type { GroupName } from '../../actors/feed/group-protocol.ts'
+import type { GroupName } from '../../actors/feed/groups/group-protocol.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { bucketFault } from '../../model/key.ts'

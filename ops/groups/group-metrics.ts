@@ -1,4 +1,4 @@
-import type { FailingKey, GroupStatus } from '../../actors/feed/group-protocol.ts'
+import type { FailingKey, GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
 import { keyLine } from '../../api/key-text.ts'
 import { MetricRegistry, type MetricSnapshot } from '../../runtime/metrics/metrics.ts'
 import { prometheusText } from '../../runtime/metrics/prometheus.ts'

@@ -1,4 +1,4 @@
-import { failingListedMax } from '../../actors/feed/group-protocol.ts'
+import { failingListedMax } from '../../actors/feed/groups/group-protocol.ts'
 import { bucketName } from '../buckets/bucket-operations.ts'
 import { keyOfMembers } from '../keys/key-operations.ts'
 import { nextCursor, pageOf } from '../list-page.ts'

@@ -1,5 +1,5 @@
 import { feedServerOf } from '../../actors/feed/feed-protocol.ts'
-import type { GroupChanged, GroupName, GroupOrder, GroupsListed, GroupStatus } from '../../actors/feed/group-protocol.ts'
+import type { GroupChanged, GroupName, GroupOrder, GroupsListed, GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
 import { isReachable } from '../../actors/ring/ring-view.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'

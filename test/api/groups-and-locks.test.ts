@@ -1,6 +1,6 @@
 import t from 'tap'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
-import type { GroupStatus } from '../../actors/feed/group-protocol.ts'
+import type { GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
 import { BadRequest } from '../../api/client/errors.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { type Access, accessOf, fullAccess } from '../../model/access/access.ts'

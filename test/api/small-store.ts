@@ -1,6 +1,6 @@
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { feedServerName } from '../../actors/feed/feed-protocol.ts'
-import type { GroupStatus } from '../../actors/feed/group-protocol.ts'
+import type { GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
 import type { BusiestShown, HostMessage } from '../../actors/membership/host-protocol.ts'
 import type { ProbesReach } from '../../actors/membership/reach-protocol.ts'
 import type { GossipMessage } from '../../actors/membership/gossip-protocol.ts'

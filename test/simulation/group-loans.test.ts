@@ -1,6 +1,6 @@
 import t from 'tap'
 import { feedServerOf } from '../../actors/feed/feed-protocol.ts'
-import type { GroupsListed, GroupStatus } from '../../actors/feed/group-protocol.ts'
+import type { GroupsListed, GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
 import type { ChangesOptions } from '../../api/client/change-feed.ts'
 import { EventQueue } from '../../api/client/event-queue.ts'
 import { Store } from '../../api/client/store.ts'

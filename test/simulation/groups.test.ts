@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type ChangesPulled, feedServerOf, wholeReply } from '../../actors/feed/feed-protocol.ts'
-import type { GroupStatus } from '../../actors/feed/group-protocol.ts'
+import type { GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
 import { refTo, threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'

@@ -1,11 +1,11 @@
-import { type Message, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
-import type { CausalContext } from '../../model/causal-context.ts'
-import { type Fault, fault, isFault } from '../../model/fault.ts'
-import type { Refused } from '../coordinator/coordinator-protocol.ts'
-import { dataThreadOf, type HostView, isReachable } from '../ring/ring-view.ts'
-import type { FeedPorts } from './feed-ports.ts'
-import { changeListerOf, feedServerOf, leaseMs } from './feed-protocol.ts'
-import { FeedSession, startOf } from './feed-session.ts'
+import { type Message, type ThreadAddress, threadAddressOf } from '../../../bus/bus.ts'
+import type { CausalContext } from '../../../model/causal-context.ts'
+import { type Fault, fault, isFault } from '../../../model/fault.ts'
+import type { Refused } from '../../coordinator/coordinator-protocol.ts'
+import { dataThreadOf, type HostView, isReachable } from '../../ring/ring-view.ts'
+import type { FeedPorts } from '../feed-ports.ts'
+import { changeListerOf, feedServerOf, leaseMs } from '../feed-protocol.ts'
+import { FeedSession, startOf } from '../feed-session.ts'
 import {
   type FailingKeySkipped,
   failingListedMax,

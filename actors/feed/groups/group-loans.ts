@@ -1,6 +1,6 @@
-import { assert } from '../../model/assertion.ts'
-import type { Key } from '../../model/key.ts'
-import { type ChangesPulled, type FeedShare, leaseMs, lentChangesMax, type MemberReport, wholeReply } from './feed-protocol.ts'
+import { assert } from '../../../model/assertion.ts'
+import type { Key } from '../../../model/key.ts'
+import { type ChangesPulled, type FeedShare, leaseMs, lentChangesMax, type MemberReport, wholeReply } from '../feed-protocol.ts'
 import { type BacklogPorts, type Delivery, GroupBacklog, lentByOtherHost } from './group-backlog.ts'
 import { GroupProgress, type Notice, type Notices } from './group-progress.ts'
 import type { GroupPlace } from './group-records.ts'
@@ -50,7 +50,7 @@ interface Member {
   due: Notices
 }
 
-export interface FeedGroupPorts extends BacklogPorts {
+export interface GroupLoansPorts extends BacklogPorts {
   now(): number
   /** The number after which the replies to a new member are counted. */
   firstNumber(): number
@@ -67,8 +67,8 @@ export interface GroupStart extends Pick<GroupPlace, 'handled' | 'pending'> {
  * Consumers that share the changes of a bucket under one group name. A member borrows keys with each reply, and holds them until
  * it reports on them or its lease ends. All changes before the group's position are confirmed or pending.
  */
-export class FeedGroup {
-  readonly #ports: FeedGroupPorts
+export class GroupLoans {
+  readonly #ports: GroupLoansPorts
   readonly #progress: GroupProgress
   readonly #backlog: GroupBacklog
   readonly #members = new Map<string, Member>()
@@ -85,7 +85,7 @@ export class FeedGroup {
   /** Until this time, changes may also have come from another host. */
   #repeatsUntilMs = Number.NEGATIVE_INFINITY
 
-  constructor({ bucket, since, handled = [], pending = [] }: GroupStart, ports: FeedGroupPorts) {
+  constructor({ bucket, since, handled = [], pending = [] }: GroupStart, ports: GroupLoansPorts) {
     this.#ports = ports
     this.#progress = new GroupProgress(since, handled)
     this.#backlog = new GroupBacklog(this.#progress, ports)

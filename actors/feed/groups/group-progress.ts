@@ -1,6 +1,6 @@
-import { assert } from '../../model/assertion.ts'
-import type { Key } from '../../model/key.ts'
-import { type Change, type ChangesPulled, sinceFirst } from './feed-protocol.ts'
+import { assert } from '../../../model/assertion.ts'
+import type { Key } from '../../../model/key.ts'
+import { type Change, type ChangesPulled, sinceFirst } from '../feed-protocol.ts'
 import { HandledChanges } from './handled-changes.ts'
 
 /** Most changes that the position waits for, and their bytes. At either limit, the group stops reading. */

@@ -1,5 +1,5 @@
-import type { Ref } from '../../bus/bus.ts'
-import type { Refused } from '../coordinator/coordinator-protocol.ts'
+import type { Ref } from '../../../bus/bus.ts'
+import type { Refused } from '../../coordinator/coordinator-protocol.ts'
 
 /** What identifies a group in its datacenter. Consumers with another prefix form another group. */
 export interface GroupName {

@@ -1,8 +1,8 @@
-import type { Key } from '../../model/key.ts'
-import { digestOfText } from '../../model/text-digest.ts'
-import { decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
-import { plainLength } from '../../model/versions/value-coding.ts'
-import type { Change } from './feed-protocol.ts'
+import type { Key } from '../../../model/key.ts'
+import { digestOfText } from '../../../model/text-digest.ts'
+import { decodeSiblingsOrEmpty } from '../../../model/versions/siblings-codec.ts'
+import { plainLength } from '../../../model/versions/value-coding.ts'
+import type { Change } from '../feed-protocol.ts'
 
 /** More than one reply of a feed holds, so a group always gets past the first. Further changes are delivered again. */
 const handledMax = 2_048

@@ -1,13 +1,13 @@
-import { hostOf, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
-import { assert } from '../../model/assertion.ts'
-import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { encodePosition } from '../../model/feed-position.ts'
-import type { Key } from '../../model/key.ts'
-import { hostNamed } from '../ring/ring-view.ts'
-import { FeedGroup, lateMsMax } from './feed-group.ts'
-import type { FeedPorts } from './feed-ports.ts'
-import { type ChangesPulled, leaseMs, noChanges, type PullChanges, sinceFirst } from './feed-protocol.ts'
-import { FeedSession, type FeedStart, startOf, unknownPosition } from './feed-session.ts'
+import { hostOf, type ThreadAddress, threadAddressOf } from '../../../bus/bus.ts'
+import { assert } from '../../../model/assertion.ts'
+import { type Fault, fault, isFault } from '../../../model/fault.ts'
+import { encodePosition } from '../../../model/feed-position.ts'
+import type { Key } from '../../../model/key.ts'
+import { hostNamed } from '../../ring/ring-view.ts'
+import { GroupLoans, lateMsMax } from './group-loans.ts'
+import type { FeedPorts } from '../feed-ports.ts'
+import { type ChangesPulled, leaseMs, noChanges, type PullChanges, sinceFirst } from '../feed-protocol.ts'
+import { FeedSession, type FeedStart, startOf, unknownPosition } from '../feed-session.ts'
 import type { FailingKeySkipped, GroupName, SkipFailingKey } from './group-protocol.ts'
 import {
   type Failure,
@@ -40,7 +40,7 @@ export interface GroupPorts {
 /** The group since it last began at a position. */
 interface Run {
   readonly session: FeedSession
-  readonly group: FeedGroup
+  readonly group: GroupLoans
   /** Until this time, the run may not have caught up with what an earlier one delivered. */
   readonly repeatsUntilMs: number
   /**
@@ -83,7 +83,7 @@ const crowded = fault('overloaded', `${heldMax} requests already wait for the po
  * One feed for all members of a group, kept in step with the group's record.
  * @see docs/decisions/0050-groups.md
  */
-export class GroupFeed {
+export class GroupServer {
   /** The client that started the group. */
   readonly client: string | undefined
   readonly #name: GroupName
@@ -202,7 +202,7 @@ export class GroupFeed {
   ): Run {
     const { feeds, random, attemptFailed } = this.#ports
     const session = new FeedSession({ mayRepeat, ...start }, feeds)
-    const group: FeedGroup = new FeedGroup(
+    const group: GroupLoans = new GroupLoans(
       { bucket: this.#name.bucket, since, handled, pending: record?.pending },
       {
         now: feeds.now,

@@ -1,12 +1,12 @@
-import { type Message, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
-import { isFault } from '../../model/fault.ts'
-import { dataThreadOf, ownersOf, type RingView } from '../ring/ring-view.ts'
-import { isLacking } from '../vnode/changes/list-head.ts'
-import type { FeedPorts } from './feed-ports.ts'
-import { startOf } from './feed-session.ts'
+import { type Message, type ThreadAddress, threadAddressOf } from '../../../bus/bus.ts'
+import { isFault } from '../../../model/fault.ts'
+import { dataThreadOf, ownersOf, type RingView } from '../../ring/ring-view.ts'
+import { isLacking } from '../../vnode/changes/list-head.ts'
+import type { FeedPorts } from '../feed-ports.ts'
+import { startOf } from '../feed-session.ts'
 import type { GroupStatus } from './group-protocol.ts'
 import type { GroupRecord } from './group-records.ts'
-import type { ChangesCounted } from './list-protocol.ts'
+import type { ChangesCounted } from '../list-protocol.ts'
 
 export type Lag = Pick<GroupStatus, 'behind' | 'behindMs' | 'startsOver'>
 type Replies = ReadonlyMap<ThreadAddress, ChangesCounted>

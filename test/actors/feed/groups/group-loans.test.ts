@@ -1,8 +1,8 @@
 import t from 'tap'
-import { FeedGroup, type GroupStart } from '../../../actors/feed/feed-group.ts'
-import { type Change, type ChangesPulled, type FeedShare, leaseMs, noChanges } from '../../../actors/feed/feed-protocol.ts'
-import { type Key, keyOfText } from '../../../model/key.ts'
-import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { GroupLoans, type GroupStart } from '../../../../actors/feed/groups/group-loans.ts'
+import { type Change, type ChangesPulled, type FeedShare, leaseMs, noChanges } from '../../../../actors/feed/feed-protocol.ts'
+import { type Key, keyOfText } from '../../../../model/key.ts'
+import { decodeSiblings, encodeSiblings } from '../../../../model/versions/siblings-codec.ts'
 
 /** `a2` is the second value of the key `a`. */
 const keyOf = (text: string): Key => keyOfText('b', text.slice(0, -1))
@@ -27,7 +27,7 @@ function rig(start: Partial<GroupStart> = {}, keepsPending = true) {
   let parts = 0
   let firstNumber = 0
   const reads: Key[] = []
-  const group = new FeedGroup(
+  const group = new GroupLoans(
     { bucket: 'b', since: 'p0', ...start },
     {
       now: () => nowMs,
