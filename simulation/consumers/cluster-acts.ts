@@ -27,12 +27,14 @@ export class ClusterActs {
 
   /** Stops one host in order, or all in turn. */
   async restart(all: boolean): Promise<void> {
-    const { cluster } = this.#world
-    for (const host of this.#some(all)) {
-      this.#begin(`${host} stops`)
-      cluster.stop(host)
-      await this.#startLater([host])
-    }
+    for (const host of this.#some(all)) await this.#startLater([this.stop(host)])
+  }
+
+  /** Stops a host in order. @returns its name */
+  stop(host = pick(this.#world.hosts, this.#dice)): string {
+    this.#begin(`${host} stops`)
+    this.#world.cluster.stop(host)
+    return host
   }
 
   async kill(all: boolean, losesPower: boolean): Promise<void> {

@@ -8,7 +8,7 @@ import { Consumer } from './consumer.ts'
 import type { ConsumerScenario, EventKind } from './consumer-scenario.ts'
 import { ConsumerWorld, followedBucket, promised } from './consumer-world.ts'
 import { Follower, versionsOf } from './follower.ts'
-import { flood, pausePastPurge, rush, whilePaused } from './load-acts.ts'
+import { flood, overflow, pausePastPurge, rush, whilePaused } from './load-acts.ts'
 import { ProgressCheck } from './progress-check.ts'
 import { WriteLedger } from './write-ledger.ts'
 import { inBatches, keysOf, otherBucket, ttlSecondsMax, Writer } from './writer.ts'
@@ -109,6 +109,7 @@ class ConsumerRun {
     partition: () => this.#acts.partition(),
     purge: () => pausePastPurge(this.#world, this.#writer),
     rush: () => rush(this.#world, this.#writer),
+    overflow: () => overflow(this.#world, this.#writer, this.#acts),
     flood: () => whilePaused(this.#world, 'away', () => flood(this.#world, this.#writer))
   }
 

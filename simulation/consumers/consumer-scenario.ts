@@ -19,7 +19,8 @@ const hostsNeeded = {
   flood: 1
 } as const
 
-export type EventKind = keyof typeof hostsNeeded
+/** An `overflow` needs a certain bucket, and is drawn together with it. */
+export type EventKind = keyof typeof hostsNeeded | 'overflow'
 
 /** What a consumer does besides its work. */
 const habits = ['slow', 'hangs', 'throws', 'breaks', 'leaves', 'dies'] as const
@@ -58,7 +59,9 @@ export interface ConsumerScenario {
 const eventsPerRun = 3
 const hostsMax = 5
 /** Events that have shown faults, and so are drawn more often. */
-const favoured: readonly EventKind[] = ['replace-all', 'purge', 'purge', 'rush', 'rush', 'leave', 'leave', 'heal']
+const favoured = ['replace-all', 'purge', 'purge', 'rush', 'rush', 'leave', 'leave', 'heal'] as const
+const overflowChance = 0.2
+const overflowBacklog = 16_384
 
 export function drawConsumerScenario(seed: number): ConsumerScenario {
   const dice = new SeededRandom(seed).fork('consumers')
@@ -67,7 +70,7 @@ export function drawConsumerScenario(seed: number): ConsumerScenario {
   const n = pick(kind === 'consistent' ? [3] : [1, 2, 3, 3], dice)
   const followers = [drawFollower('feed', false, dice), drawFollower('group', true, dice)]
   if (dice.next() < 0.3) followers.push(drawFollower('third', dice.next() < 0.5, dice))
-  return {
+  const scenario: ConsumerScenario = {
     seed,
     hosts,
     threads: pick([1, 1, 2], dice),
@@ -79,6 +82,9 @@ export function drawConsumerScenario(seed: number): ConsumerScenario {
     // Healing waits for a person if it would lose the only replica.
     events: drawEvents(hosts, n === 1 ? ['heal'] : [], dice)
   }
+  // Writes have to go on while a host is away.
+  if (hosts < 3 || n === 1 || dice.next() >= overflowChance) return scenario
+  return { ...scenario, limits: { backlog: overflowBacklog }, events: ['overflow', ...scenario.events.slice(0, -1)] }
 }
 
 function drawFollower(name: string, isGroup: boolean, dice: Random): FollowerPlan {
@@ -99,7 +105,7 @@ function drawFollower(name: string, isGroup: boolean, dice: Random): FollowerPla
 function drawEvents(firstHosts: number, excluded: readonly EventKind[], dice: Random): EventKind[] {
   const events: EventKind[] = []
   let hosts = firstHosts
-  const fits = (kind: EventKind): boolean => {
+  const fits = (kind: keyof typeof hostsNeeded): boolean => {
     if (excluded.includes(kind) || hosts < hostsNeeded[kind]) return false
     if (kind === 'join') return hosts < hostsMax
     // These take long.
@@ -107,7 +113,7 @@ function drawEvents(firstHosts: number, excluded: readonly EventKind[], dice: Ra
     return kind !== 'purge' || !events.includes(kind)
   }
   while (events.length < eventsPerRun) {
-    const kind = pick([...(Object.keys(hostsNeeded) as EventKind[]), ...favoured].filter(fits), dice)
+    const kind = pick([...(Object.keys(hostsNeeded) as (keyof typeof hostsNeeded)[]), ...favoured].filter(fits), dice)
     hosts += kind === 'join' ? 1 : kind === 'leave' || kind === 'heal' ? -1 : 0
     events.push(kind)
   }

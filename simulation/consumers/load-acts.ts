@@ -1,4 +1,5 @@
 import { keyOfText } from '../../model/key.ts'
+import type { ClusterActs } from './cluster-acts.ts'
 import { type ConsumerWorld, followedBucket } from './consumer-world.ts'
 import { inBatches, keysOf, type Writer } from './writer.ts'
 
@@ -11,6 +12,10 @@ const floodWrites = 1_000
 /** Long enough for a missed change to count as delayed, before a later gap can hide it. */
 const aftermathMs = 25_000
 const purgeMsMax = 90_000
+/** Less than a change takes in a list. */
+const entryBytesMin = 50
+/** Time for all consumers to end, and for a host that is back to catch up. */
+const absenceMs = 16_000
 
 /** Runs `act` while all consumers have ended, or are stuck in their handlers. */
 export async function whilePaused(world: ConsumerWorld, how: 'away' | 'stalled', act: () => Promise<void>): Promise<void> {
@@ -56,6 +61,29 @@ export async function rush(world: ConsumerWorld, writer: Writer): Promise<void> 
   await writeAll()
   await world.pause(aftermathMs)
   world.phase = 'usual'
+}
+
+/**
+ * A host and the consumers are away while more keys change than the lists hold. The consumers see the host return with a list that
+ * looks whole, and pause again while its repair makes that list overflow, too.
+ */
+export async function overflow(world: ConsumerWorld, writer: Writer, acts: ClusterActs): Promise<void> {
+  const { limits, n } = world.scenario
+  const count = Math.ceil((1.5 * (limits.backlog ?? 0) * world.hosts.length) / n / entryBytesMin)
+  const host = acts.stop()
+  await whilePaused(world, 'away', async () => {
+    await world.pause(absenceMs)
+    await inBatches(keysOf('many', count), key => writer.write(key, 'set'))
+    await world.pause(2_000)
+  })
+  world.say(`${host} starts`)
+  world.cluster.start(host)
+  await world.pause(500 + writer.process.dice.next() * 3_000)
+  await whilePaused(world, 'away', async () => {
+    await acts.settle()
+    await world.pause(absenceMs)
+  })
+  await world.pause(aftermathMs)
 }
 
 export function flood(world: ConsumerWorld, writer: Writer): Promise<void> {
