@@ -1,7 +1,6 @@
 import { randomInt } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { wait } from '../bus/real-time.ts'
 import { type LogLevel, logLevels } from '../model/log/log-level.ts'
 import { type LogPart, logPartOf } from '../model/log/log-part.ts'
 import { PartLevels } from '../model/log/part-levels.ts'
@@ -10,7 +9,6 @@ import { HostLog } from '../ops/log/host-log.ts'
 import type { Log } from '../runtime/log.ts'
 import type { PortExchange } from '../runtime/threads/port-bus.ts'
 import { systemClock } from '../runtime/time/system-clock.ts'
-import { DirectoryInUse, DirectoryLock, holderSilentMsMax } from '../storage/directory/directory-lock.ts'
 import { identityIn, openIdentity } from '../storage/directory/host-identity.ts'
 import { checkGeneration } from '../storage/log/log-position.ts'
 import { renameStateFiles } from '../storage/directory/state-files.ts'
@@ -20,6 +18,7 @@ import { readConfiguration } from './configuration/configuration.ts'
 import type { HostSettings, SettingName } from './configuration/configuration-schema.ts'
 import { type HostLogger, logInto } from './configuration/host-logger.ts'
 import { logToErrors } from './configuration/log-output.ts'
+import { lockData } from './disk/data-lock.ts'
 import { claimForProgram, departureOf, peersOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
 import { dataFailure } from './disk/data-room.ts'
 import { checkRoom, dataThreadsOf, type Spelling } from './disk/host-room.ts'
@@ -40,11 +39,6 @@ const rebootMs = 60_000
 export type { Host } from './running-host.ts'
 export { removalOf, renamingOf } from './disk/cluster-file.ts'
 export { HostStartError }
-
-/** How long a host that was just killed may keep its lock, in milliseconds. */
-const lockMsMax = 2_000
-const lockPollMs = 50
-const silentLockPollMs = 500
 
 /** Settings by name, as listed in `docs/configuration.md`. Omitted ones have their default. */
 export type HostOptions = { readonly [P in SettingName]?: HostSettings[P] } & {
@@ -112,7 +106,7 @@ async function run(
   log.conceal(secretsOf(settings))
   const tls = await under('credentials', () => hostTlsOf(settings, systemClock.wallMs()))
   if (settings.busServers.length > 0) await checkBusServers(settings, tls?.material)
-  const lock = await under('data_in_use', () => lockData(settings.data))
+  const lock = await under('data_in_use', () => lockData(settings.data, systemClock))
   if (!lock.isHeldByKernel)
     log.warn(
       { data: settings.data },
@@ -178,26 +172,4 @@ export function levelsOf({ logLevel, logParts }: Pick<HostSettings, 'logLevel' |
     if (level !== undefined) overrides[logPartOf(part)] = level
   }
   return new PartLevels(logLevel, overrides)
-}
-
-/**
- * If the holder cannot be looked up, as after a restart of a container, this waits until it shows a sign of life or counts as dead.
- * @throws {Error} another host keeps using the directory
- */
-async function lockData(directory: string): Promise<DirectoryLock> {
-  const startMs = systemClock.now()
-  let firstTouchedMs: number | undefined
-  for (;;) {
-    const waitedMs = systemClock.now() - startMs
-    try {
-      return DirectoryLock.take(directory)
-    } catch (error) {
-      const touchedMs = error instanceof DirectoryInUse ? error.touchedMs : undefined
-      firstTouchedMs ??= touchedMs
-      const isSilent = touchedMs !== undefined && touchedMs === firstTouchedMs
-      if (waitedMs > lockMsMax + (isSilent ? holderSilentMsMax : 0))
-        throw error instanceof DirectoryInUse ? startErrorOf('data_in_use', error) : error
-      await wait(waitedMs > lockMsMax ? silentLockPollMs : lockPollMs)
-    }
-  }
 }

@@ -74,7 +74,8 @@ function holderOf(path) {
   const pid = Number.parseInt(text, 10)
   let ageMs
   try {
-    ageMs = Date.now() - statSync(path).mtimeMs
+    // After a power cut the clock may be behind, and another process may have the holder's id.
+    ageMs = Math.abs(Date.now() - statSync(path).mtimeMs)
   } catch {
     return undefined
   }

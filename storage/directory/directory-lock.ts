@@ -80,8 +80,11 @@ export class DirectoryLock {
     this.#beat.unref()
   }
 
-  /** @throws {DirectoryInUse} if a live process holds the directory; the message names it */
-  static take(directory: string): DirectoryLock {
+  /**
+   * @param staleTouchMs a `touchedMs` that the caller has seen unchanged for `holderSilentMsMax`
+   * @throws {DirectoryInUse} if a live process holds the directory; the message names it
+   */
+  static take(directory: string, staleTouchMs?: number): DirectoryLock {
     mkdirSync(directory, { recursive: true })
     const path = join(directory, 'lock')
     const locked = lockFile(`${path}.held`)
@@ -95,7 +98,7 @@ export class DirectoryLock {
         lockedFile: fd === undefined ? '' : inodeOf(fstatSync(fd, { bigint: true })),
         thread: linkTarget('/proc/thread-self')
       }
-      nameHolder(directory, path, self)
+      nameHolder(directory, path, self, staleTouchMs)
       return new DirectoryLock(path, self, fd)
     } catch (error) {
       if (fd !== undefined) closeSync(fd)
@@ -121,7 +124,7 @@ export class DirectoryLock {
 }
 
 /** Makes `path` name this process. @throws {DirectoryInUse} if it names another that is alive */
-function nameHolder(directory: string, path: string, self: Holder): void {
+function nameHolder(directory: string, path: string, self: Holder, staleTouchMs: number | undefined): void {
   const mine = `${path}.${self.pid}-${self.started}-${threadId}`
   writeWhole(mine, JSON.stringify(self))
   try {
@@ -132,8 +135,8 @@ function nameHolder(directory: string, path: string, self: Holder): void {
       const holder = holderOf(held.text)
       const state = holder === undefined ? 'gone' : stateOf(holder, self, directory)
       if (state === 'holding') throw new DirectoryInUse(directory, holder)
-      if (state === 'unknown' && Date.now() - held.touchedMs < holderSilentMsMax)
-        throw new DirectoryInUse(directory, holder, held.touchedMs)
+      const isSilent = held.touchedMs === staleTouchMs || Date.now() - held.touchedMs >= holderSilentMsMax
+      if (state === 'unknown' && !isSilent) throw new DirectoryInUse(directory, holder, held.touchedMs)
       putAside(path, held.text)
     }
     throw new Error(`${path} could not be taken: other processes are trying too`)

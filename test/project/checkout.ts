@@ -6,7 +6,10 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 /** The top folder of the checkout, wherever this file was compiled to. */
 export const root = (() => {
   let folder = dirname(fileURLToPath(import.meta.url))
-  while (!existsSync(join(folder, 'package-lock.json'))) folder = dirname(folder)
+  while (!existsSync(join(folder, 'package-lock.json'))) {
+    if (folder === dirname(folder)) throw new Error(`no package-lock.json above ${import.meta.url}: run the tests in a checkout`)
+    folder = dirname(folder)
+  }
   return folder
 })()
 

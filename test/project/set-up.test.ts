@@ -1,3 +1,4 @@
+import { folderFor } from '../bus/nats-fixture.ts'
 import t from 'tap'
 import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
@@ -167,6 +168,19 @@ t.test('lock: its holder was killed → the next task takes it over', async t =>
   await new Promise(resolve => holder.once('exit', resolve))
   t.equal(await exclusively(path, async () => 'mine'), 'mine')
   t.notOk(existsSync(path))
+})
+
+t.test('lock: it was touched in the future, and its process id is in use again → taken over', async t => {
+  const path = join(t.testdir({ lock: `${process.pid} before-the-power-cut\n` }), 'lock')
+  const tomorrow = new Date(Date.now() + 86_400_000)
+  utimesSync(path, tomorrow, tomorrow)
+  t.equal(await exclusively(path, async () => 1), 1)
+})
+
+t.test('checkout: no lockfile in any folder above the tests → an error', async t => {
+  const copy = join(await folderFor(t), 'checkout.mjs')
+  writeFileSync(copy, readFileSync(new URL('checkout.js', import.meta.url)))
+  await rejectsWith(t, import(pathToFileURL(copy).href), { message: /^no package-lock\.json above/ })
 })
 
 t.test('lock: the work fails → the lock is released', async t => {
