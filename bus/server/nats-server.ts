@@ -157,6 +157,10 @@ export class NatsServer {
     return this.#ports
   }
 
+  get version(): string {
+    return this.#options.binary.version
+  }
+
   get pid(): number | undefined {
     return this.#running?.child.pid
   }
@@ -349,7 +353,7 @@ function launch(binary: string, configFile: string, portsAsked: NatsPorts, onLog
   return running
 }
 
-/** The server writes the ports file when it is ready, and names it after its process. */
+/** The server writes the ports file when it is ready, and names it after its program's file and its process id. */
 async function portsOf(running: Running, directory: string, hasMonitor: boolean): Promise<NatsPorts> {
   let exit: NatsExit | undefined
   void running.ended.then(how => {
@@ -360,7 +364,8 @@ async function portsOf(running: Running, directory: string, hasMonitor: boolean)
       throw new Error(
         `nats-server ended before it was ready (code ${exit.code}, signal ${exit.signal}): ${exit.lines.join(' | ')}`
       )
-    const ports = await readPorts(join(directory, `nats-server_${running.child.pid}.ports`), hasMonitor)
+    const file = (await readdir(directory)).find(name => name.endsWith(`_${running.child.pid}.ports`))
+    const ports = file === undefined ? undefined : await readPorts(join(directory, file), hasMonitor)
     if (ports !== undefined) return { ...ports, ...(await leafPortOf(running)) }
     await wait(readyPollMs)
   }
@@ -374,7 +379,7 @@ async function readPorts(file: string, hasMonitor: boolean): Promise<NatsPorts |
     const monitor = hasMonitor ? firstPort(contents, 'monitoring') : 0
     return client === undefined || route === undefined || monitor === undefined ? undefined : { client, route, monitor }
   } catch {
-    // The file does not exist yet, or is incomplete.
+    // The file is still incomplete.
     return undefined
   }
 }

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmod, mkdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, readFile, stat, symlink, writeFile } from 'node:fs/promises'
 import { createConnection, createServer } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -341,3 +341,10 @@ t.test(
     t.strictSame(await findNatsServer(undefined, `${folder}:${soundFolder}`), { path: sound, version: '2.12.8' })
   }
 )
+
+t.test('nats-server: its program has another name → it starts, and its ports are known', async t => {
+  const [installed, path] = [await natsBinary(), join(await folderFor(t), 'our broker_2.x')]
+  await symlink(installed.path, path)
+  const server = await natsServerFor(t, { binary: await findNatsServer(path, '') })
+  t.ok(await listens(server.ports.client))
+})
