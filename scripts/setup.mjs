@@ -9,13 +9,14 @@ import { withProgress } from './progress.mjs'
 import { fail, SetUpError } from './set-up-error.mjs'
 
 /**
+ * @param replaces when to try to replace an outdated nats-server; see `SetupOptions`. Tests run on the one that is there.
  * @returns the path of the nats-server to use
  * @throws {SetUpError} if a step fails; the message says what to do
  */
-export async function setUp() {
+export async function setUp(replaces = 'never') {
   if (dependenciesAreCurrent(root) && buildIsCurrent()) {
     const found = await findNatsServerPath()
-    if (found !== undefined) return found
+    if (found !== undefined) return replaces === 'never' ? found : readyNatsServerPath(replaces)
   }
   return withProgress('waiting for the other set-up', step =>
     exclusively(join(root, '.setup', 'lock'), async () => {
@@ -33,9 +34,9 @@ export async function setUp() {
         didWork = true
       }
       let natsServer = await findNatsServerPath()
-      if (natsServer === undefined) {
+      if (natsServer === undefined || replaces !== 'never') {
         step('installing nats-server')
-        natsServer = await installNatsServer()
+        natsServer = await readyNatsServerPath(replaces)
         didWork = true
       }
       if (didWork) console.log(`Set up in ${((Date.now() - startedMs) / 1000).toFixed(1)} s.`)
@@ -51,10 +52,10 @@ async function findNatsServerPath() {
   return (await findNatsServer(program, path).catch(() => undefined))?.path
 }
 
-async function installNatsServer() {
+async function readyNatsServerPath(replaces) {
   const { readyNatsServer } = await fromBuild('deploy/nats/nats-setup.js')
   try {
-    return (await readyNatsServer({ say: line => console.log(line) })).path
+    return (await readyNatsServer({ say: line => console.log(line), replaces })).path
   } catch (error) {
     throw new SetUpError(error.message)
   }
@@ -66,7 +67,7 @@ function fromBuild(name) {
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   try {
-    await setUp()
+    await setUp('always')
   } catch (error) {
     fail(error)
   }

@@ -12,7 +12,7 @@ const parent = process.ppid
 const endWithParent = () => process.ppid !== parent && process.kill(process.pid, 'SIGTERM')
 const watch = setInterval(endWithParent, 250)
 try {
-  process.env.CARILLON_NATS_SERVER = await setUp()
+  process.env.CARILLON_NATS_SERVER = await setUp('once')
 } catch (error) {
   fail(error)
 }

@@ -19,7 +19,7 @@ export interface NatsBinary {
   readonly version: string
 }
 
-/** Folder in which `carillon setup` installs nats-server if no package manager did. It is shared by all programs of this user. */
+/** Folder in which `carillon setup` installs the pinned release. It is shared by all programs of this user. */
 export function ownNatsFolder(environment: NodeJS.ProcessEnv = process.env): string {
   const data = environment['XDG_DATA_HOME']
   return join(data === undefined || data === '' ? join(homedir(), '.local', 'share') : data, 'carillon', 'bin')
@@ -60,7 +60,7 @@ export async function findNatsServer(
  * Whether any local user can stop the server without credentials, through the port for the host's own threads
  * (CVE-2026-29785, CVE-2026-33218). No other known flaw matters here: see docs/dependencies.md.
  */
-export function isStoppable({ version }: NatsBinary): boolean {
+export function isStoppable({ version }: Pick<NatsBinary, 'version'>): boolean {
   const [major, minor, patch] = version.split('.').map(Number) as [number, number, number]
   if (major !== 2 || minor > 12) return major < 2
   return patch < (soundPatches[`${major}.${minor}`] ?? Number.POSITIVE_INFINITY)

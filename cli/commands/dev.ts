@@ -69,7 +69,7 @@ export function define(command: Command, terminal: Terminal): void {
       const range = autoscale === undefined ? undefined : { min: autoscale[0], max: autoscale[1] }
       const first = Math.max(hosts, range?.min ?? 0)
       const configured = configuredSettings()
-      if (configured?.natsServer === '' && configured.busServers.length === 0) await natsServerFor(terminal)
+      if (configured?.natsServer === '' && configured.busServers.length === 0) await natsServerFor(terminal, 'never')
       const linksPort = given ?? configured?.linksPort ?? 0
       await runDev({ hosts: first, datacenters, data, basePort, linksPort, token, autoscale: range }).catch(error => {
         throw new CommandFailure(`the local cluster could not start: ${error instanceof Error ? error.message : String(error)}`)

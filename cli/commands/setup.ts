@@ -3,8 +3,9 @@ import { interruptible } from '../interruption.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 
 export const notes = `
-Hosts need version 2.9 or newer. apt-get is used as root, or if sudo needs no password. The pinned release is for Linux, and
-goes to ~/.local/share/carillon/bin. carillon dev does the same before it starts; carillon host and startHost install nothing.
+Hosts need version 2.9 or newer. If there is none, apt-get is used as root, or if sudo needs no password; on macOS, brew. If the
+server is outdated, the pinned release goes to ~/.local/share/carillon/bin. If that fails, the outdated one stays in use, with a
+warning. HTTPS_PROXY needs curl. carillon dev installs a server only if there is none; carillon host and startHost never do.
 If CARILLON_NATS_SERVER is set, only that program is checked.`
 
 /** `setup`: does what `npm start` does in a checkout, for users of the installed package. */
@@ -14,16 +15,19 @@ export function define(command: Command, terminal: Terminal): void {
       'Find a nats-server that hosts can use, or install one (with apt, brew, or a pinned release), and print its version and path.'
     )
     .action(async () => {
-      const { version, path } = await natsServerFor(terminal)
+      const { version, path } = await natsServerFor(terminal, 'always')
       await terminal.output.write(`nats-server ${version}: ${path}\n`)
     })
 }
 
 /** @throws {CommandFailure} no nats-server was found, and none could be installed */
-export async function natsServerFor(terminal: Terminal): Promise<{ readonly version: string; readonly path: string }> {
+export async function natsServerFor(
+  terminal: Terminal,
+  replaces: 'always' | 'never'
+): Promise<{ readonly version: string; readonly path: string }> {
   const { readyNatsServer } = await import('../../deploy/nats/nats-setup.ts')
   return await interruptible(terminal, async signal =>
-    readyNatsServer({ say: line => void terminal.errors.write(`${line}\n`), signal }).catch((error: Error) => {
+    readyNatsServer({ say: line => void terminal.errors.write(`${line}\n`), signal, replaces }).catch((error: Error) => {
       throw new CommandFailure(error.message)
     })
   )

@@ -1,81 +1,19 @@
-import { createHash } from 'node:crypto'
-import { accessSync, constants, existsSync, chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { findNatsServer, type NatsBinary, ownNatsFolder } from '../../bus/server/nats-binary.ts'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { findNatsServer, isExecutable, isStoppable, type NatsBinary, ownNatsFolder } from '../../bus/server/nats-binary.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
 import { programRunner, type RunProgram } from '../machine/program-run.ts'
-
-export interface NatsRelease {
-  readonly version: string
-  readonly url: string
-  readonly sha256: string
-  /** Path of the program in the archive. */
-  readonly member: string
-}
-
-const version = '2.14.5'
-/** SHA-256 of the release's archives, from NATS's own container files: nats-io/nats-docker, 2.14.x/alpine3.22/Dockerfile. */
-const archives: Readonly<Record<string, readonly [string, string]>> = {
-  'linux-x64': ['linux-amd64', '5e3b603d47c447bda1f77f9ac16dbf91c90aac4ff3681f8fbbc7201e4ed99355'],
-  'linux-arm64': ['linux-arm64', '673a98d3faa79dde3f9ebf16d6dfac36a5f694e7ad2015e4954dd7939c85cd4c']
-}
-const archiveBytesMax = 64 * 1024 * 1024
-const downloadMsMax = 180_000
-
-/** @returns the pinned release for a platform, or undefined if its checksum is not known */
-export function releaseFor(platform: string, arch: string): NatsRelease | undefined {
-  const known = archives[`${platform}-${arch}`]
-  if (known === undefined) return undefined
-  const folder = `nats-server-v${version}-${known[0]}`
-  return {
-    version,
-    url: `https://github.com/nats-io/nats-server/releases/download/v${version}/${folder}.tar.gz`,
-    sha256: known[1],
-    member: `${folder}/nats-server`
-  }
-}
-
-/**
- * Downloads the archive, verifies its checksum before unpacking, and installs the program in `folder`.
- * @throws {Error} the download failed, or the checksum differs
- */
-export async function installRelease(release: NatsRelease, folder: string, run: RunProgram): Promise<void> {
-  mkdirSync(folder, { recursive: true })
-  const work = mkdtempSync(join(folder, '.download-'))
-  try {
-    const archive = join(work, 'archive.tar.gz')
-    writeFileSync(archive, await download(release.url, release.sha256))
-    const { status, output } = await run('tar', ['-xzf', archive, '-C', work, release.member])
-    if (status !== 0) throw new Error(`tar could not unpack it: ${output.trim()}`)
-    const program = join(work, release.member)
-    chmodSync(program, 0o755)
-    renameSync(program, join(folder, 'nats-server'))
-  } finally {
-    rmSync(work, { recursive: true, force: true })
-  }
-}
-
-async function download(url: string, sha256: string): Promise<Buffer> {
-  const response = await fetch(url, { signal: AbortSignal.timeout(downloadMsMax) })
-  if (!response.ok || response.body === null) throw new Error(`the server answered ${response.status} ${response.statusText}`)
-  const chunks: Uint8Array[] = []
-  let size = 0
-  for await (const chunk of response.body) {
-    size += chunk.length
-    if (size > archiveBytesMax) throw new Error(`the archive is over the limit of ${archiveBytesMax} bytes`)
-    chunks.push(chunk)
-  }
-  const bytes = Buffer.concat(chunks)
-  const found = createHash('sha256').update(bytes).digest('hex')
-  if (found !== sha256) throw new Error(`its SHA-256 is ${found}, not ${sha256}: it was not installed`)
-  return bytes
-}
+import { installRelease, pinnedVersion, releaseFor } from './nats-release.ts'
 
 /** One way to install nats-server. */
 export interface InstallWay {
   /** Description for people, such as 'apt-get install nats-server'. */
   readonly name: string
+  /** Time limit. A package manager has none, since stopping it may leave a package half installed. */
+  readonly msMax?: number
   /** @throws {Error} the installation failed */
-  install(run: RunProgram): Promise<void>
+  install(signal: AbortSignal): Promise<void>
 }
 
 export interface SetupOptions {
@@ -83,20 +21,38 @@ export interface SetupOptions {
   readonly say: (line: string) => void
   /** Cancels an installation. */
   readonly signal?: AbortSignal | undefined
+  /**
+   * When to try to replace an outdated server; default `always`. `once` is for starts: it waits only briefly, and not at all if an
+   * earlier attempt has failed.
+   */
+  readonly replaces?: 'always' | 'once' | 'never'
+  readonly clock?: Clock
   readonly environment?: NodeJS.ProcessEnv
   readonly find?: typeof findNatsServer
-  readonly ways?: (run: RunProgram) => Promise<readonly InstallWay[]>
+  readonly ways?: (run: RunProgram, hasServer: boolean) => Promise<readonly InstallWay[]>
 }
 
 const tailLines = 10
+const downloadMsMax = 180_000
+/** How long a start waits for a better server than the one it has. */
+const replaceMsMax = 10_000
 
 /**
  * Finds the nats-server to use. If there is none, it is installed: with apt (as root, or with sudo if it needs no password), with
- * brew, or as the pinned release in this user's own folder.
+ * brew, or as the pinned release in this user's own folder. An outdated one is used only if that release cannot be had, and
+ * with a warning.
  * @throws {Error} CARILLON_NATS_SERVER names an unusable program, or all installations failed; the message says what to do
  */
 export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary> {
-  const { say, signal, environment = process.env, find = findNatsServer, ways = waysHere } = options
+  const {
+    say,
+    signal,
+    replaces = 'always',
+    clock = systemClock,
+    environment = process.env,
+    find = findNatsServer,
+    ways = waysHere
+  } = options
   const given = environment['CARILLON_NATS_SERVER'] ?? ''
   const look = (): Promise<NatsBinary> => find(given, environment['PATH'])
   if (given !== '') {
@@ -104,20 +60,30 @@ export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary
       throw new Error(`CARILLON_NATS_SERVER cannot be used: ${error.message}. Correct it or unset it.`)
     })
   }
-  const found = await look().catch(() => undefined)
-  if (found !== undefined) return found
-  const run = programRunner(signal)
+  const failureNote = join(ownNatsFolder(environment), `nats-server-${pinnedVersion}.failed`)
+  const mayReplace = replaces === 'always' || (replaces === 'once' && !existsSync(failureNote))
+  let found = await look().catch(() => undefined)
+  const isSettled = (): boolean => found !== undefined && !(mayReplace && isStoppable(found))
   const tried: string[] = []
-  for (const way of await ways(run)) {
-    if (signal?.aborted === true) break
+  for (const way of isSettled() ? [] : await ways(programRunner(signal), found !== undefined)) {
+    if (isSettled() || signal?.aborted === true) break
     say(`Installing nats-server (${way.name}) …`)
     try {
-      await way.install(run)
-      return await look()
+      await installWithin(way, found !== undefined && replaces === 'once' ? replaceMsMax : way.msMax, clock, signal)
+      found = await look()
     } catch (error) {
-      tried.push(`${way.name} failed: ${error instanceof Error ? error.message : String(error)}`)
+      tried.push(`${way.name} failed: ${reasonOf(error)}`)
     }
   }
+  if (signal?.aborted === true) throw new Error('the set-up of nats-server was interrupted')
+  if (found !== undefined && isStoppable(found)) {
+    if (tried.length > 0) noteFailure(failureNote, tried)
+    for (const line of tried) say(line)
+    say(
+      `Using the outdated nats-server ${found.version} (${found.path}), which other users of this machine can stop. To replace it, run "npx carillon setup", or set CARILLON_NATS_SERVER to the path of a current one.`
+    )
+  }
+  if (found !== undefined) return found
   throw new Error(
     [
       ...tried,
@@ -126,7 +92,46 @@ export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary
   )
 }
 
-async function waysHere(run: RunProgram): Promise<InstallWay[]> {
+async function installWithin(way: InstallWay, msMax: number | undefined, clock: Clock, signal?: AbortSignal): Promise<void> {
+  const limit = new AbortController()
+  const timer =
+    msMax === undefined ? undefined : clock.after(msMax, () => limit.abort(new Error(`it took over ${msMax / 1_000} s`)))
+  try {
+    await way.install(signal === undefined ? limit.signal : AbortSignal.any([signal, limit.signal]))
+  } catch (error) {
+    limit.signal.throwIfAborted()
+    throw error
+  } finally {
+    timer?.cancel()
+  }
+}
+
+/** Includes the causes, since `fetch` itself says only "fetch failed". */
+function reasonOf(error: unknown): string {
+  if (error instanceof AggregateError) return error.errors.map(reasonOf).join(', ')
+  if (!(error instanceof Error)) return String(error)
+  return error.cause === undefined ? error.message : `${error.message}: ${reasonOf(error.cause)}`
+}
+
+function noteFailure(path: string, lines: readonly string[]): void {
+  try {
+    mkdirSync(dirname(path), { recursive: true })
+    writeFileSync(path, `${lines.join('\n')}\n`)
+  } catch {
+    // If this folder cannot be written, the next attempt fails before it waits for anything.
+  }
+}
+
+/** @param hasServer if so, the system's packages stay as they are, since other programs may use them */
+async function waysHere(run: RunProgram, hasServer: boolean): Promise<InstallWay[]> {
+  const ways = hasServer ? [] : await packageWays(run)
+  const release = releaseFor(process.platform, process.arch)
+  if (release !== undefined)
+    ways.push({ name: release.url, msMax: downloadMsMax, install: signal => installRelease(release, ownNatsFolder(), signal) })
+  return ways
+}
+
+async function packageWays(run: RunProgram): Promise<InstallWay[]> {
   const ways: InstallWay[] = []
   if (process.platform === 'linux' && existsSync('/usr/bin/apt-get')) {
     if (process.getuid?.() === 0) ways.push(byProgram('apt-get install nats-server', 'sh', ['-c', aptScript]))
@@ -136,8 +141,6 @@ async function waysHere(run: RunProgram): Promise<InstallWay[]> {
   const brew = ['/opt/homebrew/bin/brew', '/usr/local/bin/brew'].find(isExecutable)
   if (process.platform === 'darwin' && brew !== undefined)
     ways.push(byProgram('brew install nats-server', brew, ['install', 'nats-server']))
-  const release = releaseFor(process.platform, process.arch)
-  if (release !== undefined) ways.push({ name: release.url, install: each => installRelease(release, ownNatsFolder(), each) })
   return ways
 }
 
@@ -161,18 +164,9 @@ exit 0`
 function byProgram(name: string, program: string, args: readonly string[]): InstallWay {
   return {
     name,
-    install: async run => {
-      const { status, output } = await run(program, args)
+    install: async signal => {
+      const { status, output } = await programRunner(signal)(program, args)
       if (status !== 0) throw new Error(`exit status ${status}\n${output.trimEnd().split('\n').slice(-tailLines).join('\n')}`)
     }
-  }
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return true
-  } catch {
-    return false
   }
 }

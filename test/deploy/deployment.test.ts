@@ -4,7 +4,7 @@ import t from 'tap'
 import { parse } from 'yaml'
 import { isStoppable } from '../../bus/server/nats-binary.ts'
 import { settings } from '../../deploy/configuration/configuration-schema.ts'
-import { releaseFor } from '../../deploy/nats/nats-setup.ts'
+import { releaseFor } from '../../deploy/nats/nats-release.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { root } from '../project/checkout.ts'
 import { fits } from '../patterns.ts'
@@ -71,7 +71,7 @@ t.test('Dockerfile → its ports, variables and command are those of the product
     )
   const version = /^FROM nats:([\d.]+)-/m.exec(text)?.[1] ?? ''
   t.equal(version, releaseFor('linux', 'x64')?.version, 'the nats-server that `carillon setup` downloads')
-  t.notOk(isStoppable({ path: '', version }), 'a host does not warn about it')
+  t.notOk(isStoppable({ version }), 'a host does not warn about it')
   t.match(text, /^USER 10001:10001$/m)
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { bin: { carillon: string } }
   t.match(text, `/opt/carillon/${bin.carillon.replace('./', '')}`)

@@ -1,5 +1,7 @@
+// test: own process
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
+import { once } from 'node:events'
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -7,10 +9,15 @@ import { dirname, join } from 'node:path'
 import { until } from '../../bench/targets/waiting.ts'
 import { findNatsServer, ownNatsFolder } from '../../bus/server/nats-binary.ts'
 import { programRunner } from '../../deploy/machine/program-run.ts'
-import { type InstallWay, readyNatsServer, installRelease, releaseFor } from '../../deploy/nats/nats-setup.ts'
+import { installRelease, releaseFor } from '../../deploy/nats/nats-release.ts'
+import { type InstallWay, readyNatsServer, type SetupOptions } from '../../deploy/nats/nats-setup.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 
 import t, { type Test } from 'tap'
 import { fits, rejectsWith } from '../patterns.ts'
+
+// Downloads must reach only the servers of these tests.
+for (const name of Object.keys(process.env)) if (/_proxy$/i.test(name)) delete process.env[name]
 
 /** Creates a program that reports this version of nats-server. */
 function fakeServer(path: string, version: string): string {
@@ -27,12 +34,13 @@ function machine(t: Test) {
   return {
     top,
     messages,
-    ready: (ways: readonly InstallWay[], given = '') =>
+    ready: (ways: readonly InstallWay[], given = '', options: Partial<SetupOptions> = {}) =>
       readyNatsServer({
         say: line => void messages.push(line),
-        environment: { PATH: join(top, 'bin'), CARILLON_NATS_SERVER: given },
+        environment: { PATH: join(top, 'bin'), CARILLON_NATS_SERVER: given, XDG_DATA_HOME: top },
         find: (named, path) => findNatsServer(named, path, [join(top, 'own')]),
-        ways: () => Promise.resolve(ways)
+        ways: () => Promise.resolve(ways),
+        ...options
       })
   }
 }
@@ -64,13 +72,54 @@ t.test('nats-server setup: none found → installed by the first method that giv
   const { top, messages, ready } = machine(t)
   const failing: InstallWay = { name: 'apt', install: () => Promise.reject(new Error('no network')) }
   const old: InstallWay = { name: 'old', install: async () => void fakeServer(join(top, 'bin/nats-server'), '2.1.0') }
-  const good: InstallWay = { name: 'good', install: async () => void fakeServer(join(top, 'own/nats-server'), '2.10.0') }
-  t.strictSame(await ready([failing, old, good, unwanted]), { path: join(top, 'own/nats-server'), version: '2.10.0' })
+  const good: InstallWay = { name: 'good', install: async () => void fakeServer(join(top, 'own/nats-server'), '2.14.0') }
+  t.strictSame(await ready([failing, old, good, unwanted]), { path: join(top, 'own/nats-server'), version: '2.14.0' })
   t.strictSame(
     messages,
     ['apt', 'old', 'good'].map(name => `Installing nats-server (${name}) …`)
   )
 })
+
+const outdated = /^Using the outdated nats-server 2\.10\.7 .*run "npx carillon setup"/
+
+t.test('nats-server setup: the package is outdated → the release is installed too, unless nothing is to be replaced', async t => {
+  const { top, messages, ready } = machine(t)
+  const apt: InstallWay = { name: 'apt', install: async () => void fakeServer(join(top, 'bin/nats-server'), '2.10.7') }
+  const release: InstallWay = { name: 'release', install: async () => void fakeServer(join(top, 'own/nats-server'), '2.14.1') }
+  t.equal((await ready([apt, release], '', { replaces: 'never' })).version, '2.10.7')
+  fits(t, messages.splice(0), [/apt/, outdated])
+  t.equal((await ready([apt, release, unwanted])).version, '2.14.1')
+  fits(t, messages, [/apt/, /release/])
+})
+
+t.test(
+  'nats-server setup: outdated, and the site is silent → a start waits once; set-up retries, and names the cause',
+  async t => {
+    const { top, messages, ready } = machine(t)
+    fakeServer(join(top, 'bin/nats-server'), '2.10.7')
+    const clock = new VirtualClock()
+    const site = createServer().listen(0, '127.0.0.1')
+    t.teardown(() => site.close().closeAllConnections())
+    await once(site, 'listening')
+    const release = { version: '1', url: `http://127.0.0.1:${(site.address() as AddressInfo).port}`, member: '', sha256: '' }
+    const ways: InstallWay[] = [{ name: 'release', install: signal => installRelease(release, join(top, 'own'), signal) }]
+
+    const interruption = new AbortController()
+    site.once('request', () => interruption.abort())
+    await rejectsWith(t, ready(ways, '', { replaces: 'once', clock, signal: interruption.signal }), { message: /interrupted/ })
+    fits(t, messages.splice(0), [/^Installing/])
+
+    site.once('request', () => clock.advance(10_000))
+    t.equal((await ready(ways, '', { replaces: 'once', clock })).version, '2.10.7')
+    fits(t, messages.splice(0), [/^Installing/, 'release failed: it took over 10 s', outdated])
+    await ready([unwanted], '', { replaces: 'once' })
+    fits(t, messages.splice(0), [outdated])
+
+    site.once('request', ({ socket }) => socket.resetAndDestroy())
+    await ready(ways)
+    fits(t, messages, [/^Installing/, /^release failed: fetch failed: .*ECONNRESET/, outdated])
+  }
+)
 
 t.test('nats-server setup: no method works → an error with what was tried and what to do', async t => {
   const { ready } = machine(t)
@@ -110,12 +159,14 @@ t.test('nats-server release: the pinned checksum → installed; another checksum
   execFileSync('tar', ['-czf', join(top, 'archive.tar.gz'), '-C', top, 'nats-server-v1-linux-amd64/nats-server'])
   const archive = readFileSync(join(top, 'archive.tar.gz'))
   const server = createServer((request, response) => {
-    response.statusCode = request.url === '/archive' ? 200 : 404
-    response.end(request.url === '/archive' ? archive : '')
+    // Only a request to a proxy names the whole URL.
+    const isKnown = request.url === '/archive' || request.url === `${base}/proxied`
+    response.statusCode = isKnown ? 200 : 404
+    response.end(isKnown ? archive : '')
   })
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   t.teardown(() => server.close())
-  const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const base: string = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const release = {
     version: '1',
     url: `${base}/archive`,
@@ -123,7 +174,7 @@ t.test('nats-server release: the pinned checksum → installed; another checksum
     sha256: createHash('sha256').update(archive).digest('hex')
   }
   const folder = join(top, 'own')
-  const install = (each: typeof release) => installRelease(each, folder, programRunner())
+  const install = (each: typeof release) => installRelease(each, folder, new AbortController().signal)
   const program = join(folder, 'nats-server')
 
   await rejectsWith(t, install({ ...release, sha256: '0'.repeat(64) }), {
@@ -133,14 +184,24 @@ t.test('nats-server release: the pinned checksum → installed; another checksum
   await rejectsWith(t, install({ ...release, url: `${base}/other` }), { message: /answered 404/ })
   await install(release)
   t.match(execFileSync(program, { encoding: 'utf8' }), 'here')
+
+  const proxied = { ...release, url: `${base}/proxied` }
+  t.teardown(() => delete process.env['ALL_PROXY'])
+  process.env['ALL_PROXY'] = base
+  await t.resolves(install(proxied), 'through a proxy')
+  await rejectsWith(t, install({ ...proxied, sha256: '0'.repeat(64) }), { message: /it was not installed/ })
+  process.env['ALL_PROXY'] = base.replace('http://', 'unknown://ann:secret@')
+  await rejectsWith(t, install(proxied), { message: /^(?!.*secret)curl: .*\(ALL_PROXY is set\)$/ })
 })
 
-t.test('nats-server release: Linux on x64 and arm64 → pinned with its checksum; Windows → none', async t => {
+t.test('nats-server release: Linux and macOS → pinned with its checksum; Windows → none', async t => {
   fits(t, releaseFor('linux', 'x64'), {
     url: /^https:\/\/github\.com\/nats-io\/nats-server\/releases\/download\/v[\d.]+\/.*linux-amd64\.tar\.gz$/,
     sha256: /^[0-9a-f]{64}$/
   })
   fits(t, releaseFor('linux', 'arm64'), { url: /linux-arm64/, sha256: /^[0-9a-f]{64}$/ })
+  fits(t, releaseFor('darwin', 'x64'), { url: /darwin-amd64/, sha256: /^[0-9a-f]{64}$/ })
+  fits(t, releaseFor('darwin', 'arm64'), { url: /darwin-arm64/, sha256: /^[0-9a-f]{64}$/ })
   t.equal(releaseFor('win32', 'x64'), undefined)
 })
 
