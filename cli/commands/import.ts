@@ -62,6 +62,7 @@ interface Flags extends DataFlags {
   readonly prefix?: string
   readonly blind?: boolean
   readonly create?: boolean
+  readonly failIfEmpty?: boolean
   readonly inFlight: number
   readonly ttl?: number
   readonly to: TypedBuckets
@@ -109,6 +110,7 @@ export function define(command: Command, terminal: Terminal): void {
     .option('-p, --prefix <TEXT>', 'only keys with this prefix')
     .option('--blind', 'write without reading first: faster, but a key that has a value gets a sibling')
     .option('--create', 'refuse keys that already have a value')
+    .option('--fail-if-empty', 'exit with status 1 if there are no pairs to import, instead of only warning')
     .addOption(wholeOption('--in-flight <N>', 'most pairs in flight', 1, 1024).default(inFlightDefault))
     .addOption(
       wholeOption(
@@ -173,7 +175,10 @@ async function run(
     }
     if (counts.read === 0 && !signal.aborted) {
       const which = flags.prefix === undefined ? '' : ` whose key begins with ${JSON.stringify(flags.prefix)}`
-      say(`warning: ${file.about.name} has no pairs${which}, so nothing was imported`)
+      const text = `${file.about.name} has no pairs${which}, so nothing was imported`
+      // The export of an empty bucket is an empty file, so by default that is no failure.
+      if (flags.failIfEmpty === true) throw new CommandFailure(text)
+      say(`warning: ${text}`)
     }
   } catch (error) {
     if (error instanceof UnreadableForm) throw new CommandFailure(`${file.about.name} cannot be imported: ${error.message}`)

@@ -191,3 +191,9 @@ t.test('import: a directory → one sentence', async t => {
   t.equal(await run(terminal, 'import', t.testdir()), 1)
   t.match(terminal.err, /^carillon: .* is a directory: name a file, or a backup of/)
 })
+
+t.test('import --fail-if-empty: no pairs → exit 1; one pair → exit 0', async t => {
+  for (const text of ['', '[]'])
+    fits(t, await imported(chunksOf(text), '--fail-if-empty'), { status: 1, err: /^carillon: standard input has no pairs/ })
+  fits(t, await imported(chunksOf(lines[0]!), '--fail-if-empty'), { status: 0 })
+})
