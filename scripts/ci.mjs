@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './build.mjs'
+import { currentNatsServer } from './ci-nats-server.mjs'
 import { allPrograms, asRoot, fetchAptLists, installPrograms } from './ci-programs.mjs'
 import { attempt } from './command.mjs'
 import { Phases } from './phases.mjs'
@@ -19,6 +20,7 @@ const firstSeed = randomInt(1_000, 1_000_000_000)
 const seeds = process.env.CARILLON_CI_SEEDS ?? `${firstSeed}..${firstSeed + 199}`
 /** The set-up may install nats-server for this user only, where parts that run as root would not find it. */
 const forHosts = ['nats-server', 'promtool', 'openssl', 'python3', 'tc', 'mkfs.ext4']
+const onCurrentNats = { programs: ['nats-server', 'openssl', 'python3'], needsAptLists: true, natsServer: currentNatsServer }
 const testCommand = 'scripts/test.mjs --no-skips'
 /** Ends a command that hangs. Each test file has a shorter limit of its own. */
 const commandSecondsMax = 4_500
@@ -50,6 +52,17 @@ const parts = {
     folders: ['cluster']
   },
   simulations: { about: 'the tests of whole clusters on virtual time', folders: ['simulation'] },
+  'current-nats': {
+    about: "the README's examples, the bus and a company's own NATS, on a current nats-server",
+    ...onCurrentNats,
+    commands: [`${testCommand} test/bus cluster/readme.test own-nats.test own-nats-tls`]
+  },
+  'nats-outages': {
+    about: "outages of a company's own NATS, on a current nats-server",
+    isScheduled: true,
+    ...onCurrentNats,
+    commands: [`${testCommand} own-nats-outages`]
+  },
   soak: {
     about: 'the long tests, or those that CARILLON_SOAK_FILES names',
     isScheduled: true,
@@ -131,9 +144,17 @@ function withTestsJoined(chosen) {
 }
 
 /** Runs the commands of a part side by side. */
-async function passes({ name, commands, needsRoot }) {
+async function passes({ name, commands, needsRoot, natsServer }) {
   console.log(`\n== ${name}\n${commands.map(command => `node ${command}`).join('\n')}`)
-  const limited = ['timeout', '--foreground', '--kill-after=30', String(commandSecondsMax), process.execPath]
+  let variables = []
+  try {
+    if (natsServer !== undefined) variables = ['env', `CARILLON_NATS_SERVER=${await natsServer()}`]
+  } catch (error) {
+    // The other parts still run.
+    console.log(error.message)
+    return false
+  }
+  const limited = [...variables, 'timeout', '--foreground', '--kill-after=30', String(commandSecondsMax), process.execPath]
   const calls = commands.map(command => [...limited, ...command.trim().split(/\s+/)])
   const results = await Promise.all(calls.map(words => succeeds(needsRoot ? asRoot(words) : words)))
   // Files that root has made in the checkout would stop the user's next build.

@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [lint, frameworks, chaos, units, clusters, simulations]
+        part: [lint, frameworks, chaos, units, clusters, simulations, current-nats]
     uses: ./.github/workflows/part.yml
     with:
       part: ${{ matrix.part }}
