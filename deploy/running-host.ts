@@ -405,6 +405,7 @@ export class RunningHost implements Host {
       routes: () => this.#routes,
       disk: () => this.#disk,
       certificateExpiresMs: () => this.#certificate?.expiresMs ?? null,
+      natsServerVersion: this.#nats?.version,
       leave: () => void this.stop()
     })
     return this.#reports.inspection

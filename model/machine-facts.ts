@@ -12,6 +12,8 @@ export interface MachineFacts {
   /** When the host's certificate or a CA certificate that it needs expires, in milliseconds since 1970; null without TLS. */
   readonly certificate_expires_ms: number | null
   readonly kernel: KernelFacts
+  /** Version of the nats-server that the host runs. Missing if it runs none, and in earlier releases. */
+  readonly nats_server_version?: string | undefined
 }
 
 /** What a host's own files take. */

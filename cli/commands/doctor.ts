@@ -21,7 +21,7 @@ whether one could.
   CHECKED       PROBLEM                                        WARNING
   partitions    no quorum, or none if one more host fails      the same, although all hosts are up
   hosts         down, silent, not ready, or cut off            slow; waiting for a plan; no direct links
-  versions      no common wire version                         different releases
+  versions      no common wire version                         different releases; an outdated nats-server
   clocks        more than 500 ms apart
   disks         95 %, over high water, or full within a day    85 %, or full within a week
   certificates  expire within 14 days                          within 21 days

@@ -27,12 +27,13 @@ export function isHere(urls: readonly string[]): boolean {
 export async function localFacts(config: string | undefined): Promise<LocalFacts> {
   const read = configurationFrom(config)
   const host = read instanceof ConfigurationError ? undefined : read.settings
+  const nats = host === undefined || host.busServers.length > 0 ? {} : await natsServerFacts(host.natsServer)
   return {
     ...(read instanceof ConfigurationError ? {} : dataFacts(read)),
-    machine: machineFacts(nearestExistingDirectory(host?.data ?? '.')),
+    machine: { ...machineFacts(nearestExistingDirectory(host?.data ?? '.')), nats_server_version: nats.version },
     addressBytesNeeded: addressBytesOf(dataThreadsOf(host ?? { threads: 0 })),
     ports: host === undefined ? [] : await takenPorts(host, name => settings.find(each => each.name === name)!.flag),
-    natsServer: host === undefined || host.busServers.length > 0 ? undefined : await natsServerProblem(host.natsServer),
+    natsServer: nats.problem,
     configuration: read instanceof ConfigurationError ? read.message.replaceAll('.\n', '; ').replace(/\.$/, '') : undefined
   }
 }
@@ -68,13 +69,12 @@ function configurationFrom(config: string | undefined): Configuration | Configur
   }
 }
 
-async function natsServerProblem(given: string): Promise<string | undefined> {
+async function natsServerFacts(given: string): Promise<{ readonly version?: string; readonly problem?: string }> {
   try {
-    await findNatsServer(given === '' ? process.env['CARILLON_NATS_SERVER'] : given, process.env['PATH'])
-    return undefined
+    return await findNatsServer(given === '' ? process.env['CARILLON_NATS_SERVER'] : given, process.env['PATH'])
   } catch (error) {
     // The rest of the message is the remedy.
-    return (error as Error).message.split(': run "npx', 1)[0]!
+    return { problem: (error as Error).message.split(': run "npx', 1)[0]! }
   }
 }
 

@@ -2,6 +2,7 @@ import { bytesText } from '../../api/wording.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import { durationText } from '../quantity.ts'
 import type { Finding } from './finding.ts'
+import { natsFindings } from './nats-findings.ts'
 
 /** Thresholds at which the use of a resource becomes a warning or a problem. */
 const diskShares = { warning: 0.85, problem: 0.95 }
@@ -33,7 +34,8 @@ export function machineFindings(machine: MachineFacts, nowMs: number, host = 'NA
     ...certificateFindings(machine, nowMs),
     ...memoryFindings(machine),
     ...limitFindings(machine),
-    ...kernelFindings(machine)
+    ...kernelFindings(machine),
+    ...natsFindings(machine)
   ]
 }
 

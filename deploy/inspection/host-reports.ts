@@ -84,6 +84,8 @@ export interface ReportedParts {
   routes(): HostRoutes | undefined
   disk(): DiskWatch | undefined
   certificateExpiresMs(): number | null
+  /** Undefined if the host runs no nats-server. */
+  readonly natsServerVersion: string | undefined
   /** Called when the host has left its cluster. */
   leave(): void
 }
@@ -148,11 +150,13 @@ export class HostReports {
       connections: (includesAll, reply) => void connectionsOf(threads, routes(), includesAll).then(reply),
       readiness: reply => void threads.readiness().then(reply),
       uptimeSeconds: () => Math.floor((systemClock.now() - startedMs) / 1_000),
-      machine: () =>
-        machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver, {
+      machine: () => ({
+        ...machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver, {
           growth: history.diskGrowth,
           ...space.bytes()
         }),
+        nats_server_version: this.#parts.natsServerVersion
+      }),
       load: reply => void threads.metrics().then(snapshots => reply(loadSampleOf(snapshots, data, systemClock.now()))),
       scale: (order, reply) => void scaled(actuator, order).then(reply),
       noteBackup: beganMs => lastBackup.note(beganMs),

@@ -1,4 +1,5 @@
-import t from 'tap'
+import { writeFileSync } from 'node:fs'
+import t, { type Test } from 'tap'
 import type { ClusterFacts } from '../../cli/doctor/cluster-findings.ts'
 import { type DoctorFacts, findingsOf } from '../../cli/doctor/findings.ts'
 import type { LocalFacts } from '../../cli/doctor/local-findings.ts'
@@ -229,6 +230,26 @@ t.test('doctor: the environment names an authority for commands → no complaint
   t.match((await localFacts(`${folder}/host.yaml`)).configuration, /go together/)
 })
 
+t.test('doctor: hosts with outdated, current and unknown nats-servers → a warning names the outdated ones', async t => {
+  const running = (version: string) => ({ machine: { ...machine, nats_server_version: version } })
+  const cluster = clusterWith({ checkups: { a: running('2.12.7'), b: running('2.12.8'), c: running('2.12.7') } })
+  t.same(shortOf({ cluster }), ['warning nats_server_outdated a c'])
+})
+
+/** Gives this machine a nats-server of that version until the test ends. */
+function useNatsServer(t: Test, version: string): void {
+  const [variable, program] = ['CARILLON_NATS_SERVER', `${t.testdir()}/server`]
+  writeFileSync(program, `#!/bin/sh\necho nats-server: v${version}\n`, { mode: 0o755 })
+  const before = process.env[variable]
+  t.teardown(() => (before === undefined ? delete process.env[variable] : (process.env[variable] = before)))
+  process.env[variable] = program
+}
+
+t.test('doctor: a host here would run an outdated nats-server → a warning', async t => {
+  useNatsServer(t, '2.10.4')
+  t.ok(shortOf({ local: await localFacts(undefined) }).includes('warning nats_server_outdated'))
+})
+
 t.test('doctor: a taken port here → a problem without a cluster, a warning if one answers', async t => {
   const taken = { ...local, ports: ['port 7070 (HTTP, --http-port) is taken by another program'] }
   const silent = { code: 'unavailable', error: 'no server answers' }
@@ -241,6 +262,7 @@ t.test('doctor: a taken port here → a problem without a cluster, a warning if 
 t.test(
   'carillon doctor: one of two hosts is down, release without a checkup → exit 1, wrapped at 80 columns, with remedies',
   async t => {
+    useNatsServer(t, '2.15.0')
     const terminal = new TestTerminal(new MemoryCluster())
     t.equal(await run(terminal, 'doctor'), 1)
     t.match(terminal.out, /^problem {2}b: down\n {9}→ start it again/)

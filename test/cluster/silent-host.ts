@@ -4,6 +4,8 @@ import type { LogShown } from '../../ops/log/log.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import type { SlowShown } from '../../ops/slow/slow.ts'
 import { RawNatsClient } from '../api/raw-nats-client.ts'
+import { isStoppable } from '../../bus/server/nats-binary.ts'
+import { natsBinary } from '../bus/nats-fixture.ts'
 import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { hasProc, processesWith } from './processes.ts'
@@ -113,6 +115,10 @@ export async function silentHost(t: Test, cluster: DevCluster): Promise<void> {
           t,
           findings.filter(({ code }) => code === 'host_away'),
           [{ hosts: ['host-2'], detail: 'it accepts connections but does not answer' }]
+        )
+        t.equal(
+          findings.some(({ code, hosts }) => code === 'nats_server_outdated' && hosts.includes('host-1')),
+          isStoppable(await natsBinary())
         )
 
         const alone = new CarillonProcess(t, ['status', '--servers', second])
