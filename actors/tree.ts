@@ -1,5 +1,5 @@
 import { limits } from '../model/limits.ts'
-import type { ActorSpec, SupervisorSpec } from '../runtime/actor.ts'
+import type { ActorSpec, ChildSpec, SupervisorSpec } from '../runtime/actor.ts'
 import { coordinator, type CoordinatorArguments } from './coordinator/coordinator.ts'
 import { clearer } from './repair/clearer.ts'
 import { clearerName } from './repair/clearer-protocol.ts'
@@ -31,25 +31,10 @@ import { vnode } from './vnode/vnode.ts'
 import { type WorkBehaviours, workKeeper, type WorkKeeperArguments } from './repair/work-keeper.ts'
 
 /**
- * The supervision trees of the threads.
- *
- *     data-K (rest-for-one)          system (rest-for-one)
- *     ├─ vnodes (one-for-one)        ├─ ring-keeper
- *     │  └─ vnode-P …                ├─ gossip-agent
- *     ├─ list-server                 ├─ transfer-agent
- *     ├─ event-publisher             ├─ exchange-responder
- *     ├─ coordinator                 ├─ floor-agent
- *     ├─ doors …                     ├─ work-keeper
- *     ├─ record-repairer             ├─ work (one-for-one)
- *     ├─ change-lister               │  └─ handoff-HOST, exchange-HOST, scrub-THREAD, clear-HOST, replicate-DC, bridge-HOST …
- *     ├─ feed-server                 └─ user-keeper
- *     ├─ eraser
- *     ├─ clearer
- *     ├─ recounter
- *     └─ range-server
+ * The supervision tree of a data thread; docs/architecture.md has a picture. Each child may depend on those before it.
  *
  * A vnode that fails is restarted alone, up to ten times in ten seconds. After that, all vnodes restart together with the
- * coordinator, which starts them. Each actor may depend on those before it in the list.
+ * coordinator, which starts them.
  */
 export function dataTree(door: ActorSpec | undefined, publisher?: ActorSpec): SupervisorSpec {
   const args: CoordinatorArguments = { vnodeSpec, door: publisher?.name }
@@ -78,7 +63,7 @@ export function dataTree(door: ActorSpec | undefined, publisher?: ActorSpec): Su
         shutdownMs: 1_000,
         suspension: { effect: 'other hosts wait for the replicas of its thread until others stand in for them' }
       },
-      // Stops after the coordinator, once all events are published.
+      // The coordinator must not run without it: watchers would not notice that they miss those writes.
       ...(publisher === undefined ? [] : [publisher]),
       {
         type: 'actor',
@@ -90,15 +75,26 @@ export function dataTree(door: ActorSpec | undefined, publisher?: ActorSpec): Su
         suspension: { effect: 'requests for the keys of its thread wait or fail, and the host counts as not ready' }
       },
       ...(door === undefined ? [] : [door]),
-      { type: 'actor', name: 'record-repairer', behaviour: recordRepairer },
-      { type: 'actor', name: changeListerName, behaviour: changeLister, mailboxMax: 16_384 },
-      { type: 'actor', name: feedServerName, behaviour: feedServer, mailboxMax: 32_768 },
-      { type: 'actor', name: 'eraser', behaviour: eraser },
-      { type: 'actor', name: clearerName, behaviour: clearer, args: { publisher: publisher?.name }, mailboxMax: 32_768 },
-      { type: 'actor', name: recounterName, behaviour: recounter },
-      { type: 'actor', name: rangeServerName, behaviour: rangeServer }
+      patientSupervisor('services', 'one-for-one', [
+        { type: 'actor', name: 'record-repairer', behaviour: recordRepairer },
+        { type: 'actor', name: changeListerName, behaviour: changeLister, mailboxMax: 16_384 },
+        { type: 'actor', name: feedServerName, behaviour: feedServer, mailboxMax: 32_768 },
+        { type: 'actor', name: 'eraser', behaviour: eraser },
+        { type: 'actor', name: clearerName, behaviour: clearer, args: { publisher: publisher?.name }, mailboxMax: 32_768 },
+        { type: 'actor', name: recounterName, behaviour: recounter },
+        { type: 'actor', name: rangeServerName, behaviour: rangeServer }
+      ])
     ]
   }
+}
+
+/**
+ * Supervises actors that gets and puts do not need. Giving up would stop those requests too, so it never does: with its backoff, a
+ * child restarts at most 23 times in a period. The cluster's health names an actor that keeps crashing.
+ */
+function patientSupervisor(name: string, strategy: SupervisorSpec['strategy'], children: readonly ChildSpec[]): SupervisorSpec {
+  const backoff = { baseMs: 10, maxMs: 2_000 }
+  return { type: 'supervisor', name, strategy, intensity: 100, intensityPer: 'child', periodMs: 30_000, backoff, children }
 }
 
 /** The worker for each kind of repair work. */
@@ -112,6 +108,8 @@ export const workBehaviours: WorkBehaviours = {
 }
 
 /**
+ * The supervision tree of the system thread.
+ *
  * A worker that crashes is restarted under `work`. The work keeper revokes a worker's lease before `work` reaches its restart
  * limit. The keeper comes before `work` in the tree, so failing workers do not affect it.
  * @param more started after the others
@@ -138,25 +136,29 @@ export function systemTree(behaviours: WorkBehaviours = workBehaviours, more: re
         behaviour: gossipAgent,
         suspension: { effect: 'the other hosts would take this one for down', isRefused: true }
       },
-      { type: 'actor', name: 'transfer-agent', behaviour: transferAgent },
-      { type: 'actor', name: exchangeResponderName, behaviour: exchangeResponder },
-      { type: 'actor', name: floorAgentName, behaviour: floorAgent },
-      { type: 'actor', name: 'work-keeper', behaviour: workKeeper, args: work },
-      {
-        type: 'supervisor',
-        name: 'work',
-        strategy: 'one-for-one',
-        intensity: 100,
-        periodMs: 10_000,
-        backoff: { baseMs: 100, maxMs: 1_000 },
-        children: []
-      },
+      patientSupervisor('services', 'one-for-one', [
+        { type: 'actor', name: 'transfer-agent', behaviour: transferAgent },
+        { type: 'actor', name: exchangeResponderName, behaviour: exchangeResponder },
+        { type: 'actor', name: floorAgentName, behaviour: floorAgent },
+        patientSupervisor('repair', 'rest-for-one', [
+          { type: 'actor', name: 'work-keeper', behaviour: workKeeper, args: work },
+          {
+            type: 'supervisor',
+            name: 'work',
+            strategy: 'one-for-one',
+            intensity: 100,
+            periodMs: 10_000,
+            backoff: { baseMs: 100, maxMs: 1_000 },
+            children: []
+          }
+        ])
+      ]),
       ...more
     ]
   }
 }
 
-/** Keeps the users of the cluster. */
+/** Keeps the users of the cluster. Its crashes escalate, since a host without it would go on accepting revoked tokens. */
 export const userKeeperSpec: ActorSpec = Object.freeze({
   type: 'actor',
   name: userKeeperName,

@@ -136,7 +136,8 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     drain: drained,
     stop: close,
     async command(name, argument) {
-      if (name === 'fault' && faulty !== undefined && faultyBus !== undefined) return inject(argument as Fault, faulty, faultyBus)
+      if (name === 'fault' && faulty !== undefined && faultyBus !== undefined)
+        return inject(argument as Fault, faulty, faultyBus, system)
       if (name === 'guests') {
         guests ??= guestDoor(settings, system, resources, { bus: bus as EmbeddedBus, log: seat.log, metrics, audit: users.audit })
         return argument === true ? guests.open() : guests.stopTaking()
@@ -282,9 +283,15 @@ function interestOf({ host, leaf }: DataThreadSettings, thread: string): Interes
   return leaf && new Interest(leaf, `${host.name}-${thread}-${Date.now()}`, `${host.cluster}.event`)
 }
 
-function inject(fault: Fault, store: FaultyStore, bus: FaultyBus): void {
+function inject(fault: Fault, store: FaultyStore, bus: FaultyBus, system: ActorSystem<ThreadResources>): void {
   if (fault.kind === 'mute') bus.isMute = fault.isMute
+  else if (fault.kind === 'crash') crash(system, fault.actor)
   else store.inject(fault)
+}
+
+function crash(system: ActorSystem<ThreadResources>, actor: string): void {
+  const cell = system.cell(actor)
+  if (cell?.alive === true) cell.exit(new Error('an injected fault'))
 }
 
 function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {

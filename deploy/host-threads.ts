@@ -13,6 +13,7 @@ import type { ActorDescription } from '../runtime/actor.ts'
 import type { Log } from '../runtime/log.ts'
 import { MetricRegistry, type MetricSnapshot } from '../runtime/metrics/metrics.ts'
 import { systemClock } from '../runtime/time/system-clock.ts'
+import { type CrashLoop, crashLoopsIn } from '../runtime/supervision/crash.ts'
 import { ThreadGroup, type ThreadGroupOptions } from '../runtime/threads/thread-group.ts'
 import type { ThreadConfig, ThreadSpec } from '../runtime/threads/worker-host.ts'
 import type { Epoch } from '../storage/dot-clock.ts'
@@ -229,6 +230,10 @@ export class HostThreads {
     await this.#settle()
     await this.#group.stop()
     await this.#relays?.close()
+  }
+
+  crashLoops(): CrashLoop[] {
+    return this.#group.threads().flatMap(thread => crashLoopsIn(thread.name, thread.crashes(), systemClock.wallMs()))
   }
 
   async describe(more: readonly ActorDescription[]): Promise<ActorDescription> {

@@ -13,6 +13,7 @@ import type { ProfileTable } from '../../runtime/inspection/cpu-profile.ts'
 import type { ScaleOrder } from '../moves/autoscaler-protocol.ts'
 import type { DescribeReach } from './reach-protocol.ts'
 import type { Refused } from '../coordinator/coordinator-protocol.ts'
+import type { CrashLoop } from '../../runtime/supervision/crash.ts'
 
 /** Handled by the inspector on a host's main thread: `HOST.main.host`. */
 export type HostMessage =
@@ -96,6 +97,7 @@ export type HostReply =
       readonly readiness?: HostReadiness | undefined
       readonly data?: DataBytes | undefined
       readonly uptimeSeconds?: number | undefined
+      readonly crashLoops?: readonly CrashLoop[] | undefined
     }
   | { readonly kind: 'host-metrics'; readonly host: string; readonly text: string }
   | ({ readonly kind: 'host-history'; readonly host: string } & HistoryShown)

@@ -191,6 +191,9 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
     read(state, context)
   },
 
+  // Its checks run under another supervisor, and would outlive it.
+  stop: (state, _reason, context) => state.checks.drop(context),
+
   summary: state => ({
     waiting: state.waiting.length,
     active: state.active.size,

@@ -16,9 +16,9 @@ import { joined, labelled } from '../text/wrapping.ts'
 import { type Column, hostTable } from './hosts.ts'
 
 export const notes = `
-The cluster is healthy if every key can be read and written, every host is up and answers, and clocks agree within 500 ms. The
-exit status is 1 if some keys have too few copies on hosts that are up. DATA is the size of a host's files, RECLAIMABLE the part
-of it that carillon compact returns to the disk.
+The cluster is healthy if every key can be read and written, every host is up and answers, no actor keeps crashing, and clocks
+agree within 500 ms. The exit status is 1 if some keys have too few copies on hosts that are up. DATA is the size of a host's
+files, RECLAIMABLE the part of it that carillon compact returns to the disk.
 
 --json prints {cluster, epoch, healthy, reasons: [{code, host, detail}], partitions, replicas, fewest_reachable_replicas,
 partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Each host has clock_offset_ms (positive:

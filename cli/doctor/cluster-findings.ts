@@ -125,6 +125,7 @@ function readyFindings({ health, hosts }: ClusterShown): Finding[] {
     const text = host !== null && detail.startsWith(`${host}: `) ? detail.slice(host.length + 2) : detail
     if (code === 'host_unready')
       return [{ severity: 'problem', code, hosts: named, detail: text, remedy: 'look at its log, and restart it if this stays' }]
+    if (code === 'actor_crashing') return [{ severity: 'problem', code, hosts: named, detail: text, remedy: crashRemedy(host!) }]
     if (code === 'founding') return [{ severity: 'warning', code, hosts: [], detail: text, remedy: 'start the other hosts' }]
     if (code === 'datacenter_leaving') {
       const remedy = 'complete that with carillon remove --datacenter NAME'
@@ -244,7 +245,11 @@ function restartFindings({ host, restarted }: HostCheckup, nowMs: number): Findi
       code: 'restarts',
       hosts: [host],
       detail: `actor ${worst.name} restarted ${worst.restarts} times${others}; the last error was: ${error}`,
-      remedy: `look at carillon actors --host ${host}, and report the error unless it is a disk or network error`
+      remedy: crashRemedy(host)
     }
   ]
+}
+
+function crashRemedy(host: string): string {
+  return `look at carillon actors --host ${host}, and report the error unless it is a disk or network error`
 }

@@ -134,7 +134,16 @@ function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, 
         level: 'bad',
         cause: 'Its process runs, but its own test requests fail.',
         next: 'Look for actors that crash, and at its log. Restart the host if this stays.',
-        link: [`#/actors?host=${encodeURIComponent(host ?? '')}`, 'Show its actors']
+        link: actorsLink(host)
+      }
+    case 'actor_crashing':
+      return {
+        title: detail,
+        since: undefined,
+        level: 'bad',
+        cause: 'It is restarted each time, but its work may not get done.',
+        next: 'Look at its crashes, and report the error unless it is a disk or network error. A restart of the host may help.',
+        link: actorsLink(host)
       }
     case 'clock_apart':
       return {
@@ -171,6 +180,10 @@ function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, 
     default:
       return { ...about, level: 'warn', cause: '', next: 'See the documentation of this release.' }
   }
+}
+
+function actorsLink(host: string | null): NonNullable<Concern['link']> {
+  return [`#/actors?host=${encodeURIComponent(host ?? '')}`, 'Show its actors']
 }
 
 function sentenceCase(text: string): string {

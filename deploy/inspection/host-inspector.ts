@@ -22,6 +22,7 @@ import type { HostActors } from './host-actors.ts'
 import type { HostRecorder } from './host-recorder.ts'
 import type { Ref } from '../../bus/bus.ts'
 import type { ActorDescription, Behaviour, Context, SupervisorSpec } from '../../runtime/actor.ts'
+import type { CrashLoop } from '../../runtime/supervision/crash.ts'
 
 /** Functions of the main thread that the inspector uses. They answer in a later turn. */
 export interface HostInspection {
@@ -41,6 +42,8 @@ export interface HostInspection {
   busiest(): BusiestShown
   /** Reports whether the host can serve requests, according to its probes. */
   readiness(report: (readiness: HostReadiness) => void): void
+  /** The actors that keep crashing. */
+  crashLoops(): readonly CrashLoop[]
   /** Whole seconds since the host started. */
   uptimeSeconds(): number
   /** Facts about the machine: disk, memory, limits. */
@@ -155,7 +158,13 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
 function describeBriefly(context: Context<HostMessage, HostInspection>, replyTo: Ref<HostReply>): void {
   const { host, resources } = context
   const tree: ActorDescription = { ...leafFields, name: host, thread: context.thread, incarnation: context.incarnation }
-  const about = { host, tree, data: resources.space.bytes(), uptimeSeconds: resources.uptimeSeconds() }
+  const about = {
+    host,
+    tree,
+    data: resources.space.bytes(),
+    uptimeSeconds: resources.uptimeSeconds(),
+    crashLoops: resources.crashLoops()
+  }
   resources.readiness(readiness => context.send(replyTo, { kind: 'host-description', readiness, ...about }))
 }
 

@@ -149,6 +149,7 @@ export class HostReports {
       busiest: () => this.#busiest.shown(),
       connections: (includesAll, reply) => void connectionsOf(threads, routes(), includesAll).then(reply),
       readiness: reply => void threads.readiness().then(reply),
+      crashLoops: () => threads.crashLoops(),
       uptimeSeconds: () => Math.floor((systemClock.now() - startedMs) / 1_000),
       machine: () => ({
         ...machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver, {

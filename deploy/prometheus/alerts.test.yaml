@@ -17,6 +17,7 @@ tests:
       - { series: 'carillon_hints_pending{job="carillon",instance="a"}', values: 9x30 0 9x149 }
       - { series: 'carillon_owed_age_seconds{job="carillon",instance="a"}', values: 20x180 }
       - { series: 'carillon_work_lost_total{job="carillon",instance="a"}', values: 0x90 1x90 }
+      - { series: 'carillon_actor_crashes_total{job="carillon",instance="a",kind="eraser"}', values: 0x80 2x100 }
       - { series: 'carillon_clock_offset_seconds{job="carillon",instance="a"}', values: -0.2x180 }
       - { series: 'carillon_certificate_expiration_timestamp_seconds{job="carillon",instance="a"}', values: 2000000x180 }
       - { series: 'carillon_partitions_at_risk{job="carillon",instance="a"}', values: 256x180 }
@@ -87,6 +88,7 @@ tests:
       - { series: 'carillon_hints_pending{job="carillon",instance="a"}', values: 9x180 }
       - { series: 'carillon_owed_age_seconds{job="carillon",instance="a"}', values: 0+60x180 }
       - { series: 'carillon_work_lost_total{job="carillon",instance="a"}', values: 0+1x180 }
+      - { series: 'carillon_actor_crashes_total{job="carillon",instance="a",kind="eraser"}', values: 0+1x180 }
       - { series: 'carillon_clock_offset_seconds{job="carillon",instance="a"}', values: -3x180 }
       - { series: 'carillon_certificate_expiration_timestamp_seconds{job="carillon",instance="a"}', values: 500000x180 }
     promql_expr_test:
@@ -100,6 +102,7 @@ tests:
           - { labels: '{alertname="CarillonHintsWait"}', value: 1 }
           - { labels: '{alertname="CarillonDatacenterBehind"}', value: 1 }
           - { labels: '{alertname="CarillonRepairFails"}', value: 1 }
+          - { labels: '{alertname="CarillonActorCrashes"}', value: 1 }
           - { labels: '{alertname="CarillonClockApart"}', value: 1 }
           - { labels: '{alertname="CarillonCertificateExpires"}', value: 1 }
 

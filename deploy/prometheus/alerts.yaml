@@ -198,6 +198,13 @@ groups:
           summary: "{{ $labels.instance }} decides {{ $value | humanize }} held locks"
           do: Look in `carillon locks` for a program that does not release them.
 
+      - alert: CarillonActorCrashes
+        expr: increase(carillon_actor_crashes_total[10m]) > 5
+        labels: { severity: warning }
+        annotations:
+          summary: "An actor of the kind {{ $labels.kind }} on {{ $labels.instance }} keeps crashing"
+          do: Run `carillon doctor`, which names the actor and its error. The log has the stack.
+
       - alert: CarillonRepairFails
         expr: increase(carillon_work_lost_total[30m]) > 3
         labels: { severity: warning }

@@ -11,6 +11,8 @@ import type { Completion, Durability, RecordStore, Recount, StoreFigures, StoreP
 export type Fault =
   /** For a data thread: its next reads throw an unexpected error, and the vnode that reads crashes. */
   | { readonly kind: 'throw'; readonly times: number }
+  /** For a data thread: this actor crashes, if it is running. */
+  | { readonly kind: 'crash'; readonly actor: string }
   /** The thread ends, as after an uncaught error. */
   | { readonly kind: 'exit' }
   /** The thread's event loop blocks for ever. */
@@ -106,6 +108,7 @@ export function breakThread(fault: Fault): void {
     case 'block':
       for (;;);
     case 'throw':
+    case 'crash':
     case 'mute':
       throw new Error(`only a data thread takes the fault ${fault.kind}`)
   }

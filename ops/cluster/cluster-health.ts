@@ -5,6 +5,7 @@ import { type HostView, isReachable, type RingView } from '../../actors/ring/rin
 import { lockBucket } from '../../model/key.ts'
 import { type ClockShown, clockApartText } from './clock-offsets.ts'
 import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
+import type { CrashLoop } from '../../runtime/supervision/crash.ts'
 
 /** Kind of a reason why a cluster is not healthy. Kinds may be added: show the `detail` of unknown ones. */
 export type HealthCode =
@@ -16,6 +17,8 @@ export type HealthCode =
   | 'host_away'
   /** A host is up, but does not answer requests properly. */
   | 'host_unready'
+  /** An actor of a host keeps crashing, so its work is not done. */
+  | 'actor_crashing'
   /** A host's wall clock differs from the others'. */
   | 'clock_apart'
   /** A host is joining or leaving the ring. */
@@ -42,7 +45,7 @@ export interface ClusterHealth {
 }
 
 /**
- * A cluster is healthy when every partition has a quorum, every host is up, and every host answers requests.
+ * A cluster is healthy when every partition has a quorum, every host is up and answers requests, and no actor keeps crashing.
  * @param unready why a host does not answer requests properly, by host name; a host without an entry is fine, or sent no report
  * @param clocks the hosts' wall clocks, by uid
  */
@@ -50,7 +53,8 @@ export function clusterHealthOf(
   view: RingView,
   unready: ReadonlyMap<string, string> = new Map(),
   clocks: ReadonlyMap<number, ClockShown> = new Map(),
-  table: BucketTable = {}
+  table: BucketTable = {},
+  crashLoopsOf: (host: string) => readonly CrashLoop[] = () => []
 ): ClusterHealth {
   const rings = [view, ...(view.others ?? [])]
   const hosts = rings.flatMap(ring => ring.hosts)
@@ -60,6 +64,7 @@ export function clusterHealthOf(
     ...removalReasons(table, view),
     ...hosts.flatMap(host => awayReasons(host)),
     ...hosts.flatMap(host => unreadyReasons(host, unready)),
+    ...hosts.flatMap(({ name }) => crashLoopsOf(name).map(loop => crashReason(name, loop))),
     ...hosts.flatMap(({ name, uid }) => clockReasons(name, clocks.get(uid))),
     ...hosts.flatMap(host => movingReasons(host)),
     ...view.hosts.flatMap(host => blockedReasons(view, host))
@@ -100,6 +105,10 @@ function awayReasons({ name, state }: HostView): HealthReason[] {
 function unreadyReasons({ name, state }: HostView, unready: ReadonlyMap<string, string>): HealthReason[] {
   const why = unready.get(name)
   return why === undefined || !isReachable({ state }) ? [] : [{ code: 'host_unready', host: name, detail: `${name}: ${why}` }]
+}
+
+function crashReason(host: string, { actor, error }: CrashLoop): HealthReason {
+  return { code: 'actor_crashing', host, detail: `${host}: actor ${actor} keeps crashing: ${error}` }
 }
 
 function clockReasons(name: string, clock: ClockShown | undefined): HealthReason[] {

@@ -10,6 +10,7 @@ import type { Outlook } from '../plans/plan.ts'
 import { type ClockShown, unknownClock } from './clock-offsets.ts'
 import { type ClusterHealth, clusterHealthOf } from './cluster-health.ts'
 import { partitionsBelowQuorum } from './ring-quorum.ts'
+import type { CrashLoop } from '../../runtime/supervision/crash.ts'
 
 /** One host as `/api/v1/cluster` shows it. */
 export interface HostShown extends ClockShown {
@@ -117,13 +118,16 @@ export async function clusterShown(
     })),
     hosts_needed: highestN(table, view.replicas),
     ...outlook,
-    health: clusterHealthOf(view, unreadyOf(view, readiness), clocks, table)
+    health: clusterHealthOf(view, unreadyOf(view, readiness), clocks, table, host => readiness.get(host)?.crashLoops ?? [])
   }
 }
 
 /** Readiness that each host reports, by name. Hosts of an earlier release do not report it, and are omitted. */
 type ReadinessOfHosts = ReadonlyMap<string, HostReport>
-type HostReport = HostReadiness & { readonly shown?: Pick<HostShown, keyof DataBytes | 'uptime_seconds'> }
+type HostReport = HostReadiness & {
+  readonly crashLoops?: readonly CrashLoop[] | undefined
+  readonly shown?: Pick<HostShown, keyof DataBytes | 'uptime_seconds'>
+}
 
 const silent: HostReadiness = Object.freeze({
   ready: false,
@@ -141,8 +145,10 @@ async function readinessOf(core: StoreCore, host: string, timeoutMs: number): Pr
   const reply = await answered(askHost(core, host, { kind: 'describe-host', brief: true }, 'host-description', timeoutMs))
   if (reply === undefined) return silent
   // A host of an earlier release sends its full description, which lacks the readiness.
-  const { readiness, data, uptimeSeconds: seconds } = reply
-  return readiness && { ...readiness, shown: { ...data, ...(seconds === undefined ? {} : { uptime_seconds: seconds }) } }
+  const { readiness, data, crashLoops, uptimeSeconds: seconds } = reply
+  return (
+    readiness && { ...readiness, crashLoops, shown: { ...data, ...(seconds === undefined ? {} : { uptime_seconds: seconds }) } }
+  )
 }
 
 /**

@@ -70,3 +70,24 @@ const shownCharactersMax = 500
 export function crashShown({ at, actor, kind, error, message_kind, restarted_by = null }: CrashReport): CrashShown {
   return { at, actor, kind, error: error.slice(0, shownCharactersMax), message_kind, restarted_by }
 }
+
+/** An actor that keeps crashing. */
+export interface CrashLoop {
+  /** `THREAD.NAME` */
+  readonly actor: string
+  /** The first line of its latest error. */
+  readonly error: string
+}
+
+/** An actor keeps crashing if it has crashed this often within `loopMs`. */
+const loopCrashesMin = 3
+const loopMs = 120_000
+const loopErrorCharactersMax = 120
+
+/** @param crashes those of one thread, newest last */
+export function crashLoopsIn(thread: string, crashes: readonly CrashShown[], wallMs: number): CrashLoop[] {
+  const recent = crashes.filter(({ at }) => Math.abs(wallMs - Date.parse(at)) < loopMs)
+  return [...new Map(recent.map(({ actor, error }) => [actor, error]))]
+    .filter(([name]) => recent.filter(({ actor }) => actor === name).length >= loopCrashesMin)
+    .map(([name, error]) => ({ actor: `${thread}.${name}`, error: error.split('\n', 1)[0]!.slice(0, loopErrorCharactersMax) }))
+}

@@ -53,6 +53,15 @@ export function restartTypeOf(spec: ChildSpec): RestartType {
   return spec.restart ?? 'permanent'
 }
 
+/** A specification and all that are below it, in order of start. */
+export function specsIn(spec: ChildSpec): ChildSpec[] {
+  return spec.type === 'actor' ? [spec] : [spec, ...spec.children.flatMap(specsIn)]
+}
+
+export function actorsIn(spec: ChildSpec): ActorSpec[] {
+  return specsIn(spec).filter(each => each.type === 'actor')
+}
+
 function check(spec: ChildSpec, path: string, names: Set<string>, taken: (name: string) => boolean, depth: number): void {
   if (typeof spec.name !== 'string' || !isToken(spec.name)) {
     refuse(path, `the name ${JSON.stringify(spec.name)} is not valid: use 1 to 64 of A-Z a-z 0-9 _ -`)

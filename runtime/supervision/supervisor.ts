@@ -6,7 +6,7 @@ import type { HostOfCells } from '../scheduling/cell-host.ts'
 import { type Child, type EndReason, type Parent, Shutdown } from './child.ts'
 import type { Cancellable } from '../time/clock.ts'
 import { errorText } from './crash.ts'
-import { restartTypeOf } from './supervision.ts'
+import { restartTypeOf, specsIn } from './supervision.ts'
 
 export interface SupervisorHost extends HostOfCells<ActorCell> {
   addSupervisor(supervisor: Supervisor): void
@@ -128,10 +128,14 @@ export class Supervisor implements Child, Parent {
     else this.#leaving.add(child)
   }
 
-  /** Names of the children that restart with this one, itself included; undefined if there is none of that name. */
+  /** Names of a child, of those that restart with it, and of all that their specifications hold; undefined if it is unknown. */
   groupOf(name: string): readonly string[] | undefined {
     const child = this.#children.get(name)
-    return child === undefined ? undefined : this.#groupOf(child).map(other => other.name)
+    return child === undefined
+      ? undefined
+      : this.#groupOf(child)
+          .flatMap(({ spec }) => specsIn(spec))
+          .map(spec => spec.name)
   }
 
   /**

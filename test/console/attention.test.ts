@@ -34,6 +34,12 @@ t.test('the first sentence: each state of a cluster → what it means for reques
   for (const [cluster, level, sentence] of sentences) fits(t, healthOf(cluster, []), { level, sentence })
 })
 
+t.test('an actor keeps crashing → a concern that names it, and leads to the actors of its host', async t => {
+  const detail = 'host-2: actor data-0.eraser keeps crashing: Error: no'
+  const { concerns } = healthOf(clusterOf(['up', 'up'], [{ code: 'actor_crashing', host: 'host-2', detail }]), [])
+  fits(t, concerns, [{ level: 'bad', title: detail, link: ['#/actors?host=host-2', 'Show its actors'] }])
+})
+
 t.test('a host is down → the list says since when, why, and what to do', async t => {
   const cluster = clusterOf(['up', 'down'], [{ code: 'host_away', host: 'host-2', detail: 'host-2 is down' }])
   const changes = [{ atMs: 5, host: 'host-2', before: 'up', state: 'down' }]

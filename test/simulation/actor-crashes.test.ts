@@ -7,6 +7,7 @@ import type { AnyBehaviour } from '../../runtime/actor.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { actorsIn } from '../../runtime/supervision/supervision.ts'
 
 /*
  * The actors that need a connection to NATS are not simulated. test/api/event-publisher.test.ts crashes those.
@@ -19,7 +20,7 @@ const planted = 'a planted bug'
 const idleMsMax = 6_000
 
 const actors = new Map<string, AnyBehaviour>(['vnode-0', 'vnode-1', 'vnode-2'].map(name => [name, vnode]))
-for (const child of dataTree(undefined).children) if (child.type === 'actor') actors.set(child.name, child.behaviour)
+for (const { name, behaviour } of actorsIn(dataTree(undefined))) actors.set(name, behaviour)
 
 for (const behaviour of new Set(actors.values())) {
   const { receive } = behaviour
