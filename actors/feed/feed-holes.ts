@@ -3,6 +3,7 @@ import { hasLostMost, isLost } from '../ring/gained-partitions.ts'
 import { dataThreadOf, ownersOf, type RingView } from '../ring/ring-view.ts'
 import { isLacking } from '../vnode/changes/list-head.ts'
 import type { FeedSource } from './feed-source.ts'
+import type { OwnerComparisons } from './owner-comparisons.ts'
 
 /** What follows from the holes of a feed's sources. */
 export interface HoleVerdict {
@@ -19,6 +20,7 @@ export interface HoleTerms {
   /** The number of owners that get every write of the bucket. */
   readonly n: number
   readonly nowMs: number
+  readonly comparisons: Pick<OwnerComparisons, 'comparedMs'>
 }
 
 /** How long a feed waits for a silent owner that could spare it a gap. */
@@ -26,8 +28,10 @@ const patienceMs = 30_000
 
 /**
  * Every owner gets every acknowledged write, at once or by repair. So one list without a hole is enough for a partition.
+ * But its host may not have caught up yet, and may lose those notes when it does. Until then the other holes stay open.
  */
-export function judgeHoles(sources: ReadonlyMap<string, FeedSource>, { view, ringMs, n, nowMs }: HoleTerms): HoleVerdict {
+export function judgeHoles(sources: ReadonlyMap<string, FeedSource>, terms: HoleTerms): HoleVerdict {
+  const { view, ringMs, n, nowMs } = terms
   const holed = [...sources.values()].filter(({ hole }) => hole !== undefined)
   const filled = new Set(holed)
   for (let partition = 0; partition < view.partitions && holed.length > 0; partition++) {
@@ -45,8 +49,22 @@ export function judgeHoles(sources: ReadonlyMap<string, FeedSource>, { view, rin
     const holedOwners = owners.filter(each => lacking.includes(each))
     const areSure = holedOwners.length > 0 && holedOwners.every(each => each.lastAskedMs >= ringMs || isHopeless(each))
     if (areSure && others.every(isHopeless)) return { isGap: true, filled: [] }
-    const clearedMs = hasLostMost(hosts) ? Number.NEGATIVE_INFINITY : Math.max(...others.map(each => each.clearedMs))
-    for (const source of lacking) if (clearedMs < source.hole!.seenMs) filled.delete(source)
+    const whole = hasLostMost(hosts) ? [] : others
+    const open = holedOwners.filter(source => !isSupplied(source, whole, hosts.length, terms))
+    for (const source of open) filled.delete(source)
+    // A mark in the list of a former owner also counts in the lists that continue it, so it waits for theirs.
+    for (const source of lacking.filter(each => !owners.includes(each)))
+      if (open.length > 0 || whole.every(({ clearedMs }) => clearedMs < source.hole!.seenMs)) filled.delete(source)
   }
   return { isGap: false, filled: [...filled] }
+}
+
+/** Whether the consumer has all that an owner's list lacks of a partition. @param whole the owners without such a hole */
+function isSupplied({ host, hole }: FeedSource, whole: readonly FeedSource[], owners: number, terms: HoleTerms): boolean {
+  const { seenMs, isNewList } = hole!
+  // Hosts that lose their lists in a rolling restart may leave no time for exchanges. The others have a member of each quorum.
+  const steady = whole.filter(each => !each.host.isBack && each.clearedMs >= seenMs)
+  if (isNewList && steady.length >= Math.max(2, owners - 1)) return true
+  const sinceMs = Math.max(seenMs, terms.ringMs)
+  return whole.some(each => each.clearedMs >= terms.comparisons.comparedMs(host, each.host, sinceMs))
 }

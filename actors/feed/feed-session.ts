@@ -23,6 +23,7 @@ import { FeedReads } from './feed-reads.ts'
 import { FeedSnapshot, type SnapshotSink } from './feed-snapshot.ts'
 import { type Asking, FeedSource, type OpenNote } from './feed-source.ts'
 import type { ListerReply } from './list-protocol.ts'
+import { OwnerComparisons } from './owner-comparisons.ts'
 
 export interface FeedStart {
   /** Selects the keys that start with this: the bucket, then a key prefix. */
@@ -94,6 +95,7 @@ export class FeedSession {
   readonly #bucket: string
   readonly #startedMs: number
   readonly #delivered: DeliveredChanges
+  readonly #comparisons: OwnerComparisons
   #run: Run
   /** The latest view, and since when the feed knows its owners. */
   #ring: { readonly view: RingView; readonly sinceMs: number }
@@ -116,6 +118,7 @@ export class FeedSession {
       isPresent: (vnode, counter) => this.#sources.some(({ minter }) => minter[0] === vnode && counter > minter[1]),
       isForeign: vnode => ports.view().others?.some(({ hosts }) => hosts.some(({ uid }) => uid === uidOf(vnode))) === true
     })
+    this.#comparisons = new OwnerComparisons(ports)
     this.#ring = { view: ports.view(), sinceMs: this.#startedMs }
     this.#run = this.#runFrom(start.from, start.isFirst ? firstPlace : undefined)
     this.follow(ports.view())
@@ -131,6 +134,7 @@ export class FeedSession {
     const { home, type } = this.#ports.propertiesOf(this.#bucket)
     if (type === 'consistent' && home !== undefined && home !== view.hosts[0]?.dc)
       return this.#fail(decidedIn(this.#bucket, home))
+    if (view.epoch !== this.#ring.view.epoch) this.#comparisons.forget()
     this.#ring = { view, sinceMs: view.epoch === this.#ring.view.epoch ? this.#ring.sinceMs : this.#ports.now() }
     const run = this.#run
     const present = new Set<string>()
@@ -314,7 +318,8 @@ export class FeedSession {
       view: this.#ring.view,
       ringMs: this.#ring.sinceMs,
       n,
-      nowMs: this.#ports.now()
+      nowMs: this.#ports.now(),
+      comparisons: this.#comparisons
     })
     for (const source of filled) this.#mark(source.filled())
     return isGap

@@ -41,6 +41,8 @@ export interface Hole {
   readonly lack: Lack
   /** When the feed learned of it. */
   readonly seenMs: number
+  /** Whether the list is new to the consumer. Otherwise it has dropped notes that the consumer had yet to read. */
+  readonly isNewList: boolean
 }
 
 /** What a feed sends with each request. */
@@ -145,9 +147,10 @@ export class FeedSource {
       this.#begun = Math.min(this.#begun, --this.#window.length)
     this.#window.push({ list, number: to, askedMs: isMore ? undefined : asked.nowMs, isDone: true })
     if (list !== this.list) this.#filledTo = -1
-    if (!isEarlier) this.#noteLack(reply.lack, nowMs)
+    const found = { seenMs: nowMs, isNewList: list !== this.list && asked.marks?.has(list) !== true }
+    if (!isEarlier) this.#noteLack(reply.lack, list, found)
     // An earlier release reports a break only once.
-    else if (reply.brokenMs !== undefined) this.hole = { lack: { isAll: true, partitions: [], has: 0, upTo: to }, seenMs: nowMs }
+    else if (reply.brokenMs !== undefined) this.hole = { lack: { isAll: true, partitions: [], has: 0, upTo: to }, ...found }
     this.#earlier = isEarlier ? { minted: reply.minted, merged: reply.merged } : undefined
     this.minter = isEarlier ? [list, 0] : reply.minter
     this.list = list
@@ -181,11 +184,12 @@ export class FeedSource {
     return this.#done && this.#markAt(...this.#done)
   }
 
-  #noteLack(lack: Lack | undefined, nowMs: number): void {
-    const { hole } = this
+  #noteLack(lack: Lack | undefined, list: number, found: Omit<Hole, 'lack'>): void {
+    const hole = list === this.list ? this.hole : undefined
     if (lack === undefined || lack.upTo <= this.#filledTo) this.hole = undefined
-    else if (hole === undefined || lack.upTo > hole.lack.upTo) this.hole = { lack, seenMs: nowMs }
-    else this.hole = { lack: { ...lack, upTo: hole.lack.upTo }, seenMs: hole.seenMs }
+    else if (hole === undefined || lack.upTo > Math.max(hole.lack.upTo, this.#readTo)) this.hole = { lack, ...found }
+    // A horizon that moves over notes which the feed has read does not widen the hole.
+    else this.hole = { ...hole, lack: { ...lack, upTo: Math.max(lack.upTo, hole.lack.upTo) } }
   }
 
   /** A mark claims nothing beyond a hole, so a feed that resumes there finds the hole again. */

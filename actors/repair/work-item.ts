@@ -12,6 +12,9 @@ export interface KeptItem extends Leasable {
   lost: number
   loss: WorkLoss | undefined
   runs: number
+  /** When the latest run began, and when the latest began that covered everything and left nothing to do. */
+  begunMs: number
+  completeToMs: number
   figures: WorkFigures
   totals: WorkFigures
   /** Whether work may be left, such as hints for the item's host. If so, a handoff runs more often. */
@@ -86,6 +89,8 @@ export function itemOf({ job, kind, subject, isReady, incarnation }: WorkWanted,
     lost: 0,
     loss: undefined,
     runs: 0,
+    begunMs: Number.NEGATIVE_INFINITY,
+    completeToMs: Number.NEGATIVE_INFINITY,
     figures: {},
     totals: {},
     // After a start, this host does not know yet which hints it has on disk.

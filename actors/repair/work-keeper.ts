@@ -27,6 +27,7 @@ import { sharesOf } from './exchange-shares.ts'
 import { ResizeFill } from './resize-fill.ts'
 import { drawn, itemOf, type KeptItem, restMsOf, rhythms, settle, shown, terms } from './work-item.ts'
 import {
+  type DescribeWork,
   type WorkArguments,
   type WorkKind,
   type WorkLoss,
@@ -142,7 +143,8 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
         proceed(state, context)
         return context.send(message.replyTo, described(state, context))
       case 'describe-work':
-        return context.send(message.replyTo, described(state, context))
+        if (message.exchange === undefined) return context.send(message.replyTo, described(state, context))
+        context.send(message.replyTo, { kind: 'compared', isCompared: wantExchange(state, message.exchange, context) })
     }
     proceed(state, context)
   },
@@ -242,6 +244,21 @@ function hintsPending(state: KeeperState, targets: readonly number[], context: K
   }
 }
 
+/** @returns whether such an exchange has completed already */
+function wantExchange(
+  state: KeeperState,
+  { host, withinMs }: NonNullable<DescribeWork['exchange']>,
+  context: KeeperContext
+): boolean {
+  const item = state.items.get(`exchange/${host}`)
+  if (item === undefined) return false
+  if (item.completeToMs >= context.now() - withinMs) return true
+  // The other owners first divide the partitions of a host that is back, so that each record is sent once.
+  const isCatchingUp = item.afterReturn || item.completeToMs < item.begunMs
+  if (!isCatchingUp && !isRunning(item)) hasten(item, Math.max(context.now(), item.begunMs + rhythms.exchange.againMs))
+  return false
+}
+
 function renewed(state: KeeperState, message: Extract<WorkMessage, { kind: 'renew' }>, context: KeeperContext): void {
   const { job, fence, figures, replyTo } = message
   const item = state.items.get(job)
@@ -269,6 +286,7 @@ function done(state: KeeperState, message: Extract<WorkMessage, { kind: 'done' }
   item.mayHold ||= again
   state.runs[item.kind].add()
   if (!again && !isPart) {
+    item.completeToMs = item.begunMs
     state.fill.completed(job, fence, context)
     item.loss &&= { ...item.loss, completed: true }
   }
@@ -342,6 +360,7 @@ function begin(state: KeeperState, item: KeptItem, context: KeeperContext): void
   state.leases++
   noteSuccessor(item, 'new')
   item.mayHold = false
+  item.begunMs = context.now()
   grant(item, fence, context.now(), terms)
 }
 

@@ -70,13 +70,25 @@ export type WorkMessage =
    * trusting its stored trees. The reply is `work`.
    */
   | { readonly kind: 'run'; readonly kinds: readonly WorkKind[]; readonly doubts?: true; readonly replyTo: Ref<WorkReply> }
-  /** Lists all items. The reply is `work`. */
-  | { readonly kind: 'describe-work'; readonly replyTo: Ref<WorkReply> }
+  | DescribeWork
+
+/** Lists all items. The reply is `work`. */
+export interface DescribeWork {
+  readonly kind: 'describe-work'
+  /**
+   * Asks only whether an exchange with a host has begun and completed within this time. If not, one runs soon. The reply is then
+   * `compared`. Earlier releases ignore this member.
+   */
+  readonly exchange?: { readonly host: string; readonly withinMs: number }
+  readonly replyTo: Ref<WorkReply>
+}
 
 /** Replies of the work keeper; workers handle `lapsed`. */
 export type WorkReply =
   /** Another worker holds the lease: stop, and change nothing more. */
-  { readonly kind: 'lapsed' } | { readonly kind: 'work'; readonly host: string; readonly items: readonly WorkItem[] }
+  | { readonly kind: 'lapsed' }
+  | { readonly kind: 'work'; readonly host: string; readonly items: readonly WorkItem[] }
+  | { readonly kind: 'compared'; readonly isCompared: boolean }
 
 /** How a piece of work lost its worker, and what took over. */
 export interface WorkLoss {

@@ -231,6 +231,40 @@ t.test('lists: more writes than the backlog holds → a gap only if they are of 
   t.same([rig.ledger.gaps, rig.faultsOf(namesOf(400))], [1, []])
 })
 
+for (const [hosts, away] of [
+  [3, ['h3']],
+  [2, ['h2']],
+  [3, ['h2', 'h3']]
+] as const) {
+  t.test(`lists: ${away.length} of ${hosts} hosts miss an overflow, and a consumer asks before their repair → a gap`, async t => {
+    const rig = usedCluster(31, hosts, { n: hosts, w: hosts - away.length, backlog: 4_000 })
+    rig.wait(goneMs)
+    for (const host of away) rig.cluster.stop(host)
+    for (const name of namesOf(150)) rig.set(name, '1')
+    rig.wait(2_000)
+    for (const host of away) rig.cluster.start(host)
+    const early = pull(rig.cluster, 'h1', rig.position, 2_500)
+    t.same([early.gap, early.changes], [undefined, []])
+    rig.position = early.position
+    // That ends the feed, which would read ahead.
+    rig.restart('h1')
+    rig.wait(30_000)
+    rig.follow()
+    t.same([rig.ledger.gaps, rig.faultsOf(namesOf(150))], [1, []])
+  })
+}
+
+t.test('lists: n = 2, and both hosts lose their lists in turn → an exchange fills the first hole, and no gap comes', async t => {
+  const rig = usedCluster(32, 2, { n: 2 })
+  for (const host of ['h2', 'h1']) {
+    rig.set(host, '1')
+    rig.restart(host, () => Object.assign(rig.cluster.machine(host).identity!, { lists: undefined }))
+    rig.wait(goneMs)
+    t.same([...rig.follow(), ...rig.follow()], [`put ${host} 1`])
+  }
+  t.equal(rig.ledger.gaps, 0)
+})
+
 t.test('lists: a bucket that nothing follows is written → it has no notes', async t => {
   const rig = new FollowedCluster(25, 1)
   rig.client.put('h1', keyOfText('other', 'k'), '1', undefined, {}, { ttlSeconds: 1 })

@@ -7,6 +7,7 @@ import { drawConsumerScenario } from '../../simulation/consumers/consumer-scenar
 const seeds = {
   2: 'a poison key and a wiped host',
   6: 'a leave',
+  7: 'a host that is away during an overflow',
   20: 'a pause past a purge',
   22: 'a slow handler in a consistent bucket',
   26: 'all hosts replaced while consumers are away',
