@@ -5,6 +5,7 @@ import type { Change } from '../feed-protocol.ts'
 import type { GroupProgress, Part } from './group-progress.ts'
 import type { Failure, PendingKey } from './group-records.ts'
 import { fingerprintOf, lastingFingerprintOf } from './handled-changes.ts'
+import { TurnQueue } from './turn-queue.ts'
 
 /** The first repetition of a failed change comes at once. The pause before later ones doubles, from the first to the second. */
 const pauseMsMin = 1_000
@@ -17,12 +18,16 @@ const failingBytesMax = 128 * 1024
 const pendingBytesMax = 192 * 1024
 const pendingOverheadBytes = 160
 const closedMax = 1_024
+/** Added to the turn of a key that came back from a member, which puts it before all others. */
+const returnedTurns = Number.MIN_SAFE_INTEGER
 
 /** One change that the group has to deliver, or that a member holds. */
 export interface Delivery {
   readonly key: Key
   /** Undefined if another host has lent it. */
   readonly change: Change | undefined
+  /** Rises in the order in which the changes have arrived; 0 if another host has lent it. */
+  readonly turn: number
   /** The part whose position waits for it, if there is one. */
   part: Part | undefined
   isRepeated: boolean
@@ -62,9 +67,9 @@ export class GroupBacklog {
   readonly #progress: GroupProgress
   readonly #ports: BacklogPorts
   readonly #lines = new Map<Key, Line>()
-  /** Lines that can be lent, in order: first those that came back from a member. Those in `#pausing` wait for their `dueMs`. */
-  readonly #returned = new Set<Line>()
-  readonly #ready = new Set<Line>()
+  /** Lines that can be lent: see `#turnOf`. Those in `#pausing` wait for their `dueMs`. */
+  readonly #ready = new TurnQueue<Line>()
+  #turns = 0
   readonly #pausing = new Set<Line>()
   readonly #failing = new Set<Line>()
   /** Lines that the group's record names, until they are empty. Only their changes may lack a part. */
@@ -84,7 +89,7 @@ export class GroupBacklog {
 
   /** Number of keys that can be lent now. */
   get lendable(): number {
-    return this.#returned.size + this.#ready.size
+    return this.#ready.size
   }
 
   get failingCount(): number {
@@ -145,7 +150,8 @@ export class GroupBacklog {
       // A pending key comes twice if the position has not passed it.
       this.#detach(last)
       last.part = part
-    } else line.waiting.push({ key, change, part, isRepeated: change.isRepeated, isRepair: false, isDone: false })
+    } else
+      line.waiting.push({ key, change, turn: ++this.#turns, part, isRepeated: change.isRepeated, isRepair: false, isDone: false })
     const keptMax = Math.max(1, Math.min(waitingMax, waitingBytesMax / change.siblings.length))
     while (line.waiting.length > keptMax) this.#detach(line.waiting.shift()!)
     this.#place(line)
@@ -156,22 +162,20 @@ export class GroupBacklog {
     const lent: Delivery[] = []
     let bytes = 0
     let keys = 0
-    for (const queue of [this.#returned, this.#ready]) {
-      for (const line of queue) {
-        assert(line.lent.length === 0, 'a key is with one member at a time')
-        const isAlone = line.isSuspect || failuresOf(line) > 1
-        if (isAlone && lent.length > 0) return lent
-        for (const delivery of line.waiting) {
-          bytes += delivery.key.length + delivery.change!.siblings.length
-          if (lent.length >= countMax || (lent.length > 0 && bytes > limits.feedPageBytes)) break
-          line.lent.push(delivery)
-          lent.push(delivery)
-        }
-        if (line.lent.length === 0) return lent
-        line.waiting.splice(0, line.lent.length)
-        queue.delete(line)
-        if (isAlone || ++keys >= keysMax) return lent
+    for (let line = this.#ready.first; line !== undefined; line = this.#ready.first) {
+      assert(line.lent.length === 0, 'a key is with one member at a time')
+      const isAlone = line.isSuspect || failuresOf(line) > 1
+      if (isAlone && lent.length > 0) return lent
+      for (const delivery of line.waiting) {
+        bytes += delivery.key.length + delivery.change!.siblings.length
+        if (lent.length >= countMax || (lent.length > 0 && bytes > limits.feedPageBytes)) break
+        line.lent.push(delivery)
+        lent.push(delivery)
       }
+      if (line.lent.length === 0) return lent
+      line.waiting.splice(0, line.lent.length)
+      this.#ready.delete(line)
+      if (isAlone || ++keys >= keysMax) return lent
     }
     return lent
   }
@@ -212,7 +216,7 @@ export class GroupBacklog {
       line.isSuspect ||= isSuspect
       // The member may have handled a later change of the key, which an earlier one would then undo.
       if (isSuspect) this.#dropReplaced(line)
-      this.#place(line, this.#returned)
+      this.#place(line, true)
     }
   }
 
@@ -346,17 +350,24 @@ export class GroupBacklog {
     return true
   }
 
-  /** Puts a line where its state says, after any change of it. @param queue where it goes if it can be lent and is in none */
-  #place(line: Line, queue = this.#ready): void {
+  /**
+   * Lines that came back from a member go first. The others follow by their oldest change, since the position waits for that. A
+   * failing one goes last after its pause, so that many of them cannot hold up the rest.
+   */
+  #turnOf({ failure, waiting }: Line, isReturned: boolean): number {
+    if (isReturned) return returnedTurns + ++this.#turns
+    return failure === undefined ? waiting[0]!.turn : ++this.#turns
+  }
+
+  /** Puts a line where its state says, after any change of it. */
+  #place(line: Line, isReturned = false): void {
     const canLend = line.lent.length === 0 && line.waiting.length > 0
     if (canLend && line.failure !== undefined) this.#keepLatest(line, line.failure)
     if (canLend && (line.failure === undefined || !isPausing(line, this.#ports.wallMs()))) {
       this.#pausing.delete(line)
-      if (!this.#ready.has(line) && !this.#returned.has(line)) queue.add(line)
-      return
+      return this.#ready.add(line, this.#turnOf(line, isReturned))
     }
     this.#ready.delete(line)
-    this.#returned.delete(line)
     if (canLend) return void this.#pausing.add(line)
     this.#pausing.delete(line)
     if (line.lent.length > 0 || line.reading !== undefined) return
@@ -383,7 +394,7 @@ export class GroupBacklog {
 
 /** Stands for a change of which this host knows only the key. */
 export function lentByOtherHost(key: Key): Delivery {
-  return { key, change: undefined, part: undefined, isRepeated: true, isRepair: false, isDone: false }
+  return { key, change: undefined, turn: 0, part: undefined, isRepeated: true, isRepair: false, isDone: false }
 }
 
 function failuresOf({ failure }: Line): number {

@@ -96,6 +96,18 @@ t.test('feed group: a key is lent → its later changes wait, and then go to whi
   t.same(other.ask(), ['a2', 'a3'])
 })
 
+t.test('feed group: a lent key changes again before a backlog → it goes before that backlog, and the position moves', async t => {
+  const { group, feed, member } = rig()
+  const one = member('one')
+  feed(['a1'])
+  one.ask()
+  feed(['b1', 'a2'])
+  feed(manyChanges(2_000))
+  t.same(one.ask().slice(0, 2), ['b1', 'a2'])
+  one.ask()
+  t.equal(group.position, 'p2')
+})
+
 t.test('feed group: a member renews → it keeps its change past a lease, and the rest goes to others at once', async t => {
   const { group, feed, member, pass } = rig()
   const [one, other] = [member('one'), member('other')]
