@@ -28,6 +28,11 @@ export interface GetRequest {
    * releases leave it out.
    */
   readonly timeoutMs?: number | undefined
+  /**
+   * Set if a host reads for its own purposes, and only together with `timeoutMs`. The bucket's limits do not apply, so the sender
+   * has to limit its pace. Doors never pass it on from a client, and earlier releases ignore it.
+   */
+  readonly isForHost?: true
   readonly replyTo: Ref<GetReply>
 }
 

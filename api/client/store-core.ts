@@ -166,6 +166,31 @@ export class StoreCore implements Receiver {
     return this.#submit(correlation, message, timeoutMs, traceparent, call) as Promise<Got>
   }
 
+  /** The same store for a host's own purposes: see `GetRequest.isForHost`. */
+  forHost(): KeyStore {
+    const view = (): RingView | undefined => this.view
+    return {
+      get: (key, options, timeoutMs, traceparent, call) => {
+        const correlation = this.#attempts.nextCorrelation()
+        const message: GetRequest = {
+          kind: 'get',
+          key,
+          options,
+          hops: 0,
+          timeoutMs,
+          isForHost: true,
+          replyTo: this.#ref(correlation)
+        }
+        return this.#submit(correlation, message, timeoutMs, traceparent, call) as Promise<Got>
+      },
+      put: this.put.bind(this),
+      delete: this.delete.bind(this),
+      get view() {
+        return view()
+      }
+    }
+  }
+
   /**
    * @param put do not change its `value` until the reply, even though a bus may encode it before this returns
    * @param isInSeries whether more writes of the key may leave with it, which then all take one path

@@ -9,7 +9,7 @@ import { hasValue } from '../../model/mergeable/folded.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { plainRecordLength } from '../../model/versions/value-coding.ts'
 import { errorOf } from '../client/errors.ts'
-import type { StoreCore } from '../client/store-core.ts'
+import type { KeyStore, StoreCore } from '../client/store-core.ts'
 import { cursorOf, type Position, positionIn } from './cursor.ts'
 import { type ListingPlan, planOf } from './listing-plan.ts'
 import { checkDirection, type ListingQuery, rangeOf } from './listing-query.ts'
@@ -41,16 +41,22 @@ const nothing = new Uint8Array(0)
 
 /**
  * One page of a bucket's keys. Hosts keep nothing between pages.
+ * @param keys reads the keys whose owners differ
  * @throws {StoreError} bad_request, or quorum_unavailable if the listing is strict and a partition does not answer
  * @see docs/decisions/0052-listings.md
  */
-export async function listPage(core: StoreCore, buckets: Buckets, query: ListingQuery): Promise<ListingPage> {
+export async function listPage(
+  core: StoreCore,
+  buckets: Buckets,
+  query: ListingQuery,
+  keys: KeyStore = core
+): Promise<ListingPage> {
   const { view } = core
   if (view === undefined) throw errorOf(fault('unavailable', 'the ring is not known yet: try again in a moment'))
   const invalid = bucketFault(query.bucket)
   if (invalid !== undefined) throw errorOf(invalid)
   checkDirection(query.reverse, view)
-  return await new PageReader(core, buckets, query).read(positionIn(query, view.partitions), view.partitions)
+  return await new PageReader(core, buckets, query, keys).read(positionIn(query, view.partitions), view.partitions)
 }
 
 /** Whether the bucket has any value, according to one replica per partition. @throws {StoreError} a partition is unreachable */
@@ -74,6 +80,7 @@ export async function hasKeys(core: StoreCore, buckets: Buckets, bucket: string)
 
 class PageReader {
   readonly #core: StoreCore
+  readonly #keys: KeyStore
   readonly #buckets: Buckets
   readonly #query: ListingQuery
   readonly #untilMs: number
@@ -84,9 +91,10 @@ class PageReader {
   #plan: ListingPlan
   #bytes = 0
 
-  constructor(core: StoreCore, buckets: Buckets, query: ListingQuery) {
+  constructor(core: StoreCore, buckets: Buckets, query: ListingQuery, keys: KeyStore) {
     const { timeoutMs } = query
     this.#core = core
+    this.#keys = keys
     this.#buckets = buckets
     this.#query = query
     this.#untilMs = core.now() + Math.min(pageMsMax, (timeoutMs ?? Number.POSITIVE_INFINITY) * pageShare)
@@ -154,7 +162,7 @@ class PageReader {
     const { key, agreement } = copies
     if (agreement !== 'differ' || liveRecordOf(copies, this.#core.wallMs()) === undefined) return copies
     const timeoutMs = Math.min(Math.ceil(this.#retryMs), limits.requestTimeoutMsMax)
-    const { siblings } = await this.#core.get(key, { level: this.#plan.readLevel, sloppy: false }, timeoutMs)
+    const { siblings } = await this.#keys.get(key, { level: this.#plan.readLevel, sloppy: false }, timeoutMs)
     return { key, records: siblings.length === 0 ? [] : [siblings], agreement: 'same' }
   }
 

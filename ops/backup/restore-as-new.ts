@@ -130,7 +130,7 @@ export function valuesOf(siblings: Siblings, nowMs: number): readonly Sibling[] 
 }
 
 export async function readRecord(core: StoreCore, key: Key): Promise<Siblings> {
-  return decodeSiblingsOrEmpty((await core.get(key, {}, requestMs)).siblings)
+  return decodeSiblingsOrEmpty((await core.forHost().get(key, {}, requestMs)).siblings)
 }
 
 interface PutTerms {

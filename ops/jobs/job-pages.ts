@@ -102,7 +102,7 @@ export class JobPages {
   }
 
   async #list(bucket: string, range: PointerRange, cursor: string): Promise<Page<Listed>> {
-    const page = await listPage(this.#core, this.#described, {
+    const query = {
       bucket,
       prefix: new Uint8Array(0),
       cursor,
@@ -113,7 +113,8 @@ export class JobPages {
       strict: true,
       timeoutMs: jobRequestMs,
       ...range
-    })
+    } as const
+    const page = await listPage(this.#core, this.#described, query, this.#core.forHost())
     const rows = page.pairs.flatMap(pair => {
       const [name, siblings] = [textOfKey(keyBytesOf(pair.key)), decodeSiblings(pair.siblings)]
       const value = valuesOf(siblings, this.#core.wallMs()).at(-1)?.value

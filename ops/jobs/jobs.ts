@@ -62,7 +62,7 @@ export class JobAdmin {
     this.#host = host
     this.#describe = describe
     this.#ports = {
-      core,
+      core: core.forHost(),
       wallMs: () => core.wallMs(),
       nowMs: () => core.now(),
       pause: ms => core.pause(ms),

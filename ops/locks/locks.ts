@@ -85,7 +85,7 @@ function visibleRanges(access: Access, prefix: Key): readonly Key[] {
 
 /** Only the host that decides a lock knows whether it is still held. @returns undefined if it is not */
 async function lockNamed(core: StoreCore, access: Access, key: Key): Promise<LockShown | undefined> {
-  const got = await core.get(key, noOptions, timeoutMs)
+  const got = await core.forHost().get(key, noOptions, timeoutMs)
   const nowMs = core.wallMs()
   const [held] = readingOf(got, nowMs).versions
   if (held === undefined) return undefined

@@ -217,6 +217,8 @@ t.test('I28: requests with an invalid field → refused as bad_request or too_la
 t.test('I28: a message with any fields → a request with only valid fields, or a fault', t => {
   const replyTo = { address: 'client.secret.store' as Address, correlation: 1, incarnation: 0 }
   const checked = (fields: Record<string, unknown>) => clientRequestOf({ ...fields, replyTo } as unknown as Message, 10_240)
+  const read = { kind: 'get', key: 'b\0k', options: {}, hops: 0, timeoutMs: 100 }
+  t.strictSame(checked({ ...read, isForHost: true }), { ...read, replyTo }, 'a client cannot evade the limits of a bucket')
   const longest = `_jobs-${'b'.repeat(64)}\0${'k'.repeat(512)}`
   fits(t, checked({ ...put, key: longest }), { key: longest })
   fits(t, checked({ ...put, key: `${longest}k` }), { code: 'too_large' })

@@ -212,3 +212,16 @@ t.test('two of three hosts are removed with a loss → the command names the rep
   fits(t, await rig.carillon('remove h3 --accept-loss --wait'), { status: 0, err: /1 pointer written/ })
   t.same(await rig.stored(), both('without'))
 })
+
+t.test('jobs in a bucket with rate=1 → counted and repaired, and the next request of a client is served at once', async t => {
+  const rig = await new JobRig(41).setUp()
+  for (const key of names(30)) {
+    const record = rig.record('late')
+    await rig.point(key, record)
+    await rig.put(key, record)
+  }
+  await rig.setUp({ rate: 1 })
+  t.same(await rig.metrics(), ['late{bucket="orders"} 30', 'parked{bucket="orders"} 0', 'unmeasured{bucket="orders"} 0'])
+  t.equal((await rig.carillon('jobs repair')).status, 0)
+  await t.resolves(rig.during(rig.store.bucket('orders').get('k0', { timeoutMs: 100 })))
+})

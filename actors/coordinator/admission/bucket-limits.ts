@@ -4,6 +4,7 @@ import type { Fault } from '../../../model/fault.ts'
 import { bucketOf, keyLengthOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { excessFault, type LimitKind, UseLimits } from '../../../model/load/use-limits.ts'
+import { isInternalKey } from '../../../model/probe-key.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import { bucketsMax } from '../../ring/bucket-table.ts'
 import { LimitNotes } from '../../ring/limit-notes.ts'
@@ -16,7 +17,7 @@ const propertyOf: Readonly<Record<LimitKind, string>> = Object.freeze({
   watchers: 'watchers'
 })
 
-/** Enforces the limits set in bucket properties, for the requests that this coordinator serves itself. */
+/** Enforces the limits set in bucket properties, for the clients' requests that this coordinator serves itself. */
 export class BucketLimits {
   readonly #use = new UseLimits(bucketsMax)
   readonly #notes: LimitNotes
@@ -37,6 +38,7 @@ export class BucketLimits {
     context: Context<CoordinatorMessage>
   ): Fault | undefined {
     if (rate === 0 && !bandwidth && !concurrency) return undefined
+    if ((request.kind === 'get' && request.isForHost) || isInternalKey(request.key)) return undefined
     const bucket = bucketOf(request.key)
     const nowMs = context.now()
     const allowance = { requestsPerSecond: rate, bytesPerSecond: bandwidth, requestsInFlight: concurrency }

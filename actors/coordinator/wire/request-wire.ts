@@ -74,7 +74,7 @@ function readReply(reader: Reader): { strength: Strength; answered: number; epoc
   return { strength, answered, epoch, receipt: (flags & 4) === 0 ? undefined : (JSON.parse(reader.utf8()) as Receipt) }
 }
 
-/** The last field, which earlier releases neither write nor read. */
+/** An appended field, which earlier releases neither write nor read. */
 function writeTimeout({ timeoutMs }: StoreRequest, writer: Writer): void {
   if (timeoutMs !== undefined) writer.varint(timeoutMs)
 }
@@ -92,12 +92,14 @@ const get: MessageCodec<GetRequest> = {
     writeOptions(message.options, writer)
     writer.u8(message.hops)
     writeTimeout(message, writer)
+    if (message.isForHost && message.timeoutMs !== undefined) writer.varint(1)
   },
   read(reader) {
     const key = reader.latin1() as Key
     const options = readOptions(reader)
     const hops = reader.u8()
-    return { kind: 'get', key, options, hops, timeoutMs: readLastNumber(reader), replyTo: noReplyTo }
+    const request: GetRequest = { kind: 'get', key, options, hops, timeoutMs: readLastNumber(reader), replyTo: noReplyTo }
+    return readLastNumber(reader) === 1 ? { isForHost: true, ...request } : request
   }
 }
 
