@@ -124,8 +124,9 @@ export const limits = Object.freeze({
   /** How long the event of an accepted write waits to be batched with others, and how many events may wait. */
   eventWaitMs: 5,
   eventsWaitingMax: 256,
-  /** Followed buckets of one data thread. A further one takes the place of the one that has been idle for longest. */
+  /** Followed buckets of one data thread. It may have the spare ones too, while it finds out which lists groups need. */
   listsMax: 4_096,
+  listsSpare: 2_048,
   /** Bytes of the latest changes and their records that one data thread keeps in memory for change feeds. */
   changeRecordsBytesMax: 8 * 1024 * 1024,
   /** Notes that are added to a list between two writes of its head. */

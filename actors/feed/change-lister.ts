@@ -2,13 +2,25 @@ import { type Mark, marksByList } from '../../model/feed-position.ts'
 import { bucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Behaviour, TimerId } from '../../runtime/actor.ts'
+import type { Refused } from '../coordinator/coordinator-protocol.ts'
 import type { ChangeList } from '../vnode/changes/change-list.ts'
 import type { ListerResources } from '../vnode/shared/store-resources.ts'
 import { ChangeCounts } from './change-counts.ts'
 import { earlierReplyOf, marksIn } from './earlier-lists.ts'
 import { ExpiryWatch } from './expiry-watch.ts'
+import type { GroupsListed } from './groups/group-protocol.ts'
 import { lend, ListAdoption } from './list-adoption.ts'
-import type { AdoptLists, ChangeSettled, CountChanges, LendReply, LendRequest, ListChanges, ListNotes } from './list-protocol.ts'
+import { ListEviction } from './list-eviction.ts'
+import type {
+  AdoptLists,
+  BucketDropped,
+  ChangeSettled,
+  CountChanges,
+  LendReply,
+  LendRequest,
+  ListChanges,
+  ListNotes
+} from './list-protocol.ts'
 import { ListUpkeep } from './list-upkeep.ts'
 import { encodeNotes, type ListedPage, pageFor, placeFor, type Wanted } from './listed-changes.ts'
 import { type ListerContext, type ListerStep, type Progress, waitsForNotes } from './lister-context.ts'
@@ -21,6 +33,9 @@ export type ChangeListerMessage =
   | LendRequest
   | LendReply
   | ChangeSettled
+  | BucketDropped
+  | GroupsListed
+  | Refused
   | ListerStep
 
 interface Asked extends Wanted {
@@ -42,6 +57,7 @@ interface State {
   readonly periodic: Set<'expiries' | 'upkeep'>
   readonly expiries: ExpiryWatch
   readonly upkeep: ListUpkeep
+  readonly eviction: ListEviction
   readonly counts: ChangeCounts
   adoption: ListAdoption | undefined
 }
@@ -74,6 +90,7 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, List
       periodic: new Set(),
       expiries: new ExpiryWatch(),
       upkeep: new ListUpkeep(metrics),
+      eviction: new ListEviction(metrics),
       counts: new ChangeCounts(),
       adoption: undefined
     }
@@ -101,7 +118,13 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, List
       case 'upkeep':
         // This finds a change whose vnode crashed before it could send `change-settled`.
         gather(state, context)
+        state.eviction.look(context)
         return repeat(state, message.kind, state.upkeep.step(message, context), context)
+      case 'groups-listed':
+      case 'refused':
+        return state.eviction.receive(message, context)
+      case 'bucket-dropped':
+        return context.resources.shared.changes.held(message.bucket)?.save({ isDropped: true }, undefined, context)
       case 'name-lists':
       case 'lend-notes':
         return lend(message, context)

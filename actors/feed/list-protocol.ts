@@ -120,6 +120,15 @@ export interface ChangeSettled {
   readonly kind: 'change-settled'
 }
 
+/**
+ * Handled by the change lister of a data thread, and sent by the host that has dropped a bucket. Its list stays for the consumers
+ * that lack the deletes, but is the first to make room. Earlier releases ignore it.
+ */
+export interface BucketDropped {
+  readonly kind: 'bucket-dropped'
+  readonly bucket: string
+}
+
 /** As `ListNotes`, between hosts of which one is older than `wireOfStoredLists`. The reply is `changes-listed`. */
 export interface ListChanges {
   readonly kind: 'list-changes'

@@ -2,8 +2,9 @@ import { type BucketProperties, bucketSchema } from '../../model/bucket-properti
 import type { Key } from '../../model/key.ts'
 import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
 import { hostNamed } from '../ring/ring-view.ts'
-import type { ChangeList, NumberedNote } from '../vnode/changes/change-list.ts'
+import type { ChangeList } from '../vnode/changes/change-list.ts'
 import { headsStart } from '../vnode/changes/list-keys.ts'
+import { ListCompaction, type Walk } from './list-compaction.ts'
 import {
   type ListerContext,
   type ListerStep,
@@ -13,19 +14,10 @@ import {
   waitsForNotes
 } from './lister-context.ts'
 
-/** A walk through the notes of one list, from its horizon on. */
-interface Walk {
-  readonly list: ChangeList
-  after: number
-  /** @returns false to end the walk before this note */
-  visit(note: NumberedNote): boolean
-  end(): void
-}
-
 /** Notes that one step reads. */
 const stepNotes = 256
-/** Keys that a compaction tracks at once. It forgets them when there are more, and leaves more than one note of some. */
-const trackedKeysMax = 131_072
+/** A list with this many times its limit is trimmed without waiting for further passes of its compaction. */
+const overrunMax = 2
 /** A smaller list is not worth compacting, unless its limit is small, too. */
 const compactedBytesMin = 256 * 1024
 /** Notes stay up to this share longer than the bucket's retention, so that they are trimmed in batches. */
@@ -41,11 +33,13 @@ const lapseSlackMs = 5_000
 export class ListUpkeep {
   readonly #overflows: Counter
   #walk: Walk | undefined = undefined
+  /** Compactions that have begun, in the order of their next passes. Other walks go first. */
+  readonly #compactions = new Map<ChangeList, ListCompaction>()
   #sweep: { readonly partitions: number[]; after: Key } | undefined = undefined
   /** By list: a time on its clock before which no note was added. */
-  readonly #oldestMs = new Map<number, number>()
+  readonly #oldestMs = new WeakMap<ChangeList, number>()
   /** Lists whose overflow was logged. */
-  readonly #overflown = new Set<number>()
+  readonly #overflown = new WeakSet<ChangeList>()
 
   constructor(metrics: Metrics) {
     this.#overflows = metrics.counter('change_list_overflows_total', 'Times that a list of changes was trimmed for its size')
@@ -62,7 +56,11 @@ export class ListUpkeep {
       return 'more'
     }
     if (context.resources.shared.ring.news === undefined) return 'done'
+    for (const [list, { isComplete }] of this.#compactions)
+      if (isComplete || changes.held(list.bucket) !== list) this.#compactions.delete(list)
     for (const bucket of changes.buckets()) this.#look(bucket, context)
+    for (const [list, compaction] of this.#compactions)
+      if (this.#walk === undefined && !compaction.isComplete) this.#beginPass(list, compaction, context)
     const leftovers = changes.takeLeftovers()
     // The home partition comes last, since its old heads show that the others have to be swept.
     if (leftovers !== 'none')
@@ -82,20 +80,27 @@ export class ListUpkeep {
     list.tend(slackMs, context)
     if (this.#walk !== undefined || list.bytes === 0) return
     const bytesMax = bytesMaxOf(properties, context)
+    const begun = this.#compactions.get(list)
+    if (begun !== undefined && list.bytes <= bytesMax * overrunMax) return
+    begun?.complete(context)
     const { compactedBytes } = list.head
     const grown = list.bytes - compactedBytes
     const dueMs = list.clockAt(context.now()) - retentionMs
     // A few keys that change often must not push the others out.
     if (grown > Math.max(compactedBytes, compactedBytesMin) || (list.bytes > bytesMax && grown > bytesMax / 4))
-      this.#walk = compaction(list, context)
-    else if (list.bytes > bytesMax || (this.#oldestMs.get(list.id) ?? 0) < dueMs - slackMs)
+      this.#beginPass(list, new ListCompaction(list), context)
+    else if (list.bytes > bytesMax || (this.#oldestMs.get(list) ?? 0) < dueMs - slackMs)
       this.#walk = this.#trimming(list, dueMs, bytesMax, context)
   }
 
-  #lapse({ bucket, id }: ChangeList, context: ListerContext): void {
+  #beginPass(list: ChangeList, compaction: ListCompaction, context: ListerContext): void {
+    this.#compactions.delete(list)
+    this.#compactions.set(list, compaction)
+    this.#walk = compaction.nextPass(context)
+  }
+
+  #lapse({ bucket }: ChangeList, context: ListerContext): void {
     if (!context.resources.shared.changes.drop(bucket, context)) return
-    this.#oldestMs.delete(id)
-    this.#overflown.delete(id)
     context.log.info({ bucket }, "no feed has asked for the bucket's changes within its retention: they are no longer listed")
   }
 
@@ -119,7 +124,7 @@ export class ListUpkeep {
         return true
       },
       end: () => {
-        this.#oldestMs.set(list.id, oldestMs)
+        this.#oldestMs.set(list, oldestMs)
         // The size is an estimate, and may be higher than that of all notes.
         list.bytes -= Math.max(0, excess - freed)
         list.trim(from, freed, context)
@@ -127,12 +132,12 @@ export class ListUpkeep {
     }
   }
 
-  #noteOverflow({ id, bucket }: ChangeList, bytesMax: number, context: ListerContext): void {
+  #noteOverflow(list: ChangeList, bytesMax: number, context: ListerContext): void {
     this.#overflows.add()
-    if (this.#overflown.has(id)) return
-    this.#overflown.add(id)
+    if (this.#overflown.has(list)) return
+    this.#overflown.add(list)
     const text = 'a list of changes is full: consumers that are behind it get a gap, unless the property backlog is raised'
-    context.log.info({ bucket, bytesMax }, text)
+    context.log.info({ bucket: list.bucket, bytesMax }, text)
   }
 
   #continueWalk(walk: Walk, message: ListerStep, context: ListerContext): Progress {
@@ -149,30 +154,6 @@ export class ListUpkeep {
     this.#walk = undefined
     walk.end()
     return 'more'
-  }
-}
-
-/** Leaves the latest note of each key. One that has moved here replaces none, since some feeds pass over it. */
-function compaction(list: ChangeList, context: ListerContext): Walk {
-  const { end: upTo, bytes: bytesBefore } = list
-  const latest = new Map<Key, number>()
-  let kept = 0
-  return {
-    list,
-    after: list.head.from,
-    visit({ number, note: { key, origins }, bytes }) {
-      if (number > upTo) return false
-      const earlier = latest.get(key)
-      if (earlier === undefined || origins.length > 0) kept += bytes
-      else list.drop(earlier)
-      if (latest.size >= trackedKeysMax) latest.clear()
-      if (earlier === undefined || origins.length === 0) latest.set(key, number)
-      return true
-    },
-    end() {
-      list.bytes = Math.max(0, list.bytes - bytesBefore) + kept
-      list.save({ compactedBytes: kept }, undefined, context)
-    }
   }
 }
 

@@ -1,7 +1,9 @@
+import { type BucketDropped, listerOn } from '../../actors/feed/list-protocol.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { clearPauseMs, type ClearProgress, clearStep, isCleared, noProgress } from '../../actors/repair/clear-progress.ts'
 import { clearPasses, type ClearReply, clearStepMsMax } from '../../actors/repair/clearer-protocol.ts'
-import type { Ref } from '../../bus/bus.ts'
+import { dataThreadOf, hostsOfAll, isReachable } from '../../actors/ring/ring-view.ts'
+import { type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { keyBase64Of, keyOf, ordinaryBucketFault } from '../../model/key.ts'
 import { isObject, isWholeNumber } from '../../model/value-checks.ts'
@@ -81,11 +83,19 @@ export class ClearAdmin {
       progress = valid(step.after(await Promise.all(replies)))
       if (isCleared(progress)) {
         this.#forgetSizes()
+        if (isDrop) this.#tellListers({ kind: 'bucket-dropped', bucket })
         return isDrop ? this.#endDrop(query, progress.deleted, '') : { bucket, deleted: progress.deleted, cursor: null }
       }
       if (cursor !== undefined && (isDrop || !isBetweenPasses(progress) || this.#core.now() > untilMs)) break
     }
     return { bucket, deleted: progress.deleted, cursor: Buffer.from(JSON.stringify([about, progress])).toString('base64url') }
+  }
+
+  #tellListers(dropped: BucketDropped): void {
+    const { view } = this.#core
+    for (const host of view === undefined ? [] : hostsOfAll(view).filter(isReachable))
+      for (let index = 0; index < host.threads; index++)
+        this.#core.tell(listerOn(threadAddressOf(host.name, dataThreadOf(host, index))), dropped)
   }
 
   /** The pointers of jobs go last, so that no job is left without one. Every drop looks for them: it may repeat one that failed. */

@@ -179,6 +179,7 @@ export class ChangeList {
    * @param record set if feeds may deliver it without reading the key
    */
   note(noted: Noted, record: Uint8Array | undefined, durability: Durability, done: Completion, context: ListContext): NotedWrite {
+    if (this.#head.isDropped === true) this.save({ isDropped: false }, undefined, context)
     const note = noteOf(noted, context.wallMs(), this.#secondsAt(context), noOrigins)
     return this.#append(this.#nextNumber(context), note, record, durability, done, context)
   }

@@ -48,8 +48,12 @@ const erasedMax = 256
 export class ChangeLists {
   /** Keys of followed buckets whose values expire next. */
   readonly expiries = new Expiries()
-  /** Incremented whenever the records have to be scanned for expiring values. */
-  scansWanted = 0
+  /** Buckets whose records have to be scanned for expiring values. The lister removes them as it begins. */
+  readonly unscanned = new Set<string>()
+  /** The buckets that have stored groups, as the lister last heard. */
+  grouped: ReadonlySet<string> = new Set()
+  /** Number of lists that `evict` has ended since the lister last counted them. */
+  evicted = 0
   readonly #home: ListHome
   readonly #era: number
   readonly #dots: DotSource
@@ -152,7 +156,7 @@ export class ChangeLists {
     let list = this.find(bucket, context)
     if (list === undefined) {
       list = this.#add(bucket, { ...ChangeList.newHead(this.#era, context), askedMs: -idleMs }, context)
-      this.scansWanted++
+      this.unscanned.add(bucket)
     }
     list.asked(context.now() - idleMs)
     return list
@@ -168,9 +172,20 @@ export class ChangeLists {
     const erased: Completion = { settled: why => void (why === undefined || this.#keepOut(bucket, list, context)) }
     if (!store.erase(partition, headKeyOf(bucket), erased)) return false
     this.#lists.delete(bucket)
+    this.unscanned.delete(bucket)
     list.release()
     this.#home.hasLeftovers = true
     return true
+  }
+
+  /** Ends the lists beyond the limit: those of dropped buckets first, those of groups last, and otherwise the longest idle. */
+  evict(context: ListContext): void {
+    const nowMs = context.now()
+    const worthOf = ({ bucket, head }: ChangeList): number => (this.grouped.has(bucket) ? 2 : head.isDropped === true ? 0 : 1)
+    const ranked = [...this.#lists.values()]
+      .map(list => ({ bucket: list.bucket, worth: worthOf(list), idleMs: list.idleMs(nowMs) }))
+      .sort((one, other) => one.worth - other.worth || other.idleMs - one.idleMs)
+    for (const { bucket } of ranked.slice(0, -limits.listsMax)) if (this.drop(bucket, context)) this.evicted++
   }
 
   /** The head of a dropped list is still on the disk. Another takes its place, since later changes may have had no notes. */
@@ -196,7 +211,7 @@ export class ChangeLists {
   /** Has the records scanned for values that have expired since this time, in milliseconds since 1970. */
   rescanExpiries(list: ChangeList, sinceMs: number): void {
     list.expiredToMs = Math.min(list.expiredToMs, sinceMs)
-    this.scansWanted++
+    this.unscanned.add(list.bucket)
   }
 
   /** See `RecordStore.makeRoom`. */
@@ -239,8 +254,7 @@ export class ChangeLists {
 
   #add(bucket: string, head: ListHead, context: ListContext): ChangeList {
     const nowMs = context.now()
-    if (this.#lists.size >= limits.listsMax)
-      this.drop([...this.#lists.values()].reduce((a, b) => (b.idleMs(nowMs) > a.idleMs(nowMs) ? b : a)).bucket, context)
+    if (this.#lists.size >= limits.listsMax + limits.listsSpare) this.evict(context)
     const list = new ChangeList(bucket, head, this.#home, nowMs)
     this.#lists.set(bucket, list)
     list.save({}, undefined, context)

@@ -26,6 +26,8 @@ export interface ListHead {
   /** About how much room the notes take, now and after the last compaction. */
   readonly bytes: number
   readonly compactedBytes: number
+  /** Whether the bucket was dropped, and has not changed since. Earlier releases pass it on, but never set or clear it. */
+  readonly isDropped?: boolean
 }
 
 /** Lists that have every change of some partitions, each above a number. */

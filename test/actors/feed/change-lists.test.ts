@@ -1,4 +1,5 @@
 import t from 'tap'
+import { ListCompaction } from '../../../actors/feed/list-compaction.ts'
 import type { ChangeList } from '../../../actors/vnode/changes/change-list.ts'
 import { ChangeLists, type SavedChanges } from '../../../actors/vnode/changes/change-lists.ts'
 import { notedOfKey } from '../../../actors/vnode/changes/change-note.ts'
@@ -113,13 +114,65 @@ t.test('lists: an earlier release has saved its list → its marks hold for ever
   t.equal(lists.listOfKey(keyOfText('_groups', 'k'), context), undefined)
 })
 
-t.test('lists: more buckets are followed than a thread may have → the one that was idle for longest ends', async t => {
-  const { clock, context, start } = machine()
-  const lists = start()
-  for (let at = 0; at < limits.listsMax; at++) lists.follow(`b${at}`, at === 7 ? 1_000 : 0, context)
+t.test(
+  'lists: too many buckets are followed → dropped ones end first, also after a restart, and those of groups last',
+  async t => {
+    const { clock, context, start, note } = machine()
+    const before = start()
+    const named = ['dropped', 'reused', 'idle', 'grouped']
+    for (const [at, bucket] of named.entries()) {
+      const list = before.follow(bucket, 1_000 * at, context)
+      if (bucket !== 'idle') list.save({ isDropped: true }, undefined, context)
+    }
+    note(before.held('reused')!, 'k')
+    clock.advance(10)
+    const lists = start()
+    lists.grouped = new Set(['grouped'])
+    while (lists.size < limits.listsMax) lists.follow(`b${lists.size}`, 0, context)
+    const left = [1, 2, 3, 4].map(at => {
+      lists.follow(`further${at}`, 0, context)
+      lists.evict(context)
+      return named.filter(bucket => lists.isFollowed(bucket)).join()
+    })
+    t.same(left, ['reused,idle,grouped', 'reused,grouped', 'grouped', 'grouped'])
+    for (let at = 0; at <= limits.listsSpare; at++) lists.follow(`spare${at}`, 0, context)
+    clock.advance(10)
+    const again = start()
+    t.same([again.size, again.isFollowed('grouped')], [limits.listsMax + 1, true], 'the spare lists are limited, too')
+  }
+)
+
+/** Compacts the notes of these keys with room for 300 keys. */
+function compacted(names: readonly string[]) {
+  const { clock, context, start, note } = machine()
+  const before = start().follow('b', 0, context)
+  for (const name of names) note(before, name)
   clock.advance(10)
-  lists.follow('further', 0, context)
-  clock.advance(10)
-  const again = start()
-  t.same([again.size, again.isFollowed('b7'), again.isFollowed('further')], [limits.listsMax, false, true])
+  const list = start().held('b')!
+  const stored = () => list.after(list.head.from, names.length, context).notes
+  const compaction = new ListCompaction(list, 300)
+  let passes = 0
+  for (; !compaction.isComplete; passes++) {
+    const pass = compaction.nextPass(context)
+    for (const each of stored()) pass.visit(each)
+    pass.end()
+    clock.advance(10)
+  }
+  const miscounted = stored().reduce((rest, { bytes }) => rest - bytes, list.bytes)
+  return { passes, miscounted, left: stored().map(each => each.note.key.slice(2)) }
+}
+const manyNames = Array.from({ length: 1_100 }, (_, at) => `k${at}`)
+
+t.test('compaction: more keys than it tracks are rewritten in turn → the latest note of each is left', async t => {
+  const last = manyNames.toReversed()
+  t.same(compacted([...manyNames, ...manyNames, ...last]), { passes: 4, miscounted: 0, left: last })
+})
+
+t.test('compaction: more keys than it tracks are written once → one pass, unless a key among them changes often', async t => {
+  t.same(compacted(manyNames), { passes: 1, miscounted: 0, left: manyNames })
+  for (const hot of ['x', 'y', 'z']) {
+    const { left, miscounted } = compacted(manyNames.flatMap(name => [name, hot]))
+    t.same([left.filter(name => name !== hot), left.at(-1), miscounted], [manyNames, hot, 0])
+    t.ok(left.length < manyNames.length * 1.2, `${left.length} notes are left`)
+  }
 })
