@@ -40,7 +40,8 @@ export interface ChangesOptions extends AbortOptions {
   readonly handlerTimeoutMs?: number | undefined
   /**
    * Called if changes cannot be replayed. All existing keys are then delivered as changes, and `onCurrent` is called. Any key
-   * that was not delivered by then no longer exists. If either callback returns a promise, the feed waits for it.
+   * that was not delivered by then no longer exists. If either callback returns a promise, the feed waits for it. Without
+   * `onGap`, the first gap of a feed is a warning of the process, with the code `CARILLON_FEED_GAP`.
    */
   readonly onGap?: ((gap: ChangesGap) => unknown) | undefined
   /** Called once all existing keys have been delivered, after a gap or with `since: 'first'`. */
@@ -52,7 +53,7 @@ export interface ChangesGap {
   readonly why: string
 }
 
-/** A change of a key. */
+/** A change of a key. It is no union by `op`: the `default` of a `switch` over `change.op` could then not use `change`. */
 export interface StoreChange<T, K extends StoreKey = StoreKey> {
   readonly key: K
   readonly op: ChangeKind
@@ -107,6 +108,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
   #leaving: Promise<void> | undefined = undefined
   #position: string
   #hasStarted = false
+  #hasWarned = false
   /** The request for changes that is in flight. The loop and `ready` share it. */
   #filling: Promise<void> | undefined = undefined
   #queueTail: Promise<unknown> = Promise.resolve()
@@ -277,7 +279,16 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     if (isMember) this.#loan = new MemberLoan(pulled, asked, isRenewable ? this.#loanPorts : undefined)
     if (pulled.changes.length === 0) this.#position = pulled.position
     const { gap } = pulled
-    if (gap !== undefined) await this.#notify(() => this.#options.onGap?.({ bucket: this.#bucket, why: gap }))
+    if (gap !== undefined) await this.#notify(() => this.#reportGap({ bucket: this.#bucket, why: gap }))
+  }
+
+  #reportGap(gap: ChangesGap): unknown {
+    if (this.#options.onGap !== undefined || this.#hasWarned) return this.#options.onGap?.(gap)
+    this.#hasWarned = true
+    return process.emitWarning(`a feed of the bucket ${gap.bucket} has a gap, and may have missed deletes: ${gap.why}`, {
+      code: 'CARILLON_FEED_GAP',
+      detail: 'All existing keys follow. Pass onGap to changes() to handle gaps.'
+    })
   }
 
   #toStoreChange({ key, op, siblings, isRepeated, attempt = 1 }: Change): StoreChange<T, K> {

@@ -19,7 +19,7 @@ const streams = jetstream(nats)
 const ledger = await Ledger.open(store)
 const payments = await setUpStreams(streams)
 // After a gap all accounts come again, which is all that this group needs.
-const changes = ledger.accounts.changes({ group: 'totals' })
+const changes = ledger.accounts.changes({ group: 'totals', onGap: () => {} })
 // A new group begins now, so it has to exist before the first payment is booked.
 await changes.ready()
 const stopped = new Promise<void>(resolve => process.once('SIGINT', resolve).once('SIGTERM', resolve))

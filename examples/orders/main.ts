@@ -33,12 +33,13 @@ async function bill(id: StoreKey, order: Order): Promise<void> {
 }
 
 const since = (await positions.get('billing'))?.value ?? 'first'
-const orders = store.bucket<Order>('orders').changes({ since })
+// After a gap all orders come again, and none is billed twice.
+const orders = store.bucket<Order>('orders').changes({ since, onGap: () => {} })
 process.once('SIGINT', () => void orders.return())
 await orders.ready()
 console.log(`taking orders at ${host.http}`)
-for await (const { op, key, value, position } of orders) {
-  if (op === 'put') await bill(key, value!)
+for await (const { key, value, position } of orders) {
+  if (value !== undefined) await bill(key, value)
   // Saved after the work, never before: what was not finished comes again.
   await positions.set('billing', position)
 }

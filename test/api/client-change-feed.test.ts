@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { ChangesPulled } from '../../actors/feed/feed-protocol.ts'
-import { ChangeFeed } from '../../api/client/change-feed.ts'
+import { ChangeFeed, type ChangesOptions } from '../../api/client/change-feed.ts'
 import { badRequest } from '../../api/client/errors.ts'
 import type { FeedCore } from '../../api/client/feed-reader.ts'
 import { anyValue } from '../../api/client/value-codec.ts'
@@ -18,18 +18,18 @@ const begun: ChangesPulled = {
 }
 
 /** A feed whose host gives these replies, and then none. */
-function feedWith(...replies: (() => Promise<ChangesPulled>)[]): ChangeFeed<unknown> {
+function feedWith(replies: (() => Promise<ChangesPulled>)[] = [], options: ChangesOptions = {}): ChangeFeed<unknown> {
   const core = { view, clock: systemClock, isClosed: false, ask: () => replies.shift()?.() ?? new Promise(() => {}) }
   return new ChangeFeed(
     { feeds: core as unknown as FeedCore, groupMembers: new Set(), nowMs: systemClock.now, random: Math.random },
     'b',
-    {},
+    options,
     anyValue
   )
 }
 
 t.test('ready(): a loop already waits, and no change comes → resolves once the feed has begun', async t => {
-  const feed = feedWith(async () => begun)
+  const feed = feedWith([async () => begun])
   const next = feed.next()
   await feed.ready()
   t.equal(feed.position, 'p1')
@@ -38,7 +38,7 @@ t.test('ready(): a loop already waits, and no change comes → resolves once the
 })
 
 t.test('ready(): the feed is refused while a loop waits → both fail', async t => {
-  const feed = feedWith(() => Promise.reject(badRequest('the position is not valid')))
+  const feed = feedWith([() => Promise.reject(badRequest('the position is not valid'))])
   await Promise.all([rejectsWith(t, feed.next(), { code: 'bad_request' }), rejectsWith(t, feed.ready(), { code: 'bad_request' })])
 })
 
@@ -47,4 +47,17 @@ t.test('ready(): the feed is closed while its host is silent → resolves', asyn
   const ready = feed.ready()
   await feed.return()
   await t.resolves(ready)
+})
+
+t.test('gaps: a feed has two → onGap gets both, and without it the process gets one warning', async t => {
+  const warnings = t.capture(process, 'emitWarning')
+  const follow = async (options: ChangesOptions): Promise<void> => {
+    const replies = ['first', 'second'].map(gap => async () => ({ ...begun, gap }))
+    await rejectsWith(t, feedWith([...replies, () => Promise.reject(badRequest('the end'))], options).next(), { code: 'bad_request' })
+  }
+  const gaps: string[] = []
+  await follow({ onGap: ({ why }) => gaps.push(why) })
+  t.same([gaps, warnings()], [['first', 'second'], []])
+  await follow({})
+  t.same(warnings().map(({ args }) => [args[0], args[1]?.code]), [['a feed of the bucket b has a gap, and may have missed deletes: first', 'CARILLON_FEED_GAP']])
 })
