@@ -237,7 +237,7 @@ for (const [hosts, away] of [
   [3, ['h2', 'h3']]
 ] as const) {
   t.test(`lists: ${away.length} of ${hosts} hosts miss an overflow, and a consumer asks before their repair → a gap`, async t => {
-    const rig = usedCluster(31, hosts, { n: hosts, w: hosts - away.length, backlog: 4_000 })
+    const rig = usedCluster(31, hosts, { n: hosts, r: 1, w: hosts - away.length, backlog: 4_000 })
     rig.wait(goneMs)
     for (const host of away) rig.cluster.stop(host)
     for (const name of namesOf(150)) rig.set(name, '1')
