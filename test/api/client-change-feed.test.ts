@@ -53,11 +53,16 @@ t.test('gaps: a feed has two → onGap gets both, and without it the process get
   const warnings = t.capture(process, 'emitWarning')
   const follow = async (options: ChangesOptions): Promise<void> => {
     const replies = ['first', 'second'].map(gap => async () => ({ ...begun, gap }))
-    await rejectsWith(t, feedWith([...replies, () => Promise.reject(badRequest('the end'))], options).next(), { code: 'bad_request' })
+    await rejectsWith(t, feedWith([...replies, () => Promise.reject(badRequest('the end'))], options).next(), {
+      code: 'bad_request'
+    })
   }
   const gaps: string[] = []
   await follow({ onGap: ({ why }) => gaps.push(why) })
   t.same([gaps, warnings()], [['first', 'second'], []])
   await follow({})
-  t.same(warnings().map(({ args }) => [args[0], args[1]?.code]), [['a feed of the bucket b has a gap, and may have missed deletes: first', 'CARILLON_FEED_GAP']])
+  t.same(
+    warnings().map(({ args }) => [args[0], (args[1] as { code: string }).code]),
+    [['a feed of the bucket b has a gap, and may have missed deletes: first', 'CARILLON_FEED_GAP']]
+  )
 })
