@@ -1,5 +1,4 @@
-import { addressOf, threadAddressOf } from '../../bus/bus.ts'
-import type { DescribeWork, WorkReply } from '../repair/work-protocol.ts'
+import { type DescribeWork, workKeeperOf, type WorkReply } from '../repair/work-protocol.ts'
 import type { HostView } from '../ring/ring-view.ts'
 import type { FeedPorts } from './feed-ports.ts'
 
@@ -31,7 +30,7 @@ export class OwnerComparisons {
     if (nowMs - pair.askedMs < askMs) return Number.POSITIVE_INFINITY
     pair.askedMs = nowMs
     this.#pairs.set(id, pair)
-    const keeper = addressOf(threadAddressOf(leader.name, 'system'), 'work-keeper')
+    const keeper = workKeeperOf(leader.name).address
     const exchange = { host: peer.name, withinMs: nowMs - sinceMs }
     const request: Omit<DescribeWork, 'replyTo'> = { kind: 'describe-work', exchange }
     this.#ports.ask<WorkReply>(keeper, request, askMs, reply => {

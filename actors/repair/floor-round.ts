@@ -15,7 +15,7 @@ import { epochOfAll, ownersOfAll } from '../ring/floor-owners.ts'
 import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
-import type { WorkMessage, WorkReply } from './work-protocol.ts'
+import { workKeeperOf, type WorkReply } from './work-protocol.ts'
 import type { TreeRoot } from '../vnode/repair/merkle-protocol.ts'
 
 export const phases = ['before', 'guard', 'prepare', 'roots', 'snapshot', 'compare', 'raise', 'sweep', 'flush'] as const
@@ -266,10 +266,19 @@ export class FloorRound {
     const snapshots = this.#replies.filter(reply => reply?.kind === 'snapshot-read')
     if (snapshots.length < this.#owners.length) return this.#stop('unexpected reply')
     const roots = snapshots.map(({ root, records }) => rootWithout(root, this.#changed, records))
-    if (!areEqual(roots)) return this.#stop(differ)
+    if (!areEqual(roots)) return this.#stopForRepair(context)
     for (const at of this.#changed.keys())
       this.#minting.push(...unsettledIn(snapshots.map(({ records }) => decodeSiblingsOrEmpty(records[at]!))))
     this.#agreed(roots, context)
+  }
+
+  /** A host in a crash loop may never live to its usual exchanges. Each of its checks would then find the same difference. */
+  #stopForRepair(context: RoundContext): void {
+    this.#stop(differ)
+    if (this.checked === undefined) return
+    for (const leader of this.#owners)
+      for (const { uid, dc, name } of this.#owners)
+        if (leader.uid < uid && leader.dc === dc) context.signal(workKeeperOf(leader.name), { kind: 'owners-differ', host: name })
   }
 
   #guarded(context: RoundContext): boolean {
@@ -291,7 +300,7 @@ export class FloorRound {
       if (reply.hasStrays === true || (reply.records && this.#ownsNothing(this.#asked[slot]))) {
         this.#stop(`${this.#asked[slot]?.name} still has records of the partition that it no longer owns`)
         // A record that arrived late would otherwise stay until that host's next regular run.
-        const keeper = refTo<WorkMessage>(addressOf(threadAddressOf(this.#asked[slot]!.name, 'system'), 'work-keeper'))
+        const keeper = workKeeperOf(this.#asked[slot]!.name)
         context.signal(keeper, { kind: 'run', kinds: ['clear'], replyTo: context.replyRef<WorkReply>(0) })
         return false
       }

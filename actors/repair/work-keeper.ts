@@ -133,6 +133,11 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
       case 'hints-pending':
         hintsPending(state, message.targets, context)
         break
+      case 'owners-differ': {
+        const item = state.items.get(`exchange/${message.host}`)
+        if (item?.afterReturn === true) runSoon(item, context)
+        break
+      }
       case 'run':
         if (message.doubts) doubtTrees(state, context)
         for (const item of state.items.values()) {
@@ -255,8 +260,13 @@ function wantExchange(
   if (item.completeToMs >= context.now() - withinMs) return true
   // The other owners first divide the partitions of a host that is back, so that each record is sent once.
   const isCatchingUp = item.afterReturn || item.completeToMs < item.begunMs
-  if (!isCatchingUp && !isRunning(item)) hasten(item, Math.max(context.now(), item.begunMs + rhythms.exchange.againMs))
+  if (!isCatchingUp) runSoon(item, context)
   return false
+}
+
+/** However often it is called, runs keep their distance. */
+function runSoon(item: KeptItem, context: KeeperContext): void {
+  if (!isRunning(item)) hasten(item, Math.max(context.now(), item.begunMs + rhythms[item.kind].againMs))
 }
 
 function renewed(state: KeeperState, message: Extract<WorkMessage, { kind: 'renew' }>, context: KeeperContext): void {

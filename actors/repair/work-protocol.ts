@@ -1,4 +1,4 @@
-import type { Ref } from '../../bus/bus.ts'
+import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 
 /**
  * Kinds of repair work. Each item is leased to one worker actor. If the lease is not renewed it expires, and the work keeper
@@ -70,7 +70,13 @@ export type WorkMessage =
    * trusting its stored trees. The reply is `work`.
    */
   | { readonly kind: 'run'; readonly kinds: readonly WorkKind[]; readonly doubts?: true; readonly replyTo: Ref<WorkReply> }
+  /** Sent by a check of epochs that has found no hints. The first exchange with this host after a return need not wait for any. */
+  | { readonly kind: 'owners-differ'; readonly host: string }
   | DescribeWork
+
+export function workKeeperOf(host: string): Ref<WorkMessage> {
+  return refTo(addressOf(threadAddressOf(host, 'system'), 'work-keeper'))
+}
 
 /** Lists all items. The reply is `work`. */
 export interface DescribeWork {

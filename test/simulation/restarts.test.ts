@@ -8,8 +8,8 @@ import { servingCluster } from './serving-cluster.ts'
 
 const key = keyOfText('b', 'k')
 
-function restartedCluster(seed: number) {
-  const { cluster, client } = servingCluster({ seed, hosts: 3, partitions: 4 })
+function restartedCluster(seed: number, isRepairing = false) {
+  const { cluster, client } = servingCluster({ seed, hosts: 3, partitions: 4, isRepairing })
   const crash = (name: string): void => {
     cluster.kill(name, true)
     cluster.start(name)
@@ -84,4 +84,21 @@ t.test('age: a context is longer than clients may send → they get a short one,
   client.put('h3', key, 'merged', seen)
   t.same(read(key).values, ['merged', 'unseen'])
   t.ok(entriesOf(stored(key).context) > 2_000, 'replicas still know all that was replaced')
+})
+
+t.test('I39: a host lacks a write, and always crashes before its exchanges are due → its records still stop growing', async t => {
+  const { cluster, client, stored } = restartedCluster(4, true)
+  // The host with the highest uid leads no exchange.
+  const { name } = cluster.machines.reduce((a, b) => (a.uid > b.uid ? a : b))
+  cluster.kill(name, true)
+  t.equal(client.put(name === 'h1' ? 'h2' : 'h1', keyOfText('b', 'missed'), 'x')?.kind, 'written')
+  const entries = Array.from({ length: 14 }, () => {
+    cluster.start(name)
+    cluster.clock.advance(2_500)
+    client.put(name, key, 'x', undefined, { level: 'all' }, { mode: 'set' })
+    const { context } = stored(key)
+    cluster.kill(name, true)
+    return entriesOf(context)
+  })
+  t.equal(entries.at(-1), entries[7], entries.join())
 })
