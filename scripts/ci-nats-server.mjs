@@ -6,14 +6,14 @@ import { attempt, run } from './command.mjs'
 import { SetUpError } from './set-up-error.mjs'
 
 const suite = 'forky'
-const advice = `This step needs Debian's apt and its suite ${suite}. Or set CARILLON_CI_NATS_SERVER to the path of a current nats-server.`
+const advice = `This step needs Debian's apt and its suite ${suite}. Or set CURRENT_NATS_SERVER to the path of a current nats-server.`
 
 /**
  * @returns the path of the program
  * @throws {SetUpError} if it cannot be fetched, or does not run here
  */
 export async function currentNatsServer() {
-  const program = process.env.CARILLON_CI_NATS_SERVER || (await fetchInto(join(root, '.setup', 'current-nats')))
+  const program = process.env.CURRENT_NATS_SERVER || (await fetchInto(join(root, '.setup', 'current-nats')))
   console.log((await run(program, ['--version'], advice)).trim())
   return program
 }
