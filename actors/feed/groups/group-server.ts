@@ -4,10 +4,11 @@ import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { encodePosition } from '../../../model/feed-position.ts'
 import type { Key } from '../../../model/key.ts'
 import { hostNamed } from '../../ring/ring-view.ts'
-import { GroupLoans, lateMsMax } from './group-loans.ts'
 import type { FeedPorts } from '../feed-ports.ts'
-import { type ChangesPulled, leaseMs, noChanges, type PullChanges, sinceFirst } from '../feed-protocol.ts'
+import { type ChangesPulled, leaseMs, noChanges, type PullChanges } from '../feed-protocol.ts'
 import { FeedSession, type FeedStart, startOf, unknownPosition } from '../feed-session.ts'
+import { type Beginning, decide, type GroupFacts, recordIn, type Stored, type Use } from './group-decision.ts'
+import { GroupLoans, lateMsMax } from './group-loans.ts'
 import type { FailingKeySkipped, GroupName, SkipFailingKey } from './group-protocol.ts'
 import {
   type Failure,
@@ -21,6 +22,7 @@ import {
   sinceGap
 } from './group-records.ts'
 import { isServingThread, type MemberPull, reportLate } from './group-relays.ts'
+import { GroupSync, syncMs, type SyncSuccess } from './group-sync.ts'
 
 export interface GroupPorts {
   readonly feeds: FeedPorts
@@ -37,17 +39,21 @@ export interface GroupPorts {
   attemptFailed(name: GroupName, failure: Failure, isStored: boolean): void
 }
 
+/**
+ * What keeps a run's position if this host crashes.
+ * - `none`: nothing yet, so members get no reply. A record with handled changes does not count, since a reply may outdate them
+ * - `record`: the stored record
+ * - `member`: only the members, since the record is out of reach or cannot be created
+ */
+type Anchor = 'none' | 'record' | 'member'
+
 /** The group since it last began at a position. */
 interface Run {
   readonly session: FeedSession
   readonly group: GroupLoans
   /** Until this time, the run may not have caught up with what an earlier one delivered. */
   readonly repeatsUntilMs: number
-  /**
-   * Whether its position is known outside this host. Until then members get no reply, since a crash would lose their place. A
-   * record with handled changes does not count, since a reply may outdate them.
-   */
-  isAnchored: boolean
+  anchor: Anchor
   isAwaiting: boolean
   /** That of the stored record; undefined until the group is known to have one. */
   generation: number | undefined
@@ -60,8 +66,6 @@ interface Waiting {
   readonly untilMs: number
 }
 
-/** How often a group with members reads its record, and stores its position if that has moved. */
-const syncMs = 1_000
 /** How often a group beyond the limit, which lives in memory, looks for room for its record. */
 const roomCheckMs = 30_000
 /** After this long without a request, the members may have been served by another host. */
@@ -92,10 +96,7 @@ export class GroupServer {
   /** Requests that wait for the record to be read, and (`#waiting`, by member) for changes. */
   #held: MemberPull[] = []
   readonly #waiting = new Map<string, Waiting>()
-  /** Replies that are sent after a sync that began later. */
-  readonly #afterSync: ((why: Fault | undefined) => void)[] = []
-  /** Members that get no changes until the record has them, each with the number of the last sync that is too early for that. */
-  readonly #unrecorded = new Map<string, number>()
+  readonly #sync = new GroupSync()
   /** Members in this host's process. */
   readonly #local = new Set<string>()
   /** Keys that were lent since the record last named this thread. Another host may have served the group meanwhile. */
@@ -105,10 +106,6 @@ export class GroupServer {
   /** `new` until a member is admitted. */
   #state: 'new' | 'serving' | 'ended' = 'new'
   #askedMs = Number.NEGATIVE_INFINITY
-  #syncAtMs = 0
-  #syncs = 0
-  #isSyncing = false
-  #isFailing = false
 
   /** @param now the start of a feed that begins now */
   constructor(name: GroupName, client: string | undefined, now: FeedStart, ports: GroupPorts) {
@@ -116,7 +113,7 @@ export class GroupServer {
     this.client = client
     this.#ports = ports
     // If the group turns out to be new, it begins now, and not only once that is known.
-    this.#run = this.#runFrom(now, '', false, undefined, undefined)
+    this.#run = this.#runFrom(now, { since: '', mayRepeat: false }, undefined)
     this.#serve()
   }
 
@@ -130,7 +127,7 @@ export class GroupServer {
 
   /** Whether no member has asked for a while. Such a group does not count as a watcher, and may be closed to make room. */
   get isPaused(): boolean {
-    return this.members + this.#held.length + this.#afterSync.length === 0
+    return this.members + this.#held.length === 0 && !this.#sync.hasReplies
   }
 
   get hasEnded(): boolean {
@@ -141,20 +138,20 @@ export class GroupServer {
   pull(pull: MemberPull, silent?: ThreadAddress): void {
     if (this.hasEnded) return this.#ports.reply(pull.replyTo, this.session.fault ?? closed)
     this.#silent = silent ?? this.#silent
-    if (this.#isIdle || this.#held.length > 0) {
+    if (this.#use !== 'active' || this.#held.length > 0) {
       if (this.#held.length >= heldMax) return this.#ports.reply(pull.replyTo, crowded)
       this.#held.push(pull)
       return this.#syncNow()
     }
     this.#admit(pull)
     this.#serve()
-    if (this.#syncAtMs === 0) this.#syncNow()
+    if (this.#sync.isWanted) this.#syncNow()
   }
 
   skip({ key, generation }: SkipFailingKey, done: (outcome: FailingKeySkipped['outcome'] | Fault) => void): void {
     if (this.#state !== 'serving' || generation !== this.#run.generation) return done('not-served')
     if (!this.#run.group.skip(`${this.#name.bucket}\0${key}` as Key)) return done('not-failing')
-    this.#afterSync.push(why => done(why ?? 'skipped'))
+    this.#sync.replyAfter(why => done(why ?? 'skipped'))
     this.#syncNow()
   }
 
@@ -165,8 +162,8 @@ export class GroupServer {
     if (this.isPaused && nowMs - this.#askedMs >= lateMsMax) return this.end()
     for (const [member, { untilMs }] of this.#waiting) if (untilMs <= nowMs && this.#mayAnswer(member)) this.#answer(member)
     this.#serve()
-    const needsSync = !this.isPaused || this.#isFailing || saved?.members !== undefined
-    if (nowMs >= this.#syncAtMs && needsSync) this.#syncNow()
+    const needsSync = !this.isPaused || this.#sync.isFailing || saved?.members !== undefined
+    if (this.#sync.isDue(nowMs) && needsSync) this.#syncNow()
   }
 
   /** @param why the reply to members that wait */
@@ -174,7 +171,7 @@ export class GroupServer {
     this.#state = 'ended'
     this.session.end()
     for (const { replyTo } of this.#takePulls()) this.#ports.reply(replyTo, why)
-    for (const reply of this.#afterSync.splice(0)) reply(why)
+    this.#sync.refuseAll(why)
   }
 
   /** A host that has left the ring cannot read the record, so it would not learn that another has taken over. */
@@ -182,8 +179,11 @@ export class GroupServer {
     return hostNamed(this.#ports.feeds.view(), hostOf(this.#ports.records.thread)) !== undefined
   }
 
-  get #isIdle(): boolean {
-    return this.members === 0 || (this.#waiting.size === 0 && this.#ports.feeds.now() - this.#askedMs >= idleMs)
+  get #use(): Use {
+    if (this.#state === 'new') return 'new'
+    const silentMs = this.#ports.feeds.now() - this.#askedMs
+    if (this.members === 0) return silentMs >= leaseMs ? 'unused' : 'empty'
+    return this.#waiting.size === 0 && silentMs >= idleMs ? 'quiet' : 'active'
   }
 
   /** Removes all requests that wait. */
@@ -193,13 +193,7 @@ export class GroupServer {
     return pulls
   }
 
-  #runFrom(
-    start: FeedStart,
-    since: string,
-    mayRepeat: boolean,
-    record: GroupRecord | undefined,
-    handled: GroupPlace['handled']
-  ): Run {
+  #runFrom(start: FeedStart, { since, mayRepeat, handled, anchor }: Beginning, record: GroupRecord | undefined): Run {
     const { feeds, random, attemptFailed } = this.#ports
     const session = new FeedSession({ mayRepeat, ...start }, feeds)
     const group: GroupLoans = new GroupLoans(
@@ -215,22 +209,23 @@ export class GroupServer {
     )
     const repeatsUntilMs = mayRepeat ? feeds.now() + leaseMs : 0
     const generation = record?.generation
-    return { session, group, repeatsUntilMs, isAnchored: false, isAwaiting: false, generation, saved: undefined }
+    return { session, group, repeatsUntilMs, anchor: anchor ?? 'none', isAwaiting: false, generation, saved: undefined }
   }
 
   /** A position that is of no use here, such as `sinceGap`, leads to a gap. If no position would do, the feed ends. */
-  #begin(since: string, mayRepeat: boolean, record?: GroupRecord, handled?: readonly string[]): void {
+  #begin(beginning: Beginning, record?: GroupRecord): void {
+    const { since } = beginning
     const { feeds, records } = this.#ports
     const start = startOf(this.#name, since, feeds)
     if (isFault(start)) {
       const unknown = encodePosition(unknownPosition, feeds.placeOf(this.#name.bucket))
       const why = since === unknown ? start : startOf(this.#name, '', feeds)
-      return isFault(why) ? this.end(why) : this.#begin(unknown, true, record)
+      return isFault(why) ? this.end(why) : this.#begin({ ...beginning, since: unknown, mayRepeat: true, handled: undefined }, record)
     }
     const holders = this.#run.group.holders()
     const { generation } = this.#run
     this.session.end()
-    this.#run = this.#runFrom(start, since, mayRepeat, record, handled)
+    this.#run = this.#runFrom(start, beginning, record)
     this.#run.group.await(holders, feeds.now() + leaseMs, generation !== undefined && generation !== record?.generation)
     if (record !== undefined && (this.#state === 'new' || record.writer !== records.thread)) this.#awaitMembersOf(record)
     const waiting = [...this.#waiting.values()]
@@ -256,7 +251,7 @@ export class GroupServer {
     this.#state = 'serving'
     this.#askedMs = feeds.now()
     if (!group.isMember(member)) {
-      this.#recordFirst(member)
+      this.#sync.recordFirst(member)
       if (isLocal(pull, this.#ports.records.thread)) this.#local.add(member)
     }
     if (leavesAfter === undefined && report?.keeps !== undefined)
@@ -265,61 +260,43 @@ export class GroupServer {
     this.#waiting.delete(member)
     if (earlier !== undefined) reply(earlier.replyTo, noChanges(earlier.since, earlier.share.seen))
     if (leavesAfter === undefined) {
-      if (group.asks(share)) this.#recordFirst(member)
+      if (group.asks(share)) this.#sync.recordFirst(member)
       this.#waiting.set(member, { pull, untilMs: this.#askedMs + pull.waitMs })
       return
     }
     group.leaves(share, leavesAfter)
-    this.#afterSync.push(why => reply(replyTo, why ?? noChanges(this.#run.group.position || pull.since, seen)))
-    this.#syncAtMs = 0
-  }
-
-  /** Holds back the member's next reply until the record has been stored. While that fails, members go on without it. */
-  #recordFirst(member: string): void {
-    if (!this.#isFailing) this.#unrecorded.set(member, this.#syncs)
-    this.#syncAtMs = 0
+    this.#sync.replyAfter(why => reply(replyTo, why ?? noChanges(this.#run.group.position || pull.since, seen)))
   }
 
   /** Reads the record, follows it, and stores the position. If a sync is in flight, another follows it. */
   #syncNow(): void {
-    this.#syncAtMs = 0
-    if (this.#isSyncing || this.hasEnded) return
-    this.#isSyncing = true
-    this.#syncAtMs = this.#ports.feeds.now() + syncMs
-    const { records } = this.#ports
+    const { records, feeds } = this.#ports
+    if (this.hasEnded || !this.#sync.begin(feeds.now())) return
     const run = this.#run
     // The position also moves while the bucket has no changes. Otherwise the changes of other buckets would leave it behind.
     if (run.group.isConfirmed && this.#state === 'serving') this.#take(run)
     const { position } = run.group
-    /** The record that this sync stores covers all that was admitted before its read returned. */
-    let covered = 0
-    const follow = (stored: GroupRecord | 'none' | 'unknown'): void => {
-      this.#follow(stored)
-      this.#syncs++
-      covered = this.#afterSync.length
-    }
-    const done = (why?: Fault): void => this.#onSynced(covered, why, true)
-    // Other hosts may have claimed the group at the same time. The next read shows that.
-    const claimed = (why?: Fault): void => this.#onSynced(covered, why, why !== undefined)
-    if (!keepsGroups(this.#ports.feeds.view())) {
-      follow('unknown')
-      this.#run.isAnchored = true
-      return done()
-    }
-    records.read(this.#name, found => {
-      if (this.hasEnded) return
-      follow(isFault(found) ? 'unknown' : (found.record ?? 'none'))
-      if (this.hasEnded) return
-      if (isFault(found)) return done(found)
-      const { record, rivals } = found
-      for (const rival of rivals) if (this.#servesMembers(rival)) this.#awaitMembersOf(rival)
-      if (!this.#run.group.hasBegun) return this.#onSynced(covered, undefined, true)
-      const isClaim = record?.writer !== records.thread && this.#run.saved === undefined
-      if (record !== undefined) return this.#save(found, this.#run.group.position, record.generation, isClaim ? claimed : done)
-      // A first position must be older than the read. Then it precedes any reply of a host that creates the group meanwhile.
-      if (run === this.#run && position !== '') return this.#create(found, position, claimed)
-      claimed()
-    })
+    if (keepsGroups(feeds.view())) return records.read(this.#name, found => this.#onRead(found, run, position))
+    this.#follow('unknown')
+    this.#run.anchor = 'member'
+    this.#onSynced('settled')
+  }
+
+  /** @param run the run before the read, and its `position` at that time */
+  #onRead(found: FoundGroup | Fault, run: Run, position: string): void {
+    if (this.hasEnded) return
+    this.#follow(isFault(found) ? 'unknown' : (found.record ?? 'none'))
+    if (this.hasEnded) return
+    if (isFault(found)) return this.#onSynced(found)
+    const { record, rivals } = found
+    const { group, saved } = this.#run
+    for (const rival of rivals) if (this.#servesMembers(rival)) this.#awaitMembersOf(rival)
+    if (!group.hasBegun) return this.#onSynced('settled')
+    const isClaim = record?.writer !== this.#ports.records.thread && saved === undefined
+    if (record !== undefined) return this.#save(found, group.position, record.generation, isClaim ? 'claimed' : 'settled')
+    // A first position must be older than the read. Then it precedes any reply of a host that creates the group meanwhile.
+    if (run === this.#run && position !== '') return this.#create(found, position)
+    this.#onSynced('claimed')
   }
 
   /** Whether another thread wrote this record, and can be expected to serve the members that it names. */
@@ -328,33 +305,39 @@ export class GroupServer {
     return members !== undefined && writer !== records.thread && writer !== this.#silent && isServingThread(writer, feeds.view())
   }
 
-  /** Begins again at another position if the record or a new member asks for that, and admits the requests that are held. */
-  #follow(stored: GroupRecord | 'none' | 'unknown'): void {
-    const { group, generation } = this.#run
-    const record = typeof stored === 'string' ? undefined : stored
+  /** Carries out what `decide` says, and admits the requests that are held. */
+  #follow(stored: Stored): void {
+    this.#sync.enter('deciding')
+    const record = recordIn(stored)
     if (record !== undefined) this.#settleDoubts(record)
-    if (record !== undefined && this.#servesMembers(record)) return this.#moveTo(record.writer)
-    const first = this.#held.find(({ share }) => share.leavesAfter === undefined)
-    const isReset = record !== undefined && record.generation !== generation
-    const hasMoved = record !== undefined && record.writer !== this.#ports.records.thread && this.#isIdle
-    const isRemoved = stored === 'none' && generation !== undefined && this.members === 0
-    const isOutdated = isReset || hasMoved || isRemoved || this.#state === 'new'
-    if (first === undefined && this.#isIdle && isOutdated && (record === undefined || this.#held.length === 0)) {
+    const decision = decide(this.#factsWith(stored))
+    if (decision.kind === 'move') return this.#moveTo(decision.to)
+    if (decision.kind === 'end') {
       for (const { replyTo, since, share } of this.#held.splice(0)) this.#ports.reply(replyTo, noChanges(since, share.seen))
       return this.end()
     }
-    const isAlone = this.members === 0 && this.#ports.feeds.now() - this.#askedMs >= leaseMs
-    if (isAlone && first?.share.seen === 0 && first.since !== '' && !group.has(first.share.member))
-      this.#begin(first.since, record?.mayRepeat ?? false, record)
-    else if (isReset || hasMoved) this.#begin(record.position, record.mayRepeat, record, record.handled)
-    else if (first !== undefined && (isRemoved || this.#state === 'new')) {
-      const isContinuing = first.share.seen !== 0
-      const since = first.since || (isContinuing ? sinceGap : first.share.startsFirst === true ? sinceFirst : '')
-      if (since !== '' || isRemoved) this.#begin(since, isContinuing)
-      // A member that brings its position can go on while the record is out of reach.
-      this.#run.isAnchored = stored === 'unknown' && first.since !== ''
-    }
+    if (decision.kind === 'begin') this.#begin(decision, record)
     for (const pull of this.#held.splice(0)) this.#admit(pull)
+    this.#sync.cover()
+  }
+
+  #factsWith(stored: Stored): GroupFacts {
+    const { group, generation } = this.#run
+    const record = recordIn(stored)
+    const isOwn = record === undefined || record.writer === this.#ports.records.thread
+    const pull = this.#held.find(({ share }) => share.leavesAfter === undefined)
+    return {
+      stored,
+      writer: isOwn ? 'this' : this.#servesMembers(record) ? 'serving' : 'former',
+      use: this.#use,
+      generation,
+      first: pull && {
+        since: pull.since,
+        startsFirst: pull.share.startsFirst === true,
+        member: pull.share.seen !== 0 ? 'continuing' : group.has(pull.share.member) ? 'known' : 'new'
+      },
+      hasRequests: this.#held.length > 0
+    }
   }
 
   /** If this run ends because another host has served the group, its members may have overwritten newer work of that host's. */
@@ -362,7 +345,7 @@ export class GroupServer {
     const { feeds, records } = this.#ports
     const isForeign = record.writer !== records.thread && record.generation === this.#run.generation
     const hasMoved = this.#servesMembers(record)
-    if (isForeign && !hasMoved && !this.#isIdle) return
+    if (isForeign && !hasMoved && this.#use === 'active') return
     if (isForeign && keepsPendingKeys(feeds.view()))
       reportLate(this.#name, [...this.#doubtful], hasMoved ? record.writer : records.thread, feeds)
     this.#doubtful.clear()
@@ -376,26 +359,27 @@ export class GroupServer {
     this.#ports.moved(this.#name, thread, direct)
   }
 
-  #create(found: FoundGroup, position: string, done: (why?: Fault) => void): void {
+  #create(found: FoundGroup, position: string): void {
+    this.#sync.enter('counting')
     const { records, feeds } = this.#ports
     records.list(all => {
       if (this.hasEnded) return
-      if (isFault(all)) return done(all)
+      if (isFault(all)) return this.#onSynced(all)
       const excess = records.excess(all)
       // The group may have been served before: in another datacenter, or here without room for its record.
       const isInOtherDatacenter = all.some(other => other.dc !== records.dc && groupIdOf(other) === groupIdOf(this.#name))
-      const hasNoPlace = !this.#run.isAnchored && [...this.#waiting.values()].every(({ pull }) => pull.since === '')
+      const hasNoPlace = this.#run.anchor === 'none' && [...this.#waiting.values()].every(({ pull }) => pull.since === '')
       const hasGap = hasNoPlace && (isInOtherDatacenter || excess !== undefined)
-      if (hasGap) this.#begin(sinceGap, true)
+      if (hasGap) this.#begin({ since: sinceGap, mayRepeat: true })
       if (this.hasEnded) return
-      if (excess === undefined) return this.#save(found, hasGap ? sinceGap : position, Math.floor(feeds.wallMs()), done)
-      this.#run.isAnchored = true
-      if (this.#syncAtMs !== 0) this.#syncAtMs = feeds.now() + roomCheckMs
-      done(excess)
+      if (excess === undefined) return this.#save(found, hasGap ? sinceGap : position, Math.floor(feeds.wallMs()), 'claimed')
+      this.#run.anchor = 'member'
+      this.#sync.postpone(feeds.now() + roomCheckMs)
+      this.#onSynced(excess)
     })
   }
 
-  #save({ record, rivals, seen }: FoundGroup, position: string, generation: number, done: (why?: Fault) => void): void {
+  #save({ record, rivals, seen }: FoundGroup, position: string, generation: number, success: SyncSuccess): void {
     assert(position !== '', 'a group stores a position only once it has one')
     const run = this.#run
     const mayRepeat = !run.group.isSettled || this.#ports.feeds.now() < run.repeatsUntilMs
@@ -403,13 +387,14 @@ export class GroupServer {
     const { handled } = place
     const isPlain = record !== undefined && (handled ?? record.handled) === undefined
     const isSaved = rivals.length === 0 && JSON.stringify(run.saved) === JSON.stringify(place)
-    if (isSaved && (handled !== undefined || (isPlain && run.isAnchored))) return done()
-    if (handled !== undefined) run.isAnchored = false
+    if (isSaved && (handled !== undefined || (isPlain && run.anchor !== 'none'))) return this.#onSynced(success)
+    this.#sync.enter('storing')
+    if (handled !== undefined) run.anchor = 'none'
     this.#ports.records.write(this.#name, place, seen, why => {
       run.saved = why === undefined ? place : undefined
       if (why === undefined) [run.generation, this.#silent] = [generation, undefined]
-      run.isAnchored ||= isPlain || (why === undefined && handled === undefined)
-      done(why)
+      if (isPlain || (why === undefined && handled === undefined)) run.anchor = 'record'
+      this.#onSynced(why ?? success)
     })
   }
 
@@ -419,26 +404,21 @@ export class GroupServer {
     return { members: members.length === 0 ? undefined : members, localMembers: local.length === 0 ? undefined : local }
   }
 
-  /**
-   * @param covered number of replies that have waited for this sync
-   * @param isFinal if not, members wait for another sync
-   */
-  #onSynced(covered: number, why: Fault | undefined, isFinal: boolean): void {
+  #onSynced(outcome: SyncSuccess | Fault): void {
     if (this.hasEnded) return
-    if (why !== undefined) this.#ports.failed(this.#name, why, !this.#isFailing)
-    this.#isFailing = why !== undefined
-    if (why !== undefined && (!this.#run.isAnchored || !this.#isInRing)) return this.end(why)
-    for (const reply of this.#afterSync.splice(0, covered)) reply(why)
-    if (!isFinal) this.#syncAtMs = 0
-    else for (const [member, early] of this.#unrecorded) if (early < this.#syncs) this.#unrecorded.delete(member)
+    if (isFault(outcome)) {
+      this.#ports.failed(this.#name, outcome, !this.#sync.isFailing)
+      if (this.#run.anchor === 'none' || !this.#isInRing) return this.end(outcome)
+    }
+    this.#sync.answer(outcome)
     for (const member of this.#local) if (!this.#run.group.isMember(member)) this.#local.delete(member)
     this.#serve()
-    this.#isSyncing = false
-    if (this.#syncAtMs === 0) this.#syncNow()
+    this.#sync.enter('resting')
+    if (this.#sync.isWanted) this.#syncNow()
   }
 
   #mayAnswer(member: string): boolean {
-    return this.#run.isAnchored && this.#run.group.hasBegun && !this.#unrecorded.has(member)
+    return this.#run.anchor !== 'none' && this.#run.group.hasBegun && !this.#sync.holdsBack(member)
   }
 
   #serve(): void {

@@ -1,0 +1,62 @@
+import t from 'tap'
+import { decide, type FirstRequest, type GroupDecision, type GroupFacts } from '../../../../actors/feed/groups/group-decision.ts'
+import type { GroupRecord } from '../../../../actors/feed/groups/group-records.ts'
+import { threadAddressOf } from '../../../../bus/bus.ts'
+
+const writer = threadAddressOf('h2', 'data-0')
+const place = { position: 'stored', mayRepeat: true, handled: ['x'], generation: 7 }
+const record: GroupRecord = { bucket: 'b', prefix: '', group: 'g', dc: 'dc1', writer, savedMs: 0, ...place }
+
+/** Each case changes these facts: this host serves the group, and has written its record. */
+const usual: GroupFacts = { stored: record, writer: 'this', use: 'active', generation: 7, first: undefined, hasRequests: false }
+const started = { use: 'new', generation: undefined } as const
+const unstored = { stored: 'none', ...started } as const
+const unread = { stored: 'unknown', ...started } as const
+const removed = { stored: 'none', use: 'empty' } as const
+
+function asks(request: Partial<FirstRequest> = {}): Partial<GroupFacts> {
+  return { hasRequests: true, first: { since: '', startsFirst: false, member: 'new', ...request } }
+}
+const moves = asks({ since: 'own' })
+const continues = asks({ since: 'own', member: 'continuing' })
+
+const keep = { kind: 'keep' } as const
+const end = { kind: 'end' } as const
+const begin = (since: string, mayRepeat: boolean) => ({ kind: 'begin', since, mayRepeat }) as const
+const resume = { handled: ['x'], ...begin('stored', true) }
+
+const cases: readonly (readonly [setting: string, facts: Partial<GroupFacts>, decision: GroupDecision])[] = [
+  ['nothing has changed', {}, keep],
+  ['the last member has left', { use: 'unused' }, keep],
+  ['the record is out of reach', { stored: 'unknown', use: 'empty' }, keep],
+  ['another host serves members', { writer: 'serving' }, { kind: 'move', to: writer }],
+  ['since, while another host serves members', { writer: 'serving', ...started, ...moves }, { kind: 'move', to: writer }],
+  ['another host has written, but members ask here', { writer: 'former' }, keep],
+  ['another host has written, and a member returns', { writer: 'former', use: 'quiet', ...continues }, resume],
+  ['another host has written, and no member asks', { writer: 'former', use: 'quiet' }, end],
+  ['a reset with members', { generation: 6 }, resume],
+  ['a reset without members', { generation: 6, use: 'empty' }, end],
+  ['a host takes over for a new member', { ...started, ...asks({ startsFirst: true }) }, resume],
+  ['a host takes over for a running member', { ...started, ...continues }, resume],
+  ['a host takes over for a member that leaves', { hasRequests: true, ...started }, resume],
+  ['since, at a host that takes over', { ...started, ...moves }, begin('own', true)],
+  ['since, after a lease without requests', { use: 'unused', ...moves }, begin('own', true)],
+  ['since, just after a member has left', { use: 'empty', ...moves }, keep],
+  ['since, beside a silent member', { use: 'quiet', ...moves }, keep],
+  ['since, sent again', { use: 'unused', ...asks({ since: 'own', member: 'known' }) }, keep],
+  ['a new group', { ...unstored, ...asks() }, keep],
+  ['a new group with all keys', { ...unstored, ...asks({ startsFirst: true }) }, begin('first', false)],
+  ['a new group with since', { ...unstored, ...moves }, begin('own', false)],
+  ['no record, and a member leaves', { hasRequests: true, ...unstored }, end],
+  ['no record, and a running member', { ...unstored, ...continues }, begin('own', true)],
+  ['no record, and a running member without a position', { ...unstored, ...asks({ member: 'continuing' }) }, begin('gap', true)],
+  ['no quorum, and a running member', { ...unread, ...continues }, { anchor: 'member', ...begin('own', true) }],
+  ['no quorum, and a new member', { ...unread, ...asks() }, keep],
+  ['a removed group', removed, end],
+  ['a removed group gets a member', { ...removed, ...asks() }, begin('', false)],
+  ['a removed group still has members', { stored: 'none', use: 'quiet' }, keep],
+  ['a group that lives in memory gets a member', { ...removed, generation: undefined, ...asks() }, keep]
+]
+
+for (const [setting, facts, decision] of cases)
+  t.test(`group decision: ${setting} → ${decision.kind}`, async t => t.strictSame(decide({ ...usual, ...facts }), decision))
