@@ -16,6 +16,7 @@ import type {
   BucketDropped,
   ChangeSettled,
   CountChanges,
+  DescribeList,
   LendReply,
   LendRequest,
   ListChanges,
@@ -29,6 +30,7 @@ export type ChangeListerMessage =
   | ListNotes
   | ListChanges
   | CountChanges
+  | DescribeList
   | AdoptLists
   | LendRequest
   | LendReply
@@ -109,6 +111,8 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, List
         return wake(state, context)
       case 'due':
         return answerWaiting(state, message.id, true, context)
+      case 'describe-list':
+        return describe(message, context)
       case 'count-changes':
         return state.counts.begin(message, context)
       case 'count':
@@ -186,6 +190,11 @@ function answer(asked: Asked, list: ChangeList, isDue: boolean, context: ListerC
       wallMs
     })
   return true
+}
+
+function describe({ bucket, replyTo }: DescribeList, context: ListerContext): void {
+  const head = context.resources.shared.changes.find(bucket, context)?.head
+  context.send(replyTo, { kind: 'list-described', head: head && { id: head.id, from: head.from, runs: head.runs } })
 }
 
 function firstPageOf({ id, end }: ChangeList, marks: ReadonlyMap<number, Mark>): ListedPage {

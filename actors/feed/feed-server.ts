@@ -256,6 +256,9 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
       state().relays.add(groupIdOf(name), to)
       for (const pull of pulls) pullShare(state(), pull, context)
     },
+    wentBack({ bucket, group }) {
+      context.log.warn({ bucket, group }, 'a consumer has changes that the hosts have lost, so its group starts over with a gap')
+    },
     attemptFailed({ bucket, group }, failure, isStored) {
       attempts.add()
       // A single failure is often only a `break`.

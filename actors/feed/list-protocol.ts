@@ -1,6 +1,6 @@
 import { addressOf, type Ref, refTo, type ThreadAddress } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
-import type { Coverage, Lack } from '../vnode/changes/list-head.ts'
+import type { Coverage, Lack, ListRuns } from '../vnode/changes/list-head.ts'
 import { changeListerName } from './feed-protocol.ts'
 
 /**
@@ -59,6 +59,19 @@ export interface ChangesCounted {
   /** The count of each partition that has any. Earlier releases leave out this and `lack`. */
   readonly counts?: readonly (readonly [partition: number, count: number])[] | undefined
   readonly lack?: Lack | undefined
+}
+
+/** Handled by the change lister of a data thread: asks for the runs of a bucket's list. Hosts up to wire 16 may ignore it. */
+export interface DescribeList {
+  readonly kind: 'describe-list'
+  readonly bucket: string
+  readonly replyTo: Ref<ListDescribed>
+}
+
+export interface ListDescribed {
+  readonly kind: 'list-described'
+  /** Missing if the bucket is not followed. */
+  readonly head?: ListRuns | undefined
 }
 
 /** A partition of which a data thread has got records without notes, for the buckets with `n` replicas. */
@@ -181,7 +194,7 @@ export interface ChangesListed {
 export const resumed = -1
 
 /** The replies that a feed server gets. */
-export type ListerReply = NotesListed | ChangesListed | ChangesCounted
+export type ListerReply = NotesListed | ChangesListed | ChangesCounted | ListDescribed
 
 export function listerOn(thread: ThreadAddress): Ref<ChangeSettled | AdoptLists | LendRequest> {
   return refTo(addressOf(thread, changeListerName))

@@ -57,7 +57,10 @@ export function define(command: Command, terminal: Terminal): void {
       return change(terminal, group, flags, { request: 'group-skip', members: shownKey(key), ...words })
     })
   changeCommand(command, 'reset', 'move a group to another position, even while its consumers run')
-    .requiredOption('--to <POSITION>', 'now skips what is waiting; first delivers all existing keys; or a position')
+    .requiredOption(
+      '--to <POSITION>',
+      'now skips what is waiting; first delivers all existing keys; gap reports a gap before them; or a position'
+    )
     .action((group: string, { to, ...flags }: ChangeFlags & { readonly to: string }) => {
       const words = { verb: 'Reset', done: 'reset', effect: effectOfReset(to) }
       return change(terminal, group, flags, { request: 'group-reset', members: { to }, ...words })

@@ -198,6 +198,7 @@ function Actions({ group }: { readonly group: GroupShown }) {
           Continue from
           <select value={to} onChange={event => setTo(event.currentTarget.value)}>
             <option value="first">the first key</option>
+            <option value="gap">the first key, after a gap</option>
             <option value="now">now</option>
           </select>
         </label>

@@ -54,7 +54,10 @@ export const groupOperations = {
     tag: 'buckets',
     right: 'group',
     effect: 'changes',
-    parameters: { ...naming, to: parameter.requiredText('`now`, `first` for all existing keys, or a position') },
+    parameters: {
+      ...naming,
+      to: parameter.requiredText('`now`, `first` for all existing keys, `gap` for a gap before them, or a position')
+    },
     reply: json('The group', named),
     errors: [400, 404, 503],
     handle: (admin, { bucket, group, prefix = '', to }) => admin.groups.reset({ bucket, group, prefix }, to)

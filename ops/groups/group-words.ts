@@ -22,6 +22,7 @@ export function groupText({ group, bucket, prefix }: NamedGroup): string {
 /** What a reset does, as a sentence. */
 export function effectOfReset(to: string): string {
   if (to === 'now') return 'Its consumers never get the changes that are waiting.'
+  if (to === 'gap') return 'Its consumers get a gap, and then all existing keys again.'
   return to === 'first'
     ? 'Its consumers get all existing keys again, but not the deletes that are waiting.'
     : 'Its consumers get only the changes after that position.'

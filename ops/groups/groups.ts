@@ -79,7 +79,7 @@ export class GroupAdmin {
   /** @param to `now`, `first` or a position */
   async reset(named: NamedGroup, to: string): Promise<NamedGroup> {
     // To a feed, an empty position means now. An unset variable of a script must not skip changes.
-    if (to === '') throw badRequest('"to" is empty: expected now, first or a position')
+    if (to === '') throw badRequest('"to" is empty: expected now, first, gap or a position')
     await this.#change({ kind: 'reset-group', to, ...checkedName(named) })
     return named
   }

@@ -2,6 +2,7 @@ import type { Random } from '../../runtime/random.ts'
 import { pick, shuffled } from '../operator/act.ts'
 import type { ClientProcess } from '../programs/client-process.ts'
 import { settle } from '../programs/settling.ts'
+import type { MachineSnapshot } from '../simulated-cluster.ts'
 import { type ConsumerWorld, reconnectMs } from './consumer-world.ts'
 import type { Follower } from './follower.ts'
 import type { WriteLedger } from './write-ledger.ts'
@@ -81,6 +82,17 @@ export class ClusterActs {
     world.hasLostDisk = true
     world.hasLostReplicas ||= world.scenario.n === 1
     await this.#startLater([host])
+  }
+
+  /** All hosts stop, and start from their snapshots. */
+  async putBack(snapshots: ReadonlyMap<string, MachineSnapshot>): Promise<void> {
+    const world = this.#world
+    const hosts = this.#some(true)
+    for (const host of hosts) this.stop(host)
+    for (const host of hosts) world.cluster.restore(host, snapshots.get(host)!)
+    world.say('all hosts are put back')
+    world.hasLostDisk = world.hasLostReplicas = true
+    await this.#startLater(hosts)
   }
 
   /** Each host in turn leaves after a new one has joined. */

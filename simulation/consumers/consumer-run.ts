@@ -10,6 +10,7 @@ import { ConsumerWorld, followedBucket, promised } from './consumer-world.ts'
 import { Follower, versionsOf } from './follower.ts'
 import { flood, overflow, pausePastPurge, rush, whilePaused } from './load-acts.ts'
 import { ProgressCheck } from './progress-check.ts'
+import { startFromSnapshots } from './snapshot-act.ts'
 import { WriteLedger } from './write-ledger.ts'
 import { inBatches, keysOf, otherBucket, ttlSecondsMax, Writer } from './writer.ts'
 
@@ -110,6 +111,13 @@ class ConsumerRun {
     purge: () => pausePastPurge(this.#world, this.#writer),
     rush: () => rush(this.#world, this.#writer),
     overflow: () => overflow(this.#world, this.#writer, this.#acts),
+    snapshots: () =>
+      startFromSnapshots(this.#world, {
+        acts: this.#acts,
+        operator: this.#operator,
+        writer: this.#writer,
+        followers: this.followers
+      }),
     flood: () => whilePaused(this.#world, 'away', () => flood(this.#world, this.#writer))
   }
 

@@ -19,8 +19,8 @@ const hostsNeeded = {
   flood: 1
 } as const
 
-/** An `overflow` needs a certain bucket, and is drawn together with it. */
-export type EventKind = keyof typeof hostsNeeded | 'overflow'
+/** An `overflow` needs a certain bucket, and is drawn together with it. `snapshots` come last, since they excuse later gaps. */
+export type EventKind = keyof typeof hostsNeeded | 'overflow' | 'snapshots'
 
 /** What a consumer does besides its work. */
 const habits = ['slow', 'hangs', 'throws', 'breaks', 'leaves', 'dies'] as const
@@ -60,6 +60,7 @@ const eventsPerRun = 3
 const hostsMax = 5
 /** Events that have shown faults, and so are drawn more often. */
 const favoured = ['replace-all', 'purge', 'purge', 'rush', 'rush', 'leave', 'leave', 'heal'] as const
+const snapshotsEverySeeds = 5
 const overflowChance = 0.2
 const overflowBacklog = 16_384
 
@@ -83,8 +84,11 @@ export function drawConsumerScenario(seed: number): ConsumerScenario {
     events: drawEvents(hosts, n === 1 ? ['heal'] : [], dice)
   }
   // Writes have to go on while a host is away.
-  if (hosts < 3 || n === 1 || dice.next() >= overflowChance) return scenario
-  return { ...scenario, limits: { backlog: overflowBacklog }, events: ['overflow', ...scenario.events.slice(0, -1)] }
+  if (hosts >= 3 && n > 1 && dice.next() < overflowChance)
+    return { ...scenario, limits: { backlog: overflowBacklog }, events: ['overflow', ...scenario.events.slice(0, -1)] }
+  return (seed + 1) % snapshotsEverySeeds === 0
+    ? { ...scenario, events: [...scenario.events.slice(0, -1), 'snapshots'] }
+    : scenario
 }
 
 function drawFollower(name: string, isGroup: boolean, dice: Random): FollowerPlan {

@@ -24,13 +24,17 @@ export class ConsumerWorld extends ProgramWorld {
   hasLostDisk = false
   /** Whether all replicas of some keys were lost. */
   hasLostReplicas = false
-  /** What the run asks of all consumers. When it is `ending`, they drop their habits. */
-  phase: 'usual' | 'quick' | 'rush' | 'away' | 'stalled' | 'ending' = 'usual'
+  /** What the run asks of all consumers. When it is `steady` or `ending`, they drop their habits. */
+  phase: 'usual' | 'quick' | 'rush' | 'away' | 'stalled' | 'steady' | 'ending' = 'usual'
 
   /** @param onLine gets the history as text */
   constructor(scenario: ConsumerScenario, onLine?: (line: string) => void) {
     const { seed, hosts, threads, events } = scenario
     super({ seed, hosts, threads, ...(events.includes('heal') && { healAfterMs }) }, followedBucket, onLine)
     this.scenario = scenario
+  }
+
+  get allowsHabits(): boolean {
+    return this.phase !== 'steady' && this.phase !== 'ending'
   }
 }

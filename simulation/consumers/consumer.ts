@@ -62,7 +62,7 @@ export class Consumer {
       const work = this.#work(process)
       world.spawn(work)
       const endMs = ends.length === 0 ? Number.POSITIVE_INFINITY : world.nowMs + this.#dice.next() * lifeMsMax
-      const isDue = (): boolean => world.phase === 'away' || (world.phase !== 'ending' && world.nowMs > endMs)
+      const isDue = (): boolean => world.phase === 'away' || (world.allowsHabits && world.nowMs > endMs)
       await world.until(() => this.#follower.hasBegun && isDue(), Number.POSITIVE_INFINITY)
       const mayDie = world.phase !== 'away' || this.#dice.next() < 0.3
       if (mayDie && ends[this.#dice.below(2) % ends.length] === 'dies') this.#die(process)
@@ -163,7 +163,7 @@ export class Consumer {
   #durationMs(): number {
     if (this.#shows('hangs')) return this.#dice.next() ** 2 * hangMsMax
     const { phase } = this.#world
-    if (!this.#habits.includes('slow') || phase === 'quick' || phase === 'ending') return 2 * this.#dice.next()
+    if (!this.#habits.includes('slow') || phase === 'quick' || !this.#world.allowsHabits) return 2 * this.#dice.next()
     return phase === 'rush' ? slowMs : this.#dice.next() ** 8 * slowMs
   }
 
@@ -175,7 +175,7 @@ export class Consumer {
   #shows(habit: Habit): boolean {
     const { nowMs, phase } = this.#world
     // In a rush, a slow consumer stays with its changes.
-    if (!this.#habits.includes(habit) || phase === 'ending' || phase === 'rush') return false
+    if (!this.#habits.includes(habit) || !this.#world.allowsHabits || phase === 'rush') return false
     const dueMs = this.#dueMs.get(habit)
     if (dueMs !== undefined && nowMs < dueMs) return false
     this.#dueMs.set(habit, nowMs + (habit === 'hangs' ? 4 : 1) * this.#dice.next() * mishapMs)

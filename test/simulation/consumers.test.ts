@@ -12,6 +12,7 @@ const seeds = {
   22: 'a slow handler in a consistent bucket',
   26: 'all hosts replaced while consumers are away',
   42: 'a partition that comes to the same host twice',
+  89: 'a start from snapshots while a group keeps running',
   30: 'a slow handler'
 }
 

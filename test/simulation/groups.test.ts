@@ -180,6 +180,56 @@ t.test('groups: lag, reset and removal → they work at any host, and a reset re
   t.same(consumer('h1').drain(), [])
 })
 
+/** The consumer `running` has the key `undone`, and then these hosts start from snapshots that lack it. */
+function putBack(seed: number, hosts: readonly string[]) {
+  const rig = clusterWithGroup(seed)
+  const { cluster } = rig
+  const running = rig.consumer('h1')
+  running.drain()
+  const snapshots = new Map(hosts.map(host => [host, cluster.backUp(host)]))
+  rig.put('undone')
+  running.drain()
+  cluster.clock.advance(12_000)
+  rig.restartAll(host => {
+    cluster.stop(host)
+    if (snapshots.has(host)) cluster.restore(host, snapshots.get(host)!)
+  })
+  return { running, ...rig }
+}
+
+t.test(
+  'groups: all hosts start from snapshots, and a new consumer asks first → one that kept running brings the gap',
+  async t => {
+    const { running, consumer, put, cluster } = putBack(11, ['h1', 'h2', 'h3'])
+    const fresh = consumer('h1')
+    fresh.pull()
+    cluster.clock.advance(12_000)
+    put('later')
+    t.same(fresh.drain(), ['later'])
+    fresh.leave()
+    t.same(running.drain(), ['(current)', '(gap)', 'later', 'old'])
+    t.same(running.drain(), [])
+  }
+)
+
+t.test('groups: one of three hosts starts from a snapshot → no gap', async t => {
+  const { running, put } = putBack(12, ['h1'])
+  put('later')
+  t.same(
+    running.drain().filter(key => key !== 'undone'),
+    ['later']
+  )
+})
+
+t.test('groups: a reset to gap → running and later consumers get a gap and all keys', async t => {
+  const { ask, consumer } = clusterWithGroup(13, 1)
+  const member = consumer('h1')
+  for (const state of ['later', 'running']) {
+    ask('h1', { kind: 'reset-group', ...name, to: 'gap' })
+    t.same(member.drain(), ['(current)', '(gap)', 'old'], state)
+  }
+})
+
 t.test('groups: restored up to the limit → they begin with a gap, and so does a further one, until there is room', async t => {
   const { ask, askAll, cluster, consumer, list, put, restartAll } = clusterWithGroup(8, 1)
   const groups = ['g', ...Array.from({ length: limits.groupsMax - 1 }, (_, at) => `r${at}`)]

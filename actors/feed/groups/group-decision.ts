@@ -33,6 +33,8 @@ export interface GroupFacts {
   readonly first: FirstRequest | undefined
   /** Whether any request waits for the record. */
   readonly hasRequests: boolean
+  /** Whether a member has changes that the store has lost: see `RollbackCheck`. */
+  readonly needsGap: boolean
 }
 
 export interface Beginning {
@@ -47,6 +49,8 @@ export type GroupDecision =
   /** The present run goes on. That of a new group has begun with its first request. */
   | { readonly kind: 'keep' }
   | ({ readonly kind: 'begin' } & Beginning)
+  /** The group begins again with a gap. */
+  | { readonly kind: 'start-over' }
   /** Another thread serves the group. */
   | { readonly kind: 'move'; readonly to: ThreadAddress }
   /** The run is outdated, and no member needs another. */
@@ -54,9 +58,11 @@ export type GroupDecision =
 
 /** Decides what a host does after it has read a group's record. The first rule that applies counts. */
 export function decide(facts: GroupFacts): GroupDecision {
-  const { stored, writer, use, generation, first, hasRequests } = facts
+  const { stored, writer, use, generation, first, hasRequests, needsGap } = facts
   const record = recordIn(stored)
   if (record !== undefined && writer === 'serving') return { kind: 'move', to: record.writer }
+  // A gap that began without the record would be forgotten once that is read.
+  if (needsGap && stored !== 'unknown') return { kind: 'start-over' }
 
   const isIdle = use !== 'active'
   const isOvertaken = record !== undefined && (record.generation !== generation || (writer === 'former' && isIdle))

@@ -4,7 +4,7 @@ import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import type { Refused } from '../../coordinator/coordinator-protocol.ts'
 import { dataThreadOf, type HostView, isReachable } from '../../ring/ring-view.ts'
 import type { FeedPorts } from '../feed-ports.ts'
-import { changeListerOf, feedServerOf, leaseMs } from '../feed-protocol.ts'
+import { changeListerOf, feedServerOf, leaseMs, sinceFirst } from '../feed-protocol.ts'
 import { FeedSession, startOf } from '../feed-session.ts'
 import {
   type FailingKeySkipped,
@@ -85,7 +85,7 @@ export class GroupOrderRun {
   }
 
   #reset(record: GroupRecord, to: string, seen: CausalContext, done: Changed): void {
-    const start = startOf(record, to === 'now' ? '' : to, this.#ports)
+    const start = startOf(record, to === 'now' ? '' : to === sinceGap ? sinceFirst : to, this.#ports)
     if (isFault(start)) return done(start)
     const { writer, members, localMembers } = record
     // All existing keys do not include a delete that is failing.

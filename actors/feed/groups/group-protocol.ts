@@ -13,7 +13,7 @@ export interface GroupName {
 export type GroupOrder =
   /** Lists the groups of this datacenter. With `namesOnly`, it lists those of all datacenters, and measures nothing. */
   | { readonly kind: 'list-groups'; readonly namesOnly?: boolean; readonly replyTo: Ref<GroupsListed | Refused> }
-  /** Moves a group to `now`, `first` or a position. Refused with `not_found`, or `bad_request` for an invalid position. */
+  /** Moves a group to `now`, `first`, `gap` or a position. Refused with `not_found`, or `bad_request` for an invalid position. */
   | (GroupName & { readonly kind: 'reset-group'; readonly to: string; readonly replyTo: Ref<GroupChanged | Refused> })
   /** Forgets a group. Refused with `not_found`, or `bad_request` while it has consumers, or had one that failed a moment ago. */
   | (GroupName & { readonly kind: 'remove-group'; readonly replyTo: Ref<GroupChanged | Refused> })

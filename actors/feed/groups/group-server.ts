@@ -23,6 +23,7 @@ import {
 } from './group-records.ts'
 import { isServingThread, type MemberPull, reportLate } from './group-relays.ts'
 import { GroupSync, syncMs, type SyncSuccess } from './group-sync.ts'
+import { RollbackCheck } from './rollback-check.ts'
 
 export interface GroupPorts {
   readonly feeds: FeedPorts
@@ -35,6 +36,8 @@ export interface GroupPorts {
   moved(name: GroupName, to: ThreadAddress, pulls: readonly MemberPull[]): void
   /** The record could not be read or stored. @param isFirst whether the attempt before had succeeded */
   failed(name: GroupName, why: Fault, isFirst: boolean): void
+  /** A member has changes that the store has lost, so the group gets a gap. */
+  wentBack(name: GroupName): void
   /** An attempt at a change has failed. @param isStored whether the record has room for its key */
   attemptFailed(name: GroupName, failure: Failure, isStored: boolean): void
 }
@@ -97,6 +100,7 @@ export class GroupServer {
   #held: MemberPull[] = []
   readonly #waiting = new Map<string, Waiting>()
   readonly #sync = new GroupSync()
+  readonly #rollback: RollbackCheck
   /** Members in this host's process. */
   readonly #local = new Set<string>()
   /** Keys that were lent since the record last named this thread. Another host may have served the group meanwhile. */
@@ -112,6 +116,7 @@ export class GroupServer {
     this.#name = name
     this.client = client
     this.#ports = ports
+    this.#rollback = new RollbackCheck(name.bucket, ports.feeds, () => this.#syncNow())
     // If the group turns out to be new, it begins now, and not only once that is known.
     this.#run = this.#runFrom(now, { since: '', mayRepeat: false }, undefined)
     this.#serve()
@@ -170,6 +175,7 @@ export class GroupServer {
   end(why = closed): void {
     this.#state = 'ended'
     this.session.end()
+    this.#rollback.end()
     for (const { replyTo } of this.#takePulls()) this.#ports.reply(replyTo, why)
     this.#sync.refuseAll(why)
   }
@@ -220,7 +226,9 @@ export class GroupServer {
     if (isFault(start)) {
       const unknown = encodePosition(unknownPosition, feeds.placeOf(this.#name.bucket))
       const why = since === unknown ? start : startOf(this.#name, '', feeds)
-      return isFault(why) ? this.end(why) : this.#begin({ ...beginning, since: unknown, mayRepeat: true, handled: undefined }, record)
+      return isFault(why)
+        ? this.end(why)
+        : this.#begin({ ...beginning, since: unknown, mayRepeat: true, handled: undefined }, record)
     }
     const holders = this.#run.group.holders()
     const { generation } = this.#run
@@ -250,12 +258,13 @@ export class GroupServer {
     const { group } = this.#run
     this.#state = 'serving'
     this.#askedMs = feeds.now()
+    if (seen !== 0 && !group.has(member)) this.#rollback.add(pull.since)
     if (!group.isMember(member)) {
       this.#sync.recordFirst(member)
       if (isLocal(pull, this.#ports.records.thread)) this.#local.add(member)
     }
     if (leavesAfter === undefined && report?.keeps !== undefined)
-      return reply(replyTo, noChanges(group.position || pull.since, seen, group.renews(share, report)))
+      return reply(replyTo, noChanges(this.#positionFor(pull), seen, group.renews(share, report)))
     const earlier = this.#waiting.get(member)?.pull
     this.#waiting.delete(member)
     if (earlier !== undefined) reply(earlier.replyTo, noChanges(earlier.since, earlier.share.seen))
@@ -265,7 +274,11 @@ export class GroupServer {
       return
     }
     group.leaves(share, leavesAfter)
-    this.#sync.replyAfter(why => reply(replyTo, why ?? noChanges(this.#run.group.position || pull.since, seen)))
+    this.#sync.replyAfter(why => reply(replyTo, why ?? noChanges(this.#positionFor(pull), seen)))
+  }
+
+  #positionFor({ since }: MemberPull): string {
+    return this.#rollback.suspects(since) ? since : this.#run.group.position || since
   }
 
   /** Reads the record, follows it, and stores the position. If a sync is in flight, another follows it. */
@@ -316,9 +329,16 @@ export class GroupServer {
       for (const { replyTo, since, share } of this.#held.splice(0)) this.#ports.reply(replyTo, noChanges(since, share.seen))
       return this.end()
     }
+    if (decision.kind === 'start-over') this.#startOver(record)
     if (decision.kind === 'begin') this.#begin(decision, record)
     for (const pull of this.#held.splice(0)) this.#admit(pull)
     this.#sync.cover()
+  }
+
+  #startOver(record: GroupRecord | undefined): void {
+    this.#rollback.end()
+    this.#ports.wentBack(this.#name)
+    this.#begin({ since: sinceGap, mayRepeat: true }, record)
   }
 
   #factsWith(stored: Stored): GroupFacts {
@@ -336,7 +356,8 @@ export class GroupServer {
         startsFirst: pull.share.startsFirst === true,
         member: pull.share.seen !== 0 ? 'continuing' : group.has(pull.share.member) ? 'known' : 'new'
       },
-      hasRequests: this.#held.length > 0
+      hasRequests: this.#held.length > 0,
+      needsGap: this.#rollback.needsGap
     }
   }
 
@@ -449,8 +470,10 @@ export class GroupServer {
     // The request may have waited so long that its member counts as gone.
     const pulled = group.isMember(member) ? group.give(member, this.#waiting.size) : closed
     this.#waiting.delete(member)
-    if (!isFault(pulled) && this.#doubtful.size < doubtfulMax) for (const { key } of pulled.changes) this.#doubtful.add(key)
-    this.#ports.reply(pull.replyTo, pulled)
+    if (isFault(pulled)) return this.#ports.reply(pull.replyTo, pulled)
+    if (this.#doubtful.size < doubtfulMax) for (const { key } of pulled.changes) this.#doubtful.add(key)
+    const position = this.#positionFor(pull)
+    this.#ports.reply(pull.replyTo, { ...pulled, position, positionWithin: position })
   }
 }
 

@@ -111,12 +111,25 @@ export function hasPlaceIn(marks: ReadonlyMap<number, Mark>, id: number, number:
   return (marks.get(id)?.[1] ?? 0) >= number
 }
 
+/** What shows which numbers a list has given out. */
+export type ListRuns = Pick<ListHead, 'id' | 'from' | 'runs'>
+
+/** Whether the consumer has notes of this list that the directory has lost. */
+export function hasLostMark({ id, from, runs }: ListRuns, marks: ReadonlyMap<number, Mark>): boolean {
+  const after = marks.get(id)?.[2]
+  return after !== undefined && after > from && !isInRuns(runs, after)
+}
+
+function isInRuns(runs: ListHead['runs'], number: number): boolean {
+  return runs.some(([first, last]) => first <= number && number <= last)
+}
+
 /** Numbers that the list never gave out are from a run that the directory has lost. */
 function ownMark({ id, from, runs, spans }: Lineage, marks: ReadonlyMap<number, Mark>): readonly [number, number] | undefined {
   const mark = marks.get(id)
   if (mark !== undefined) {
     const [, has, after] = mark
-    return after >= from && runs.some(([first, last]) => first <= after && after <= last) ? [has, after] : undefined
+    return after >= from && isInRuns(runs, after) ? [has, after] : undefined
   }
   const numbers = spans.flatMap(span => {
     const has = marks.get(span.vnode)?.[1] ?? -1

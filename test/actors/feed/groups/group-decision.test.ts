@@ -8,7 +8,15 @@ const place = { position: 'stored', mayRepeat: true, handled: ['x'], generation:
 const record: GroupRecord = { bucket: 'b', prefix: '', group: 'g', dc: 'dc1', writer, savedMs: 0, ...place }
 
 /** Each case changes these facts: this host serves the group, and has written its record. */
-const usual: GroupFacts = { stored: record, writer: 'this', use: 'active', generation: 7, first: undefined, hasRequests: false }
+const usual: GroupFacts = {
+  stored: record,
+  writer: 'this',
+  use: 'active',
+  generation: 7,
+  first: undefined,
+  hasRequests: false,
+  needsGap: false
+}
 const started = { use: 'new', generation: undefined } as const
 const unstored = { stored: 'none', ...started } as const
 const unread = { stored: 'unknown', ...started } as const
@@ -44,6 +52,13 @@ const cases: readonly (readonly [setting: string, facts: Partial<GroupFacts>, de
   ['since, just after a member has left', { use: 'empty', ...moves }, keep],
   ['since, beside a silent member', { use: 'quiet', ...moves }, keep],
   ['since, sent again', { use: 'unused', ...asks({ since: 'own', member: 'known' }) }, keep],
+  ['the store has gone back', { needsGap: true }, { kind: 'start-over' }],
+  [
+    'the store has gone back, and the member has left',
+    { needsGap: true, writer: 'former', use: 'empty' },
+    { kind: 'start-over' }
+  ],
+  ['the store has gone back, and the record is out of reach', { needsGap: true, stored: 'unknown' }, keep],
   ['a new group', { ...unstored, ...asks() }, keep],
   ['a new group with all keys', { ...unstored, ...asks({ startsFirst: true }) }, begin('first', false)],
   ['a new group with since', { ...unstored, ...moves }, begin('own', false)],
