@@ -359,6 +359,8 @@ function treeOf(
     pairBytesMax,
     requestTimeoutMs,
     accessOf: users.accessOf,
+    // On a company's own NATS servers, users exist only over HTTP.
+    hasUsers: () => users.gate.hasUsers && host.busServers.length === 0,
     refused: users.refused,
     ...shared
   }

@@ -1,6 +1,7 @@
 import type { Refused } from '../coordinator/coordinator-protocol.ts'
 import { type Address, addressOf, type Ref, type ThreadAddress } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
+import type { GroupCaller } from './groups/group-owner.ts'
 
 /**
  * Handled by the feed server of a data thread: asks for the next changes of a bucket. The reply is `changes-pulled` or `refused`.
@@ -46,6 +47,8 @@ export interface FeedShare {
   readonly workMs?: number | undefined
   /** Set by a host that passes the request on to the one that serves the group. */
   readonly isRelayed?: boolean | undefined
+  /** Set by the door, whatever the client has sent. */
+  readonly caller?: GroupCaller | undefined
 }
 
 /** What a member has done with the changes of its last reply. It gives back those that it neither has handled nor keeps. */

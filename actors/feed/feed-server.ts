@@ -248,6 +248,10 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
     'Times that the position of a group could not be read or stored'
   )
   const attempts = context.metrics.counter('feed_group_attempts_failed_total', 'Attempts of groups at a change that have failed')
+  const denials = context.metrics.counter(
+    'feed_group_moves_denied_total',
+    'Times that a group ignored the since of a user who may not move it'
+  )
   let warnedMs = Number.NEGATIVE_INFINITY
   return {
     feeds,
@@ -258,6 +262,13 @@ function groupPortsOf(state: () => State, feeds: FeedPorts, context: ServerConte
     },
     wentBack({ bucket, group }) {
       context.log.warn({ bucket, group }, 'a consumer has changes that the hosts have lost, so its group starts over with a gap')
+    },
+    moveDenied({ bucket, group }, user) {
+      denials.add()
+      context.log.warn(
+        { bucket, group, user },
+        'since was ignored, because another user owns the group: use carillon groups reset'
+      )
     },
     attemptFailed({ bucket, group }, failure, isStored) {
       attempts.add()

@@ -9,6 +9,7 @@ import {
   type PullChanges,
   wholeReply
 } from './feed-protocol.ts'
+import type { GroupCaller } from './groups/group-owner.ts'
 
 /** Binary codecs for the messages between clients and feed servers. A tag must never change. */
 const kinds: readonly ChangeKind[] = ['put', 'delete', 'expire']
@@ -18,6 +19,8 @@ const inReply = { current: 1, gap: 2, noNumber: 4, positions: 8, attempts: 16, r
 /** The flags of a request of `wireOfStoredLists`, and those of its report. */
 const inRequest = { reader: 1, ends: 2, leaves: 4, startsFirst: 8, report: 16, timeout: 32, work: 64, relayed: 128 } as const
 const inReport = { failed: 1, keeps: 2, keys: 4, late: 8 } as const
+/** The caller comes last, where hosts that do not know it skip it. */
+const inCaller = { proven: 1, mayReset: 2 } as const
 /** Stands in the place of `leavesAfter`, which is never as large, and says that flags follow. */
 const flagsFollow = wholeReply + 1
 /** Placeholder until the reference from the envelope is filled in. */
@@ -40,8 +43,9 @@ const pull: MessageCodec<PullChanges> = {
     writer.latin1(share.group)
     writer.latin1(share.member)
     writer.varint(share.seen)
-    if (client !== undefined || flags !== 0) writer.utf8(client ?? '')
-    if ((flags & ~inRequest.leaves) !== 0) {
+    const hasFlags = (flags & ~inRequest.leaves) !== 0 || share.caller !== undefined
+    if (client !== undefined || flags !== 0 || hasFlags) writer.utf8(client ?? '')
+    if (hasFlags) {
       writer.varint(flagsFollow)
       writer.u8(flags)
     }
@@ -49,6 +53,7 @@ const pull: MessageCodec<PullChanges> = {
       if (number !== undefined) writer.varint(number)
     if (reader !== undefined) writer.latin1(reader)
     if (share.report !== undefined) writeReport(share.report, writer)
+    if (share.caller !== undefined) writeCaller(share.caller, writer)
   },
   read(reader) {
     const bucket = reader.latin1()
@@ -94,7 +99,20 @@ function readRest(reader: Reader, given: FeedShare): Pick<PullChanges, 'share' |
   const report = has(inRequest.report) ? readReport(reader) : undefined
   if (given.group === '') return { share: undefined, reader: name, ends: has(inRequest.ends) }
   const startsFirst = has(inRequest.startsFirst)
-  return { share: { leavesAfter, startsFirst, report, handlerTimeoutMs, workMs, isRelayed: has(inRequest.relayed), ...given } }
+  const caller = reader.remaining === 0 ? undefined : readCaller(reader)
+  return {
+    share: { caller, leavesAfter, startsFirst, report, handlerTimeoutMs, workMs, isRelayed: has(inRequest.relayed), ...given }
+  }
+}
+
+function writeCaller({ user, isProven, mayReset }: GroupCaller, writer: Writer): void {
+  writer.u8((isProven ? inCaller.proven : 0) | (mayReset ? inCaller.mayReset : 0))
+  writer.utf8(user)
+}
+
+function readCaller(reader: Reader): GroupCaller {
+  const flags = reader.u8()
+  return { user: reader.utf8(), isProven: (flags & inCaller.proven) !== 0, mayReset: (flags & inCaller.mayReset) !== 0 }
 }
 
 function writeReport({ handled, hasFailed, keeps, keys }: MemberReport, writer: Writer): void {

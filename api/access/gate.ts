@@ -61,6 +61,10 @@ export class Gate {
     return timingSafeEqual(digest, own) || timingSafeEqual(digest, certificateDigest) ? access : undefined
   }
 
+  get hasUsers(): boolean {
+    return this.#users.size > 0
+  }
+
   /** Why `accessOf` does not accept this token. */
   refusalOf(token: string): Fault {
     const name = userOfToken(token) ?? ''

@@ -1,5 +1,6 @@
 import type { Refused } from '../../actors/coordinator/coordinator-protocol.ts'
 import { type ChangesPulled, positionsOf, type PullChanges, wholeReply } from '../../actors/feed/feed-protocol.ts'
+import type { GroupCaller } from '../../actors/feed/groups/group-owner.ts'
 import { isReachable } from '../../actors/ring/ring-view.ts'
 import { parseChangesSubject, processInbox } from '../../bus/subjects/subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
@@ -11,6 +12,7 @@ import { cannotStartFirst, feedServerAt, knowsLeaving, knowsLoans, meetingPlace 
 import { termsOf } from './change-terms.ts'
 import type { Incoming } from './connection.ts'
 import { nextCorrelation, publish, userBehind, userRefusal } from './door-requests.ts'
+import { provenCaller } from './group-caller.ts'
 import { faultReply, textReply } from './kv-reply.ts'
 import { unusedHeaderFault } from './kv-request.ts'
 import type { DoorContext, State } from './nats-door-state.ts'
@@ -44,11 +46,16 @@ export function takePull(state: State, { subject, headers, data, reply }: Incomi
   for (const [id, pull] of state.pulls) if (pull.untilMs < nowMs) state.pulls.delete(id)
   state.pulls.set(nextCorrelation(state), { reply, untilMs: nowMs + asked.waitMs + graceMs })
   const hosts = state.routes?.view.hosts.filter(isReachable) ?? []
-  const { share } = asked
+  const sender = user ?? userBehind(state, subject, reply)
+  const access = user === undefined ? undefined : state.args.accessOf?.(user)
+  const share = asked.share && {
+    caller: access === undefined ? unprovenCaller(state, sender) : provenCaller(access, { bucket, prefix: asked.prefix }),
+    ...asked.share
+  }
   const host = share === undefined ? hosts.find(({ name }) => name === context.host) : meetingPlace(hosts, share.group)
   const replyTo = context.replyRef<ChangesPulled | Refused>(state.correlation)
-  const client = clientNameOf(user ?? userBehind(state, subject, reply), processInbox(reply))
-  const whole: PullChanges = { kind: 'pull-changes', bucket, ...asked, client, replyTo }
+  const client = clientNameOf(sender, processInbox(reply))
+  const whole: PullChanges = { kind: 'pull-changes', bucket, ...asked, share, client, replyTo }
   const message = host === undefined || share === undefined || knowsLoans(host) ? whole : forEarlierHost(whole)
   const refuse = (why: Fault): boolean =>
     pullReplied(state, state.correlation, { kind: 'refused', fault: why, epoch: '' }, context)
@@ -57,6 +64,11 @@ export function takePull(state: State, { subject, headers, data, reply }: Incomi
   else if (share?.leavesAfter !== undefined && !knowsLeaving(host)) refuse(cannotLeave)
   else context.send(feedServerAt(host, message), message, asked.waitMs + graceMs)
   return true
+}
+
+/** A subject without a user's name is open to all readers of the bucket. Without users, those have all rights. */
+function unprovenCaller({ args }: State, user = ''): GroupCaller {
+  return { user, isProven: false, mayReset: args.hasUsers?.() !== true }
 }
 
 /** @returns whether the reply belongs to a request for changes */

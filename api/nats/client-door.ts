@@ -31,6 +31,7 @@ import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { parseTraceparent } from '../../runtime/tracing/trace-context.ts'
 import { type ClientLimits, clientNameOf } from '../client-limits.ts'
 import { clientRequestOf } from './client-request.ts'
+import { provenCaller } from './group-caller.ts'
 import { keysRefusal, refusalOf } from './request-keys.ts'
 
 export interface ClientDoorOptions {
@@ -160,7 +161,7 @@ export class ClientDoor implements Receiver {
       this.#counted.refused.add()
       return
     }
-    const { bucket, prefix } = message as Partial<PullChanges>
+    const { bucket, prefix, share } = message as PullChanges
     const access = this.#accessOfSender()
     const why = access === undefined ? removed : refusalOf(access, 'read', `${bucket}\0${prefix}`)
     if (why !== undefined) {
@@ -170,7 +171,11 @@ export class ClientDoor implements Receiver {
     this.#counted.taken.add()
     const server = refTo<PullChanges>(feedServerOf(this.#bus.thread))
     const client = clientNameOf(access?.user, threadOf(replyTo.address))
-    const named = { ...(message as PullChanges), client }
+    const named = {
+      ...(message as PullChanges),
+      client,
+      share: share && { ...share, caller: provenCaller(access!, { bucket, prefix }) }
+    }
     this.#system?.deliver({ to: server, lane: 'data', budgetMs, traceparent: undefined, message: named })
   }
 

@@ -39,6 +39,8 @@ export interface NatsDoorArguments {
   readonly traces?: DoorTraces | undefined
   /** What a user may do; undefined if no user has this name. */
   accessOf?(user: string): Access | undefined
+  /** Whether any client may be a user. Default: false. */
+  hasUsers?(): boolean
   /** Called when a user is denied access to keys. @param inbox where the client awaits replies */
   refused?(user: string, act: string, inbox: string): void
 }

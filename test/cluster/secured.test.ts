@@ -13,7 +13,14 @@ import { hasProc } from './processes.ts'
 import { askTls, securedFiles, startHosts } from './secured-rig.ts'
 import { benchAtEveryDoor } from './bench-doors.ts'
 import { certificateLogins } from './certificate-logins.ts'
-import { adminsChangeThemselves, jobsOfWriter, removalWithoutRoom, unattendedBackup, usersAtEveryDoor } from './user-access.ts'
+import {
+  adminsChangeThemselves,
+  groupsOfUsers,
+  jobsOfWriter,
+  removalWithoutRoom,
+  unattendedBackup,
+  usersAtEveryDoor
+} from './user-access.ts'
 
 interface Cluster {
   readonly hosts: readonly { readonly name: string; readonly state: string; readonly http: string; readonly nats: string }[]
@@ -105,6 +112,9 @@ t.test('three hosts on separate addresses with TLS and credentials → one clust
     )
   })
   await t.test('users with roles and grants, at every door', t => usersAtEveryDoor(t, { hosts, ca, token }))
+  await t.test('since in a group, at every door → only its owner or an operator moves it', t =>
+    groupsOfUsers(t, { hosts, ca, token })
+  )
   await t.test('a backup by a user → a reader sees its time at every host', t => unattendedBackup(t, { hosts, ca, token }))
   await t.test('jobs of a writer → they run after the set-up and with two grants; errors name what is missing', t =>
     jobsOfWriter(t, { hosts, ca, token })

@@ -6,6 +6,7 @@ import type { Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { AuditShown } from '../../ops/audit/audit.ts'
 import type { UserChanged } from '../../ops/users/users.ts'
+import { leaseMs } from '../../actors/feed/feed-protocol.ts'
 import SessionStore from '../../api/adapters/express-session.ts'
 import RateLimitStore from '../../api/adapters/rate-limit.ts'
 import { connect } from '../../api/client/client.ts'
@@ -206,6 +207,61 @@ export async function removalWithoutRoom(t: Test, { hosts, ca, token }: Place, d
 
   for (const path of obstacles) rmdirSync(path)
   await until('the removal is saved', () => usersFileIn(data).load()['thief']?.isRemoved === true, timeoutMs)
+}
+
+/** Each group is made at one door, and then gets a later position as `since` at another, or from another user. */
+export async function groupsOfUsers(t: Test, { hosts, ca, token }: Place): Promise<void> {
+  const open = async (token: string) => {
+    const store = await connect({ servers: hosts[0]!.nats, token, tls: { ca }, timeoutMs, connectTimeoutMs: timeoutMs })
+    t.teardown(() => store.close())
+    return store
+  }
+  const admin = await open(token)
+  const add = async (user: string, role: 'reader' | 'operator') => ({
+    user,
+    pass: (await admin.admin('user-add', { user, role, grants: ['ledger'] })).token!
+  })
+  const doorsOf = async ({ user, pass }: { user: string; pass: string }) => {
+    const ledger = (await open(pass)).bucket('ledger')
+    const connection = await login(t, hosts[1]!.nats, ca, user, pass)
+    const over = (subject: string) => async (group: string, since?: string) => {
+      const ask = (more: object) =>
+        connection.request(subject, JSON.stringify({ group, member: 'm', ...more }), { timeout: timeoutMs })
+      const { number } = (await ask({ since })).json<{ number: number }>()
+      await ask({ seen: number, leave: true, handled: 0, failed: false })
+    }
+    const client = async (group?: string, since?: string): Promise<string> => {
+      const feed = ledger.changes({ group, since, onGap() {} })
+      await feed.ready()
+      await feed.return()
+      return feed.position
+    }
+    return { client, named: over(`carillon.kv.@${user}.changes.ledger`), plain: over('carillon.kv.changes.ledger') }
+  }
+  const users = [await add('maker', 'reader'), await add('visitor', 'reader'), await add('keeper', 'operator')] as const
+  const [maker, visitor, keeper] = await Promise.all([doorsOf(users[0]), doorsOf(users[1]), doorsOf(users[2])])
+  const cases = [
+    ['moves', maker.client, maker.named],
+    ['moves', maker.named, maker.client],
+    ['moves', maker.plain, maker.plain],
+    ['moves', maker.client, keeper.client],
+    ['moves', maker.client, keeper.named],
+    ['stays', maker.client, visitor.client],
+    ['stays', maker.client, visitor.named],
+    ['stays', maker.plain, visitor.plain],
+    ['stays', maker.client, maker.plain]
+  ] as const
+  await Promise.all(cases.map(([, make], at) => make(`g${at}`)))
+  await admin.bucket('ledger').set('entry', 1, { consistency: 'all' })
+  // `since` counts only after a lease without requests, and nothing shows when that has passed.
+  await pause(leaseMs + 100)
+  const now = await maker.client()
+  await Promise.all(cases.map(([, , visit], at) => visit(`g${at}`, now)))
+  const { groups } = await admin.admin('groups', { bucket: 'ledger' })
+  t.same(
+    groups.map(({ behind }) => (behind === 0 ? 'moves' : 'stays')),
+    cases.map(([outcome]) => outcome)
+  )
 }
 
 async function login(t: Test, url: string, ca: string, user: string, pass: string): Promise<NatsConnection> {

@@ -230,6 +230,30 @@ t.test('groups: a reset to gap → running and later consumers get a gap and all
   }
 })
 
+t.test('groups: a record without an owner → its next user owns it, also after a reset and a restart', async t => {
+  const { ask, cluster, consumer, list, put, restartAll } = clusterWithGroup(14, 1)
+  /** Joins at the present position, and leaves. @param user undefined as from a host that names no callers */
+  const behindAfterVisit = (user: string | undefined): number => {
+    cluster.clock.advance(11_000)
+    const pull = { kind: 'pull-changes', bucket: 'b', prefix: '', since: '', waitMs: 0, client: 'door' }
+    const since = ask('h1', pull).position
+    const share = { group: 'owned', member: 'visitor', seen: 0, caller: user && { user, isProven: true, mayReset: false } }
+    const seen = ask('h1', { ...pull, since, share }).number
+    ask('h1', { ...pull, share: { ...share, seen, leavesAfter: 0, report: { handled: 0, hasFailed: false } } })
+    return list()[1]!.behind
+  }
+  behindAfterVisit(undefined)
+  put('a')
+  t.equal(behindAfterVisit('shop'), 0)
+  ask('h1', { kind: 'reset-group', ...name, group: 'owned', to: 'now' })
+  put('b')
+  restartAll(host => cluster.stop(host))
+  t.equal(behindAfterVisit('audit'), 1)
+  t.same(consumer('h1', 'owned').drain(), ['b'])
+  put('c')
+  t.equal(behindAfterVisit('shop'), 0)
+})
+
 t.test('groups: restored up to the limit → they begin with a gap, and so does a further one, until there is room', async t => {
   const { ask, askAll, cluster, consumer, list, put, restartAll } = clusterWithGroup(8, 1)
   const groups = ['g', ...Array.from({ length: limits.groupsMax - 1 }, (_, at) => `r${at}`)]

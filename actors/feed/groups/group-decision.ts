@@ -1,5 +1,6 @@
 import type { ThreadAddress } from '../../../bus/bus.ts'
 import { sinceFirst } from '../feed-protocol.ts'
+import { type GroupCaller, type GroupOwner, mayMove } from './group-owner.ts'
 import { type GroupRecord, sinceGap } from './group-records.ts'
 
 /** What a sync has read. It is `unknown` if the record is out of reach, or the cluster does not store groups yet. */
@@ -19,6 +20,7 @@ export type Use = 'new' | 'active' | 'quiet' | 'empty' | 'unused'
 export interface FirstRequest {
   readonly since: string
   readonly startsFirst: boolean
+  readonly caller?: GroupCaller | undefined
   /** A `continuing` member has had a reply. A `known` one has not, but this host has admitted it before. */
   readonly member: 'new' | 'known' | 'continuing'
 }
@@ -30,6 +32,8 @@ export interface GroupFacts {
   readonly use: Use
   /** That of the record which the present run follows; undefined if it follows none. */
   readonly generation: number | undefined
+  /** The owner that this host has known so far. */
+  readonly owner?: GroupOwner | undefined
   readonly first: FirstRequest | undefined
   /** Whether any request waits for the record. */
   readonly hasRequests: boolean
@@ -70,10 +74,23 @@ export function decide(facts: GroupFacts): GroupDecision {
   const isNeeded = !isIdle || first !== undefined || (record !== undefined && hasRequests)
   if (!isNeeded && (isOvertaken || isNewGroup(facts))) return { kind: 'end' }
 
-  if (first !== undefined && asksToMove(first, use))
+  if (first !== undefined && asksToMove(first, use) && !isMoveDenied(facts))
     return { kind: 'begin', since: first.since, mayRepeat: record?.mayRepeat ?? false }
   if (isOvertaken) return { kind: 'begin', since: record.position, mayRepeat: record.mayRepeat, handled: record.handled }
   return first !== undefined && isNewGroup(facts) ? startOfNewGroup(first, facts) : { kind: 'keep' }
+}
+
+/** The group's owner from now on. A group without one belongs to the user of the first request. */
+export function ownerOf(facts: GroupFacts): GroupOwner | undefined {
+  const { stored, owner, first } = facts
+  const known = recordIn(stored)?.owner ?? (isNewGroup(facts) ? undefined : owner)
+  return known ?? (first?.caller && { user: first.caller.user, isProven: first.caller.isProven })
+}
+
+/** Whether the first request would move the group, but its user may not. It then joins the group where that is. */
+export function isMoveDenied(facts: GroupFacts): boolean {
+  const { first, use } = facts
+  return first !== undefined && asksToMove(first, use) && !mayMove(first.caller, ownerOf(facts))
 }
 
 export function recordIn(stored: Stored): GroupRecord | undefined {

@@ -69,9 +69,9 @@ export class GroupOrderRun {
   }
 
   /** A group of a removed datacenter, whose position means nothing here. */
-  #inherited({ bucket, prefix, group, generation, savedMs }: GroupRecord): GroupRecord {
+  #inherited({ bucket, prefix, group, generation, savedMs, owner }: GroupRecord): GroupRecord {
     const { dc, thread: writer } = this.#records
-    return { bucket, prefix, group, generation, savedMs, dc, writer, position: sinceGap, mayRepeat: true }
+    return { bucket, prefix, group, generation, savedMs, owner, dc, writer, position: sinceGap, mayRepeat: true }
   }
 
   #restore(name: GroupName, seen: CausalContext, done: Changed): void {
@@ -87,10 +87,10 @@ export class GroupOrderRun {
   #reset(record: GroupRecord, to: string, seen: CausalContext, done: Changed): void {
     const start = startOf(record, to === 'now' ? '' : to === sinceGap ? sinceFirst : to, this.#ports)
     if (isFault(start)) return done(start)
-    const { writer, members, localMembers } = record
+    const { writer, members, localMembers, owner } = record
     // All existing keys do not include a delete that is failing.
     const pending = start.isFirst ? { pending: record.pending, failingCount: failingOf(record).length } : {}
-    const kept = { generation: this.#nextGeneration(record), writer, members, localMembers, ...pending }
+    const kept = { generation: this.#nextGeneration(record), writer, members, localMembers, owner, ...pending }
     if (start.isFirst || start.from !== undefined)
       return this.#records.write(record, { position: to, mayRepeat: true, ...kept }, seen, done)
     const session = new FeedSession(start, this.#ports)
@@ -108,12 +108,12 @@ export class GroupOrderRun {
     const inRecord = (): void => {
       const skipped = failingOf(record).find(each => each.key === key)
       if (skipped === undefined) return done(notFailing)
-      const { position, mayRepeat, members, localMembers, handled } = record
+      const { position, mayRepeat, members, localMembers, handled, owner } = record
       const pending = record.pending!.filter(each => each !== skipped)
       const { fingerprint } = skipped.failure!
       // The key is read once more, since a newer change may have replaced the one that is skipped.
       if (fingerprint !== '') pending.push({ key, skipped: fingerprint })
-      const place = { position, mayRepeat, writer, members, localMembers, pending, handled }
+      const place = { position, mayRepeat, writer, members, localMembers, pending, handled, owner }
       const failingCount = (record.failingCount ?? 1) - 1
       this.#records.write(record, { generation: this.#nextGeneration(record), failingCount, ...place }, seen, done)
     }

@@ -12,6 +12,7 @@ import type { Got, Refused, Written } from '../../coordinator/coordinator-protoc
 import { coordinatorAddressOf, hostNamed, hostsOfAll, type RingView } from '../../ring/ring-view.ts'
 import type { FeedPorts } from '../feed-ports.ts'
 import { FeedReads } from '../feed-reads.ts'
+import type { GroupOwner } from './group-owner.ts'
 import type { GroupName } from './group-protocol.ts'
 
 /** Where a group continues. */
@@ -32,6 +33,8 @@ export interface GroupPlace {
   readonly pending?: readonly PendingKey[] | undefined
   /** The number of failing keys, including those for which `pending` had no room. */
   readonly failingCount?: number | undefined
+  /** Missing after a restore, and hosts up to wire 16 may drop it. The next consumer to start the group then sets it. */
+  readonly owner?: GroupOwner | undefined
   /** The thread that serves the members. Default: the one that writes. */
   readonly writer?: ThreadAddress
 }

@@ -7,8 +7,18 @@ import { hostNamed } from '../../ring/ring-view.ts'
 import type { FeedPorts } from '../feed-ports.ts'
 import { type ChangesPulled, leaseMs, noChanges, type PullChanges } from '../feed-protocol.ts'
 import { FeedSession, type FeedStart, startOf, unknownPosition } from '../feed-session.ts'
-import { type Beginning, decide, type GroupFacts, recordIn, type Stored, type Use } from './group-decision.ts'
+import {
+  type Beginning,
+  decide,
+  type GroupFacts,
+  isMoveDenied,
+  ownerOf,
+  recordIn,
+  type Stored,
+  type Use
+} from './group-decision.ts'
 import { GroupLoans, lateMsMax } from './group-loans.ts'
+import type { GroupCaller, GroupOwner } from './group-owner.ts'
 import type { FailingKeySkipped, GroupName, SkipFailingKey } from './group-protocol.ts'
 import {
   type Failure,
@@ -38,6 +48,8 @@ export interface GroupPorts {
   failed(name: GroupName, why: Fault, isFirst: boolean): void
   /** A member has changes that the store has lost, so the group gets a gap. */
   wentBack(name: GroupName): void
+  /** The `since` of this user was ignored, because the group is another's. */
+  moveDenied(name: GroupName, user: string | undefined): void
   /** An attempt at a change has failed. @param isStored whether the record has room for its key */
   attemptFailed(name: GroupName, failure: Failure, isStored: boolean): void
 }
@@ -83,6 +95,8 @@ const heldMax = 4_096
 const doubtfulMax = 10_000
 /** Replies are numbered from a random start below this, so that a number from another host confirms nothing here. */
 const firstNumberMax = 2 ** 30
+/** The caller of a request that has passed no door. */
+const embedder: GroupCaller = Object.freeze({ user: '', isProven: true, mayReset: true })
 const closed = fault('unavailable', 'this host no longer serves the group: ask again')
 const crowded = fault('overloaded', `${heldMax} requests already wait for the position of the group: try again in a moment`)
 
@@ -96,6 +110,7 @@ export class GroupServer {
   readonly #name: GroupName
   readonly #ports: GroupPorts
   #run: Run
+  #owner: GroupOwner | undefined
   /** Requests that wait for the record to be read, and (`#waiting`, by member) for changes. */
   #held: MemberPull[] = []
   readonly #waiting = new Map<string, Waiting>()
@@ -323,12 +338,15 @@ export class GroupServer {
     this.#sync.enter('deciding')
     const record = recordIn(stored)
     if (record !== undefined) this.#settleDoubts(record)
-    const decision = decide(this.#factsWith(stored))
+    const facts = this.#factsWith(stored)
+    const decision = decide(facts)
     if (decision.kind === 'move') return this.#moveTo(decision.to)
     if (decision.kind === 'end') {
       for (const { replyTo, since, share } of this.#held.splice(0)) this.#ports.reply(replyTo, noChanges(since, share.seen))
       return this.end()
     }
+    this.#owner = ownerOf(facts)
+    if (isMoveDenied(facts)) this.#ports.moveDenied(this.#name, facts.first?.caller?.user)
     if (decision.kind === 'start-over') this.#startOver(record)
     if (decision.kind === 'begin') this.#begin(decision, record)
     for (const pull of this.#held.splice(0)) this.#admit(pull)
@@ -351,7 +369,9 @@ export class GroupServer {
       writer: isOwn ? 'this' : this.#servesMembers(record) ? 'serving' : 'former',
       use: this.#use,
       generation,
+      owner: this.#owner,
       first: pull && {
+        caller: pull.client === undefined ? embedder : pull.share.caller,
         since: pull.since,
         startsFirst: pull.share.startsFirst === true,
         member: pull.share.seen !== 0 ? 'continuing' : group.has(pull.share.member) ? 'known' : 'new'
@@ -404,7 +424,14 @@ export class GroupServer {
     assert(position !== '', 'a group stores a position only once it has one')
     const run = this.#run
     const mayRepeat = !run.group.isSettled || this.#ports.feeds.now() < run.repeatsUntilMs
-    const place: GroupPlace = { position, generation, mayRepeat, ...this.#namedMembers(), ...run.group.kept() }
+    const place: GroupPlace = {
+      position,
+      generation,
+      mayRepeat,
+      owner: this.#owner,
+      ...this.#namedMembers(),
+      ...run.group.kept()
+    }
     const { handled } = place
     const isPlain = record !== undefined && (handled ?? record.handled) === undefined
     const isSaved = rivals.length === 0 && JSON.stringify(run.saved) === JSON.stringify(place)

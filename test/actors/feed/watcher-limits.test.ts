@@ -22,6 +22,11 @@ t.test('requests for changes with their client → decoded with it; without one,
     fits(t, codec.read(new Reader().open(bytesOf(message))), { share: undefined, ...message, client: undefined })
     t.same(bytes.subarray(0, bytesOf(message).length), bytesOf(message))
   }
+  const earlier = { ...plain, share: { workMs: 500, ...shared.share } }
+  const caller = { user: 'shop', isProven: true, mayReset: false }
+  const named = bytesOf({ ...plain, share: { caller, ...earlier.share } })
+  fits(t, codec.read(new Reader().open(named)), { share: { caller, ...earlier.share } })
+  t.same(named.subarray(0, bytesOf(earlier).length), bytesOf(earlier))
 })
 
 t.test('watchers: limits of a bucket and of a client → refused with the limit and its place, and counted', async t => {

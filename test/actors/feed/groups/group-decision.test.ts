@@ -27,6 +27,9 @@ function asks(request: Partial<FirstRequest> = {}): Partial<GroupFacts> {
 }
 const moves = asks({ since: 'own' })
 const continues = asks({ since: 'own', member: 'continuing' })
+const shop = { user: 'shop', isProven: true }
+const owned = { stored: { owner: shop, ...record }, use: 'unused' } as const
+const movesAs = (user: string, more = {}) => asks({ since: 'own', caller: { user, isProven: true, mayReset: false, ...more } })
 
 const keep = { kind: 'keep' } as const
 const end = { kind: 'end' } as const
@@ -59,6 +62,22 @@ const cases: readonly (readonly [setting: string, facts: Partial<GroupFacts>, de
     { kind: 'start-over' }
   ],
   ['the store has gone back, and the record is out of reach', { needsGap: true, stored: 'unknown' }, keep],
+  ['since of the owner', { ...owned, ...movesAs('shop') }, begin('own', true)],
+  ['since of an operator', { ...owned, ...movesAs('ops', { mayReset: true }) }, begin('own', true)],
+  ['since through a host that names no callers', { ...owned, ...moves }, begin('own', true)],
+  ['since of another user', { ...owned, ...movesAs('audit') }, keep],
+  ['since of another user, at a host that takes over', { ...owned, ...started, ...movesAs('audit') }, resume],
+  ['since with only the inbox of the owner', { ...owned, ...movesAs('shop', { isProven: false }) }, keep],
+  [
+    'since of another user, in a group that lives in memory',
+    { ...unstored, use: 'unused', owner: shop, ...movesAs('audit') },
+    keep
+  ],
+  [
+    'since of another user, in a removed group',
+    { ...removed, use: 'unused', owner: shop, ...movesAs('audit') },
+    begin('own', false)
+  ],
   ['a new group', { ...unstored, ...asks() }, keep],
   ['a new group with all keys', { ...unstored, ...asks({ startsFirst: true }) }, begin('first', false)],
   ['a new group with since', { ...unstored, ...moves }, begin('own', false)],
