@@ -8,6 +8,7 @@ import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { inheritedEnvironment } from '../../bench/targets/processes.ts'
 import { carillonPath, isRunning } from '../../deploy/host-process.ts'
+import { natsBinary } from '../bus/nats-fixture.ts'
 import { read, root } from '../project/checkout.ts'
 import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 import { examplesOf } from './document-examples.ts'
@@ -32,6 +33,8 @@ t.test('docs/tutorial.md: its files and commands, in order → each succeeds, an
     .split(/^## \d\. /m)
     .slice(1)
   const env = inheritedEnvironment()
+  // If a server is named, `carillon setup` downloads none.
+  env['CARILLON_NATS_SERVER'] = (await natsBinary()).path
   const hosts = new Map<string, ChildProcess>()
   t.teardown(() => Promise.all([...hosts.values()].map(interrupt)))
 
