@@ -5,6 +5,7 @@ import { until } from '../../bench/targets/waiting.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
+import { rejectsWith } from '../patterns.ts'
 import { ask, inject, pauseLoad, startCluster } from './cluster-rig.ts'
 import { allActors } from './door-shapes.ts'
 
@@ -71,7 +72,7 @@ t.test('three hosts under load: each feed server crashes twenty times → no cal
   for (const { latest } of consumers)
     await until('a consumer has caught up', async () => [...written].every(([key, value]) => latest.get(key) === value), 60_000)
   stop.abort()
-  await Promise.all(consumers.map(({ ended }) => t.rejects(ended, { name: 'AbortError' })))
+  await Promise.all(consumers.map(({ ended }) => rejectsWith(t, ended, { name: 'AbortError' })))
   t.same(
     consumers.map(({ gaps }) => gaps),
     [0, 0]
