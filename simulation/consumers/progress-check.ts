@@ -1,3 +1,4 @@
+import type { EventKind } from './consumer-scenario.ts'
 import { type ConsumerWorld, promised } from './consumer-world.ts'
 import type { Call, Follower } from './follower.ts'
 import type { WriteLedger } from './write-ledger.ts'
@@ -10,6 +11,7 @@ const latencyMs = 2_500
 const positionAgeMs = 5_000
 /** More than a change takes in a list. */
 const entryBytesMax = 256
+const moves: readonly EventKind[] = ['join', 'leave', 'heal', 'replace-all']
 
 /** Compares a follower's copy with the writes: for delays, gaps, `behind`, and at the end. */
 export class ProgressCheck {
@@ -98,7 +100,7 @@ export class ProgressCheck {
     const { retention = Number.POSITIVE_INFINITY, backlog = Number.POSITIVE_INFINITY } = scenario.limits
     const { atMs, writes } = this.#caughtUp
     // A partition that moves brings its older notes along, and they take room in the list of its new owner.
-    const hasMoved = calmSinceMs > atMs && scenario.events.includes('replace-all')
+    const hasMoved = calmSinceMs > atMs && scenario.events.some(kind => moves.includes(kind))
     const entries = this.#ledger.count - (hasMoved ? 0 : writes)
     if (nowMs - atMs >= retention * 1_000 || entries * entryBytesMax >= backlog) this.#pastLimitsMs = nowMs
   }
