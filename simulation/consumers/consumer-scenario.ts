@@ -86,9 +86,9 @@ export function drawConsumerScenario(seed: number): ConsumerScenario {
   // Writes have to go on while a host is away.
   if (hosts >= 3 && n > 1 && dice.next() < overflowChance)
     return { ...scenario, limits: { backlog: overflowBacklog }, events: ['overflow', ...scenario.events.slice(0, -1)] }
-  return (seed + 1) % snapshotsEverySeeds === 0
-    ? { ...scenario, events: [...scenario.events.slice(0, -1), 'snapshots'] }
-    : scenario
+  // Few clusters allow `replace-all`, so it keeps its place.
+  if ((seed + 1) % snapshotsEverySeeds !== 0 || scenario.events.at(-1) === 'replace-all') return scenario
+  return { ...scenario, events: [...scenario.events.slice(0, -1), 'snapshots'] }
 }
 
 function drawFollower(name: string, isGroup: boolean, dice: Random): FollowerPlan {
