@@ -41,7 +41,7 @@ export function markedText(bytes: Uint8Array): string | undefined {
   }
 }
 
-function markOf([first, second, third]: Uint8Array): TextEncoding | undefined {
+function markOf({ 0: first, 1: second, 2: third }: Uint8Array): TextEncoding | undefined {
   if (first === 0xef && second === 0xbb && third === 0xbf) return 'utf-8'
   if (first === 0xff && second === 0xfe) return 'utf-16le'
   return first === 0xfe && second === 0xff ? 'utf-16be' : undefined

@@ -30,6 +30,7 @@ import { spareAddressSpace } from '../storage/table/address-space.ts'
 import { CountingDotClock } from '../storage/dot-clock.ts'
 import { diskOperations } from '../storage/file-operations.ts'
 import { LmdbStore } from '../storage/lmdb-store.ts'
+import { ReadCacheWriter } from '../storage/read-cache.ts'
 import { connectTableWriter } from '../storage/table/table-writer-protocol.ts'
 import { FlushWatch, timedFlushes } from '../storage/log/timed-flushes.ts'
 import { takeSavedChanges } from './disk/changes-file.ts'
@@ -41,7 +42,7 @@ import { ThreadUsers } from './security/thread-users.ts'
 import { closeFlushed, doorConnection, logDeniedReplies } from './threads/door-connection.ts'
 import type { EmbeddedBus } from './threads/embedded-bus.ts'
 import { epochSource } from './threads/epoch-port.ts'
-import { type Fault, FaultyBus, FaultyStore } from './threads/fault-injection.ts'
+import { type Fault, FaultyBus, FaultyDisk, FaultyStore } from './threads/fault-injection.ts'
 import type { KeyPort } from './threads/http-port.ts'
 import { type ThreadBus, threadBus } from './threads/thread-bus.ts'
 import { ThreadEndpoint } from './threads/thread-endpoint.ts'
@@ -100,7 +101,11 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   spareAddressSpace()
   const { host, index, storage: port } = settings
   const metrics = new MetricRegistry()
-  const { encryption, opened, faulty, store, dots, isDiskSlow } = openStore(settings, logOf(seat.log, 'storage'), metrics)
+  const { encryption, opened, faulty, store, dots, isDiskSlow, readCache } = openStore(
+    settings,
+    logOf(seat.log, 'storage'),
+    metrics
+  )
   const traces = await threadTraces(settings, seat.log, metrics)
   const users = new ThreadUsers(settings, auditOf(seat))
   const isEmbedded = settings.busPort !== undefined
@@ -110,7 +115,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const doors = isEmbedded ? undefined : await openDoors(settings, seat, { endpoint, users, metrics, traces: traces.doors })
   const { door, clients } = doors ?? {}
   const keeping = { partition: index, era: settings.listEra, saved: takeSavedChanges(settings, seat.log) }
-  const resources = storeResources(store, dots, settings.store, keeping, traces.spans)
+  const resources = storeResources(store, dots, settings.store, keeping, traces.spans, readCache)
   const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
   const system = new ActorSystem<ThreadResources>({
     bus: http?.bus ?? faultyBus ?? bus,
@@ -300,6 +305,8 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
   const flushes = metrics.histogram('log_flush_seconds', 'Time to make a batch of the commit log durable', durationBounds)
   const now = () => systemClock.now()
   const watch = new FlushWatch(now)
+  const disk = settings.takesFaults ? new FaultyDisk() : undefined
+  const readCache = settings.readCache && new ReadCacheWriter(settings.readCache)
   const opened = LmdbStore.open({
     directory: host.data,
     thread: index,
@@ -307,23 +314,24 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
     generation: settings.generation,
     tableWriter: connectTableWriter(port),
     hotCacheBytes: host.hotCacheBytes,
+    readCache,
     // Replicas get the same writes, and should not all seal their segments at the same moment.
     sealAfterMs: sealAfterMs * (1 - systemRandom().next() / 5),
-    files: timedFlushes(diskOperations, now, ms => {
+    files: timedFlushes(disk?.files ?? diskOperations, now, ms => {
       flushes.record(ms / 1000)
       watch.flushed(ms)
     }),
     isDiskSlow: watch.isDiskSlow,
     format: encryption?.cipher
   })
-  const faulty = settings.takesFaults ? new FaultyStore(opened) : undefined
+  const faulty = disk && new FaultyStore(opened, disk)
   const dots = new CountingDotClock(settings.epoch, {
     failures: () => (faulty ?? opened).failures,
     now,
     renew: epochSource(settings.epochs, log),
     reserve: reached => settings.epochs.postMessage(reached)
   })
-  return { encryption, opened, faulty, store: faulty ?? opened, dots, isDiskSlow: watch.isDiskSlow }
+  return { encryption, opened, faulty, store: faulty ?? opened, dots, isDiskSlow: watch.isDiskSlow, readCache }
 }
 
 function clientDoor(

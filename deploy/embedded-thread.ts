@@ -13,6 +13,7 @@ import { removeSocket } from './embedded/shared-folder.ts'
 import { runHost } from './host.ts'
 import { type HostStartCode, HostStartError, under } from './host-start-error.ts'
 import type { RunningHost } from './running-host.ts'
+import type { FaultMessage } from './threads/fault-injection.ts'
 
 /*
  * The main thread of an embedded host. It is a worker, because it waits for the disk. No supervisor may terminate it, since it
@@ -31,6 +32,8 @@ export interface EmbeddedStart {
   readonly program: MessagePort
   /** Shared memory, set to 1 when the host has ended. */
   readonly ended: Int32Array
+  /** See `Embedding`. */
+  readonly readCache: SharedArrayBuffer | undefined
 }
 
 /** From the program. */
@@ -39,6 +42,8 @@ export type EmbeddedOrder =
   | { readonly kind: 'note'; readonly act: LocalAct }
   /** Connect a store to the bus. */
   | { readonly kind: 'attach'; readonly address: ThreadAddress; readonly port: MessagePort }
+  /** From a test: see `Fault`. */
+  | ({ readonly kind: 'fault' } & FaultMessage)
   /** Stop the host, and end this thread. */
   | { readonly kind: 'stop' }
 
@@ -55,7 +60,7 @@ export type EmbeddedNews =
   | { readonly kind: 'refused'; readonly code: HostStartCode; readonly message: string }
   | { readonly kind: 'log'; readonly level: LogLevel; readonly fields: LogFields; readonly text: string }
 
-const { settings, isNamed, isCommand, isShared, sendsLog, program, ended } = workerData as EmbeddedStart
+const { settings, isNamed, isCommand, isShared, sendsLog, program, ended, readCache } = workerData as EmbeddedStart
 const tell = (news: EmbeddedNews): void => program.postMessage(news)
 const logAt = (level: LogLevel) => (fields: LogFields, text: string) => tell({ kind: 'log', level, fields, text })
 const output = sendsLog ? { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') } : silentLog
@@ -67,12 +72,10 @@ let failure: Error | undefined
 async function start(): Promise<void> {
   try {
     const { name, cluster } = (await under('data_refused', () => identityIn(settings.data))) ?? settings
-    host = await runHost(
-      { ...settings, name: isNamed ? settings.name : name, cluster },
-      output,
-      isCommand ? 'flag' : 'name',
-      exchange
-    )
+    host = await runHost({ ...settings, name: isNamed ? settings.name : name, cluster }, output, isCommand ? 'flag' : 'name', {
+      exchange,
+      readCache
+    })
     void host.ended.then(stop)
     if (isShared) await host.share()
     // A holder that was killed has left its socket, which some tools cannot copy.
@@ -110,5 +113,6 @@ const starting = start().catch((error: unknown) => void stop(error))
 program.on('message', (order: EmbeddedOrder) => {
   if (order.kind === 'stop') void stop()
   else if (order.kind === 'attach') exchange.adopt(order.address, order.port)
+  else if (order.kind === 'fault') host?.inject(order)
   else audit.act({ ...order.act, door: 'program', address: null, identity: 'none' })
 })

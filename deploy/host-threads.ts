@@ -3,7 +3,6 @@ import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import type { HostReadiness } from '../actors/membership/host-protocol.ts'
 import type { StoreSettings } from '../actors/vnode/shared/store-resources.ts'
 import { threadAddressOf } from '../bus/bus.ts'
-import type { PortExchange } from '../runtime/threads/port-bus.ts'
 import { type Fault, fault } from '../model/fault.ts'
 import type { AuditNote } from '../model/audit/audit-note.ts'
 import { limits } from '../model/limits.ts'
@@ -16,6 +15,7 @@ import { systemClock } from '../runtime/time/system-clock.ts'
 import { type CrashLoop, crashLoopsIn } from '../runtime/supervision/crash.ts'
 import { ThreadGroup, type ThreadGroupOptions } from '../runtime/threads/thread-group.ts'
 import type { ThreadConfig, ThreadSpec } from '../runtime/threads/worker-host.ts'
+import { ReadCache } from '../storage/read-cache.ts'
 import type { Epoch } from '../storage/dot-clock.ts'
 import type { HostIdentity } from '../storage/directory/host-identity.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
@@ -42,7 +42,8 @@ import {
   type CommonSettings,
   type DataThreadSettings,
   moduleOf,
-  type SystemThreadSettings
+  type SystemThreadSettings,
+  type Embedding
 } from './threads/thread-settings.ts'
 
 const closeMsMax = 20_000
@@ -81,6 +82,14 @@ function withBusPort({ config, transfer = [] }: ThreadConfig, busPort: MessagePo
   }
 }
 
+function observedReadCache(memory: SharedArrayBuffer, metrics: MetricRegistry): ReadCache {
+  const cache = new ReadCache(memory)
+  metrics.observe('read_cache_bytes', 'Bytes of the entries in the read cache', () => cache.figure('bytes'))
+  metrics.observe('read_cache_hits_total', 'Gets that the program answered from the read cache', () => cache.figure('hits'))
+  metrics.observe('read_cache_misses_total', 'Gets that missed the read cache, and took a message', () => cache.figure('misses'))
+  return cache
+}
+
 /**
  * The threads of a host.
  *
@@ -98,6 +107,7 @@ export class HostThreads {
   readonly #metrics = new MetricRegistry()
   readonly #log: Log
   readonly #isEmbedded: boolean
+  readonly #readCache: ReadCache | undefined
   /** See `StoreSettings.opening`. */
   readonly opening: string | undefined
   readonly #runId = randomBytes(8).toString('hex')
@@ -121,10 +131,11 @@ export class HostThreads {
     incarnationBase: () => number,
     { fail, noted, usersChanged: takeUsers }: HostThreadEvents,
     launch: NodeLaunch | undefined,
-    exchange?: PortExchange
+    embedding?: Embedding
   ) {
-    this.#isEmbedded = exchange !== undefined
-    this.opening = exchange && (continuedOpening(host.data) ?? exchange.id)
+    this.#isEmbedded = embedding !== undefined
+    this.#readCache = embedding?.readCache && observedReadCache(embedding.readCache, this.#metrics)
+    this.opening = embedding && (continuedOpening(host.data) ?? embedding.exchange.id)
     this.#host = host
     this.#threads = threads
     this.#identity = identity
@@ -144,7 +155,7 @@ export class HostThreads {
     const thread = (name: string, module: string, configure: () => ThreadConfig, more: Partial<ThreadSpec> = {}): ThreadSpec => ({
       name,
       module: moduleOf(module),
-      configure: () => withBusPort(configure(), exchange?.attach(threadAddressOf(host.name, name))),
+      configure: () => withBusPort(configure(), embedding?.exchange.attach(threadAddressOf(host.name, name))),
       logLevel: log.threadLevel,
       launch,
       ...more
@@ -162,7 +173,7 @@ export class HostThreads {
           ...Array.from({ length: threads }, (_, index) =>
             thread(`data-${index}`, 'data-thread', () => this.#configureData(index), requestHeap)
           ),
-          ...(exchange === undefined ? [thread('api', 'api-thread', () => this.#configureApi(), smallHeap)] : [])
+          ...(embedding === undefined ? [thread('api', 'api-thread', () => this.#configureApi(), smallHeap)] : [])
         ]
       },
       {
@@ -229,6 +240,7 @@ export class HostThreads {
   async abandon(): Promise<void> {
     await this.#settle()
     await this.#group.stop()
+    this.#readCache?.clear()
     await this.#relays?.close()
   }
 
@@ -382,7 +394,10 @@ export class HostThreads {
 
   /** Moves the log of a data thread that has ended into the table, before its replacement reads it. */
   async #recover(name: string): Promise<void> {
-    if (name.startsWith('data-')) await this.#known.table.recover(Number(name.slice('data-'.length)))
+    if (!name.startsWith('data-')) return
+    // The log may bring back a write that had failed.
+    this.#readCache?.clear()
+    await this.#known.table.recover(Number(name.slice('data-'.length)))
   }
 
   get #known(): HostPlace {
@@ -438,6 +453,7 @@ export class HostThreads {
       storage: channel.port1,
       epochs: epochs.port1,
       store,
+      readCache: this.#readCache?.memory,
       recordKeys: this.#known.recordKeys()
     }
     return { config, transfer: [channel.port1, epochs.port1] }

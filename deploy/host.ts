@@ -7,7 +7,6 @@ import { PartLevels } from '../model/log/part-levels.ts'
 import { ownLaunch } from '../model/node-launch.ts'
 import { HostLog } from '../ops/log/host-log.ts'
 import type { Log } from '../runtime/log.ts'
-import type { PortExchange } from '../runtime/threads/port-bus.ts'
 import { systemClock } from '../runtime/time/system-clock.ts'
 import { identityIn, openIdentity } from '../storage/directory/host-identity.ts'
 import { checkGeneration } from '../storage/log/log-position.ts'
@@ -32,6 +31,7 @@ import { type Host, RunningHost } from './running-host.ts'
 import { secretsOf, withSecrets } from './security/host-secrets.ts'
 import { hostTlsOf } from './security/host-tls.ts'
 import { version } from './version.ts'
+import type { Embedding } from './threads/thread-settings.ts'
 
 /** A shorter `healAfterMs` was probably meant as seconds or minutes. */
 const rebootMs = 60_000
@@ -73,19 +73,19 @@ export async function runMember(given: HostSettings, output?: Log, spelling?: Sp
  * Runs a host with settings that are already checked.
  * @param output receives the log lines
  * @param spelling how errors name settings: `name` inside a program, `flag` in a process of the command line
- * @param exchange makes it an embedded host, whose threads use this bus. It has no NATS and opens no port
+ * @param embedding makes it an embedded host, which has no NATS and opens no port
  * @throws {HostStartError} as `startHost`
  */
 export async function runHost(
   given: HostSettings,
   output: Log = logToErrors(given),
   spelling: Spelling = 'flag',
-  exchange?: PortExchange
+  embedding?: Embedding
 ): Promise<RunningHost> {
   const log = new HostLog(output, levelsOf(given), systemClock)
   try {
-    await checkRoom(given, log, spelling, exchange === undefined)
-    return await run(given, log, spelling === 'name', exchange)
+    await checkRoom(given, log, spelling, embedding === undefined)
+    return await run(given, log, spelling === 'name', embedding)
   } catch (error) {
     log.close()
     if (error instanceof HostStartError) throw error
@@ -100,7 +100,7 @@ async function run(
   given: HostSettings,
   log: HostLog,
   isInProgram: boolean,
-  exchange: PortExchange | undefined
+  embedding: Embedding | undefined
 ): Promise<RunningHost> {
   const settings = await under('credentials', () => withSecrets(given))
   log.conceal(secretsOf(settings))
@@ -120,12 +120,12 @@ async function run(
   try {
     const namesake = settings.busServers.length > 0 ? undefined : await under('data_refused', () => namesakeOf(settings))
     if (namesake !== undefined) throw new HostStartError('data_refused', namesake)
-    if (exchange !== undefined) await under('data_refused', () => claimForProgram(settings))
+    if (embedding !== undefined) await under('data_refused', () => claimForProgram(settings))
     const table = join(tableDirectory(settings.data), 'data.mdb')
     const origin = (): string => String(statSync(table, { bigint: true, throwIfNoEntry: false })?.birthtimeNs)
     await under('data_refused', async () => {
       const last = identityIn(settings.data)
-      const isEmbedded = exchange !== undefined
+      const isEmbedded = embedding !== undefined
       if (!isEmbedded && last?.name === settings.name && last.cluster === settings.cluster)
         await setAsideIfHealed(settings.data, log)
       checkGeneration(settings.data, last?.generation)
@@ -142,7 +142,7 @@ async function run(
         wallMs: () => systemClock.wallMs(),
         origin,
         threads: dataThreadsOf(settings),
-        peers: peersOf(settings.data, exchange !== undefined),
+        peers: peersOf(settings.data, embedding !== undefined),
         // A vnode that has lost its records must not continue its old epoch.
         storeIsEmpty: !existsSync(table)
       })
@@ -153,9 +153,9 @@ async function run(
     if (refusal !== undefined) throw new HostStartError('data_refused', refusal)
     // The flags of `carillon host` are meant for the host, so its threads get them all.
     const launch = isInProgram ? ownLaunch(process) : undefined
-    const host = new RunningHost(settings, tls, log, lock, identity, launch, exchange)
+    const host = new RunningHost(settings, tls, log, lock, identity, launch, embedding)
     await host.start()
-    if (exchange !== undefined) saveSettings(settings, log)
+    if (embedding !== undefined) saveSettings(settings, log)
     return host
   } catch (error) {
     lock.release()

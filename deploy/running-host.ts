@@ -4,7 +4,6 @@ import type { User } from '../model/access/user-table.ts'
 import type { AuditNote } from '../model/audit/audit-note.ts'
 import type { NodeLaunch } from '../model/node-launch.ts'
 import { type Bus, threadAddressOf } from '../bus/bus.ts'
-import type { PortExchange } from '../runtime/threads/port-bus.ts'
 import type { NatsServer } from '../bus/server/nats-server.ts'
 import { hostPort } from '../bus/nats/nats-tls.ts'
 import { ActorSystem } from '../runtime/actor-system.ts'
@@ -45,7 +44,7 @@ import { MonitorDoor } from './inspection/monitor-door.ts'
 import { threadBus } from './threads/thread-bus.ts'
 import { ProcessFigures } from './machine/process-figures.ts'
 import { mayResumeEpochs } from './disk/cluster-file.ts'
-import type { CommonSettings } from './threads/thread-settings.ts'
+import type { CommonSettings, Embedding } from './threads/thread-settings.ts'
 import { version } from './version.ts'
 
 export interface Host extends AsyncDisposable {
@@ -94,7 +93,7 @@ export class RunningHost implements Host {
   /** How its threads start; undefined: with all flags of the process. */
   readonly #launch: NodeLaunch | undefined
   /** The bus of an embedded host, instead of NATS. */
-  readonly #exchange: PortExchange | undefined
+  readonly #embedding: Embedding | undefined
   readonly #incarnations = incarnationsFrom(systemClock)
   readonly #metrics = new MetricRegistry()
   readonly #store: HostStore
@@ -129,10 +128,10 @@ export class RunningHost implements Host {
     lock: DirectoryLock,
     identity: HostIdentity,
     launch: NodeLaunch | undefined,
-    exchange?: PortExchange
+    embedding?: Embedding
   ) {
     this.#launch = launch
-    this.#exchange = exchange
+    this.#embedding = embedding
     this.#settings = settings
     this.#certificate = tls === undefined ? undefined : new HostCertificate(settings, tls, log, this.#metrics)
     this.#log = log
@@ -159,7 +158,7 @@ export class RunningHost implements Host {
   }
 
   get http(): string {
-    if (this.#exchange !== undefined) return ''
+    if (this.#embedding !== undefined) return ''
     const port = this.#threads?.httpPort ?? this.#settings.httpPort
     return `${this.#certificate === undefined ? 'http' : 'https'}://${hostPort(addressOfHost(this.#settings), port)}`
   }
@@ -169,7 +168,7 @@ export class RunningHost implements Host {
   }
 
   get route(): string {
-    return this.#exchange ? '' : hostPort(addressOfHost(this.#settings), this.#nats?.ports.route ?? 0)
+    return this.#embedding ? '' : hostPort(addressOfHost(this.#settings), this.#nats?.ports.route ?? 0)
   }
 
   async start(): Promise<void> {
@@ -185,7 +184,7 @@ export class RunningHost implements Host {
       await under('data_refused', () => this.#users.load())
       const threads = (this.#threads = this.#newThreads())
       threads.prepare()
-      if (this.#settings.busServers.length === 0 && this.#exchange === undefined)
+      if (this.#settings.busServers.length === 0 && this.#embedding === undefined)
         this.#nats = await under('nats_unusable', () =>
           startHostNats({
             settings: this.#settings,
@@ -212,7 +211,7 @@ export class RunningHost implements Host {
       this.#table = table
       const common = this.#common()
       await threads.start({ common, table, recordKeys: () => encryption?.keys ?? [], route: this.route, nats: this.nats })
-      const busPort = this.#exchange?.attach(threadAddressOf(this.name, 'main'))
+      const busPort = this.#embedding?.exchange.attach(threadAddressOf(this.name, 'main'))
       const bus = await threadBus({ ...common, busPort }, 'main', 'a', this.#log)
       this.#bus = bus
       this.#system = new ActorSystem<HostInspection>({
@@ -256,7 +255,7 @@ export class RunningHost implements Host {
       this.#incarnations,
       events,
       this.#launch,
-      this.#exchange
+      this.#embedding
     )
   }
 

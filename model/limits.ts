@@ -99,6 +99,10 @@ export const limits = Object.freeze({
   /** Size of the hot-value cache of one data thread. */
   hotCacheBytesDefault: 16 * 1024 * 1024,
   hotCacheBytesMax: 16 * 1024 * 1024 * 1024,
+  /** The read cache of an embedded store, with its index. */
+  readCacheBytesDefault: 32 * 1024 * 1024,
+  readCacheBytesMin: 4_096,
+  readCacheBytesMax: 1024 * 1024 * 1024,
   /** Young generation of a data thread's heap, in MB. Most garbage of a request is dead before this much has accumulated. */
   youngHeapMbMax: 96,
   /** Most data threads of a host. */

@@ -27,6 +27,7 @@ import {
   scanPageBytesMax,
   type StoredPair
 } from './record-store.ts'
+import type { ReadCacheWriter } from './read-cache.ts'
 import { RefusedWrites } from './refused-writes.ts'
 import {
   logDirectory,
@@ -62,6 +63,8 @@ export interface LmdbStoreOptions {
   readonly memoryTableBytesMax?: number
   /** Size of the hot-value cache; default 0: no cache. */
   readonly hotCacheBytes?: number
+  /** The store keeps its entries up to date, but adds no keys to it. */
+  readonly readCache?: ReadCacheWriter | undefined
   readonly sealAfterMs?: number
   readonly lazyFlushMs?: number
   readonly files?: FileOperations
@@ -98,6 +101,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   readonly prefetcher: TablePrefetcher
   readonly #memory = new MemoryTable()
   readonly #cache: HotCache | undefined
+  readonly #readCache: ReadCacheWriter | undefined
   readonly #allocate: ((bytes: number) => Buffer) | undefined
   readonly #refused = new RefusedWrites(setImmediate)
   #table: Table
@@ -158,6 +162,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     const cache =
       options.hotCacheBytes === undefined || options.hotCacheBytes === 0 ? undefined : new HotCache(options.hotCacheBytes)
     this.#cache = cache
+    this.#readCache = options.readCache
     this.#allocate = cache === undefined ? undefined : bytes => cache.allocate(bytes)
     this.prefetcher = new TablePrefetcher({
       directory: options.directory,
@@ -257,10 +262,23 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       return false
     }
     if (this.#failing !== undefined) this.#probe(entry, completion)
+    if (this.#readCache?.remove(entry.key) === true) this.#republish(entry, this.#readCache)
     this.#log.append(entry)
     // The memory table now has the pair until LMDB does; reads look there first. If it had the pair before, the cache has not.
     if (entry.previous === undefined) this.#cache?.drop(entry.partition, entry.key)
     return true
+  }
+
+  /** A key that was read is likely to be read again. It returns to the cache once the write has settled, if that is its latest. */
+  #republish(entry: Entry, cache: ReadCacheWriter): void {
+    const { partition, key, record, completion } = entry
+    const { clears } = cache
+    entry.completion = {
+      settled: why => {
+        if (why === undefined && cache.clears === clears && this.#memory.get(partition, key) === entry) cache.publish(key, record)
+        completion!.settled(why)
+      }
+    }
   }
 
   #refusal(entry: Entry): Fault | undefined {

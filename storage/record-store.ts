@@ -116,6 +116,13 @@ export interface RecordStore {
 /** The part of a store that changes nothing. */
 export type RecordReader = Pick<RecordStore, 'prefetcher' | 'read' | 'isSettled' | 'scan' | 'summary'>
 
+/** Lets another thread read records without a message. The store removes a key's entry before it changes that key. */
+export interface RecordPublisher {
+  /** @param record what the store holds now, and has settled; undefined if it holds none */
+  publish(key: Key, record: Uint8Array | undefined): void
+  clear(): void
+}
+
 /** A stored record fails its checksum. */
 export class CorruptRecord extends Error {
   readonly key: Key

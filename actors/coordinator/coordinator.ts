@@ -151,6 +151,8 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'ring':
         if (isOutdated(message.view, state.ring?.view)) return
         state.buckets = message.table
+        // What may be cached depends on the ring and on the buckets' properties.
+        context.resources.shared.readCache?.clear()
         context.resources.shared.ring.news = message
         return takeRing(state, message.view, context)
       case 'disk-full':

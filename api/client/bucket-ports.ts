@@ -11,6 +11,7 @@ import type { Resolvers } from './resolvers.ts'
 import type { KeyStore } from './store-core.ts'
 import type { StoreKey } from './store-key.ts'
 import type { StoreWatch, WatchOptions } from './watch.ts'
+import type { CachedReads } from './cached-reads.ts'
 
 export interface KeysOptions extends AbortOptions {
   /** Only keys with this prefix, as text. */
@@ -41,6 +42,8 @@ export interface KeysOptions extends AbortOptions {
 /** Dependencies of a bucket, provided by the store. */
 export interface BucketPorts {
   readonly core: KeyStore
+  /** Undefined if every get needs a message, as in a session. */
+  readonly cached?: CachedReads | undefined
   /** Connection to the hosts that serve change feeds. */
   readonly feeds: FeedCore
   readonly groupMembers: GroupMembers

@@ -97,7 +97,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const name = keyIn(this.name, key)
     if (this.#ports.resolvers.isAny) return this.#getMerged(name, copyOfKey(key), options)
     // The usual read awaits a single promise.
-    const got = await this.#ask(name, options)
+    const got = await (options === undefined ? this.#askPlainly(name) : this.#ask(name, options))
     return this.#found(name, got, readingOf(got, this.#ports.wallMs()))
   }
 
@@ -381,7 +381,10 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   /** Runs a write that has a signal. @param write gets a twin of this bucket that obeys the signal, and the other options */
   #abortably<O extends AbortOptions, R>(options: O, write: (bucket: Bucket<T>, rest: O) => Promise<R>): Promise<R> {
     return abortableWrite(options.signal!, this.#ports.core, core =>
-      write(new Bucket(this.name, { ...this.#ports, core }, this.#codec, this.#session), { ...options, signal: undefined })
+      write(new Bucket(this.name, { ...this.#ports, core, cached: undefined }, this.#codec, this.#session), {
+        ...options,
+        signal: undefined
+      })
     )
   }
 
@@ -412,6 +415,13 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     return encoded
   }
 
+  /** A read from the cache takes effect at once, so it needs no place in the line of an idle key. */
+  #askPlainly(name: Key): Promise<Got> {
+    const { cached, order, core, timeoutMs } = this.#ports
+    if (cached === undefined || !order.isIdle(name)) return this.#ask(name, undefined)
+    return cached.get(name) ?? this.#inTurn(name, 'shared read', timeoutMs, () => core.get(name, noOptions, timeoutMs))
+  }
+
   /** @param finish runs before later writes of the key */
   #ask<R = Got>(name: Key, options: ReadOptions | undefined, finish?: (got: Got, line: KeyLine) => R | Promise<R>): Promise<R> {
     const quorum = readQuorum(options)
@@ -420,7 +430,8 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const signal = options?.signal
     const read = (line: KeyLine): Promise<R> => {
       checkAbort(signal)
-      const asked = this.#ports.core.get(name, quorum, timeoutMs, traceparent, signal && { signal, request: undefined })
+      const cached = quorum === noOptions && traceparent === undefined ? this.#ports.cached?.get(name) : undefined
+      const asked = cached ?? this.#ports.core.get(name, quorum, timeoutMs, traceparent, signal && { signal, request: undefined })
       return finish === undefined ? (asked as Promise<R>) : asked.then(got => finish(got, line))
     }
     if (signal === undefined) return this.#inTurn(name, 'shared read', timeoutMs, read)
@@ -502,13 +513,13 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
 
   #updated(line: KeyLine, timeoutMs: number, ttlSeconds: number): UpdatedKey<T> {
     const { key } = line
-    const { core, pause, random, nowMs, resolvers } = this.#ports
+    const { core, cached, pause, random, nowMs, resolvers } = this.#ports
     const codec = this.#codec
     let doubtful: string[] = []
     return {
       read: async options => {
         doubtful = []
-        const got = await core.get(key, options, timeoutMs)
+        const got = await ((options === noOptions ? cached?.get(key) : undefined) ?? core.get(key, options, timeoutMs))
         return { got, reading: readingOf(got, this.#ports.wallMs()) }
       },
       merge: async () => {

@@ -65,6 +65,11 @@ export class KeyOrder {
     return this.#waiting.size
   }
 
+  /** If true, a call on the key would have to follow no other. */
+  isIdle(key: Key): boolean {
+    return this.#clears.length === 0 && (this.#lines.size === 0 || this.#lines.get(positionOf(key)) === undefined)
+  }
+
   /**
    * @param timeoutMs how long the call waits while the earlier ones make no progress
    * @param work starts when its turn has come: at once, if the key is idle

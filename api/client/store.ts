@@ -30,6 +30,7 @@ import type { StoreKey } from './store-key.ts'
 import { anyValue, anyValueWithBigints, type ValueCodec } from './value-codec.ts'
 import { watchEventsDefault, watchEventsMax, type StoreWatch, type WatchOptions } from './watch.ts'
 import { wholeList } from './whole-list.ts'
+import type { CachedReads } from './cached-reads.ts'
 
 export interface BucketOptions<T> {
   /** How values are converted to bytes. Default: bytes are stored unchanged, everything else as JSON. */
@@ -43,6 +44,8 @@ export interface BucketOptions<T> {
 
 /** How a store reaches the cluster. */
 export interface StorePorts {
+  /** Set for an embedded store that has a read cache. */
+  readonly cached?: CachedReads | undefined
   readonly core: StoreCore
   readonly clock: Clock
   /** For the timeouts and retries of listings; default: `clock`. */
@@ -130,6 +133,7 @@ export class Store implements Session {
     )
     this.#forBuckets = {
       core,
+      cached: ports.cached,
       feeds: core,
       groupMembers: new Set(),
       wallMs: () => this.wallMs(),
@@ -199,7 +203,7 @@ export class Store implements Session {
     const seen = sessionFromToken(options.token)
     const { nowMs, pause: pauseFor } = this.#forBuckets
     const store = new SessionStore(this.#ports.core, seen, { isCoordinated: false, keysMax, nowMs, pause: pauseFor })
-    const ports = { ...this.#forBuckets, core: store }
+    const ports = { ...this.#forBuckets, core: store, cached: undefined }
     const memory = new SessionMemory(keysMax)
     return {
       bucket: (name, bucketOptions = {}) => this.#bucket(name, bucketOptions, ports, memory),

@@ -22,6 +22,8 @@ function stopAtExit(): void {
 /** The main thread of an embedded host, as the program sees it. */
 export class HostThread {
   readonly ended = new Int32Array(new SharedArrayBuffer(4))
+  /** The memory of the host's `ReadCache`. The system provides its pages only as they are used. */
+  readonly readCache: SharedArrayBuffer | undefined
   /** Resolves when the host has started. Otherwise it rejects once the thread has exited, usually with a `HostStartError`. */
   readonly opened: Promise<Opened>
   /** Resolves when the thread has exited: with the error that ended it, if any. */
@@ -34,7 +36,8 @@ export class HostThread {
   #attached = 0
   #isStopping = false
 
-  constructor({ host, isNamed, isCommand, isShared, log }: OpenSettings) {
+  constructor({ host, isNamed, isCommand, isShared, log, readCacheBytes }: OpenSettings) {
+    this.readCache = readCacheBytes === 0 ? undefined : new SharedArrayBuffer(readCacheBytes)
     const { port1, port2: program } = new MessageChannel()
     const workerData: EmbeddedStart = {
       settings: host,
@@ -43,7 +46,8 @@ export class HostThread {
       isShared,
       sendsLog: log !== undefined,
       program,
-      ended: this.ended
+      ended: this.ended,
+      readCache: this.readCache
     }
     guardProcessExit()
     this.#worker = new Worker(moduleOf('embedded-thread'), {

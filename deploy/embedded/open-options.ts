@@ -22,6 +22,8 @@ export interface OpenOptions extends GivenHostSettings, RequestLimits {
   readonly shared?: boolean | undefined
   /** Whether the process may end while no call, feed, watch or lock is active. The store then closes. Default false. */
   readonly allowExitOnIdle?: boolean | undefined
+  /** Memory from which the program reads records without a message; 0: none. Default 32 MiB. A shared store has none. */
+  readonly readCacheBytes?: number | undefined
   /** Receives the store's log, from `logLevel` up. Default: the log stays in memory, where the admin request `log` finds it. */
   readonly log?: HostLogger | undefined
 }
@@ -37,6 +39,7 @@ export interface OpenSettings {
   readonly isShared: boolean
   /** If so, threads, ports and sockets do not keep the process alive. The timers of calls, watches and locks still do. */
   readonly allowsExit: boolean
+  readonly readCacheBytes: number
   readonly client: ReturnType<typeof requestLimitsOf> & Pick<HostSettings, 'pairBytesMax'>
   readonly log: Log | undefined
 }
@@ -46,7 +49,16 @@ export interface OpenSettings {
  * @throws {ConfigurationError} a setting of the host is not valid
  */
 export function openSettings(options: OpenOptions, role: 'program' | 'command' = 'program'): OpenSettings {
-  checkNames(options, ['data', 'name', 'shared', 'allowExitOnIdle', 'log', ...requestLimitNames, ...hostSettingNames])
+  checkNames(options, [
+    'data',
+    'name',
+    'shared',
+    'allowExitOnIdle',
+    'readCacheBytes',
+    'log',
+    ...requestLimitNames,
+    ...hostSettingNames
+  ])
   const { data, name, log } = options
   if (typeof data !== 'string') throw bad('data', data, 'the path of a directory')
   if (name !== undefined && typeof name !== 'string') throw bad('name', name, 'a text')
@@ -63,7 +75,19 @@ export function openSettings(options: OpenOptions, role: 'program' | 'command' =
     isCommand: role === 'command',
     isShared,
     allowsExit: flag('allowExitOnIdle', options.allowExitOnIdle) === true,
+    readCacheBytes: readCacheBytesOf(options, isShared),
     client: { ...requestLimits, pairBytesMax: host.pairBytesMax },
     log: log === undefined ? undefined : logInto(log, host)
   }
+}
+
+function readCacheBytesOf({ readCacheBytes: bytes }: OpenOptions, isShared: boolean): number {
+  if (bytes === undefined) return isShared ? 0 : limits.readCacheBytesDefault
+  const { readCacheBytesMin: min, readCacheBytesMax: max } = limits
+  if (bytes === 0 || (!isShared && Number.isInteger(bytes) && bytes >= min && bytes <= max)) return bytes
+  throw bad(
+    'readCacheBytes',
+    bytes,
+    isShared ? '0, since a shared store has no read cache' : `0, or a whole number from ${min} to ${max}`
+  )
 }

@@ -1,3 +1,4 @@
+import { CachedReads } from '../../api/client/cached-reads.ts'
 import { clientDefaults } from '../../api/client/client-options.ts'
 import { errorOf, Unavailable } from '../../api/client/errors.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
@@ -7,6 +8,7 @@ import { probeKeyOf } from '../../model/probe-key.ts'
 import { localPorts } from '../../ops/local-store.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
+import { ReadCache } from '../../storage/read-cache.ts'
 import { EmbeddedBus } from '../threads/embedded-bus.ts'
 import { type OpenOptions, type OpenSettings, openSettings } from './open-options.ts'
 import { useHost } from './process-hosts.ts'
@@ -57,7 +59,8 @@ async function openUnshared(settings: OpenSettings): Promise<StoreParts> {
     const error = await release()
     if (error !== undefined) throw failed(error)
   }
-  return { ports: { ...ports, opening, close: () => (closing ??= close()) }, client: settings.client, host, note }
+  const cached = thread.readCache && new CachedReads(new ReadCache(thread.readCache), core)
+  return { ports: { ...ports, opening, cached, close: () => (closing ??= close()) }, client: settings.client, host, note }
 }
 
 /** Waits until the data thread knows the ring. It may learn it after the program, and refuses requests until then. */

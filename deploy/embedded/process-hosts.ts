@@ -41,7 +41,7 @@ export async function useHost(settings: OpenSettings): Promise<HostUse> {
   host.stores += 1
   const release = async () => (--host.stores === 0 ? await thread.stop() : undefined)
   const opened = await thread.opened
-  const disagreement = disagreementOf(settings, { host: opened.host, pid: process.pid, terms })
+  const disagreement = disagreementOf(settings, { host: opened.host, pid: process.pid, terms }, thread.readCache?.byteLength)
   if (disagreement === undefined) return { ...opened, thread, release }
   await release()
   throw disagreement

@@ -33,12 +33,18 @@ export function isEncrypted({ keys }: SharedTerms): boolean {
 
 /** @returns an error that names each option in which a store differs from the running host; undefined if they agree */
 export function disagreementOf(
-  { host: settings, isNamed }: { readonly host: HostSettings; readonly isNamed: boolean },
-  { host, pid, terms }: { readonly host: string; readonly pid: number; readonly terms: SharedTerms }
+  {
+    host: settings,
+    isNamed,
+    readCacheBytes = 0
+  }: { readonly host: HostSettings; readonly isNamed: boolean; readonly readCacheBytes?: number },
+  { host, pid, terms }: { readonly host: string; readonly pid: number; readonly terms: SharedTerms },
+  hostsCacheBytes = 0
 ): ConfigurationError | undefined {
   const own = termsOf(settings)
   const differences: [key: string, here: unknown, there: unknown][] = []
   if (isNamed && settings.name !== host) differences.push(['name', settings.name, host])
+  if (readCacheBytes !== hostsCacheBytes) differences.push(['readCacheBytes', readCacheBytes, hostsCacheBytes])
   for (const name of valueNames)
     if (own.values[name] !== terms.values[name]) differences.push([name, own.values[name], terms.values[name]])
   for (const name of keyNames) {

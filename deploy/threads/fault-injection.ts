@@ -3,6 +3,7 @@ import { WrappedBus } from '../../bus/wrapped-bus.ts'
 import type { Key } from '../../model/key.ts'
 import type { Summary } from '../../model/repair/summary.ts'
 import type { Completion, Durability, RecordStore, Recount, StoreFigures, StorePage } from '../../storage/record-store.ts'
+import { diskOperations, type FileOperations } from '../../storage/file-operations.ts'
 
 /**
  * Faults that a test may inject into a thread of a running host. Only a host started with CARILLON_FAULTS=on accepts them, and
@@ -13,6 +14,8 @@ export type Fault =
   | { readonly kind: 'throw'; readonly times: number }
   /** For a data thread: this actor crashes, if it is running. */
   | { readonly kind: 'crash'; readonly actor: string }
+  /** For a data thread: its next writes to the log find the disk full. */
+  | { readonly kind: 'full'; readonly times: number }
   /** The thread ends, as after an uncaught error. */
   | { readonly kind: 'exit' }
   /** The thread's event loop blocks for ever. */
@@ -25,13 +28,28 @@ export interface FaultMessage {
   readonly fault: Fault
 }
 
+/** The disk, with a number of writes that are still to fail. */
+export class FaultyDisk {
+  failures = 0
+  readonly files: FileOperations = {
+    ...diskOperations,
+    write: (fd, buffer, from, length, position, done) => {
+      if (this.failures === 0) return diskOperations.write(fd, buffer, from, length, position, done)
+      this.failures--
+      setImmediate(done, Object.assign(new Error('an injected fault'), { code: 'ENOSPC' }), 0)
+    }
+  }
+}
+
 /** A store that can be made to fail in ways that no real store should. */
 export class FaultyStore implements RecordStore {
   readonly prefetcher: RecordStore['prefetcher']
   readonly #store: RecordStore
+  readonly #disk: FaultyDisk
   #throws = 0
 
-  constructor(store: RecordStore) {
+  constructor(store: RecordStore, disk: FaultyDisk) {
+    this.#disk = disk
     this.#store = store
     this.prefetcher = store.prefetcher
   }
@@ -86,6 +104,7 @@ export class FaultyStore implements RecordStore {
 
   inject(fault: Fault): void {
     if (fault.kind === 'throw') this.#throws = fault.times
+    else if (fault.kind === 'full') this.#disk.failures = fault.times
     else breakThread(fault)
   }
 }
@@ -109,6 +128,7 @@ export function breakThread(fault: Fault): void {
       for (;;);
     case 'throw':
     case 'crash':
+    case 'full':
     case 'mute':
       throw new Error(`only a data thread takes the fault ${fault.kind}`)
   }

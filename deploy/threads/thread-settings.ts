@@ -6,8 +6,17 @@ import type { Credentials } from '../../bus/server/nats-config.ts'
 import type { TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import type { User } from '../../model/access/user-table.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
+import type { PortExchange } from '../../runtime/threads/port-bus.ts'
 import type { Epoch } from '../../storage/dot-clock.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
+
+/** What connects an embedded host to its program. */
+export interface Embedding {
+  /** The bus between the threads. */
+  readonly exchange: PortExchange
+  /** The memory of a `ReadCache`, which the host's only data thread writes; undefined if there is none. */
+  readonly readCache: SharedArrayBuffer | undefined
+}
 
 /** Settings that every thread of a host needs. Plain values, because they are sent to threads. */
 export interface CommonSettings {
@@ -56,6 +65,7 @@ export interface DataThreadSettings extends CommonSettings {
   /** Port for requesting another epoch: see `epoch-port.ts`. */
   readonly epochs: MessagePort
   readonly store: StoreSettings
+  readonly readCache: Embedding['readCache']
   /** The current encryption key for records, then those that only decrypt; empty: records are not encrypted. */
   readonly recordKeys: readonly Uint8Array[]
 }

@@ -223,7 +223,10 @@ t.test('shared store: its data thread crashes → it serves again; no holder →
   const data = temporaryDirectory(t)
   prepareFolder(data)
   const election = electHolder(data)!
-  const host = await runHost(openSettings({ data }).host, silentLog, 'name', new PortExchange())
+  const host = await runHost(openSettings({ data }).host, silentLog, 'name', {
+    exchange: new PortExchange(),
+    readCache: undefined
+  })
   t.teardown(() => host.stop())
   await host.share()
   const store = await open(t, data)

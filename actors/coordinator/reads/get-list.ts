@@ -1,4 +1,5 @@
 import { assert } from '../../../model/assertion.ts'
+import { isInternalKey } from '../../../model/probe-key.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { wantsRepair } from '../../ring/ring-view.ts'
 import { type Compared, firstPeerSlot, type ListReply } from '../../vnode/list-protocol.ts'
@@ -15,7 +16,7 @@ import {
 } from '../coordinator-state.ts'
 import { endedRequest, noteEnded, withPart } from '../tracing/ended-request.ts'
 import type { GetConsumer } from './get-operation.ts'
-import { mayShareRead } from '../option-table.ts'
+import { mayShareRead, setsOnly } from '../option-table.ts'
 import {
   countOf,
   depart,
@@ -31,7 +32,7 @@ import {
   RequestList
 } from '../request-list.ts'
 import type { GroupNeeds } from '../replica-slots.ts'
-import { groupNeedsOf, slotsOf } from '../request-needs.ts'
+import { groupNeedsOf, readStrengthOf, slotsOf } from '../request-needs.ts'
 import { routeAgain } from '../request-route.ts'
 
 interface ListedGet extends Listed<GetRequest> {
@@ -44,6 +45,7 @@ interface ListedGet extends Listed<GetRequest> {
 /** Which replicas to ask: those whose thread gets a message of this list anyway, those that have not been late, or any. */
 const choices = ['same message', 'punctual', 'any'] as const
 
+const isPlain = setsOnly()
 const nothing = new Uint8Array(0)
 /** For a read whose only purpose is to repair. */
 const discard: GetConsumer = { got() {}, refused() {} }
@@ -62,6 +64,8 @@ export function listGet(
   if (!isEnough(reachableOf(set) & presentOf(set), routed, groups)) return false
   const record = state.reader.read(partition, routed.request.key)
   if (record === 'ask-vnode') return false
+  const { readCache } = context.resources.shared
+  if (readCache !== undefined && mayBeCached(routed, context)) readCache.publish(routed.request.key, record)
   const open = state.getList
   const list = open instanceof GetList && open.takes(routed) ? open : new GetList(state, context)
   if (list !== open) {
@@ -72,6 +76,22 @@ export function listGet(
   }
   list.add(routed, groups, record ?? nothing, isHot, state, context)
   return true
+}
+
+/** Whether each plain get of the key would be answered with this host's record, until the record or the ring changes. */
+function mayBeCached({ request, route, needs }: RoutedRequest<GetRequest>, context: CoordinatorContext): boolean {
+  const { set, properties, partition } = route
+  return (
+    isPlain(request.options) &&
+    request.isForHost !== true &&
+    set.replicas.length === 1 &&
+    readStrengthOf(route, needs.needed, true) === 'strong' &&
+    !properties.rate &&
+    !properties.bandwidth &&
+    !properties.concurrency &&
+    !isInternalKey(request.key) &&
+    context.resources.store.isSettled(partition, request.key)
+  )
 }
 
 /** Whether a get asks all owners, because one is back and may lack writes. */

@@ -3,7 +3,7 @@ import { RequestLoads } from '../../../model/busiest/request-loads.ts'
 import { SteadyClock } from '../../../model/membership/clock-offset.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import type { SpanSink } from '../../../runtime/tracing/finished-span.ts'
-import type { DotClock, DotSource, RecordReader, RecordStore } from '../../../storage/record-store.ts'
+import type { DotClock, DotSource, RecordPublisher, RecordReader, RecordStore } from '../../../storage/record-store.ts'
 import { ChangeLists, type ChangeSink, type ListKeeping } from '../changes/change-lists.ts'
 import { ColdReads } from './cold-reads.ts'
 import { ErasureLists } from './erasure-lists.ts'
@@ -43,6 +43,8 @@ export class WriteFaults {
 export interface SharedState {
   readonly ring: ServedRing
   readonly loads: RequestLoads
+  /** The records that the program of an embedded store reads by itself; undefined in any other host. */
+  readonly readCache: RecordPublisher | undefined
   readonly room: HostRoom
   /** The partitions whose vnodes have started. */
   readonly partitions: Set<number>
@@ -90,7 +92,7 @@ interface VnodeOwn extends Pick<SharedState, 'partitions' | 'hints' | 'owed' | '
   readonly changes: ChangeSink
 }
 
-export interface CoordinatorResources extends StoreResources<Pick<SharedState, 'ring' | 'loads'>> {
+export interface CoordinatorResources extends StoreResources<Pick<SharedState, 'ring' | 'loads' | 'readCache'>> {
   /** For the ballots of consistent buckets, and to continue an earlier id once the ring allows that. */
   readonly dots: DotSource & Pick<DotClock, 'resume'>
 }
@@ -110,7 +112,8 @@ export function storeResources(
   dots: DotClock,
   settings: StoreSettings,
   keeping: ListKeeping = { partition: 0, era: 0 },
-  spans?: SpanSink
+  spans?: SpanSink,
+  readCache?: RecordPublisher
 ): ThreadResources {
   const ring: ServedRing = { epoch: '', voting: '', resizes: '', hasAllData: true }
   const hints = new HintLedger(dots.isFresh)
@@ -125,6 +128,7 @@ export function storeResources(
       room: { fullShare: 0 },
       partitions: new Set(),
       reader,
+      readCache,
       cold: new ColdReads(store.prefetcher),
       hints,
       ...ledgers,
