@@ -101,11 +101,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   spareAddressSpace()
   const { host, index, storage: port } = settings
   const metrics = new MetricRegistry()
-  const { encryption, opened, faulty, store, dots, isDiskSlow, readCache } = openStore(
-    settings,
-    logOf(seat.log, 'storage'),
-    metrics
-  )
+  const { encryption, opened, faulty, store, dots, isDiskSlow, readCache } = openStore(settings, seat.log, metrics)
   const traces = await threadTraces(settings, seat.log, metrics)
   const users = new ThreadUsers(settings, auditOf(seat))
   const isEmbedded = settings.busPort !== undefined
@@ -141,8 +137,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     drain: drained,
     stop: close,
     async command(name, argument) {
-      if (name === 'fault' && faulty !== undefined && faultyBus !== undefined)
-        return inject(argument as Fault, faulty, faultyBus, system)
+      if (name === 'fault' && faulty && faultyBus) return inject(argument as Fault, faulty, faultyBus, system)
       if (name === 'guests') {
         guests ??= guestDoor(settings, system, resources, { bus: bus as EmbeddedBus, log: seat.log, metrics, audit: users.audit })
         return argument === true ? guests.open() : guests.stopTaking()
@@ -328,7 +323,7 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
   const dots = new CountingDotClock(settings.epoch, {
     failures: () => (faulty ?? opened).failures,
     now,
-    renew: epochSource(settings.epochs, log),
+    renew: epochSource(settings.epochs, logOf(log, 'storage')),
     reserve: reached => settings.epochs.postMessage(reached)
   })
   return { encryption, opened, faulty, store: faulty ?? opened, dots, isDiskSlow: watch.isDiskSlow, readCache }

@@ -1,10 +1,14 @@
 import type { Got } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { Key } from '../../model/key.ts'
-import type { ReadCache } from '../../storage/read-cache.ts'
 import type { StoreCore } from './store-core.ts'
 
 /** For how long reads may be answered without a turn of the event loop. A loop of gets must not hold back timers and renewals. */
 const turnMsMax = 2
+
+interface ReadCache {
+  /** @returns empty if the key has no record; undefined if the cache does not know */
+  read(key: Key): Uint8Array | undefined
+}
 
 /** Answers the plain gets of an embedded store from its read cache, on the program's thread. */
 export class CachedReads {
