@@ -3,7 +3,7 @@ import { hostname } from 'node:os'
 import { type ClaimReply, type ClaimRequest, LockClaim } from '../../actors/coordinator/lock-claim.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { queueMicrotask } from '../../bus/real-time.ts'
-import { fault } from '../../model/fault.ts'
+import { type Fault, fault } from '../../model/fault.ts'
 import { type Key, lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { holderOf } from '../../model/consistent/lock-holder.ts'
@@ -57,6 +57,25 @@ const machineCharactersMax = 64
 
 const closed = fault('unavailable', 'the client is closed', { outcome: 'refused' })
 
+/** Makes its signal and error only if the holder asks for them. They cost a sixth of the caller's time for a lock. */
+class LazySignal {
+  #controller: AbortController | undefined
+  #why: Fault | undefined
+
+  get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController()
+      if (this.#why !== undefined) this.abort(this.#why)
+    }
+    return this.#controller.signal
+  }
+
+  abort(why: Fault): void {
+    this.#why = why
+    this.#controller?.abort(errorOf(why))
+  }
+}
+
 /** The locks of one store. While any of them waits, one watch reports releases. */
 export class Locks {
   readonly #ports: LockPorts
@@ -69,6 +88,7 @@ export class Locks {
   #watch: { readonly events: AsyncIterator<StoreEvent>; isWorking: boolean } | undefined
   /** Locks released within the last `yieldMs`, oldest first, and since when this store had held them without a pause. */
   readonly #released = new Map<Key, { readonly atMs: number; readonly sinceMs: number }>()
+  #process: string | undefined
   #mayWatch = true
   #isClosed = false
 
@@ -83,11 +103,11 @@ export class Locks {
     const key = keyIn(lockBucket, name)
     checkAbort(signal)
     if (this.#isClosed) throw errorOf(closed)
-    const held = new AbortController()
+    const held = new LazySignal()
     const { clock, opening } = this.#ports
     const turn = this.#recentlyReleased().get(key)
     const delayMs = turn !== undefined && turn.atMs - turn.sinceMs >= turnMs ? yieldMs : 0
-    const holder = newHolder(opening, this.#pairBytesMax() - key.length)
+    const holder = newHolder((this.#process ??= processName()), opening, this.#pairBytesMax() - key.length)
     const terms = { key, holder, ttlSeconds: ttl, waitMs, delayMs, timeoutMs: this.#timeoutMs }
     return await new Promise((resolve, reject) => {
       let sinceMs: number | undefined
@@ -123,9 +143,9 @@ export class Locks {
           })
         },
         onEnded: why => {
+          if (sinceMs !== undefined) return held.abort(why)
           stopWaiting()
           reject(errorOf(why))
-          held.abort(errorOf(why))
         },
         onOver: () => {
           this.#claims.delete(claim)
@@ -213,10 +233,14 @@ export class Locks {
   }
 }
 
-/** A unique value for a lock. If there is room, it tells operators which process holds it. */
-function newHolder(opening: string | undefined, bytesMax: number): Uint8Array {
+function processName(): string {
   const machine = hostname().replaceAll(/[^\w.-]/g, '_')
-  const named = holderOf(`${machine.slice(0, machineCharactersMax)}:${process.pid}:${randomUUID()}`, opening)
+  return `${machine.slice(0, machineCharactersMax)}:${process.pid}`
+}
+
+/** A unique value for a lock. If there is room, it tells operators which process holds it. */
+function newHolder(name: string, opening: string | undefined, bytesMax: number): Uint8Array {
+  const named = holderOf(`${name}:${randomUUID()}`, opening)
   return named.length <= bytesMax ? named : holderOf(randomUUID(), opening)
 }
 

@@ -134,6 +134,9 @@ t.test('store.lock: held for many times its ttl → renewed; released → its si
   t.ok(first.signal.aborted)
   const { fence, signal } = await second
   await first.release()
+  const unwatched = await store.lock('b')
+  await unwatched.release()
+  t.type(unwatched.signal.reason, Unavailable, 'a signal that is first read after the release')
   t.ok(fence > first.fence && !signal.aborted, 'a second release changes nothing')
   await t.rejects(store.lock('a', { waitMs: 0 }), Timeout)
 })
