@@ -11,6 +11,8 @@ import { CommandFailure, type Terminal } from './terminal.ts'
 export interface ProgramFlags {
   readonly trace?: string
   readonly json?: boolean
+  /** For jobs: the initial number of hosts, instead of the one that the seed draws. */
+  readonly hostsBy?: ((seed: number) => number) | undefined
 }
 
 interface Outcome {
@@ -32,8 +34,9 @@ const kinds = {
     const outcome = await runConsumers(scenario, observer)
     return { outcome, setting: consumerScenarioText(scenario), figure: counted(outcome.gaps, 'gap') }
   },
-  async jobs(seed: number, observer: Observer) {
-    const scenario = drawJobScenario(seed)
+  async jobs(seed: number, observer: Observer, hosts: number | undefined) {
+    const drawn = drawJobScenario(seed)
+    const scenario = { ...drawn, hosts: hosts ?? drawn.hosts }
     const outcome = await runJobs(scenario, observer.onLine)
     return { outcome, setting: jobScenarioText(scenario), figure: `${outcome.parked} parked` }
   }
@@ -50,7 +53,7 @@ export async function simulatePrograms(
   for (let seed = from; seed <= to; seed++) {
     const lines: string[] = []
     const observer: Observer = flags.trace === undefined ? {} : { onLine: line => void lines.push(line) }
-    const { outcome, setting, figure } = await kinds[kind](seed, observer)
+    const { outcome, setting, figure } = await kinds[kind](seed, observer, flags.hostsBy?.(seed))
     if (flags.trace !== undefined) await writeFile(flags.trace, `${lines.join('\n')}\n`)
     if (outcome.violations.length > 0) failed.push(seed)
     const heading = from === to || outcome.violations.length > 0 ? `${setting}\n  ` : `seed ${seed}: `
@@ -59,8 +62,9 @@ export async function simulatePrograms(
     )
   }
   if (failed.length === 0) return
+  const hosts = flags.hostsBy === undefined ? '' : ` --hosts ${flags.hostsBy(failed[0]!)}`
   throw new CommandFailure(
-    `${failed.length} of ${counted(to - from + 1, 'run')} violated an invariant. Reproduce the first with: carillon simulate --${kind} --seed ${failed[0]}`
+    `${failed.length} of ${counted(to - from + 1, 'run')} violated an invariant. Reproduce the first with: carillon simulate --${kind} --seed ${failed[0]}${hosts}`
   )
 }
 

@@ -29,7 +29,7 @@ export function checkRings(views: RingViews, living: readonly string[]): string[
           wrong.push(`${other} waits, and owns something`)
       } else if (seen.state !== 'up') wrong.push(`${name} takes ${other} for ${seen.state}, and it is up`)
     }
-    const size = Math.min(view.replicas, view.hosts.length)
+    const size = Math.min(view.replicas, view.hosts.filter(({ isWaiting }) => isWaiting !== true).length)
     const short = view.owners.findIndex(list => new Set(list).size !== list.length || list.length < Math.min(size, living.length))
     if (short >= 0) wrong.push(`${name} gives partition ${short} the owners ${JSON.stringify(view.owners[short])}`)
   }

@@ -122,7 +122,10 @@ export function define(command: Command, terminal: Terminal): void {
       ).choices(courseNames)
     )
     .option('--consumers', 'run consumers of feeds and groups instead; the seed draws the hosts, the load and the faults')
-    .option('--jobs', 'run writers and workers of jobs instead; the seed draws the hosts, the load and the faults')
+    .option(
+      '--jobs',
+      'run writers and workers of jobs instead; the seed draws the load, the faults and, without --hosts, the hosts'
+    )
     .option(
       '--ring-changes <SCOPE>',
       'try each fault at each step of ring changes instead: small, all, a kind of change, or one case'
@@ -148,7 +151,7 @@ function refuseUnusedFlags(command: Command, flags: Flags): void {
   if (flags.consumers === true) refuseUnused(command, ['--jobs'], 'with --consumers')
   const programs = programsOf(flags)
   if (programs !== undefined) {
-    const drawn = drawingFlags.filter(flag => flag !== '--seed')
+    const drawn = drawingFlags.filter(flag => flag !== '--seed' && (flag !== '--hosts' || programs !== 'jobs'))
     refuseUnused(command, [...drawn, '--threads', '--scenario', '--shrink'], `with --${programs}`)
   }
   if (flags.scenario !== undefined) refuseUnused(command, drawingFlags, 'with --scenario')
@@ -188,7 +191,7 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
     const [from, to] = flags.seeds ?? [seed, seed + (flags.runs ?? 1) - 1]
     if (flags.trace !== undefined && to > from) throw new UsageError('--trace works with a single run: give only --seed')
     const { simulatePrograms } = await import('../program-simulation.ts')
-    return simulatePrograms(terminal, programs, [from, to], flags)
+    return simulatePrograms(terminal, programs, [from, to], { ...flags, hostsBy: flags.hosts && (each => hostsBy(each, flags)) })
   }
   if (flags.seeds !== undefined || flags.runs !== undefined) return simulateMany(terminal, flags, seed)
   const scenario = flags.scenario === undefined ? drawScenario(optionsOf(flags, seed)) : await scenarioOf(flags.scenario)

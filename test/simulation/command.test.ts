@@ -77,7 +77,7 @@ t.test('simulate: an invalid flag → exit 2, with the allowed values', async t 
     [['--workload', 'mixed'], /Expected all, or any of set, register/],
     [['--acts', 'panic'], /Expected all, none, or any of backup, restore/],
     [['--acts', 'all', '--datacenters', '2'], /single datacenter/],
-    [['--jobs', '--hosts', '3'], /--hosts .*with --jobs/],
+    [['--jobs', '--clients', '3'], /--clients .*with --jobs/],
     [['--jobs', '--consumers'], /--jobs .*with --consumers/],
     [['--seeds', '9..1'], /Expected two seeds/],
     [['--minutes', '0'], /Expected a number above 0/],

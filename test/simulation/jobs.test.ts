@@ -57,6 +57,13 @@ t.test('I29, I47 to I53: carillon simulate --jobs --seeds 1..4 → no violations
   t.equal((await runJobs(drawJobScenario(1))).traceHash, reports[0].trace_hash)
 })
 
+t.test('carillon simulate --jobs --hosts 1 → one host, whatever the seed draws', async t => {
+  const terminal = new TestTerminal()
+  const seed = [1, 2, 3, 4].find(each => drawJobScenario(each).hosts > 1)
+  t.equal(await run(terminal, 'simulate', '--jobs', '--seed', `${seed}`, '--hosts', '1'), 0)
+  t.match(terminal.out, / hosts=1 /)
+})
+
 t.test('I52: without the fence, a pointer that is not named is deleted → a slow writer commits a job without one', async t => {
   override(t, records, { judge: (pointer, _, { record }) => (pointersOf(record).has(pointer) ? 'named' : 'obsolete') })
   await breaks(t, 'I52')
