@@ -9,13 +9,14 @@ export type MemoryMember = Pick<Member, 'name' | 'uid' | 'dc' | 'threads' | 'ver
 /** The membership of a host in memory, as in a simulation or a test store. It has no addresses. */
 export function memoryMembership(
   member: MemoryMember,
-  partitions: number
+  partitions: number,
+  replicas = 3
 ): Pick<SystemResources, 'self' | 'birthShape' | 'gossip'> {
   const addresses = { http: '', nats: '', route: '', pid: 1 }
   const start = { incarnation: 1, state: 'up', standing: 'up', heartbeat: 0, seen: '', arrived: '' } as const
   return {
     self: { ...member, ...start, zone: 'z1', weight: 1, ...addresses },
-    birthShape: { partitions, replicas: 3 },
+    birthShape: { partitions, replicas },
     gossip: gossipDefaults
   }
 }

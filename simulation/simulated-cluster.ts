@@ -36,6 +36,8 @@ export interface SimulationOptions {
   readonly datacenters?: number
   readonly threads?: number
   readonly partitions?: number
+  /** Number of owners of each key; default 3. */
+  readonly replicas?: number
   readonly weather?: Partial<LinkWeather>
   /** Whether messages are encoded and decoded; default true. */
   readonly encode?: boolean
@@ -388,7 +390,8 @@ export class SimulatedCluster {
       clusterName: 'simulated',
       ...memoryMembership(
         { name, uid: machine.uid, dc, threads: this.threads, version: machine.version ?? versionWithRange('0') },
-        this.#options.partitions ?? 16
+        this.#options.partitions ?? 16,
+        this.#options.replicas
       ),
       joins: machine.name !== 'h1' || machine.uid > uidAfterWipe,
       // Once the host is a member, it does not need a plan any more.

@@ -163,7 +163,7 @@ export function servingCluster(options: SimulationOptions & { readonly partition
     cluster.machines.every(({ name, saved }) => {
       if (saved?.members.length !== count || !saved.members.every(({ standing }) => standing === 'up')) return false
       const reply = client.get(name, probeKey, { level: 'all' })
-      return reply?.kind === 'got' && reply.answered === Math.min(3, count / (options.datacenters ?? 1))
+      return reply?.kind === 'got' && reply.answered === Math.min(options.replicas ?? 3, count / (options.datacenters ?? 1))
     })
   if (!cluster.simulation.runUntil(serves, 120_000, 500)) throw new Error('the cluster does not serve requests')
   return { cluster, client }

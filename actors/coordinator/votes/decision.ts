@@ -30,6 +30,7 @@ import { type DecidedRequest, type Effect, effectsOf } from './decided-request.t
 import { answerEffect, refuseDecided, release } from './decision-reply.ts'
 import { type LeaseTime, lockHomeOf, lockMisuseOf } from './lock-leases.ts'
 import { SentValues } from './sent-values.ts'
+import { UnflushedVote } from './unflushed-vote.ts'
 import { VoteRound } from './vote-round.ts'
 import { homelessFault } from '../../ring/handover.ts'
 
@@ -109,10 +110,12 @@ type OnCounted = (votes: VoteRound, state: CoordinatorState, context: Coordinato
 const pauseMsFirst = 4
 const pauseMsMax = 250
 
+const noRecord = new Uint8Array(0)
+
 /**
  * Decides the outcome of a group of requests for one key, by a vote of the key's owners. One round trip is enough if this host
- * wrote the current value, or if nothing changes. Otherwise this host first announces a higher round, and learns what the owners
- * hold.
+ * wrote the current value, if it is the sole owner, or if nothing changes. Otherwise this host first announces a higher round,
+ * and learns what the owners hold.
  * @see Rystsov, CASPaxos: Replicated State Machines without logs (2018)
  */
 export class Decision {
@@ -146,14 +149,14 @@ export class Decision {
     const nowMs = context.now()
     this.#refuse(({ deadlineMs }) => deadlineMs <= nowMs, this.#timeoutFault, state, context)
     if (state.ring!.view !== this.#route.view) this.#route = routeBy(state.ring!, state, this.#key)
-    const own = this.#requests.length === 0 ? undefined : this.#ownRecord(state, context)
-    if (own === undefined) return this.#decideNext(state, context)
+    const basis = this.#requests.length === 0 ? undefined : this.#readOwn(state, context)
+    if (basis === undefined) return this.#decideNext(state, context)
     this.#ring = shared.ring.voting
-    this.#known = own
-    const held = heldIn(own)
+    const held = heldIn(this.#known)
     this.#round = Math.max(this.#round, held.ballot.round)
     if (this.#sent.isAny || held.isOpen) return this.#announce(state, context)
-    this.#effects = this.#effectsOn(held.value, this.#round, state, context)
+    const round = this.#nextRound(context)
+    this.#effects = this.#effectsOn(held.value, round, state, context)
     if (!this.#effects.some(({ isChange }) => isChange)) this.#confirm(held, state, context)
     // Round 0 had no vote: this host deleted the key while the bucket had another type.
     else if (
@@ -163,7 +166,25 @@ export class Decision {
       state.decisions.settled.has(this.#key, held.value, this.#ring, dots)
     )
       this.#write(held.ballot.round, this.#effects.at(-1)!.value, state, context)
+    else if (this.#needsNoPromise(context)) this.#write(round, this.#effects.at(-1)!.value, state, context, basis)
     else this.#announce(state, context)
+  }
+
+  /**
+   * Whether this host is the key's only owner, present or future, in any datacenter. Another datacenter could copy a value that is
+   * then lost here, and only a flushed intent keeps its round from being used again. A disk that has just failed, or is late, gets
+   * the intent too: if that fails, the request has certainly had no effect.
+   */
+  #needsNoPromise({ resources: { dots, store } }: CoordinatorContext): boolean {
+    const { set, view, partition } = this.#route
+    return set.replicas.length === 1 && view.others === undefined && dots.hasNoGaps && store.isSettled(partition, this.#key)
+  }
+
+  #nextRound(context: CoordinatorContext): number {
+    // The rounds of locks follow the clock, so that fences also rise in a cluster that replaces this one.
+    // So do all rounds once a datacenter is removed: its last value may be on one owner only, and must not outrank a new one.
+    const followsClock = this.#isLock || this.#route.view.gone !== undefined
+    return Math.max(this.#round + 1, followsClock ? Math.floor(context.wallMs()) : 0)
   }
 
   /** Each change of a lock takes a new round, which gives it its stamp. */
@@ -176,8 +197,11 @@ export class Decision {
     return effectsOf(this.#requests, value, context.wallMs())
   }
 
-  /** @returns undefined if this host cannot decide the key; all requests were refused or forwarded */
-  #ownRecord(state: CoordinatorState, context: CoordinatorContext): Siblings | undefined {
+  /**
+   * Sets `#known` to what this host's replica holds.
+   * @returns the record; undefined if this host cannot decide the key, and all requests were refused or forwarded
+   */
+  #readOwn(state: CoordinatorState, context: CoordinatorContext): Uint8Array | undefined {
     const { set, partition } = this.#route
     const self = set.replicas[set.selfSlot]
     if (self?.isPresent !== true) {
@@ -187,7 +211,8 @@ export class Decision {
     }
     try {
       const record = context.resources.store.read(partition, this.#key)
-      return record === undefined ? emptySiblings : decodeSiblings(record)
+      this.#known = record === undefined ? emptySiblings : decodeSiblings(record)
+      return record ?? noRecord
     } catch (error) {
       if (!(error instanceof CorruptRecord)) throw error
       // The vnode will read it again, and have it repaired.
@@ -236,10 +261,7 @@ export class Decision {
   #announce(state: CoordinatorState, context: CoordinatorContext): void {
     const { dots } = context.resources
     const { vnode } = dots
-    // The rounds of locks follow the clock, so that fences also rise in a cluster that replaces this one.
-    // So do all rounds once a datacenter is removed: its last value may be on one owner only, and must not outrank a new one.
-    const followsClock = this.#isLock || this.#route.view.gone !== undefined
-    const round = (this.#round = Math.max(this.#round + 1, followsClock ? Math.floor(context.wallMs()) : 0))
+    const round = (this.#round = this.#nextRound(context))
     // Once a value has been sent, the intent is sent alone, so that the replies show whether the owners had seen that value.
     const intent = withIntent(this.#sent.isAny ? emptySiblings : this.#known, round, { vnode, counter: dots.next() })
     this.#ask(this.#voteOn(encodeSiblings(intent)), 'read', state, context, (votes, state, context) => {
@@ -268,9 +290,19 @@ export class Decision {
     this.#write(round, this.#effects.at(-1)!.value, state, context)
   }
 
-  /** Writes the result of the requests. If they change nothing, rewrites the same value, so that a majority has it. */
-  #write(round: number, after: Sibling | undefined, state: CoordinatorState, context: CoordinatorContext): void {
+  /**
+   * Writes the result of the requests. If they change nothing, rewrites the same value, so that a majority has it.
+   * @param basis the record that a sole owner has read, if it has not announced the round
+   */
+  #write(
+    round: number,
+    after: Sibling | undefined,
+    state: CoordinatorState,
+    context: CoordinatorContext,
+    basis?: Uint8Array
+  ): void {
     const { dots } = context.resources
+    this.#round = Math.max(this.#round, round)
     state.decisions.settled.begin(this.#ring, dots)
     const { vnode } = dots
     const counter = dots.next()
@@ -278,16 +310,28 @@ export class Decision {
       after ?? neverWritten(this.#isLock ? round : context.wallMs())
     const version = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
     const record = encodeSiblings(withValue(this.#known, round, version, dots.hasNoGaps))
-    this.#ask(this.#voteOn(record), 'write', state, context, (votes, state, context) => {
+    this.#ask(this.#voteOn(record, basis), 'write', state, context, (votes, state, context) => {
       const { result, slots } = votes
       state.decisions.settled.counted(this.#key, result === 'won' && slots.is(slots.ownSlot, 'answered'), dots)
       if (result === 'won') {
         this.#ship(record, state, context)
         return this.#answer(votes, state, context)
       }
+      if (basis !== undefined) {
+        if (result === 'outvoted' || votes.isRefusedByStore) return this.#onUnsent(votes, state, context)
+        new UnflushedVote(votes.id, this.#route.partition, this.#key).start(state, context)
+      }
       this.#sent.add({ vnode, counter }, this.#effects, this.#known)
       this.#onVoteLost(votes, state, context)
     })
+  }
+
+  /** The sole owner has refused the value, so no replica has it. Usually its round was below a floor, which needs no pause. */
+  #onUnsent(votes: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
+    if (votes.result !== 'outvoted' || this.#attempts > 0) return this.#onVoteLost(votes, state, context)
+    this.#attempts++
+    this.#round = Math.max(this.#round, votes.heardOf)
+    this.start(state, context)
   }
 
   /** Sends a chosen value to the other datacenters. This host's replica noted it as owed when it voted. */
@@ -298,9 +342,9 @@ export class Decision {
     state.shipments.ship(state.nextOperation++, what, set.replicas[set.selfSlot]!.host, undefined, context)
   }
 
-  #voteOn(siblings: Uint8Array): (replyTo: Ref<VnodeReply>) => VnodeMessage {
+  #voteOn(siblings: Uint8Array, basis?: Uint8Array): (replyTo: Ref<VnodeReply>) => VnodeMessage {
     const [key, ring] = [this.#key, this.#ring]
-    return replyTo => ({ kind: 'vote', key, siblings, ring, replyTo })
+    return replyTo => ({ kind: 'vote', key, siblings, basis, ring, replyTo })
   }
 
   #ask(

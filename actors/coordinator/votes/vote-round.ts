@@ -51,6 +51,8 @@ export class VoteRound implements RequestInFlight {
   #isOutvoted = false
   /** Whether an owner abstained because it serves another ring. */
   hasAbstained = false
+  /** Whether the store of an owner has refused the record, and certainly has not kept it. */
+  isRefusedByStore = false
 
   constructor(options: VoteTerms) {
     const { id, set, needed, startedMs, trace } = options
@@ -103,6 +105,7 @@ export class VoteRound implements RequestInFlight {
         this.slots.failed(slot, nowMs, 'it serves another ring')
         break
       default:
+        this.isRefusedByStore ||= reply.kind === 'failed' && reply.fault.outcome === 'refused'
         this.slots.failed(slot, nowMs, reply.kind === 'failed' ? reply.fault.detail : reply.kind)
     }
     this.#endIfDecided(state, context)

@@ -1,4 +1,5 @@
 import type { MessageCodec } from '../../../bus/codec.ts'
+import { assert } from '../../../model/assertion.ts'
 import type { Key } from '../../../model/key.ts'
 import { noReplyTo } from './options-wire.ts'
 import type { VoteMessage, VoteReply } from '../../vnode/writes/vote-protocol.ts'
@@ -13,6 +14,7 @@ const vote: Message<'vote'> = {
   tag: 50,
   kind: 'vote',
   write(message, writer) {
+    assert(message.basis === undefined, 'the vote of a sole owner stays on its thread')
     writer.latin1(message.key)
     writer.latin1(message.ring)
     writer.bytes(message.siblings)

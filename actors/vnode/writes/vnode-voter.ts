@@ -69,8 +69,10 @@ export class VnodeVoter {
   }
 
   #vote(message: Vote, context: VnodeContext): void {
-    const { key, replyTo, siblings } = message
+    const { key, replyTo, siblings, basis } = message
     const before = context.resources.store.read(this.#partition, key)
+    if (basis !== undefined && !isSameRecord(before, basis))
+      return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: this.#purgedRound(key) })
     if (before !== undefined) {
       const outline = outlineOf(siblings)
       if (replacesAll(outline, before) && this.#floors.admitsAll(key, outline.dots))
@@ -120,6 +122,10 @@ export class VnodeVoter {
     const floor = this.#floors.isAny ? this.#floors.vectorFor(key) : undefined
     return floor === undefined ? 0 : counterOf(floor, roundsId)
   }
+}
+
+function isSameRecord(held: Uint8Array | undefined, basis: Uint8Array): boolean {
+  return held === undefined ? basis.length === 0 : held === basis || Buffer.compare(held, basis) === 0
 }
 
 /** What Paxos needs of an acceptor. The shortcut for a value that replaces everything has to keep it too. */

@@ -16,6 +16,11 @@ export type VoteMessage =
       readonly kind: 'vote'
       readonly key: Key
       readonly siblings: Uint8Array
+      /**
+       * Set by a sole owner that has sent no intent: the record from which it worked the value out, empty if there was none. The
+       * reply is `outvoted` if the record has changed. Such a vote never leaves its thread, so the wire format lacks this.
+       */
+      readonly basis?: Uint8Array | undefined
       readonly ring: string
       readonly replyTo: Ref<VoteReply | FloorReply | Settlement>
     }

@@ -63,6 +63,7 @@ export interface RigOptions {
   /** States of the hosts that are not up. */
   readonly states?: Readonly<Record<string, HostState>>
   readonly dots?: CountingDotClock
+  readonly flushMs?: number
   readonly hedgeMs?: number
   readonly readRepairChance?: number
   readonly pairBytesMax?: number
@@ -106,6 +107,7 @@ export class CoordinatorRig {
   /** Epochs of the rings under which the thread has reported that all earlier requests have ended. */
   readonly settled: string[] = []
   readonly shared: SharedState
+  readonly store: ThreadResources['store']
   readonly #options: RigOptions
   readonly #system: ActorSystem<ThreadResources>
   #revision = 0
@@ -126,7 +128,7 @@ export class CoordinatorRig {
       flush() {}
     }
     const resources = storeResources(
-      new MemoryStore({ disk: this.disk, schedule, commitMs: 0.2, flushMs: 1 }),
+      new MemoryStore({ disk: this.disk, schedule, commitMs: 0.2, flushMs: options.flushMs ?? 1 }),
       options.dots ?? new CountingDotClock({ vnode: vnodeIdOf(uidOfHost(self), 1), counter: 0 }),
       {
         defaults: bucketDefaults,
@@ -142,6 +144,7 @@ export class CoordinatorRig {
       options.spans
     )
     this.shared = resources.shared
+    this.store = resources.store
     this.#system = new ActorSystem<ThreadResources>({
       host: self,
       thread: 'data-0',
