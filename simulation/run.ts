@@ -356,7 +356,9 @@ class Run {
       startCrew(this.#cluster.simulation, args)
     }
     const own = names.slice(0, hosts)
-    const common = { hosts: () => this.#course?.members ?? own, threads, untilMs, pauseMs }
+    // A single host may be replaced, which would leave the clients without any.
+    const known = (): readonly string[] => (datacenters === 1 && own.length === 1 ? this.#names() : own)
+    const common = { hosts: () => this.#course?.members ?? known(), threads, untilMs, pauseMs }
     const areQuorumsSound = (): boolean => !this.#injector.hasLostData
     if (this.#scenario.hasTallies === true)
       this.#tallies.start(this.#cluster.simulation, { ...common, areQuorumsSound }, this.#check)
