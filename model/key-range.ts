@@ -47,3 +47,14 @@ export function keysInShare(wanted: number, share: number): number {
 export function bytesInShare(bytes: number, share: number): number {
   return Math.ceil(bytes * Math.min(1, share + 1 / 4))
 }
+
+/** @param partitions in ascending order */
+export function hasPartition(partitions: readonly number[], partition: number): boolean {
+  let low = 0
+  for (let high = partitions.length - 1; low < high; ) {
+    const middle = (low + high) >>> 1
+    if (partitions[middle]! < partition) low = middle + 1
+    else high = middle
+  }
+  return partitions[low] === partition
+}

@@ -60,6 +60,8 @@ export const limits = Object.freeze({
   replicasMax: 16,
   partitionsMin: 8,
   partitionsMax: 65_536,
+  /** Memory of one data thread for the keys of buckets that are listed often. */
+  keyIndexBytesMax: 16 * 1024 * 1024,
   hostsMax: 4096,
   weightMin: 0.01,
   weightMax: 1000,

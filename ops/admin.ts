@@ -303,6 +303,13 @@ export class Admin {
     return pageJson(wanted, await this.listPage(query), this.#core.wallMs())
   }
 
+  /** As `keys`, for a client on this thread, which has checked the types of the members. */
+  async localPage(request: Members): Promise<Pick<KeysShown, 'cursor' | 'strength' | 'read_level'> & { listed: ListingPage['pairs'] }> {
+    const wanted = { cursor: '', consistency: 'one', ...request } as KeysWanted
+    const { pairs, cursor = null, strength, readLevel } = await this.listPage(keysQueryOf(wanted, request))
+    return { listed: pairs, cursor, strength, read_level: readLevel }
+  }
+
   /** The sizes are cached for ten seconds, because counting asks every partition. */
   bucketSizes(): Promise<BucketSizes> {
     const nowMs = performance.now()

@@ -11,6 +11,8 @@ import { fault } from '../model/fault.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../runtime/time/clock.ts'
 import type { Admin } from './admin.ts'
 
+type AdminRequests = typeof import('./admin-requests.ts')
+
 /** An admin request of a program, for the audit. */
 export type LocalAct = Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>
 
@@ -33,14 +35,13 @@ export function localPorts({ core, clock, host, note }: LocalOptions): StorePort
   const load = () => Promise.all([import('./admin.ts'), import('./admin-requests.ts')])
   let loaded: ReturnType<typeof load> | undefined
   let admin: Admin | undefined
-  const answer = async (name: string, request: object, timeoutMs: number): Promise<unknown> => {
-    const body = Buffer.from(JSON.stringify(request))
+  const run = async <T>(name: string, timeoutMs: number, work: (admin: Admin, requests: AdminRequests) => Promise<T>): Promise<T> => {
     // Loaded on demand, since the table of operations takes longer to load than the store itself. That time is not the request's.
-    const [{ Admin }, { adminAnswer }] = await (loaded ??= load())
+    const [{ Admin }, requests] = await (loaded ??= load())
     if (core.isClosed) throw errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' }))
     admin ??= new Admin({ core, host, isOpen: true })
-    const text = await new Promise<string>((resolve, reject) => {
-      const answered = adminAnswer(admin!, name, body, note)
+    return await new Promise<T>((resolve, reject) => {
+      const answered = work(admin!, requests)
       const late = timeoutAfter(clock, timeoutMs, () =>
         reject(errorOf(fault('timeout', `there was no answer to ${name} in time`)))
       )
@@ -48,6 +49,10 @@ export function localPorts({ core, clock, host, note }: LocalOptions): StorePort
         .finally(() => late.cancel())
         .then(resolve, (error: Error) => reject(error instanceof StoreError ? error : unexpected(name, error)))
     })
+  }
+  const answer = async (name: string, request: object, timeoutMs: number): Promise<unknown> => {
+    const body = Buffer.from(JSON.stringify(request))
+    const text = await run(name, timeoutMs, (admin, { adminAnswer }) => adminAnswer(admin, name, body, note))
     // Metrics are plain text, not JSON.
     return name === 'metrics' ? text : JSON.parse(text)
   }
@@ -56,6 +61,7 @@ export function localPorts({ core, clock, host, note }: LocalOptions): StorePort
     clock,
     random: Math.random,
     admin: answer,
+    localPages: (request, timeoutMs) => run('keys', timeoutMs, admin => admin.localPage(request)),
     watch: (bucket, eventsMax, options) => watches.add(bucket, eventsMax, options),
     async close() {
       ring.end()

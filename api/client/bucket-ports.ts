@@ -55,8 +55,8 @@ export interface BucketPorts {
   watch(bucket: string, options: WatchOptions): StoreWatch
   /** @param signal ends the wait for room */
   admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number, signal?: AbortSignal): Promise<unknown>
-  /** Pages of listings wait in a window of their own. `admin` sends at once. */
-  readonly pages: Pick<BucketPorts, 'admin'> & { readonly window: AdminWindow; readonly clock: Clock }
+  /** Pages of listings wait in a window of their own. `admin` and `local` send at once. */
+  readonly pages: Pick<BucketPorts, 'admin'> & { readonly local?: LocalPages | undefined; readonly window: AdminWindow; readonly clock: Clock }
   readonly order: KeyOrder
   /** Set for the calls of a batch. */
   readonly window: BatchWindow | undefined
@@ -66,3 +66,6 @@ export interface BucketPorts {
   pairBytesMax(): number
   readonly inFlightMax: number
 }
+
+/** Answers the admin request `keys` on the program's thread, so that the page need not be encoded. */
+export type LocalPages = (request: Readonly<Record<string, unknown>>, timeoutMs: number) => Promise<unknown>

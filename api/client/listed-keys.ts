@@ -49,7 +49,8 @@ const optionNames = [
 const nothing = new Uint8Array(0)
 
 type ListingPorts = Pick<BucketPorts, 'pages' | 'timeoutMs' | 'random'> & { readonly core: Pick<BucketPorts['core'], 'view'> }
-type Page = Partial<AdminReply<'keys'>>
+/** A local page has `listed` instead of `keys` or `records`. */
+type Page = Partial<AdminReply<'keys'>> & { readonly listed?: readonly ParcelPair[] }
 
 /** How a bucket reads the values of a listing. */
 interface EntryReader<T> {
@@ -93,7 +94,7 @@ export async function* listedEntries<T>(
   for await (const page of listedPages(ports, bucket, options, true)) {
     const nowMs = ports.wallMs()
     const listed = pairsIn(page, bucket).map(({ key, siblings }) => ({ key, read: readOf(siblings, page, nowMs, reader) }))
-    const level = page.records === undefined ? 'quorum' : page.read_level
+    const level = (page.listed ?? page.records) === undefined ? 'quorum' : page.read_level
     const terms: ReadOptions = {
       timeoutMs,
       signal,
@@ -173,13 +174,14 @@ async function* listedPages(
   yield page
 }
 
-function keysIn({ keys }: Page): StoreKey[] {
+function keysIn({ keys, listed }: Page): StoreKey[] {
+  if (listed !== undefined) return listed.map(({ key }) => storeKeyOf(key))
   if (Array.isArray(keys)) return keys.map(keyOfEntry)
   throw errorOf(fault('internal', 'the cluster did not return a page of keys: check that it runs a compatible version'))
 }
 
-function pairsIn(page: Page, bucket: string): ParcelPair[] {
-  const pairs = typeof page.records === 'string' ? decodeParcel(Buffer.from(page.records, 'base64')) : undefined
+function pairsIn(page: Page, bucket: string): readonly ParcelPair[] {
+  const pairs = typeof page.records === 'string' ? decodeParcel(Buffer.from(page.records, 'base64')) : page.listed
   return pairs ?? keysIn(page).map(key => ({ key: keyIn(bucket, key), siblings: nothing }))
 }
 
@@ -237,7 +239,11 @@ async function pageOf(
 
 /** A request to a host that has just died gets no answer. So a second one follows halfway, and the earlier answer counts. */
 function askForPage(ports: ListingPorts, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown> {
-  const ask = (ms: number): Promise<unknown> => ports.pages.admin('keys', { timeout_ms: ms, ...request }, ms)
+  const { pages } = ports
+  const ask = (ms: number): Promise<unknown> => {
+    const timed = { timeout_ms: ms, ...request }
+    return pages.local?.(timed, ms) ?? pages.admin('keys', timed, ms)
+  }
   const halfMs = Math.ceil(timeoutMs / 2)
   return new Promise((resolve, reject) => {
     const first = ask(timeoutMs)

@@ -16,6 +16,7 @@ import {
   type Message,
   type Receiver,
   type Ref,
+  hostOf,
   type ThreadAddress
 } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
@@ -255,6 +256,11 @@ export class StoreCore implements Receiver {
     request.to = to
     this.#attempts.begin(request, nowMs)
     return request.promise as Promise<R>
+  }
+
+  /** The host in the address of this core. For a door, that is its own host. */
+  get host(): string {
+    return hostOf(this.#bus.thread)
   }
 
   /** Sends a message to any actor, without a reply. @returns false if the bus refused it */

@@ -15,7 +15,7 @@ import { abortable, type CallOptions, signalOf } from './abort.ts'
 import { AdminWindow } from './admin-window.ts'
 import type { Backup, BackupOptions } from './backup.ts'
 import { Bucket } from './bucket.ts'
-import type { BucketPorts } from './bucket-ports.ts'
+import type { BucketPorts, LocalPages } from './bucket-ports.ts'
 import { type Cleared, clearKeys, dropBucket, type DropOptions } from './clear.ts'
 import { DoubtfulReads } from './doubtful-reads.ts'
 import { badRequest, errorOf } from './errors.ts'
@@ -65,6 +65,8 @@ export interface StorePorts {
   pause?(ms: number): Promise<void>
   /** Sends an admin request. @returns the JSON of its reply */
   admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
+  /** If set, listings use it instead of `admin`. */
+  readonly localPages?: LocalPages | undefined
   watch(bucket: string, eventsMax: number, options: WatchOptions): StoreWatch & { endOn(signal: AbortSignal): void }
   /** Only a store in a directory has it. */
   backup?(directory: string, options: BackupOptions): Promise<Backup>
@@ -146,6 +148,7 @@ export class Store implements Session {
       pages: {
         clock: ports.pageClock ?? clock,
         window: new AdminWindow(core.clock),
+        local: ports.localPages,
         admin: (name, request, timeoutMs) => ports.admin(name, request, timeoutMs)
       },
       order: this.#order,

@@ -104,7 +104,7 @@ class PageReader {
 
   async read(start: Position, partitions: number): Promise<ListingPage> {
     let { last, partition } = start
-    if (partition === undefined) last = await this.#fill([...this.#plan.groups[0]!.owners.keys()], last)
+    if (partition === undefined) last = await this.#fill(this.#plan.partitions, last)
     else
       do last = await this.#fill([partition], last)
       while (last === undefined && ++partition < partitions && this.#hasTime())
@@ -183,7 +183,7 @@ class PageReader {
 
   #planNow(): ListingPlan {
     const { table, defaults } = this.#buckets
-    return planOf(this.#core.view!, propertiesOf(table, this.#query.bucket, defaults), this.#query)
+    return planOf(this.#core.view!, propertiesOf(table, this.#query.bucket, defaults), this.#query, this.#core.host)
   }
 
   #hasTime(): boolean {

@@ -1,10 +1,10 @@
 import { type HostView, isReachable } from '../../actors/ring/ring-view.ts'
 import type { ParcelPair } from '../../actors/vnode/moves/parcel.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
-import { isInRange, rangeUpTo, sortedIn } from '../../model/key-range.ts'
+import { hasPartition, isInRange, rangeUpTo, sortedIn } from '../../model/key-range.ts'
 import type { StoreCore } from '../client/store-core.ts'
-import type { ListingPlan, OwnerGroup } from './listing-plan.ts'
-import { askOwner, type OwnerAnswer, type RangeQuestion } from './owner-reads.ts'
+import { type ListingPlan, type OwnerGroup, readsFor } from './listing-plan.ts'
+import { askOwner, type OwnerAnswer, type OwnerRead, type RangeQuestion } from './owner-reads.ts'
 
 /** What the owners that answered hold for one key. */
 export interface Copies {
@@ -18,7 +18,6 @@ export interface Copies {
 /** How long to wait for an owner before another is asked. It doubles whenever the same owners are asked again. */
 const patienceMsAtFirst = 500
 const retryPauseMs = 50
-const noAnswers: readonly OwnerAnswer[] = []
 
 /** Asks the owners of partitions for the first keys of a range, until enough have answered, and puts their answers together. */
 export class ListingRound {
@@ -27,7 +26,6 @@ export class ListingRound {
   readonly #question: RangeQuestion
   readonly #silent: Set<number>
   readonly #answers: OwnerAnswer[] = []
-  readonly #byPartition: (OwnerAnswer[] | undefined)[] = []
   /** Ends the present wait if all wanted answers are there. */
   #onLateAnswer: (() => void) | undefined
 
@@ -47,9 +45,15 @@ export class ListingRound {
   async run(untilMs: number, acceptsDamage: boolean): Promise<readonly number[]> {
     const core = this.#core
     const { view } = core
+    const failed = new Set<number>()
+    const { reads, partitions } = this.#plan
+    // While all goes as planned, a round does no work for each partition.
+    if (reads !== undefined && this.#question.partitions.length === partitions.length && this.#silent.size === 0) {
+      await this.#ask(reads, failed, patienceMsAtFirst, untilMs)
+      if (failed.size === 0 && this.#answers.every(({ damaged, unowned }) => damaged.length + unowned.length === 0)) return []
+    }
     for (let patienceMs = patienceMsAtFirst; ; patienceMs *= 2) {
-      const failed = new Set<number>()
-      for (let asks = this.#choose(failed); asks.size > 0; asks = this.#choose(failed))
+      for (let asks = this.#choose(failed); asks.length > 0; asks = this.#choose(failed))
         await this.#ask(asks, failed, patienceMs, untilMs)
       const { groups } = this.#plan
       const open = this.#question.partitions.filter(partition =>
@@ -59,6 +63,7 @@ export class ListingRound {
       const isWorthRetry = open.some(partition => groups.some(({ owners }) => owners[partition]!.some(mayAnswer)))
       if (!isWorthRetry || core.isClosed || core.view !== view || core.now() + retryPauseMs >= untilMs) return open
       await core.pause(retryPauseMs)
+      failed.clear()
     }
   }
 
@@ -84,14 +89,14 @@ export class ListingRound {
   #agreementOn(key: Key, copies: number): Copies['agreement'] {
     const present = this.#plan.groups[0]!
     const partition = partitionOf(positionOf(key), present.owners.length)
-    const answers = this.#byPartition[partition] ?? noAnswers
+    const answers = this.#answers.filter(answer => hasPartition(answer.partitions, partition))
     if (copies < answers.length) return 'differ'
     const isSettled = this.#plan.strength !== undefined && answers.every(answer => answer.isSettled)
     return isSettled && this.#count(present, partition) >= present.wanted ? 'confirmed' : 'same'
   }
 
   #answerOf({ uid }: HostView, partition: number): OwnerAnswer | undefined {
-    for (const answer of this.#byPartition[partition] ?? noAnswers) if (answer.uid === uid) return answer
+    for (const answer of this.#answers) if (answer.uid === uid && hasPartition(answer.partitions, partition)) return answer
     return undefined
   }
 
@@ -105,22 +110,15 @@ export class ListingRound {
     return count
   }
 
-  /** The partitions to ask each host for, so that all get the answers that they still want. */
-  #choose(failed: ReadonlySet<number>): Map<HostView, number[]> {
-    const asks = new Map<HostView, number[]>()
-    for (const partition of this.#question.partitions)
-      for (const group of this.#plan.groups) {
-        let missing = group.wanted - this.#count(group, partition)
-        for (const host of this.#inTurn(group.owners[partition]!)) {
-          if (missing <= 0) break
-          if (!isReachable(host) || failed.has(host.uid) || this.#answerOf(host, partition) !== undefined) continue
-          const asked = asks.get(host)
-          if (asked === undefined) asks.set(host, [partition])
-          else if (asked.at(-1) !== partition) asked.push(partition)
-          missing--
-        }
-      }
-    return asks
+  /** The requests by which all partitions get the answers that they still want. */
+  #choose(failed: ReadonlySet<number>): OwnerRead[] {
+    return readsFor(this.#plan.groups, this.#question.partitions, (group, partition) => {
+      const missing = group.wanted - this.#count(group, partition)
+      if (missing <= 0) return []
+      return this.#inTurn(group.owners[partition]!)
+        .filter(host => isReachable(host) && !failed.has(host.uid) && this.#answerOf(host, partition) === undefined)
+        .slice(0, missing)
+    })
   }
 
   #inTurn(hosts: readonly HostView[]): readonly HostView[] {
@@ -129,24 +127,24 @@ export class ListingRound {
   }
 
   /** A request stays open after `patienceMs`, so that the work of a slow owner is not wasted. */
-  async #ask(asks: Map<HostView, number[]>, failed: Set<number>, patienceMs: number, untilMs: number): Promise<void> {
+  async #ask(reads: readonly OwnerRead[], failed: Set<number>, patienceMs: number, untilMs: number): Promise<void> {
     const leftMs = Math.max(retryPauseMs, Math.ceil(untilMs - this.#core.now()))
     let isLate = false
     const take = (answer: OwnerAnswer | undefined): void => {
       if (answer === undefined) return
       this.#answers.push(answer)
-      for (const partition of answer.partitions) (this.#byPartition[partition] ??= []).push(answer)
       if (isLate) this.#onLateAnswer?.()
     }
-    const replies = [...asks].flatMap(([host, partitions]) => askOwner(this.#core, host, partitions, this.#question, leftMs))
+    const replies = reads.map(read => askOwner(this.#core, read, this.#question, leftMs))
     let end!: () => void
     const ended = new Promise<void>(resolve => (end = resolve))
     const timer = patienceMs < leftMs ? this.#core.clock.after(patienceMs, end) : undefined
-    this.#onLateAnswer = () => (this.#choose(new Set()).size === 0 ? end() : undefined)
+    this.#onLateAnswer = () => (this.#choose(new Set()).length === 0 ? end() : undefined)
     await Promise.race([Promise.all(replies.map(reply => reply.then(take))), ended])
     timer?.cancel()
     isLate = true
-    for (const [host, partitions] of asks) {
+    for (const { host, partitions } of reads) {
+      if (this.#answers.some(answer => answer.partitions === partitions)) continue
       if (partitions.every(partition => this.#answerOf(host, partition) !== undefined)) continue
       failed.add(host.uid)
       this.#silent.add(host.uid)

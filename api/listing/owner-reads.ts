@@ -17,30 +17,39 @@ export interface OwnerAnswer extends Omit<RangeRead, 'kind' | 'frame'> {
   readonly pairs: readonly ParcelPair[]
 }
 
-/**
- * Asks a host for its share of a question: one request to each data thread. An earlier release gets one for each partition.
- * @returns undefined for each request that fails
- */
-export function askOwner(
+/** One request to an owner. */
+export interface OwnerRead {
+  readonly host: HostView
+  /** In ascending order. */
+  readonly partitions: readonly number[]
+  /** The highest wire version of the host. */
+  readonly wire: number
+}
+
+/** One request for each data thread. An earlier release gets one for each partition. */
+export function readsOf(host: HostView, owned: readonly number[]): OwnerRead[] {
+  const wire = wireRangeOf(host.version).most
+  const parts: number[][] = []
+  for (const partition of owned) (parts[wire >= wireOfGroupsAndRanges ? partition % host.threads : partition] ??= []).push(partition)
+  return Object.values(parts).map(partitions => ({ host, partitions, wire }))
+}
+
+/** Asks an owner for its share of a question. @returns undefined if the request fails */
+export async function askOwner(
   core: StoreCore,
-  host: HostView,
-  owned: readonly number[],
+  { host, partitions, wire }: OwnerRead,
   question: RangeQuestion,
   timeoutMs: number
-): Promise<OwnerAnswer | undefined>[] {
-  const readsRanges = wireRangeOf(host.version).most >= wireOfGroupsAndRanges
-  const parts: number[][] = []
-  for (const partition of owned) (parts[readsRanges ? partition % host.threads : partition] ??= []).push(partition)
-  return Object.values(parts).map(async partitions => {
-    const share = partitions.length / question.partitions.length
-    const [pairsMax, bytesMax] = [keysInShare(question.pairsMax, share), bytesInShare(question.bytesMax, share)]
-    try {
-      return await (readsRanges ? askThread : askVnode)(core, host, { ...question, partitions, pairsMax, bytesMax }, timeoutMs)
-    } catch (error) {
-      if (error instanceof StoreError) return undefined
-      throw error
-    }
-  })
+): Promise<OwnerAnswer | undefined> {
+  const share = partitions.length / question.partitions.length
+  const [pairsMax, bytesMax] = [keysInShare(question.pairsMax, share), bytesInShare(question.bytesMax, share)]
+  const ask = wire >= wireOfGroupsAndRanges ? askThread : askVnode
+  try {
+    return await ask(core, host, { ...question, partitions, pairsMax, bytesMax }, timeoutMs)
+  } catch (error) {
+    if (error instanceof StoreError) return undefined
+    throw error
+  }
 }
 
 async function askThread(

@@ -117,6 +117,8 @@ class SharedStore implements StoreParts {
       ...this.#local,
       ...(opening === undefined ? {} : { opening }),
       admin: (name, request, timeoutMs) => this.#admin(name, request, timeoutMs),
+      // Only admin requests are repeated if the holder changes.
+      localPages: undefined,
       close: () => (this.#closing ??= this.#close())
     }
     this.ready = new Promise((resolve, reject) => {

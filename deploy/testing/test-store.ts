@@ -82,6 +82,7 @@ export async function testStore(options: TestStoreOptions = {}): Promise<TestSto
     pause: ms => core.pause(ms),
     keepAlive: work => core.awaited(work),
     admin: (name, request, timeoutMs) => core.administered(local.admin(name, request, timeoutMs)),
+    localPages: (request, timeoutMs) => core.administered(local.localPages!(request, timeoutMs)),
     close: () => local.close().finally(() => time.close())
   }
   return new TestStore(ports, { ...requestLimits, pairBytesMax }, core)

@@ -105,7 +105,7 @@ t.test(
     await setAll('old')
     const before = site.store.figures().requests
     const entries = await all(site, bucket.entries())
-    t.equal(site.store.figures().requests - before, 5, 'two for the ring, and one for each data thread')
+    t.equal(site.store.figures().requests - before, 4, 'two for the ring, and one for each of two owners')
     t.same(entries, await site.during(Promise.all(names.map(async key => ({ key, ...(await bucket.get(key)) })))))
 
     const { disk } = cluster.machine('h2')

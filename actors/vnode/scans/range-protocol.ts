@@ -9,6 +9,8 @@ export const rangeServerName = 'range-server'
 export interface ReadRange extends RangeTerms {
   readonly kind: 'read-range'
   readonly bucket: string
+  /** In ascending order. */
+  readonly partitions: readonly number[]
   /** Lists only the keys that have a value, without their records. Otherwise tombstones are listed too. */
   readonly keysOnly: boolean
   /** The ring and the properties by which the caller chose this thread: see `versionOf`. */

@@ -31,6 +31,7 @@ export interface RangePage {
 /** Work in one slice, about a millisecond. A seek, a record and `bytesPerStep` of its size each count as a step. */
 const sliceStepsMax = 512
 const bytesPerStep = 1_024
+export const sliceBytesMax = sliceStepsMax * bytesPerStep
 /** Most partitions that are prefetched together. */
 const prefetchedMax = 64
 
@@ -90,7 +91,7 @@ export class RangeScan {
     const { after, end, isReverse } = this.#range
     // Once the range has narrowed, it limits the read. A partition with more than its share must not shorten the page.
     const pairsMax = Math.min(sliceStepsMax, this.#next === undefined ? eachMax : 2 * eachMax)
-    const { pairs, corrupt, next } = store.scan(partition, after, pairsMax, end, sliceStepsMax * bytesPerStep, isReverse)
+    const { pairs, corrupt, next } = store.scan(partition, after, pairsMax, end, sliceBytesMax, isReverse)
     let steps = 1
     for (const { key, record } of pairs) {
       steps += 1 + record.length / bytesPerStep

@@ -7,38 +7,61 @@ import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { defaultsIn, propertiesOf, versionOf } from '../../ring/bucket-table.ts'
 import { ownersOf, vnodeNameOf } from '../../ring/ring-view.ts'
 import type { RangeRead, ReadRange } from './range-protocol.ts'
-import { RangeScan } from './range-scan.ts'
+import { firstKeys, readKeys, shortKeysMax } from './indexed-range.ts'
+import { type RangePage, RangeScan, sliceBytesMax } from './range-scan.ts'
+import { indexPeriodMs, type UnreadKeys } from '../shared/key-indexes.ts'
 import { encodeParcel } from '../moves/parcel.ts'
-import type { StoreResources } from '../shared/store-resources.ts'
+import type { RangeResources } from '../shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode-protocol.ts'
 
-type RangeMessage = ReadRange | { readonly kind: 'scan-on'; readonly id: number } | VnodeReply
-type RangeContext = Context<RangeMessage, StoreResources>
+type FillIndex = { readonly kind: 'fill-index'; readonly unread: UnreadKeys }
+type RangeMessage = ReadRange | FillIndex | { readonly kind: 'end-period' } | { readonly kind: 'scan-on'; readonly id: number } | VnodeReply
+type RangeContext = Context<RangeMessage, RangeResources>
 
 interface RangeState {
   /** Each waits for exactly one `scan-on`. */
   readonly jobs: Map<number, { readonly request: ReadRange; readonly scan: RangeScan; readonly deadlineMs: number }>
   readonly dropped: Counter
+  readonly indexed: Counter
   lastId: number
 }
 
 const jobsMax = 128
+/** Keys that an index takes in one slice. */
+const filledKeysMax = 256
 const busy = fault('overloaded', `${jobsMax} listings are in progress on this thread, which is the limit`, { limit: jobsMax })
 const nothing = new Uint8Array(0)
 
 /** Serves listings from the partitions of its thread. A short one is answered at once, and a long one is background work. */
-export const rangeServer: Behaviour<RangeState, RangeMessage, undefined, StoreResources> = {
+export const rangeServer: Behaviour<RangeState, RangeMessage, undefined, RangeResources> = {
   kind: 'range-server',
 
-  start: (_, { metrics }) => ({
-    jobs: new Map(),
-    dropped: metrics.counter('listing_reads_dropped_total', 'Reads for listings that a busy thread refused or did not complete'),
-    lastId: 0
-  }),
+  start(_, context) {
+    const { metrics, log } = context
+    const { indexes } = context.resources.shared
+    const drops = metrics.counter('key_index_drops_total', 'Key indexes given up for lack of memory, or after a fault of the disk')
+    indexes.open((bucket, reason) => {
+      drops.add()
+      log.info({ bucket, reason }, 'the key index of a bucket was dropped, so its short listings are slower')
+    })
+    metrics.observe('key_index_bytes', 'Memory for the keys of buckets that are listed often', () => indexes.bytes)
+    context.after(indexPeriodMs, { kind: 'end-period' })
+    return {
+      jobs: new Map(),
+      dropped: metrics.counter('listing_reads_dropped_total', 'Reads for listings that a busy thread refused or did not complete'),
+      indexed: metrics.counter('key_index_reads_total', 'Reads for listings that a key index served'),
+      lastId: 0
+    }
+  },
 
   receive(state, message, context) {
     if (message.kind === 'read-range') begin(state, message, context)
     else if (message.kind === 'scan-on') advance(state, message.id, context)
+    else if (message.kind === 'fill-index') fillIndex(message.unread, context)
+    else if (message.kind === 'end-period') {
+      context.resources.shared.indexes.endPeriod()
+      context.after(indexPeriodMs, message)
+    }
   },
 
   summary: ({ jobs }) => ({ listings: jobs.size })
@@ -51,7 +74,20 @@ function begin(state: RangeState, request: ReadRange, context: RangeContext): vo
   }
   const nowMs = context.wallMs()
   const keyOnly = (record: Uint8Array) => (hasValue(decodeSiblings(record), nowMs) ? nothing : undefined)
-  const scan = new RangeScan(request, request.keysOnly ? keyOnly : undefined)
+  const keep = request.keysOnly ? keyOnly : undefined
+  const { store, shared } = context.resources
+  const index = shared.indexes.keysOf(request.bucket, request.partitions)
+  const first = index && firstKeys(index, request, request.keysOnly)
+  if (first !== undefined) {
+    if (shared.cold.holdsAll(first.keys, request, context)) return
+    const page = readKeys(store, first, request, keep)
+    if (page !== undefined) {
+      state.indexed.add()
+      return answer(request, page, context)
+    }
+    shared.indexes.drop(request.bucket, 'damage')
+  }
+  const scan = new RangeScan(request, keep)
   state.jobs.set(++state.lastId, { request, scan, deadlineMs: context.deadlineMs })
   advance(state, state.lastId, context)
 }
@@ -65,6 +101,10 @@ function advance({ jobs, dropped }: RangeState, id: number, context: RangeContex
   const page = scan.advance(context.resources.store, () => context.background('listing', { kind: 'scan-on', id }))
   if (page === undefined) return
   jobs.delete(id)
+  answer(request, page, context)
+}
+
+function answer(request: ReadRange, page: RangePage, context: RangeContext): void {
   // A vnode that reads a damaged record has it repaired.
   for (const { partition, key } of page.corrupt) {
     const vnode = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
@@ -77,6 +117,21 @@ function advance({ jobs, dropped }: RangeState, id: number, context: RangeContex
     damaged: page.corrupt.map(({ partition }) => partition),
     ...standingOf(request, context)
   })
+  if ((page.next === undefined ? page.pairs.length : request.pairsMax) <= shortKeysMax) countShortListing(request.bucket, context)
+}
+
+/** A slice of a build is part of its listing. As background work, it would wait behind the very scans that the index saves. */
+function countShortListing(bucket: string, context: RangeContext): void {
+  const { store, shared } = context.resources
+  const unread = shared.indexes.listed(bucket, shared.partitions)
+  if (unread === undefined) return
+  if (!store.prefetcher.areRangesCold()) return fillIndex(unread, context)
+  const resume = () => context.background('listing', { kind: 'fill-index', unread })
+  store.prefetcher.fetchRanges([unread.partition], { isReverse: false, ...unread }, filledKeysMax, resume)
+}
+
+function fillIndex(unread: UnreadKeys, { resources: { store, shared } }: RangeContext): void {
+  shared.indexes.fill(unread, store.scan(unread.partition, unread.after, filledKeysMax, unread.end, sliceBytesMax))
 }
 
 /** Called after the scan, since the host may have given up a partition meanwhile. */

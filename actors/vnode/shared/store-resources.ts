@@ -8,6 +8,7 @@ import { ChangeLists, type ChangeSink, type ListKeeping } from '../changes/chang
 import { ColdReads } from './cold-reads.ts'
 import { ErasureLists } from './erasure-lists.ts'
 import { type HintCounts, HintLedger } from './hint-ledger.ts'
+import { KeyIndexes } from './key-indexes.ts'
 import { OwedLedger } from './owed-ledger.ts'
 import { RecentKeys } from './recent-keys.ts'
 import { ReplicaReader, type ServedRing } from './replica-reader.ts'
@@ -54,6 +55,7 @@ export interface SharedState {
   readonly writeFaults: WriteFaults
   readonly recentKeys: RecentKeys
   readonly changes: ChangeLists
+  readonly indexes: KeyIndexes
   readonly clock: SteadyClock
   readonly reader: ReplicaReader
   readonly cold: ColdReads
@@ -90,6 +92,7 @@ export interface VnodeResources extends StoreResources<VnodeOwn> {
 
 interface VnodeOwn extends Pick<SharedState, 'partitions' | 'hints' | 'owed' | 'erasable' | 'writeFaults' | 'recentKeys'> {
   readonly changes: ChangeSink
+  readonly indexes: Pick<KeyIndexes, 'added' | 'erased'>
 }
 
 export interface CoordinatorResources extends StoreResources<Pick<SharedState, 'ring' | 'loads' | 'readCache'>> {
@@ -98,6 +101,7 @@ export interface CoordinatorResources extends StoreResources<Pick<SharedState, '
 }
 
 export type ListerResources = StoreResources<Pick<SharedState, 'changes'>>
+export type RangeResources = StoreResources<Pick<SharedState, 'indexes'>>
 export type EraserResources = StoreResources<Pick<SharedState, 'clock'>>
 
 /** All of it, for the code that assembles a thread. That code alone changes `room`. */
@@ -133,6 +137,7 @@ export function storeResources(
       hints,
       ...ledgers,
       changes: new ChangeLists(store, dots, keeping),
+      indexes: new KeyIndexes(store),
       recentKeys: new RecentKeys(),
       erasable: new ErasureLists(),
       clock: new SteadyClock()

@@ -44,7 +44,7 @@ type OnEmpty = (key: Key, hasTombstone: boolean) => void
 
 /**
  * The only way in which a vnode changes the record of a user's key. If the store takes a change, then the Merkle tree, the floors,
- * the expiry lists and the feeds learn of it in the same turn. If the store refuses it, none of them does.
+ * the expiry lists, the key index and the feeds learn of it in the same turn. If the store refuses it, none of them does.
  */
 export class VnodeRecords {
   readonly #partition: number
@@ -70,6 +70,7 @@ export class VnodeRecords {
     const noted = list === undefined || origin === 'upkeep' ? undefined : this.#note(list, commit, outline, done, context)
     if (noted?.isTaken === false || !store.write(this.#partition, key, after, durability, noted?.expect() ?? done)) return false
     this.#tree.changed(key, before, after, outline.context)
+    if (before === undefined) shared.indexes.added(this.#partition, key)
     if (outline.hasTombstone) this.#noteTombstones(key, after)
     if (outline.expiresMs !== 0) this.#noteExpiry(key, after, outline, list !== undefined, context)
     return true
@@ -79,6 +80,7 @@ export class VnodeRecords {
   erase(key: Key, before: Uint8Array | undefined, done: Completion, { resources }: VnodeContext): boolean {
     if (!resources.store.erase(this.#partition, key, done)) return false
     this.#tree.changed(key, before, undefined)
+    resources.shared.indexes.erased(this.#partition, key)
     return true
   }
 
