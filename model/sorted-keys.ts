@@ -93,7 +93,8 @@ export class SortedKeys {
     const block = blocks[index]!
     let at = 0
     let order = -1
-    while (at < block.used && (order = outside || compare(block.bytes, at, partition, key, skipped)) < 0) at = endOf(block.bytes, at)
+    while (at < block.used && (order = outside || compare(block.bytes, at, partition, key, skipped)) < 0)
+      at = endOf(block.bytes, at)
     return { index, block, at, isFound: order === 0 }
   }
 

@@ -304,7 +304,9 @@ export class Admin {
   }
 
   /** As `keys`, for a client on this thread, which has checked the types of the members. */
-  async localPage(request: Members): Promise<Pick<KeysShown, 'cursor' | 'strength' | 'read_level'> & { listed: ListingPage['pairs'] }> {
+  async localPage(
+    request: Members
+  ): Promise<Pick<KeysShown, 'cursor' | 'strength' | 'read_level'> & { listed: ListingPage['pairs'] }> {
     const wanted = { cursor: '', consistency: 'one', ...request } as KeysWanted
     const { pairs, cursor = null, strength, readLevel } = await this.listPage(keysQueryOf(wanted, request))
     return { listed: pairs, cursor, strength, read_level: readLevel }

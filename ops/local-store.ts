@@ -10,8 +10,7 @@ import type { Act } from '../model/audit/audit.ts'
 import { fault } from '../model/fault.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../runtime/time/clock.ts'
 import type { Admin } from './admin.ts'
-
-type AdminRequests = typeof import('./admin-requests.ts')
+import type * as adminRequests from './admin-requests.ts'
 
 /** An admin request of a program, for the audit. */
 export type LocalAct = Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>
@@ -35,7 +34,11 @@ export function localPorts({ core, clock, host, note }: LocalOptions): StorePort
   const load = () => Promise.all([import('./admin.ts'), import('./admin-requests.ts')])
   let loaded: ReturnType<typeof load> | undefined
   let admin: Admin | undefined
-  const run = async <T>(name: string, timeoutMs: number, work: (admin: Admin, requests: AdminRequests) => Promise<T>): Promise<T> => {
+  const run = async <T>(
+    name: string,
+    timeoutMs: number,
+    work: (admin: Admin, requests: typeof adminRequests) => Promise<T>
+  ): Promise<T> => {
     // Loaded on demand, since the table of operations takes longer to load than the store itself. That time is not the request's.
     const [{ Admin }, requests] = await (loaded ??= load())
     if (core.isClosed) throw errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' }))

@@ -56,7 +56,11 @@ export interface BucketPorts {
   /** @param signal ends the wait for room */
   admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number, signal?: AbortSignal): Promise<unknown>
   /** Pages of listings wait in a window of their own. `admin` and `local` send at once. */
-  readonly pages: Pick<BucketPorts, 'admin'> & { readonly local?: LocalPages | undefined; readonly window: AdminWindow; readonly clock: Clock }
+  readonly pages: Pick<BucketPorts, 'admin'> & {
+    readonly local?: LocalPages | undefined
+    readonly window: AdminWindow
+    readonly clock: Clock
+  }
   readonly order: KeyOrder
   /** Set for the calls of a batch. */
   readonly window: BatchWindow | undefined

@@ -109,7 +109,12 @@ function quorumGroups(view: RingView, properties: ServedProperties, door: string
  * A host that was away comes last: it may still have keys that were deleted meanwhile.
  * @param first if set, all partitions prefer this host and those that follow it, so that few hosts are asked
  */
-function ownersByPartition(view: RingView, ring: 'owners' | 'future', n: number, first: string | undefined): OwnerGroup['owners'] {
+function ownersByPartition(
+  view: RingView,
+  ring: 'owners' | 'future',
+  n: number,
+  first: string | undefined
+): OwnerGroup['owners'] {
   const { hosts } = view
   const start = hosts.findIndex(({ name }) => name === first)
   const distanceOf = (host: HostView): number =>

@@ -30,7 +30,8 @@ export interface OwnerRead {
 export function readsOf(host: HostView, owned: readonly number[]): OwnerRead[] {
   const wire = wireRangeOf(host.version).most
   const parts: number[][] = []
-  for (const partition of owned) (parts[wire >= wireOfGroupsAndRanges ? partition % host.threads : partition] ??= []).push(partition)
+  for (const partition of owned)
+    (parts[wire >= wireOfGroupsAndRanges ? partition % host.threads : partition] ??= []).push(partition)
   return Object.values(parts).map(partitions => ({ host, partitions, wire }))
 }
 

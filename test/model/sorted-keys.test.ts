@@ -22,7 +22,10 @@ t.test('sorted keys: short and longest keys come and go → each walk is that of
       const walked: unknown[] = []
       keys.walk(range, (...entry) => walked.push(entry) > 0)
       const expected = [...model].filter(each => isInRange(range, each)).sort()
-      deepStrictEqual(isReverse ? walked.reverse() : walked, expected.map(each => [partitionOf(each), each]))
+      deepStrictEqual(
+        isReverse ? walked.reverse() : walked,
+        expected.map(each => [partitionOf(each), each])
+      )
     }
     for (const key of model) keys.delete(partitionOf(key), key)
     return keys.bytes === new SortedKeys('b').bytes

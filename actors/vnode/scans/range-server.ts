@@ -15,7 +15,12 @@ import type { RangeResources } from '../shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode-protocol.ts'
 
 type FillIndex = { readonly kind: 'fill-index'; readonly unread: UnreadKeys }
-type RangeMessage = ReadRange | FillIndex | { readonly kind: 'end-period' } | { readonly kind: 'scan-on'; readonly id: number } | VnodeReply
+type RangeMessage =
+  | ReadRange
+  | FillIndex
+  | { readonly kind: 'end-period' }
+  | { readonly kind: 'scan-on'; readonly id: number }
+  | VnodeReply
 type RangeContext = Context<RangeMessage, RangeResources>
 
 interface RangeState {
@@ -39,7 +44,10 @@ export const rangeServer: Behaviour<RangeState, RangeMessage, undefined, RangeRe
   start(_, context) {
     const { metrics, log } = context
     const { indexes } = context.resources.shared
-    const drops = metrics.counter('key_index_drops_total', 'Key indexes given up for lack of memory, or after a fault of the disk')
+    const drops = metrics.counter(
+      'key_index_drops_total',
+      'Key indexes given up for lack of memory, or after a fault of the disk'
+    )
     indexes.open((bucket, reason) => {
       drops.add()
       log.info({ bucket, reason }, 'the key index of a bucket was dropped, so its short listings are slower')
@@ -48,7 +56,10 @@ export const rangeServer: Behaviour<RangeState, RangeMessage, undefined, RangeRe
     context.after(indexPeriodMs, { kind: 'end-period' })
     return {
       jobs: new Map(),
-      dropped: metrics.counter('listing_reads_dropped_total', 'Reads for listings that a busy thread refused or did not complete'),
+      dropped: metrics.counter(
+        'listing_reads_dropped_total',
+        'Reads for listings that a busy thread refused or did not complete'
+      ),
       indexed: metrics.counter('key_index_reads_total', 'Reads for listings that a key index served'),
       lastId: 0
     }

@@ -86,7 +86,10 @@ export class KeyIndexes {
   keysOf(bucket: string, partitions: readonly number[]): Pick<SortedKeys, 'walk'> | undefined {
     const index = this.#indexes.get(bucket)
     if (index === undefined) return undefined
-    if (index.failures !== this.#store.failures) return void this.drop(bucket, 'refused_write')
+    if (index.failures !== this.#store.failures) {
+      this.drop(bucket, 'refused_write')
+      return undefined
+    }
     const isComplete = index.unread.length + index.reading === 0
     return isComplete && partitions.every(partition => index.partitions.has(partition)) ? index.keys : undefined
   }
@@ -97,10 +100,12 @@ export class KeyIndexes {
    * @returns what the caller has to read a slice of, and pass to `fill`
    */
   listed(bucket: string, partitions: ReadonlySet<number>): UnreadKeys | undefined {
-    if (!this.#demands.has(bucket) && this.#demands.size < bucketsMax) this.#demands.set(bucket, { listings: 0, drops: 0, pause: 0 })
+    if (!this.#demands.has(bucket) && this.#demands.size < bucketsMax)
+      this.#demands.set(bucket, { listings: 0, drops: 0, pause: 0 })
     const demand = this.#demands.get(bucket)
     if (demand === undefined) return undefined
-    if (++demand.listings >= listingsBeforeIndex && demand.pause === 0 && !this.#indexes.has(bucket)) this.#begin(bucket, partitions)
+    if (++demand.listings >= listingsBeforeIndex && demand.pause === 0 && !this.#indexes.has(bucket))
+      this.#begin(bucket, partitions)
     const index = this.#indexes.get(bucket)
     if (index === undefined || index.unread.length === 0 || index.reading >= slicesInFlightMax) return undefined
     index.reading++

@@ -18,18 +18,21 @@ function rig() {
   return { store, indexes, drops, listOften, build, serves: (bucket: string) => indexes.keysOf(bucket, [0]) !== undefined }
 }
 
-t.test('key indexes: a bucket stays over the budget for a day → four builds, and a small one keeps its index while listed', async t => {
-  const { indexes, drops, build, serves } = rig()
-  for (let period = 0; period < 288; period++) {
-    build('small', 10)
-    build('large', 3_000)
+t.test(
+  'key indexes: a bucket stays over the budget for a day → four builds, and a small one keeps its index while listed',
+  async t => {
+    const { indexes, drops, build, serves } = rig()
+    for (let period = 0; period < 288; period++) {
+      build('small', 10)
+      build('large', 3_000)
+      indexes.endPeriod()
+    }
+    t.same(drops, Array(4).fill('large over_budget'))
+    t.same([serves('small'), serves('large')], [true, false])
     indexes.endPeriod()
+    t.equal(indexes.bytes, 0)
   }
-  t.same(drops, Array(4).fill('large over_budget'))
-  t.same([serves('small'), serves('large')], [true, false])
-  indexes.endPeriod()
-  t.equal(indexes.bytes, 0)
-})
+)
 
 t.test('key indexes: an unread slice, a foreign partition or a refused write → the index does not answer', async t => {
   const { store, indexes, drops, listOften, serves } = rig()
