@@ -146,7 +146,8 @@ class Eraser {
   replied(reply: Reply | undefined, context: EraserContext): void {
     const onReply = this.#asked.get(context.correlation)
     if (onReply === undefined) return
-    this.#asked.delete(context.correlation)
+    // The disk may still refuse what was minted. The key then has to be listed again.
+    if (reply?.kind !== 'minted') this.#asked.delete(context.correlation)
     if (reply !== undefined) onReply(reply)
     if (this.#asked.size === 0) this.#continue(context)
   }
@@ -292,7 +293,7 @@ class Eraser {
     this.#ask(coordinator, replyTo => ({ kind: 'erase', key, byMs, replyTo }) as const, onReply, context)
   }
 
-  /** @param onReply called with the first reply, if there is one */
+  /** @param onReply called with the reply, if there is one. A write has two */
   #ask<M extends Message>(
     to: Ref<M>,
     message: (replyTo: Ref<Reply>) => M,
