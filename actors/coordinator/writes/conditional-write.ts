@@ -1,6 +1,7 @@
 import { type CausalContext, emptyContext, join } from '../../../model/causal-context.ts'
 import { isOfLaterEra } from '../../../model/versions/era.ts'
 import { type Fault, fault, isFault } from '../../../model/fault.ts'
+import { hexOf } from '../../../model/hex-word.ts'
 import { logOfDeleted } from '../../../model/mergeable/apply.ts'
 import { isMergeable } from '../../../model/mergeable/bucket-type.ts'
 import { hasValue, shownVersions } from '../../../model/mergeable/folded.ts'
@@ -24,15 +25,20 @@ import { readEach } from '../datacenters/each-read.ts'
 import { missingDatacenter } from '../datacenters/other-datacenters.ts'
 import { refuseRequest, withPart } from '../tracing/ended-request.ts'
 import type { GetConsumer } from '../reads/get-operation.ts'
+import type { ReplicaSlots } from '../replica-slots.ts'
 import { keepTtl } from '../option-table.ts'
 import { revivalFault } from './kept-expiry.ts'
+import { listPut } from './put-list.ts'
 import { put, putAgain } from './put-operation.ts'
 import { expiresMsOf, type RoutedWrite, type WriteBasis, type WriteRequest } from './put-terms.ts'
+import { mayBeListed } from '../request-list.ts'
 import { askedOf, needsOf, readStrengthOf } from '../request-needs.ts'
 import { isConditional, routeAgain } from '../request-route.ts'
 
 /** How many times to recheck a condition if the key was written between the check and the write. */
 const conditionTriesMax = 8
+
+const noRecord = new Uint8Array(0)
 
 /** What the read before a write has found. */
 interface Finding {
@@ -64,6 +70,7 @@ export function writeAfterRead(
     if (isTouch ? !exists : deletesNothing) return answerUnchanged(state, routed, found, context)
     const seen = seenBy(routed, known.context)
     return {
+      read: found.strength,
       seen,
       log: request.kind === 'delete' ? logOfDeleted(known, seen) : undefined,
       renews: isTouch ? known : undefined,
@@ -99,7 +106,13 @@ function seenBy({ request, route }: RoutedWrite, known: CausalContext): CausalCo
 export const setBasis: WriteBasis = Object.freeze<WriteBasis>({
   contested(state, routed, written, context) {
     state.figures.setsRepeated.add()
-    readFirst(state, routed, context, ({ known }) => ({ seen: join(seenBy(routed, known.context), written) }), true)
+    readFirst(
+      state,
+      routed,
+      context,
+      ({ known, strength }) => ({ read: strength, seen: join(seenBy(routed, known.context), written) }),
+      true
+    )
   }
 })
 
@@ -117,15 +130,15 @@ export function changeValue(
   if (isFault(mutation)) return { ...mutation, outcome: 'refused' }
   const { mode, ttlSeconds, contentType } = routed.request
   readFirst(state, routed, context, found => {
-    const { known, exists, isBlind } = found
+    const { known, exists, isBlind, strength: read } = found
     // A removal that finds nothing still has its id remembered, unless it is refused.
     if (!exists && isRemoval(mutation) && (mutation.id === undefined || isBlind))
       return answerUnchanged(state, routed, found, context, mode === 'touch' ? undefined : emptyValueOf(mutation))
     const update = { mutation, known, hasEarlierHosts: state.ring!.wire < wireOfAnyIds, keepsExpiry: ttlSeconds === keepTtl }
-    if (mode === 'touch') return { update, changed: again => answerUnchanged(state, again, found, context) }
+    if (mode === 'touch') return { read, update, changed: again => answerUnchanged(state, again, found, context) }
     // If the value expires before the vnode has its turn, a put expires with it. An operation begins a new value.
     const expiresMs = contentType === mutationType ? undefined : keptExpiry(routed.request, found)
-    return { update, expiresMs, readWallMs: found.wallMs, condition: mode === 'create' ? { kind: 'absent' } : undefined }
+    return { read, update, expiresMs, readWallMs: found.wallMs, condition: mode === 'create' ? { kind: 'absent' } : undefined }
   })
   return undefined
 }
@@ -142,36 +155,54 @@ function readFirst(
   basisOf: (found: Finding) => WriteBasis | undefined,
   hasWritten = false
 ): void {
-  const { request } = routed
+  const { request, route } = routed
   const outcome = hasWritten ? 'indeterminate' : 'refused'
-  const consumer: GetConsumer = {
-    got({ siblings, slots, hasSloppyDatacenter }) {
-      const read = withPart(routed, 'read', slots)
-      const known = siblings.length === 0 ? emptySiblings : decodeSiblings(siblings)
-      const wallMs = context.wallMs()
-      const exists = hasValue(known, wallMs)
-      const isBlind = known === emptySiblings && slots.present.primaries === 0
-      const unmet =
-        unmetCondition(request, exists, siblings) ??
-        (exists ? undefined : revivalFault(request, known, expiresMsOf(routed, context), wallMs))
-      if (unmet !== undefined) return refuseRequest(request, unmet, state, context, read)
-      const strength = readStrengthOf(routed.route, slots.present.needed, slots.isStrict && hasSloppyDatacenter !== true)
-      const given = basisOf({ known, exists, wallMs, strength, isBlind })
-      const basis = given && { read: strength, ...given }
-      if (hasWritten) return putAgain(state, read, basis!, context)
-      const next = basis && routeAgain(read, state, context)
-      if (next !== undefined) put(state, next, basis!, context)
-    },
-    refused: (why, slots) => refuseRequest(request, { ...why, outcome }, state, context, withPart(routed, 'read', slots))
-  }
-  const needs = needsOf(askedOf(request, 'read'), routed.route, 'read')
+  const needs = needsOf(askedOf(request, 'read'), route, 'read')
   if ('code' in needs) return refuseRequest(request, { ...needs, outcome }, state, context, routed)
   const missing = missingDatacenter(state, request.options)
   if (missing !== undefined) return refuseRequest(request, { ...missing, outcome }, state, context, routed)
+
+  /** @param slots undefined if a sole owner has read its record */
+  const write = (record: Uint8Array, slots: ReplicaSlots | undefined, isStrict: boolean): void => {
+    const read = slots === undefined ? routed : withPart(routed, 'read', slots)
+    const known = record.length === 0 ? emptySiblings : decodeSiblings(record)
+    const wallMs = context.wallMs()
+    const exists = hasValue(known, wallMs)
+    const isBlind = known === emptySiblings && slots?.present.primaries === 0
+    const unmet =
+      unmetCondition(request, exists, record) ??
+      (exists ? undefined : revivalFault(request, known, expiresMsOf(routed, context), wallMs))
+    if (unmet !== undefined) return refuseRequest(request, unmet, state, context, read)
+    const strength = readStrengthOf(route, slots?.present.needed ?? needs.needed, isStrict)
+    const basis = basisOf({ known, exists, wallMs, strength, isBlind })
+    if (basis === undefined) return
+    if (hasWritten) return putAgain(state, read, basis, context)
+    const next = routeAgain(read, state, context)
+    if (next === undefined) return
+    if (slots !== undefined || !listPut(next, basis, state, context)) put(state, next, basis, context)
+  }
+
   const isEverywhere = request.options.level === 'each_quorum' && state.shipments.others.length > 0
+  const own = !isEverywhere && readsAlone(routed, state) ? state.reader.read(route.partition, request.key) : 'ask-vnode'
+  if (own !== 'ask-vnode') return write(own ?? noRecord, undefined, true)
+  const reading = { ...routed, needs }
+  const consumer: GetConsumer = {
+    got: ({ siblings, slots, hasSloppyDatacenter }) => write(siblings, slots, slots.isStrict && hasSloppyDatacenter !== true),
+    refused: (why, slots) => refuseRequest(request, { ...why, outcome }, state, context, withPart(routed, 'read', slots))
+  }
   if (isEverywhere && request.kind === 'delete' && !isConditional(request))
-    readEach(state, { ...routed, needs }, context, result => consumer.got(result, state, context))
-  else startRead(state, { ...routed, needs }, consumer, context)
+    readEach(state, reading, context, result => consumer.got(result, state, context))
+  else startRead(state, reading, consumer, context)
+}
+
+/**
+ * Whether the key has no other replica, and its record may be read at once, ahead of the writes in the vnode's mailbox. A plain
+ * delete or touch asks the vnode, so that it finds a put that arrived just before it. So does a write that has lost a race.
+ */
+function readsAlone(routed: RoutedWrite, state: CoordinatorState): boolean {
+  const { request, route, parts } = routed
+  if (route.set.replicas.length > 1 || parts.length > 0 || !mayBeListed(routed, state)) return false
+  return isConditional(request) || isMergeable(route.properties.type)
 }
 
 function mutationIn(request: PutRequest, { bucket, properties }: Route): Mutation | Fault {
@@ -210,7 +241,8 @@ function conditionOf(request: PutRequest | DeleteRequest, seen: CausalContext): 
 
 /** @param record what a quorum of replicas returned */
 export function unmetCondition(request: PutRequest | DeleteRequest, exists: boolean, record: Uint8Array): Fault | undefined {
-  const present = exists ? digestOf(record).toString(16) : undefined
+  if (!isConditional(request)) return undefined
+  const present = exists ? hexOf(digestOf(record)) : undefined
   const figures = { outcome: 'refused', ...(present === undefined ? {} : { etag: `"${present}"` }) } as const
   if (request.kind === 'put' && request.mode === 'create' && exists)
     return fault('key_exists', 'the key already exists: use PUT with its context to replace it', figures)

@@ -60,7 +60,7 @@ export function listPut(routed: RoutedWrite, basis: WriteBasis, state: Coordinat
 }
 
 /**
- * Writes without a condition, for which no host has to stand in. Their vnodes mint them at once. The list then sends each other
+ * Writes for which no host has to stand in. Their vnodes mint them at once. The list then sends each other
  * owner its records, and answers each write when W owners have stored it.
  */
 class PutList extends RequestList<ListedPut, Replicated> implements RequestInFlight {

@@ -3,6 +3,7 @@ import type { Got } from '../../../actors/coordinator/coordinator-protocol.ts'
 import type { VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
+import { mutationType } from '../../../model/mergeable/mutation.ts'
 import { decodeSiblings, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { fits } from '../../patterns.ts'
 import { CoordinatorRig, key, recordBy } from './coordinator-rig.ts'
@@ -342,4 +343,44 @@ t.test('lists: an owner is up, but stores nothing → each acknowledged write le
   rig.run(2_100)
   t.same(outcomesOf(rig), Array(200).fill('written'))
   t.equal(rig.waiting.filter(each => each === 'h4 hint for h3').length, 200)
+})
+
+function soleOwner(properties: { readonly type?: 'counter' } = {}): CoordinatorRig {
+  const rig = new CoordinatorRig()
+  rig.setBuckets({ b: { version: 1, writer: 'h1', properties: { ...properties, n: 1 } } })
+  return rig
+}
+
+function thriceInOneTurn(rig: CoordinatorRig, send: () => void): void {
+  const resume = rig.suspend('coordinator')
+  for (let left = 3; left > 0; left--) send()
+  resume()
+  rig.run()
+}
+
+t.test('lists: a sole owner, increments of one turn → each counts once', async t => {
+  const rig = soleOwner({ type: 'counter' })
+  thriceInOneTurn(rig, () => rig.put({}, { contentType: mutationType, value: Buffer.from('{"increment":2}') }))
+  const values = rig.replies.map(reply => reply.kind === 'written' && String(reply.value))
+  t.same(values, ['2', '4', '6'])
+  isIdle(rig)
+})
+
+t.test('lists: a sole owner, equal conditions in one turn → only one write is accepted', async t => {
+  const rig = soleOwner()
+  thriceInOneTurn(rig, () => rig.put({}, { mode: 'create' }))
+  t.same(outcomesOf(rig).sort(), ['key_exists', 'key_exists', 'written'])
+  const ifMatch = digestOf(rig.disk.pairs(0)!.get(key)!).toString(16)
+  thriceInOneTurn(rig, () => rig.put({}, { ifMatch }))
+  t.same(outcomesOf(rig).slice(3).sort(), ['precondition_failed', 'precondition_failed', 'written'])
+  isIdle(rig)
+})
+
+t.test('lists: a sole owner, a stale ETag → refused without a message to the vnode', async t => {
+  const rig = soleOwner()
+  rig.put()
+  rig.suspend('vnode-0')
+  rig.put({}, { ifMatch: 'abc' })
+  t.same(outcomesOf(rig), ['written', 'precondition_failed'])
+  isIdle(rig)
 })
