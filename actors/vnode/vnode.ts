@@ -301,7 +301,8 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   const size = sizeAfter(message, resolved, siblings.length)
   if (message.update === undefined && message.isFirst === false && isCrowded(sizeBefore, size))
     return context.send<VnodeReply>(message.replyTo, crowded)
-  const excess = message.update === undefined ? roomFault(sizeBefore, size) : updateFault(message, resolved, before, context)
+  const excess =
+    message.update === undefined ? roomFault(sizeBefore, size) : updateFault(message, resolved, siblings.length, before, context)
   if (excess !== undefined) return refuse(message.replyTo, excess, context)
   state.writes++
   const done = new Acknowledgement(message.replyTo, message.key, state, context, stored[message.durability])

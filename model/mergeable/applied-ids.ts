@@ -76,6 +76,7 @@ export function repeatedIn(
   ids: AppliedIds,
   others: readonly AppliedIds[]
 ): { readonly amount: number; readonly rest: AppliedIds } {
+  if (others.length === 0) return { amount: 0, rest: ids }
   let amount = 0
   const rest: [string, Applied][] = []
   for (const [name, applied] of Object.entries(ids)) {

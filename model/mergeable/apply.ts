@@ -324,7 +324,8 @@ class Change {
   #mint(entry: Entry): void {
     const { vnode, modifiedMs, expiresMs } = this.#minter
     const counter = this.#added.length === 0 ? this.#first : this.#minter.next()
-    const version = { vnode, counter, ...storedEntry(entry), modifiedMs, expiresMs, tombstone: false }
+    const { value, contentType } = storedEntry(entry)
+    const version = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone: false }
     this.#added.push(version)
     this.#parts.push({ version, entry })
   }

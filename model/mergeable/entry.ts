@@ -54,7 +54,7 @@ export interface Total {
 export const noTotal: Total = Object.freeze({ sum: 0, ids: Object.freeze({}), since: 0, undone: Object.freeze([]) })
 
 export function totalOf({ content }: Entry): Total {
-  if (!Array.isArray(content)) return { ...noTotal, sum: content as number }
+  if (!Array.isArray(content)) return { sum: content as number, ids: noTotal.ids, since: 0, undone: noTotal.undone }
   const [sum, ids, since = 0, ...undone] = content as [number, AppliedIds, ...number[]]
   return { sum, ids, since, undone }
 }
@@ -115,10 +115,12 @@ export function entryOf(version: Sibling): Entry | undefined {
 
 /** @throws {MalformedValue} */
 export function partsOf(versions: readonly Sibling[]): Part[] {
-  return versions.flatMap(version => {
+  const parts: Part[] = []
+  for (const version of versions) {
     const entry = entryOf(version)
-    return entry === undefined ? [] : [{ version, entry }]
-  })
+    if (entry !== undefined) parts.push({ version, entry })
+  }
+  return parts
 }
 
 export function holdsLog(version: Sibling): boolean {

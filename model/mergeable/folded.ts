@@ -85,14 +85,15 @@ export function expiryOf(parts: readonly Sibling[]): number {
 function folded(versions: readonly Sibling[]): unknown {
   const stored = partsOf(versions)
   const parts = ofLatestType(withoutRepeats(stored, logIfRepeated(versions)))
+  const values = parts.filter(({ entry }) => isValue(entry))
+  const whole = values.filter(({ entry }) => entry.field === undefined)
+  if (whole.length > 0) return contentOf(whole)
   const fields = new Map<string | undefined, Part[]>()
-  for (const part of parts.filter(({ entry }) => isValue(entry))) {
+  for (const part of values) {
     const others = fields.get(part.entry.field)
     if (others === undefined) fields.set(part.entry.field, [part])
     else others.push(part)
   }
-  const whole = fields.get(undefined)
-  if (whole !== undefined) return contentOf(whole)
   if (fields.size === 0) {
     const empty = parts.find(({ entry }) => entry.kind === 'empty')
     if (empty === undefined && versions.some(({ tombstone }) => tombstone)) return undefined

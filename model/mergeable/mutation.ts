@@ -58,7 +58,7 @@ export function mutationOf(body: Uint8Array, type: MergeableType): Mutation | Fa
   const given = jsonOf(body)
   if (!isShallow(given, depthMax)) return tooDeep
   if (!isObject(given)) return badMutation(type, 'the body is not a JSON object')
-  const loss = lossIn(body, type === 'map' ? 2 : 1)
+  const loss = lossIn(body, given, type === 'map' ? 2 : 1)
   if (loss !== undefined) return loss
   const { id } = given
   if (id !== undefined && (typeof id !== 'string' || id === '' || id.length > idCharactersMax))
@@ -110,7 +110,7 @@ export function assignmentOf(body: Uint8Array, type: MergeableType): Mutation | 
       `the bucket holds values of type ${type}: send ${expected}, or POST an operation such as ${examples[type]}`
     )
   }
-  return lossIn(body, 0) ?? { type, id: undefined, steps: [{ kind: 'clear' }, ...steps] }
+  return lossIn(body, value, 0) ?? { type, id: undefined, steps: [{ kind: 'clear' }, ...steps] }
 }
 
 function stepsTo(value: unknown, type: MergeableType): readonly Step[] | undefined {
@@ -186,11 +186,14 @@ const tokens = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|(-?\d[\d.eE+-]*)|[{}[\]]/g
 /**
  * Finds what `JSON.parse` would lose: the digits of a large integer, or the first of two members with the same name.
  * @param body valid JSON
+ * @param parsed the body's value. If it gives the same text again, nothing was lost
  * @param levels how many levels of objects have names of operations or fields
  */
-function lossIn(body: Uint8Array, levels: number): Fault | undefined {
+function lossIn(body: Uint8Array, parsed: unknown, levels: number): Fault | undefined {
+  const json = textOf(body)
+  if (JSON.stringify(parsed) === json) return undefined
   const names: Set<unknown>[] = []
-  for (const [token, text, colon, number] of textOf(body).matchAll(tokens)) {
+  for (const [token, text, colon, number] of json.matchAll(tokens)) {
     if (token === '{' || token === '[') names.push(new Set())
     else if (token === '}' || token === ']') names.pop()
     else if (number !== undefined && !isKept(number))

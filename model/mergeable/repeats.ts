@@ -23,7 +23,10 @@ export interface RepeatedShare {
   readonly counted: readonly LoggedMutation[]
 }
 
+const noRepeats: Repeats = Object.freeze({ outdated: new Set<Part>(), shares: [] })
+
 export function repeatsIn(parts: readonly Part[], log: MutationLog): Repeats {
+  if (log.length < 2) return noRepeats
   const outdated = new Set<Part>()
   const shares: RepeatedShare[] = []
   for (const all of repeatedMutations(log)) {

@@ -147,7 +147,8 @@ export function acceptWrite(
   )
   const isTouch = request.kind === 'put' && request.mode === 'touch'
   const isMutation = update !== undefined && !isTouch
-  const isGone = (request.kind === 'delete' || isMutation) && !hasValue(decodeSiblings(siblings), context.wallMs())
+  const record = request.kind === 'delete' || isMutation ? decodeSiblings(siblings) : undefined
+  const isGone = record !== undefined && !hasValue(record, context.wallMs())
   const receipt = acks && receiptOf(grade, needs.needed, acks, durabilityOf(routed), view.epoch, context)
   const reply: Written = {
     kind: 'written',
@@ -156,7 +157,7 @@ export function acceptWrite(
     answered,
     epoch: view.epoch,
     receipt: receipt && withOtherDatacenters(receipt, others),
-    value: isMutation ? valueAfter(update, siblings, readWallMs ?? context.wallMs()) : undefined,
+    value: isMutation ? valueAfter(update, record!, readWallMs ?? context.wallMs()) : undefined,
     // A read finds the same digest, unless another replica has a version that this host lacks.
     digest: isGone || wire < wireOfWrittenEtags ? undefined : digestOf(siblings)
   }

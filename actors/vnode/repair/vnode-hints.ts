@@ -87,7 +87,10 @@ export class VnodeHints {
     const siblings = encodeSiblings(resolved)
     const sizeBefore = local === emptySiblings ? noSize : sizeOf(local, encodeSiblings(local).length)
     const size = sizeAfter(message, resolved, siblings.length)
-    const room = message.update === undefined ? roomFault(sizeBefore, size) : updateFault(message, resolved, undefined, context)
+    const room =
+      message.update === undefined
+        ? roomFault(sizeBefore, size)
+        : updateFault(message, resolved, siblings.length, undefined, context)
     const why = room ?? entriesFault(resolved, local)
     if (why !== undefined) return refuse(message.replyTo, why, context)
     if (message.owes !== undefined) this.#owed.owe(message.key, message.owes, siblings, false, message.resolver, context)

@@ -154,7 +154,15 @@ export function withVersion(
   if (message.update === undefined)
     return keptBy(message.resolver, add(inEra(kept, message), replaced, afterRemains(sibling, kept), hasNoGaps))
   const { dots } = context.resources
-  return applied(local, message.update, { hasNoGaps, next: () => dots.next(), nowMs: context.wallMs(), ...sibling })
+  const { modifiedMs, expiresMs } = sibling
+  return applied(local, message.update, {
+    vnode,
+    hasNoGaps,
+    next: () => dots.next(),
+    nowMs: context.wallMs(),
+    modifiedMs,
+    expiresMs
+  })
 }
 
 function inEra(record: Siblings, { era }: Write): Siblings {

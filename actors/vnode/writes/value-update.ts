@@ -6,7 +6,8 @@ import { entryOf, kindOf, totalOf } from '../../../model/mergeable/entry.ts'
 import { mergedValue } from '../../../model/mergeable/folded.ts'
 import type { Mutation } from '../../../model/mergeable/mutation.ts'
 import { emptySiblings, merge, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
-import { decodeSiblingsOrEmpty, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { decodeSiblingsOrEmpty } from '../../../model/versions/siblings-codec.ts'
+import { plainRecordLength } from '../../../model/versions/value-coding.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { Write } from '../vnode-protocol.ts'
 
@@ -20,17 +21,20 @@ const emptyValues = Object.freeze({ counter: '0', set: '[]', map: '{}', register
 export function updateFault(
   message: Write,
   after: Siblings,
+  recordBytes: number,
   before: Uint8Array | undefined,
   context: VnodeContext
 ): Fault | undefined {
   const limit = context.resources.settings.pairBytesMax
-  const nowMs = context.wallMs()
   if (after.versions.some(isInexact)) {
     const detail = `the counter would exceed its limit of ${totalMax}: use several counters`
     return fault('bad_request', detail, { limit: totalMax, outcome: 'refused' })
   }
+  // A value's JSON is shorter than the record of its parts, so only a large record has to be folded.
+  const sizeMax = keyLengthOf(message.key) + plainRecordLength(after.versions, recordBytes)
+  if (sizeMax <= Math.min(limit, limits.keyRecordBytesMax)) return undefined
+  const nowMs = context.wallMs()
   const size = keyLengthOf(message.key) + valueBytes(after, nowMs)
-  const recordBytes = encodeSiblings(after).length
   if (size <= limit && recordBytes <= limits.keyRecordBytesMax) return undefined
   const known = merge(decodeSiblingsOrEmpty(before ?? nothing), message.update?.known ?? emptySiblings)
   if (size <= keyLengthOf(message.key) + valueBytes(known, nowMs)) return undefined
@@ -45,8 +49,8 @@ function tooLarge(what: string, size: number, limit: number): Fault {
 }
 
 /** The value that a client sees after its change, as JSON. */
-export function valueAfter({ mutation }: ValueUpdate, record: Uint8Array | undefined, nowMs: number): Uint8Array {
-  return mergedValue(decodeSiblingsOrEmpty(record ?? nothing), nowMs)[0]?.value ?? emptyValueOf(mutation)
+export function valueAfter({ mutation }: ValueUpdate, record: Siblings, nowMs: number): Uint8Array {
+  return mergedValue(record, nowMs)[0]?.value ?? emptyValueOf(mutation)
 }
 
 /** The reply to a mutation after which the key has no value. */

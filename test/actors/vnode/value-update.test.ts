@@ -22,7 +22,7 @@ function setOf(count: number): Siblings {
 
 function faultOfChange(from: number, to: number, pairBytesMax: number) {
   const context = { resources: { settings: { pairBytesMax } }, wallMs: () => 0 }
-  return updateFault({ key } as never, setOf(to), encodeSiblings(setOf(from)), context as never)
+  return updateFault({ key } as never, setOf(to), encodeSiblings(setOf(to)).length, encodeSiblings(setOf(from)), context as never)
 }
 
 t.test('value update: a set grows past the limit of a pair → refused with that limit; it shrinks → accepted', async t => {
