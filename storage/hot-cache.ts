@@ -53,6 +53,8 @@ const youngShare = 0.1
 const entryBytes = 256
 /** Heap used by an entry without a record. */
 const ghostBytes = 160
+/** While the cache has room, ghosts stop growing once they outnumber its records by this many. */
+const spareGhostsMax = 1_024
 const readsMax = 3
 /** Reads after the first that make a young record worth keeping. */
 const readsToStay = 2
@@ -167,6 +169,8 @@ export class HotCache {
       append(known, queue, size)
     }
     while (this.#young.bytes + this.#main.bytes + this.#ghosts.bytes > this.#bytesMax) this.#evict()
+    // Otherwise keys that were read and then deleted, as all that expire are, would fill the whole budget with ghosts.
+    if (this.#ghosts.count > this.#main.count + this.#young.count + spareGhostsMax) this.#forget(this.#ghosts.next as Entry)
     const heldBytes = this.#youngSlabs.heldBytes + this.#mainSlabs.heldBytes
     if (heldBytes <= 2 * (this.#young.bytes + this.#main.bytes) + slackBytes) return
     this.#compact(this.#young, size * visitsPerByte)

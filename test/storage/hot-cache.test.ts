@@ -164,3 +164,19 @@ t.test('hot cache: a few keys change often, others never, and it is not full →
     t.ok(heldBytes <= 3 * cache.figures().bytes, `${heldBytes} bytes are held, ${cache.figures().bytes} counted`)
   }
 })
+
+t.test(
+  'hot cache: many keys are read and then deleted, and it is not full → it stops growing, and keeps other records',
+  async t => {
+    const cache = new HotCache(16 * 2 ** 20)
+    readThrough(cache, 1, key(0), () => 'lasting')
+    const bytes = [0, 5_000].map(first => {
+      for (let number = first; number < first + 5_000; number++) {
+        readThrough(cache, 0, key(number), () => 'session')
+        cache.drop(0, key(number))
+      }
+      return cache.figures().bytes
+    })
+    t.same([bytes[1], cache.has(1, key(0))], [bytes[0], true])
+  }
+)
