@@ -20,6 +20,8 @@ const stepNotes = 256
 const overrunMax = 2
 /** A smaller list is not worth compacting, unless its limit is small, too. */
 const compactedBytesMin = 256 * 1024
+/** Notes that are not compacted yet push out older ones only up to this share of the limit. */
+const uncompactedShare = 1 / 4
 /** Notes stay up to this share longer than the bucket's retention, so that they are trimmed in batches. */
 const ageSlack = 1 / 100
 /** A list that is over its limit is trimmed to this share of it. */
@@ -87,8 +89,10 @@ export class ListUpkeep {
     const grown = list.bytes - compactedBytes
     const dueMs = list.clockAt(context.now()) - retentionMs
     // A few keys that change often must not push the others out.
-    if (grown > Math.max(compactedBytes, compactedBytesMin) || (list.bytes > bytesMax && grown > bytesMax / 4))
-      this.#beginPass(list, new ListCompaction(list), context)
+    const hasGrown =
+      grown > Math.max(compactedBytes, compactedBytesMin) || (list.bytes > bytesMax && grown > bytesMax * uncompactedShare)
+    // What is too large even when compacted is trimmed first. Under steady writes, another compaction may always be due.
+    if (hasGrown && compactedBytes <= bytesMax) this.#beginPass(list, new ListCompaction(list), context)
     else if (list.bytes > bytesMax || (this.#oldestMs.get(list) ?? 0) < dueMs - slackMs)
       this.#walk = this.#trimming(list, dueMs, bytesMax, context)
   }
@@ -105,7 +109,8 @@ export class ListUpkeep {
   }
 
   #trimming(list: ChangeList, dueMs: number, bytesMax: number, context: ListerContext): Walk {
-    const excess = list.bytes > bytesMax ? list.bytes - bytesMax * trimmedShare : 0
+    const counted = Math.min(list.bytes, list.head.compactedBytes + bytesMax * uncompactedShare)
+    const excess = counted > bytesMax ? counted - bytesMax * trimmedShare : 0
     if (excess > 0) this.#noteOverflow(list, bytesMax, context)
     let { from } = list.head
     let freed = 0

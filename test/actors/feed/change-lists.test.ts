@@ -1,5 +1,7 @@
 import t from 'tap'
 import { ListCompaction } from '../../../actors/feed/list-compaction.ts'
+import { ListUpkeep } from '../../../actors/feed/list-upkeep.ts'
+import type { ListerContext } from '../../../actors/feed/lister-context.ts'
 import type { ChangeList } from '../../../actors/vnode/changes/change-list.ts'
 import { ChangeLists, type SavedChanges } from '../../../actors/vnode/changes/change-lists.ts'
 import { notedOfKey } from '../../../actors/vnode/changes/change-note.ts'
@@ -7,6 +9,7 @@ import { placeIn } from '../../../actors/vnode/changes/list-head.ts'
 import { marksByList } from '../../../model/feed-position.ts'
 import { keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
+import { MetricRegistry } from '../../../runtime/metrics/metrics.ts'
 import { VirtualClock } from '../../../runtime/time/virtual-clock.ts'
 import { CountingDotClock } from '../../../storage/dot-clock.ts'
 import { MemoryStore } from '../../../storage/simulated/memory-store.ts'
@@ -175,4 +178,35 @@ t.test('compaction: more keys than it tracks are written once → one pass, unle
     t.same([left.filter(name => name !== hot), left.at(-1), miscounted], [manyNames, hot, 0])
     t.ok(left.length < manyNames.length * 1.2, `${left.length} notes are left`)
   }
+})
+
+/** Writes 40 notes between any two steps of the upkeep, into a list with room for about 210. */
+function underSteadyWrites(nameOf: (number: number) => string) {
+  const { clock, context, start, note, namesAfter } = machine()
+  const changes = start()
+  const list = changes.follow('b', 0, context)
+  const backlog = 12_000
+  const shared = { changes, ring: { news: { table: {} } }, room: { fullShare: 0 }, cold: { wantsPrefetch: () => false } }
+  const resources = { shared, settings: { defaults: { backlog } } }
+  const lister = { resources, log: { info() {} }, ...context } as unknown as ListerContext
+  const upkeep = new ListUpkeep(new MetricRegistry())
+  const sizes: number[] = []
+  for (let number = 1; number <= 8_000; number++) {
+    note(list, nameOf(number))
+    if (number % 40 !== 0) continue
+    clock.advance(100)
+    upkeep.step({ kind: 'upkeep' }, lister)
+    sizes.push(list.bytes)
+  }
+  return { sizes, left: new Set(namesAfter(list, list.head.from)) }
+}
+
+t.test('upkeep: a list grows by a quarter of its limit during each compaction → it is trimmed, and stops growing', async t => {
+  const { sizes } = underSteadyWrites(number => `k${number}`)
+  const [earlier, later] = [Math.max(...sizes.slice(0, 100)), Math.max(...sizes.slice(100))]
+  t.ok(later < earlier * 1.1, `it reached ${earlier} bytes, and then ${later}`)
+})
+
+t.test('upkeep: one key fills the list during each compaction → it pushes no other key out', async t => {
+  t.equal(underSteadyWrites(number => (number <= 180 ? `k${number}` : 'busy')).left.size, 181)
 })
