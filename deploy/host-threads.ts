@@ -5,7 +5,6 @@ import type { StoreSettings } from '../actors/vnode/shared/store-resources.ts'
 import { threadAddressOf } from '../bus/bus.ts'
 import { type Fault, fault } from '../model/fault.ts'
 import type { AuditNote } from '../model/audit/audit-note.ts'
-import { limits } from '../model/limits.ts'
 import type { NodeLaunch } from '../model/node-launch.ts'
 import type { ActorAnswer, NamedOrder } from '../runtime/inspection/actor-order.ts'
 import type { ActorDescription } from '../runtime/actor.ts'
@@ -27,6 +26,7 @@ import { continuedOpening } from './embedded/shared-folder.ts'
 import { guestDoorThread } from './threads/embedded-bus.ts'
 import { epochsSettled, serveEpochs, settleEpochs } from './threads/epoch-port.ts'
 import type { Fault as Injection } from './threads/fault-injection.ts'
+import { embeddedHeapOf, hostHeapOf } from './threads/thread-heaps.ts'
 import { auditNote } from '../ops/audit/thread-audit.ts'
 import type { HostLog } from '../ops/log/host-log.ts'
 import { usersAccepted, usersChanged } from './security/host-users.ts'
@@ -51,9 +51,6 @@ const readinessMsMax = 500
 const answerMsMax = 1_000
 /** Longest time from a profile's last sample to the thread's answer, on an overloaded machine. */
 const profileMsMax = 20_000
-const requestHeap = { resourceLimits: { maxYoungGenerationSizeMb: limits.youngHeapMbMax } }
-/** Other threads collect garbage early, which keeps an idle host small. */
-const smallHeap = { resourceLimits: { maxYoungGenerationSizeMb: 6 } }
 
 /** Data with which the threads start. */
 export interface HostPlace {
@@ -152,13 +149,13 @@ export class HostThreads {
       else if (name === runRefused) fail(new HostStartError('data_refused', argument as string))
     }
     const options: ThreadGroupOptions = { host: host.name, clock: systemClock, log, incarnationBase, onGiveUp: fail, onTold }
-    const thread = (name: string, module: string, configure: () => ThreadConfig, more: Partial<ThreadSpec> = {}): ThreadSpec => ({
+    const thread = (name: string, kind: 'system' | 'data' | 'api', configure: () => ThreadConfig): ThreadSpec => ({
       name,
-      module: moduleOf(module),
+      module: moduleOf(`${kind}-thread`),
       configure: () => withBusPort(configure(), embedding?.exchange.attach(threadAddressOf(host.name, name))),
       logLevel: log.threadLevel,
       launch,
-      ...more
+      resourceLimits: this.#isEmbedded && kind !== 'api' ? embeddedHeapOf(kind, host.hotCacheBytes) : hostHeapOf(kind)
     })
     this.#group = new ThreadGroup(
       {
@@ -169,11 +166,9 @@ export class HostThreads {
         periodMs: 60_000,
         backoff: { baseMs: 10, maxMs: 250 },
         threads: [
-          thread('system', 'system-thread', () => this.#configureSystem(), smallHeap),
-          ...Array.from({ length: threads }, (_, index) =>
-            thread(`data-${index}`, 'data-thread', () => this.#configureData(index), requestHeap)
-          ),
-          ...(embedding === undefined ? [thread('api', 'api-thread', () => this.#configureApi(), smallHeap)] : [])
+          thread('system', 'system', () => this.#configureSystem()),
+          ...Array.from({ length: threads }, (_, index) => thread(`data-${index}`, 'data', () => this.#configureData(index))),
+          ...(embedding === undefined ? [thread('api', 'api', () => this.#configureApi())] : [])
         ]
       },
       {

@@ -4,6 +4,7 @@ import { ownLaunch } from '../../model/node-launch.ts'
 import { guardExit, guardProcessExit } from '../../runtime/threads/exit-guard.ts'
 import type { EmbeddedStart, EmbeddedNews, EmbeddedOrder, Opened } from '../embedded-thread.ts'
 import { HostStartError } from '../host-start-error.ts'
+import { embeddedHeapOf } from '../threads/thread-heaps.ts'
 import { moduleOf } from '../threads/thread-settings.ts'
 import type { OpenSettings } from './open-options.ts'
 
@@ -54,6 +55,7 @@ export class HostThread {
       name: 'carillon',
       workerData,
       transferList: [program],
+      resourceLimits: embeddedHeapOf('main', host.hotCacheBytes),
       ...ownLaunch(process)
     })
     this.#worker.on('error', (error: Error) => (this.#failure ??= error))
