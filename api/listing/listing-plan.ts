@@ -67,8 +67,9 @@ function newPlan(view: RingView, properties: ServedProperties, { level, content 
   const { smaller = [], type, rate, r, w } = properties
   const filled = filledOwnersOf(properties)
   const n = ownersOf(view, 0, filled).length
-  const isCalm =
-    view.future.length === 0 && smaller.length === 0 && view.foundingHosts === undefined && !view.hosts.some(wantsRepair)
+  // A sole host has missed nothing while it was away.
+  const needsRepair = view.hosts.length > 1 && view.hosts.some(wantsRepair)
+  const isCalm = view.future.length === 0 && smaller.length === 0 && view.foundingHosts === undefined && !needsRepair
   // Only a coordinator holds a vote, or counts a read towards the bucket's rate.
   const replacesGets = content === 'records' && isCalm && type !== 'consistent' && rate === 0
   const wanted = level === 'union' ? n : replacesGets ? Math.min(n, r || quorumOf(n)) : 1

@@ -139,3 +139,18 @@ t.test(
     t.same(cluster.crashes, [])
   }
 )
+
+t.test('entries: the only host has just restarted → the page has the values, and they cost no get', async t => {
+  const { cluster } = servingCluster({ seed: 4, hosts: 1, threads: 1, partitions })
+  const site = new Site(cluster)
+  await site.describe('h1')
+  const bucket = site.store.bucket<string>('b')
+  await site.during(Promise.all(names.map(key => bucket.set(key, key))))
+  cluster.kill('h1', false)
+  cluster.start('h1')
+  site.wait(3_000)
+  t.ok((await site.describe('h1')).view.hosts[0]!.isBack)
+  const before = site.store.figures().requests
+  const values = (await all(site, bucket.entries())).map(({ value }) => value)
+  t.same([values, site.store.figures().requests - before], [names, 3])
+})
