@@ -19,8 +19,6 @@ export interface FeedPorts {
    */
   ask<R extends Message>(to: Address, request: Message, timeoutMs: number, answered: (reply: R | undefined) => void): void
   after(delayMs: number, run: () => void): void
-  /** Runs a slice of background work, once the thread's budget allows. */
-  background(run: () => void): void
   /** Bytes that one feed may use to remember what it has delivered. */
   memoryBytes(): number
   readonly figures: FeedFigures

@@ -16,8 +16,6 @@ const quorumAttempts = 3
 /** A fallback knows only the latest writes, so its answer would look like a delete. */
 const ownersQuorum: GetRequest['options'] = Object.freeze({ level: 'quorum', sloppy: false })
 const oneReplica: GetRequest['options'] = Object.freeze({ replicas: 1, sloppy: false })
-/** Reads of keys that one slice of background work begins. */
-const sliceReads = 64
 const scanTimeoutMs = 2_000
 const scanRetryMs = 500
 const pairsMax = 500
@@ -44,8 +42,6 @@ export function retryMsAfter(attempt: number): number {
 export class FeedReads {
   readonly #ports: FeedPorts
   readonly #prefix: Key
-  /** Reads of keys that wait for the budget of background work, oldest first. The caller limits their number. */
-  readonly #waiting: (() => void)[] = []
   #hasEnded = false
 
   constructor(prefix: Key, ports: FeedPorts) {
@@ -60,31 +56,25 @@ export class FeedReads {
 
   /**
    * Makes one attempt to read a key. The first uses a coordinator on the host that reported the change, so that the read includes
-   * that host's replica.
+   * that host's replica. It is no background work: a feed with only that share of a busy thread would never catch up with writers.
    * @param done gets undefined if the attempt has failed, and a fault if every further one would
    */
   key(key: Key, host: string, attempt: number, done: (read: KeyRead | Fault | undefined) => void): void {
-    if (this.#waiting.push(() => this.#readKey(key, host, attempt, done)) === 1) this.#readLater()
-  }
-
-  #readLater(): void {
-    this.#ports.background(() => {
-      if (this.#hasEnded) return
-      const reads = this.#waiting.splice(0, sliceReads)
-      if (this.#waiting.length > 0) this.#readLater()
-      for (const read of reads) read()
-    })
-  }
-
-  #readKey(key: Key, host: string, attempt: number, done: (read: KeyRead | Fault | undefined) => void): void {
+    if (this.#hasEnded) return
     const named = this.#ports.view().hosts.find(each => each.name === host && isReachable(each))
     const isVoted = this.#ports.propertiesOf(bucketOf(key)).type === 'consistent'
     const isWeak = named !== undefined && !isVoted && attempt > quorumAttempts && attempt % 2 === 0
     const to = (attempt === 1 || isWeak ? named : undefined) ?? this.#ownerOf(key, attempt)
     if (to === undefined) return this.#ports.after(0, () => void (this.#hasEnded || done(undefined)))
     this.#ports.figures.read.add()
-    const options = isWeak ? oneReplica : ownersQuorum
-    const request = { kind: 'get', key, options, hops: 0, timeoutMs: readTimeoutMs, isForHost: true } as const
+    const request = {
+      kind: 'get',
+      key,
+      options: isWeak ? oneReplica : ownersQuorum,
+      hops: 0,
+      timeoutMs: readTimeoutMs,
+      isForHost: true
+    } as const
     this.#ports.ask<GetReply>(coordinatorAddressOf(to, this.#partitionOf(key)), request, readTimeoutMs, reply => {
       if (this.#hasEnded) return
       if (reply?.kind === 'got') done({ record: reply.siblings, isWeak })

@@ -217,11 +217,6 @@ export const feedServer: Behaviour<State, FeedServerMessage, undefined, StoreRes
 
 function portsOf(state: () => State, context: ServerContext): FeedPorts {
   const { metrics, resources } = context
-  const later = (run: () => void): FeedServerMessage => {
-    const id = ++state().laterCount
-    state().later.set(id, run)
-    return { kind: 'later', id }
-  }
   return {
     now: () => context.now(),
     wallMs: () => context.wallMs(),
@@ -231,8 +226,11 @@ function portsOf(state: () => State, context: ServerContext): FeedPorts {
     replicaCountsOf: bucket => replicaCountsOf(entryOf(state().buckets, bucket), state().view!.replicas),
     ask: (to, request, timeoutMs, answered) =>
       state().requests.ask(to, request, timeoutMs, answered as (reply: Message | undefined) => void),
-    after: (delayMs, run) => void context.after(delayMs, later(run)),
-    background: run => void context.background('feeds', later(run)),
+    after(delayMs, run) {
+      const id = ++state().laterCount
+      state().later.set(id, run)
+      context.after(delayMs, { kind: 'later', id })
+    },
     memoryBytes: () => limits.feedMemoryBytes / Math.max(8, state().feeds.size + state().groups.size),
     figures: {
       delivered: metrics.counter('feed_changes_total', 'Changes delivered to consumers of change feeds'),

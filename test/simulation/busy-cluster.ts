@@ -126,6 +126,7 @@ export class BusyCluster {
   readonly names: readonly string[]
   readonly hosts: BusyHost[] = []
   readonly sent: Sent[] = []
+  readonly news: RingNews
   /** Requests a second that it can serve, if half are gets and half are sets. */
   readonly capacity: number
   readonly #random = new SeededRandom(1)
@@ -136,10 +137,10 @@ export class BusyCluster {
     this.capacity = (count * 1_000) / (2.5 * costs.read + 1.5 * costs.write + 3 * costs.arrival)
     const views = this.names.map((name, index) => hostViewOf(name, 1_000 + index, { version: versionWithRange('0') }))
     const owners = Array.from({ length: 64 }, (_, partition) => [0, 1, 2].map(step => (partition + step) % count))
-    const news: RingNews = { kind: 'ring', view: ringViewOf(views, owners), table: {} }
+    this.news = { kind: 'ring', view: ringViewOf(views, owners), table: {} }
     for (const index of this.names.keys()) this.hosts.push(new BusyHost(index, this))
     for (const { system } of this.hosts)
-      for (const actor of ['coordinator', 'nats-door']) system.signal<RingNews>(refTo(addressOf(system.thread, actor)), news)
+      for (const actor of ['coordinator', 'nats-door']) system.signal<RingNews>(refTo(addressOf(system.thread, actor)), this.news)
     this.run(100)
   }
 

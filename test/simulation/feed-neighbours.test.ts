@@ -1,13 +1,14 @@
 import t from 'tap'
-import { wholeReply } from '../../actors/feed/feed-protocol.ts'
+import { type ChangesPulled, feedServerOf, wholeReply } from '../../actors/feed/feed-protocol.ts'
 import { listerOn } from '../../actors/feed/list-protocol.ts'
 import { headKeyOf } from '../../actors/vnode/changes/list-keys.ts'
-import { type Message, type Ref, threadAddressOf } from '../../bus/bus.ts'
+import { addressOf, type Message, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { treeOf } from '../../simulation/client-crew.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { BusyCluster, servedOf } from './busy-cluster.ts'
 import { FollowedCluster, pull, shown, startPull } from './feed-rig.ts'
 import { JobRig } from './operated-jobs-rig.ts'
 
@@ -91,4 +92,35 @@ t.test('feeds: further buckets are followed → the expiring values of an older 
   followRooms(rig.cluster, 5)
   rig.wait(2_000)
   t.equal(scannedSeconds(), before)
+})
+
+t.test('feeds: a consumer returns while writes saturate the hosts → it gets more changes than are written', async t => {
+  const cluster = new BusyCluster(3)
+  const { system } = cluster.hosts[0]!
+  const server = refTo<Message>(feedServerOf(system.thread))
+  const consumer = { since: '', changes: 0, isAway: true }
+  const behaviour: Behaviour<void, ChangesPulled | { kind: 'begin' }> = {
+    kind: 'consumer',
+    start() {},
+    receive(_, message, context) {
+      if (message.kind === 'changes-pulled') {
+        consumer.since = message.position
+        consumer.changes += message.changes.length
+      }
+      const ends = message.kind !== 'begin' && consumer.isAway
+      const request = { kind: 'pull-changes', bucket: 'b', prefix: '', since: consumer.since, waitMs: 100, ends }
+      context.send(server, { ...request, replyTo: ends ? refTo(addressOf(system.thread, 'nobody')) : context.replyRef(1) })
+    }
+  }
+  const ref = system.startChild('services', { type: 'actor', name: 'consumer', behaviour }) as Ref<Message>
+  system.signal(ref, { kind: 'begin' })
+  cluster.run(10)
+  // These hosts have no ring keeper that would answer the server.
+  system.signal(server, { ...cluster.news, kind: 'cluster', cluster: { id: 'c' } } as Message)
+  cluster.run(100)
+  cluster.offer(cluster.capacity / 2, 1_000, ['create'])
+  consumer.isAway = false
+  system.signal(ref, { kind: 'begin' })
+  const written = servedOf(cluster.offer(cluster.capacity / 2, 1_000, ['create']))
+  t.ok(written > 0 && consumer.changes > written, `${consumer.changes} changes, ${written} writes`)
 })
