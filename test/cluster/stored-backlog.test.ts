@@ -9,8 +9,10 @@ import { program } from './store-program.ts'
 
 /** The last release that kept its lists of changes in memory, and saved them only when it stopped in order. */
 const withListsInMemory = '9d752f60'
-/** The first commit with the present formats of lists, positions and groups. */
+/** The first commit with stored lists, and with the present format of positions. */
 const withStoredLists = 'a0a42512'
+/** The first commit whose groups name their owner. Its lists also say whether their bucket was dropped. */
+const withGroupOwners = '3d4dbf41'
 const skip = await unlessInHistory(withListsInMemory)
 const patient = { timeoutMs: 30_000 }
 const group = 'index'
@@ -61,7 +63,8 @@ await t.test('openStore: a group begins and works in a process that is killed �
 for (const [commit, isKilled] of [
   [withListsInMemory, false],
   [withListsInMemory, true],
-  [withStoredLists, true]
+  [withStoredLists, true],
+  [withGroupOwners, true]
 ] as const) {
   const then = isKilled ? 'opened by this build and killed' : 'opened by this build'
   await t.test(
@@ -91,6 +94,20 @@ for (const [commit, isKilled] of [
     }
   )
 }
+
+await t.test(
+  `a bucket that ${withGroupOwners} has dropped → its position and group get the deletes`,
+  { skip: await unlessInHistory(withGroupOwners) },
+  async t => {
+    const data = temporaryDirectory(t)
+    await using earlier = await (await libraryOf(withGroupOwners)).openStore({ data })
+    await earlier.bucket('b').set('k0', 'old', patient)
+    const since = await pausedPosition(earlier.bucket('b'), group)
+    await earlier.dropBucket('b')
+    await earlier.close()
+    await checkBacklog(t, data, since, { k0: 'delete' })
+  }
+)
 
 await t.test(`${withListsInMemory} writes to a directory of this build → earlier positions get a gap`, { skip }, async t => {
   const data = temporaryDirectory(t)
