@@ -93,7 +93,7 @@ export function dataTree(door: ActorSpec | undefined, publisher?: ActorSpec): Su
  * child restarts at most 23 times in a period. The cluster's health names an actor that keeps crashing.
  */
 function patientSupervisor(name: string, strategy: SupervisorSpec['strategy'], children: readonly ChildSpec[]): SupervisorSpec {
-  const backoff = { baseMs: 10, maxMs: 2_000 }
+  const backoff = { baseMs: 10, maxMs: limits.serviceRestartMsMax }
   return { type: 'supervisor', name, strategy, intensity: 100, intensityPer: 'child', periodMs: 30_000, backoff, children }
 }
 

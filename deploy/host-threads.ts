@@ -11,7 +11,7 @@ import type { ActorDescription } from '../runtime/actor.ts'
 import type { Log } from '../runtime/log.ts'
 import { MetricRegistry, type MetricSnapshot } from '../runtime/metrics/metrics.ts'
 import { systemClock } from '../runtime/time/system-clock.ts'
-import { type CrashLoop, crashLoopsIn } from '../runtime/supervision/crash.ts'
+import type { CrashLoop } from '../runtime/supervision/crash.ts'
 import { ThreadGroup, type ThreadGroupOptions } from '../runtime/threads/thread-group.ts'
 import type { ThreadConfig, ThreadSpec } from '../runtime/threads/worker-host.ts'
 import { ReadCache } from '../storage/read-cache.ts'
@@ -240,7 +240,7 @@ export class HostThreads {
   }
 
   crashLoops(): CrashLoop[] {
-    return this.#group.threads().flatMap(thread => crashLoopsIn(thread.name, thread.crashes(), systemClock.wallMs()))
+    return this.#group.threads().flatMap(thread => thread.crashLoops.list(thread.name, systemClock.wallMs()))
   }
 
   async describe(more: readonly ActorDescription[]): Promise<ActorDescription> {

@@ -263,6 +263,8 @@ export const limits = Object.freeze({
   batchReplyBytesMax: 64 * 1024 * 1024,
   decodeDepthMax: 64,
   crashHistoryMax: 16,
+  /** The longest pause before an actor below `services` restarts. */
+  serviceRestartMsMax: 2_000,
   /** Repair jobs that run at once on one host. */
   workersMax: 4,
   /** Single dots that a key's context may collect from a thread that waits for a new epoch. */

@@ -1,6 +1,7 @@
 import type { ChangesPulled, FeedShare, PullChanges } from '../../actors/feed/feed-protocol.ts'
 import { type HostView, isReachable } from '../../actors/ring/ring-view.ts'
 import { fault } from '../../model/fault.ts'
+import { limits } from '../../model/limits.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import { cannotStartFirst, feedServerAt, knowsLeaving, knowsLoans, meetingPlace } from '../feed-place.ts'
 import { errorOf, StoreError } from './errors.ts'
@@ -70,7 +71,7 @@ export class FeedReader {
   /**
    * Returns the next changes, or an empty list if none arrive within `waitMs`. Returns undefined once the signal is aborted or
    * the core is closed.
-   * @param failuresMax number of consecutive host failures after which the call throws
+   * @param failuresMax number of consecutive host failures after which the call throws, unless a feed server may yet restart
    * @param progress what a member of a group has done with its last reply
    * @throws {StoreError} `bad_request` for an invalid position; `unauthorized` or `forbidden` if access has ended; otherwise the error of the last failure
    */
@@ -82,8 +83,10 @@ export class FeedReader {
   ): Promise<ChangesPulled | undefined> {
     const { clock } = this.#core
     const isOver = (): boolean => signal?.aborted === true || this.#core.isClosed
+    const restartedMs = clock.now() + limits.serviceRestartMsMax
     while (!isOver()) {
       const host = this.#chooseHost()
+      const mayRestart = host !== undefined && clock.now() <= restartedMs
       const mayBeNew = this.#options.startsFirst === true && this.#since === ''
       if (mayBeNew && host !== undefined && !knowsLoans(host)) throw errorOf(cannotStartFirst)
       try {
@@ -95,7 +98,8 @@ export class FeedReader {
         this.#isFollowing = true
         return pulled
       } catch (error) {
-        if (!(error instanceof StoreError) || finalCodes.includes(error.code) || ++this.#failures >= failuresMax) throw error
+        if (!(error instanceof StoreError) || finalCodes.includes(error.code)) throw error
+        if (++this.#failures >= failuresMax && !(mayRestart && error.code === 'unavailable')) throw error
         if (host !== undefined) this.#avoid(host)
         await pause(clock, Math.min(retryMsMax, retryMsMin * 2 ** this.#failures), signal)
       }

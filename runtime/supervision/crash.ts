@@ -83,11 +83,27 @@ export interface CrashLoop {
 const loopCrashesMin = 3
 const loopMs = 120_000
 const loopErrorCharactersMax = 120
+/** Most actors of a thread whose crashes are counted, and most that are named. Those that crashed last are preferred. */
+const countedActorsMax = 4_096
+const namedActorsMax = 8
 
-/** @param crashes those of one thread, newest last */
-export function crashLoopsIn(thread: string, crashes: readonly CrashShown[], wallMs: number): CrashLoop[] {
-  const recent = crashes.filter(({ at }) => Math.abs(wallMs - Date.parse(at)) < loopMs)
-  return [...new Map(recent.map(({ actor, error }) => [actor, error]))]
-    .filter(([name]) => recent.filter(({ actor }) => actor === name).length >= loopCrashesMin)
-    .map(([name, error]) => ({ actor: `${thread}.${name}`, error: error.split('\n', 1)[0]!.slice(0, loopErrorCharactersMax) }))
+/** Counts the crashes of each actor of a thread, so that those of one do not hide those of another. */
+export class CrashLoops {
+  readonly #actors = new Map<string, { readonly error: string; readonly timesMs: readonly number[] }>()
+
+  add({ actor, at, error }: Pick<CrashShown, 'actor' | 'at' | 'error'>): void {
+    const timesMs = [...(this.#actors.get(actor)?.timesMs ?? []), Date.parse(at)].slice(-loopCrashesMin)
+    this.#actors.delete(actor)
+    this.#actors.set(actor, { error: error.split('\n', 1)[0]!.slice(0, loopErrorCharactersMax), timesMs })
+    if (this.#actors.size > countedActorsMax) this.#actors.delete(this.#actors.keys().next().value!)
+  }
+
+  /** The actors that keep crashing, by name. */
+  list(thread: string, wallMs: number): CrashLoop[] {
+    return [...this.#actors]
+      .filter(([, { timesMs }]) => timesMs.filter(atMs => Math.abs(wallMs - atMs) < loopMs).length === loopCrashesMin)
+      .slice(-namedActorsMax)
+      .sort(([one], [other]) => (one < other ? -1 : 1))
+      .map(([name, { error }]) => ({ actor: `${thread}.${name}`, error }))
+  }
 }

@@ -5,7 +5,7 @@ import type { LogLevel } from '../../model/log/log-level.ts'
 import type { NodeLaunch } from '../../model/node-launch.ts'
 import type { ActorDescription, RestartType } from '../actor.ts'
 import type { Clock } from '../time/clock.ts'
-import { type CrashReport, crashShown, errorText } from '../supervision/crash.ts'
+import { CrashLoops, type CrashReport, crashShown, errorText } from '../supervision/crash.ts'
 import type { Log } from '../log.ts'
 import { mergedMetrics } from '../metrics/merged-metrics.ts'
 import type { MetricSnapshot } from '../metrics/metrics.ts'
@@ -125,6 +125,7 @@ export class WorkerHost {
   #restarts = 0
   #lastCrash: ActorDescription['last_crash'] = null
   readonly #crashes: CrashReport[] = []
+  readonly crashLoops = new CrashLoops()
   readonly #figures = new ThreadFigures()
   readonly #logLevel: SharedLogLevel
 
@@ -261,6 +262,7 @@ export class WorkerHost {
     if (news.kind === 'log') this.#options.log[news.level](news.fields, news.text)
     else if (news.kind === 'event') this.#options.onTold?.(news.name, news.argument)
     else if (news.kind === 'crash') {
+      this.crashLoops.add(news.report)
       this.#crashes.push(news.report)
       if (this.#crashes.length > limits.crashHistoryMax) this.#crashes.shift()
       this.#options.onCrash?.(news.report)
