@@ -1,10 +1,10 @@
-import { inspect } from 'node:util'
 import { fault } from '../../model/fault.ts'
 import { abandoned, claimed, failed, isFree, renewed, type StoredJob, succeeded } from '../../model/jobs/job-record.ts'
 import { limits } from '../../model/limits.ts'
 import type { Cancellable } from '../../runtime/time/clock.ts'
 import { onAbort } from '../client/abort.ts'
 import { errorOf, StoreError } from '../client/errors.ts'
+import { isPermanent, textOf } from './job-failure.ts'
 import type { Job, WorkTerms } from './job-options.ts'
 import type { Edit, Seen } from './job-records.ts'
 import type { JobSite } from './job-site.ts'
@@ -70,7 +70,7 @@ export class JobAttempt {
       if (outcome.kind === 'done') return succeeded(record, id, this.#token)
       if (record.lease?.token !== this.#token) return undefined
       if (outcome.kind === 'lost') return abandoned(record, records.now())
-      return failed(record, textOf(outcome.error), terms.attempts, records.now())
+      return failed(record, textOf(outcome.error), isPermanent(outcome.error) ? 0 : terms.attempts, records.now())
     })
   }
 
@@ -148,12 +148,4 @@ export class JobAttempt {
       }
     }
   }
-}
-
-/** A program may throw anything. */
-export function textOf(error: unknown): string {
-  const message = typeof error === 'string' ? error : (error as Partial<Error> | undefined)?.message
-  return typeof message === 'string' && message !== ''
-    ? message
-    : inspect(error, { depth: 1, breakLength: Number.POSITIVE_INFINITY })
 }
