@@ -329,3 +329,19 @@ t.test(
     calm(t, cluster)
   }
 )
+
+t.test('erasure: the disk of the only host refuses the tombstone → the value goes once the disk works again', async t => {
+  const { cluster, client } = servingCluster({ seed: 43, hosts: 1, ...quick })
+  const { disk } = cluster.machine('h1')
+  client.put('h1', keyOfText('b', 'k'), 'x', undefined, all, { ttlSeconds: 5 })
+  wait(cluster, 4_000)
+  disk.failing = true
+  t.ok(cluster.simulation.runUntil(() => sumOf(cluster, 'expired_erased_total') > 0, 20_000, 100))
+  wait(cluster, 500)
+  const isErased = (): boolean =>
+    recordsIn(cluster).every(record => decodeSiblings(record).versions.every(each => each.tombstone))
+  t.notOk(isErased())
+  disk.failing = false
+  t.ok(cluster.simulation.runUntil(isErased, 20_000, 500))
+  calm(t, cluster)
+})
