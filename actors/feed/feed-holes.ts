@@ -1,13 +1,13 @@
 import { threadAddressOf } from '../../bus/bus.ts'
 import { hasLostMost, isLost } from '../ring/gained-partitions.ts'
 import { dataThreadOf, ownersOf, type RingView } from '../ring/ring-view.ts'
-import { isLacking } from '../vnode/changes/list-head.ts'
+import { isLacking, undonePlace } from '../vnode/changes/list-head.ts'
 import type { FeedSource } from './feed-source.ts'
 import type { OwnerComparisons } from './owner-comparisons.ts'
 
 /** What follows from the holes of a feed's sources. */
 export interface HoleVerdict {
-  /** Whether no owner of some partition has the changes that the consumer needs. */
+  /** Whether no owner of some partition has the changes that the consumer needs, or most have lost changes that it has. */
   readonly isGap: boolean
   /** Sources whose holes the other owners have filled. */
   readonly filled: readonly FeedSource[]
@@ -49,7 +49,12 @@ export function judgeHoles(sources: ReadonlyMap<string, FeedSource>, terms: Hole
     const holedOwners = owners.filter(each => lacking.includes(each))
     const areSure = holedOwners.length > 0 && holedOwners.every(each => each.lastAskedMs >= ringMs || isHopeless(each))
     if (areSure && others.every(isHopeless)) return { isGap: true, filled: [] }
-    const whole = hasLostMost(hosts) ? [] : others
+    // Most owners may have been the whole quorum of a write. The evidence is kept while silent owners could complete it.
+    const undone = holedOwners.filter(({ hole }) => hole!.lack.has === undonePlace)
+    if (2 * undone.length > hosts.length) return { isGap: true, filled: [] }
+    const unheard = others.filter(each => undone.some(({ hole }) => each.lastAskedMs < hole!.seenMs))
+    const mayBeUndone = 2 * (undone.length + unheard.length) > hosts.length
+    const whole = hasLostMost(hosts) || mayBeUndone ? [] : others
     const open = holedOwners.filter(source => !isSupplied(source, whole, hosts.length, terms))
     for (const source of open) filled.delete(source)
     // A mark in the list of a former owner also counts in the lists that continue it, so it waits for theirs.

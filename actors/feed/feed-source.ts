@@ -146,7 +146,7 @@ export class FeedSource {
     if (this.#window.length > this.#first && this.#window.at(-1)!.noted === undefined && this.#window.at(-1)!.list === list)
       this.#begun = Math.min(this.#begun, --this.#window.length)
     this.#window.push({ list, number: to, askedMs: isMore ? undefined : asked.nowMs, isDone: true })
-    if (list !== this.list) this.#filledTo = -1
+    if (list !== this.list || to < this.#readTo) this.#filledTo = -1
     const found = { seenMs: nowMs, isNewList: list !== this.list && asked.marks?.has(list) !== true }
     if (!isEarlier) this.#noteLack(reply.lack, list, found)
     // An earlier release reports a break only once.

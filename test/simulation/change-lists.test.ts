@@ -179,6 +179,40 @@ t.test('lists: a lone host is put back from a copy → a gap for a consumer that
   t.same([rig.ledger.gaps, rig.faultsOf(['lost', ...namesOf(20)])], [1, []])
 })
 
+t.test('lists: all hosts are put back, and one list continues the other → a gap for a consumer with a lost write', async t => {
+  const rig = usedCluster(31, 1)
+  const { cluster } = rig
+  rig.join()
+  rig.follow()
+  const copies = ['h1', 'h2'].map(host => [host, cluster.backUp(host)] as const)
+  rig.set('lost', '1')
+  t.same(rig.follow(), ['put lost 1'])
+  for (const [host] of copies) cluster.kill(host, false)
+  for (const [host, copy] of copies) cluster.restore(host, copy)
+  for (const [host] of copies) cluster.start(host)
+  rig.serve()
+  rig.follow()
+  t.same([rig.ledger.gaps, rig.faultsOf(['lost', 'had1'])], [1, []])
+})
+
+t.test('lists: the quorum of a write is put back and starts in turn, and the third owner never had it → a gap', async t => {
+  const rig = usedCluster(32, 3)
+  const { cluster } = rig
+  const copies = ['h1', 'h2'].map(host => [host, cluster.backUp(host)] as const)
+  cluster.stop('h3')
+  rig.set('lost', '1')
+  t.same(rig.follow(), ['put lost 1'])
+  for (const [host] of copies) cluster.kill(host, false)
+  for (const [host, copy] of copies) cluster.restore(host, copy)
+  for (const host of ['h1', 'h3']) cluster.start(host)
+  rig.wait(15_000)
+  for (let round = 0; round < 4; round++) rig.follow()
+  // Only the position outlasts this.
+  rig.restart('h1', () => cluster.start('h2'))
+  rig.follow()
+  t.same([rig.ledger.gaps, rig.faultsOf(['lost', 'had1'])], [1, []])
+})
+
 t.test('lists: one of three hosts is put back from a copy → the others supply what it lacks, without a gap', async t => {
   const rig = usedCluster(20, 3)
   let copy!: ReturnType<SimulatedCluster['backUp']>

@@ -58,7 +58,7 @@ export interface Lack {
   /** If set, it lacks all partitions but those that are named. */
   readonly isAll: boolean
   readonly partitions: readonly number[]
-  /** The consumer has the changes of all partitions up to this number. */
+  /** The consumer has the changes of all partitions up to this number. See also `undonePlace`. */
   readonly has: number
   /** Rises if the list comes to lack later changes. */
   readonly upTo: number
@@ -76,6 +76,11 @@ type Lineage = Pick<ListHead, 'id' | 'from' | 'isTrimmed' | 'runs' | 'intakes' |
 const runsMax = 64
 /** A partition that has moved more often names only its oldest and its latest lists. */
 const ancestorsMax = 6
+/**
+ * As `Lack.has`, and so in a mark: the consumer has notes that the list has lost. It is below every horizon, so it claims no change,
+ * and earlier releases treat it like 0.
+ */
+export const undonePlace = 1
 
 export function isLacking({ isAll, partitions }: Lack, partition: number): boolean {
   return isAll !== partitions.includes(partition)
@@ -90,8 +95,10 @@ export function placeIn(head: Lineage, marks: ReadonlyMap<number, Mark>, end: nu
   const [has, after] = ownMark(head, marks) ?? [0, undefined]
   const ahead = head.intakes.filter(({ number }) => number > has)
   if (has >= head.from && ahead.length === 0) return { after: after!, lack: undefined }
+  // The lists that this one continues can stand in for a missing mark, but not for a lost one.
+  const isUndone = has === undonePlace || hasLostMark(head, marks)
   // A mark excuses later copies of all notes before it. So these must be read, also those of a partition that came twice.
-  const joinable = has >= head.from || !head.isTrimmed ? ahead : []
+  const joinable = has >= head.from || !(head.isTrimmed || isUndone) ? ahead : []
   const joined = joinable.filter(({ lists }) => lists.some(([id, from]) => hasPlaceIn(marks, id, from)))
   const covered = new Set(joined.flatMap(({ partitions }) => partitions))
   const upTo = Math.max(head.from, ...ahead.map(({ number }) => number))
@@ -102,7 +109,12 @@ export function placeIn(head: Lineage, marks: ReadonlyMap<number, Mark>, end: nu
   const start = after ?? (joinable.length > 0 ? head.from : end)
   return {
     after: start,
-    lack: { isAll: true, partitions: [...covered], has: 0, upTo: after === undefined ? Math.max(upTo, start) : upTo }
+    lack: {
+      isAll: true,
+      partitions: [...covered],
+      has: isUndone ? undonePlace : 0,
+      upTo: after === undefined ? Math.max(upTo, start) : upTo
+    }
   }
 }
 
