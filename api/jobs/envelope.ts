@@ -48,16 +48,18 @@ export function recordIn(bytes: Uint8Array): JobRecord | undefined {
 export function targetOf(pointer: unknown, bytes: Uint8Array): PointerTarget | undefined {
   const target = isPointer(pointer) ? parsed(textOfBytes(bytes)) : undefined
   if (!isObject(target)) return undefined
-  const { key, job, etag } = target
+  const { key, job, etag, failing } = target
   const isKey = typeof key === 'string' && keyFault(Buffer.byteLength(key)) === undefined
-  return isKey && isJobName(job) && typeof etag === 'string' ? { key, job, etag } : undefined
+  return isKey && isJobName(job) && typeof etag === 'string'
+    ? { key, job, etag, ...(failing === true && { failing }) }
+    : undefined
 }
 
 function isJob(job: unknown): job is StoredJob {
   if (!isObject(job) || !('data' in job)) return false
-  const { name, id, pointer, attempt, lost = 0, error = '' } = job
+  const { name, id, pointer, attempt, lost = 0, error = '', failedMs = 0 } = job
   const hasTexts = isJobName(name) && isPointer(pointer) && typeof id === 'string' && typeof error === 'string'
-  return hasTexts && Number.isInteger(attempt) && Number.isInteger(lost)
+  return hasTexts && Number.isInteger(attempt) && Number.isInteger(lost) && Number.isFinite(failedMs)
 }
 
 function isLease(lease: unknown): lease is Lease {

@@ -5,7 +5,7 @@ import { stampIn } from '../../model/consistent/shown-value.ts'
 import { fault } from '../../model/fault.ts'
 import { hexOf } from '../../model/hex-word.ts'
 import type { PointerTarget } from '../../model/jobs/job-pointer.ts'
-import { emptyRecord, isEmpty, type JobRecord, type Moment, pointersOf } from '../../model/jobs/job-record.ts'
+import { emptyRecord, isEmpty, type JobRecord, type Moment, pointersOf, targetIn } from '../../model/jobs/job-record.ts'
 import { keyOfText, pointerBucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { BucketPorts } from '../client/bucket-ports.ts'
@@ -138,7 +138,7 @@ export class JobRecords {
       const added = [...after].filter(([pointer]) => !before.has(pointer))
       let { etag } = seen
       try {
-        if (added.length > 0) etag = await this.#prepare(key, seen, added, timeoutMs)
+        if (added.length > 0) etag = await this.#prepare(key, seen, record, added, timeoutMs)
         terms.onSend?.()
         const written = await this.#swap(key, record, etag, timeoutMs)
         const committed = { record, etag: isEmpty(record) ? '' : hexOf(written.digest!), written, attempts }
@@ -195,11 +195,17 @@ export class JobRecords {
   }
 
   /** Writes the new pointers of a commit. @returns the ETag to commit on */
-  async #prepare(key: string, seen: Seen, added: readonly [string, string][], timeoutMs: number): Promise<string> {
+  async #prepare(
+    key: string,
+    seen: Seen,
+    record: JobRecord,
+    added: readonly [string, string][],
+    timeoutMs: number
+  ): Promise<string> {
     let { etag } = seen
     try {
       if (etag === '') etag = await this.reserve(key, timeoutMs)
-      await Promise.all(added.map(([pointer, job]) => this.writePointer(pointer, { key, job, etag }, timeoutMs)))
+      await Promise.all(added.map(([pointer]) => this.writePointer(pointer, targetIn(record, pointer, key, etag), timeoutMs)))
       return etag
     } catch (error) {
       // If this fails too, the empty record stays until the key is written or repaired.

@@ -9,6 +9,8 @@ export interface PointerTarget {
   readonly job: string
   /** The ETag on which the pointer's writer commits; '' if the record named the pointer already. */
   readonly etag: string
+  /** Lets operators find failing jobs without reading the record of every timer. */
+  readonly failing?: true
 }
 
 export const parkedPrefix = 'parked/'

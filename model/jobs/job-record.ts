@@ -1,6 +1,6 @@
 import { assert } from '../assertion.ts'
 import { limits } from '../limits.ts'
-import { isParked, parkedPrefix, pointerAt, timeOf } from './job-pointer.ts'
+import { isParked, parkedPrefix, pointerAt, type PointerTarget, timeOf } from './job-pointer.ts'
 
 /*
  * A key's value with its jobs, and every change that is made to it. See docs/decisions/0057-jobs.md.
@@ -18,6 +18,8 @@ export interface StoredJob {
   readonly lost?: number | undefined
   /** Why the last attempt failed. */
   readonly error?: string | undefined
+  /** Since when its attempts have failed. A job that replaces it takes this and the error over, until an attempt succeeds. */
+  readonly failedMs?: number | undefined
 }
 
 /** A worker's right to run one job of the key. It outlasts a cancel of that job, so that no other begins beside it. */
@@ -73,6 +75,12 @@ export function jobAt({ jobs }: JobRecord, pointer: string): StoredJob | undefin
   return jobs.find(job => job.pointer === pointer)
 }
 
+/** The value of a pointer that the record names. */
+export function targetIn(record: JobRecord, pointer: string, key: string, etag: string): PointerTarget {
+  const { name: job = record.lease!.job, failedMs } = jobAt(record, pointer) ?? {}
+  return failedMs === undefined ? { key, job, etag } : { key, job, etag, failing: true }
+}
+
 /** Whether the job is still there, and no worker has its key. */
 export function isFree(record: JobRecord, pointer: string): boolean {
   return record.lease === undefined && jobAt(record, pointer) !== undefined
@@ -90,12 +98,14 @@ export function updated(record: JobRecord, value: string, orders: ReadonlyMap<st
   for (const [name, order] of orders) {
     if (order === 'cancel') continue
     const id = now.newId()
+    const { error, failedMs } = record.jobs.find(job => job.name === name) ?? {}
     jobs.push({
       name,
       data: order.data,
       id,
       pointer: pointerAt(Math.max(now.wallMs + order.delayMs, order.atMs), id),
-      attempt: 0
+      attempt: 0,
+      ...(failedMs !== undefined && { error, failedMs })
     })
   }
   return { value, jobs, lease: record.lease }
@@ -111,7 +121,13 @@ export function withoutJob({ value, jobs, lease }: JobRecord, id: string): JobRe
 
 /** The job is due now, and has all its attempts again. */
 export function retried(record: JobRecord, job: StoredJob, now: Moment): JobRecord {
-  return withJob(record, { ...job, pointer: pointerAt(now.wallMs, now.newId()), attempt: 0, lost: undefined })
+  return withJob(record, {
+    ...job,
+    pointer: pointerAt(now.wallMs, now.newId()),
+    attempt: 0,
+    lost: undefined,
+    failedMs: undefined
+  })
 }
 
 /**
@@ -136,18 +152,29 @@ export function renewed(record: JobRecord, now: Moment): JobRecord {
 
 /** The job is done even if its lease was lost meanwhile. @returns undefined if the record shows that already */
 export function succeeded(record: JobRecord, id: string, token: string): JobRecord | undefined {
-  if (record.lease?.token === token) return withoutJob({ ...record, lease: undefined }, id)
+  if (record.lease?.token === token) return withoutJob({ ...withOutcome(record, undefined), lease: undefined }, id)
   return record.jobs.some(job => job.id === id) ? withoutJob(record, id) : undefined
 }
 
 /** The handler of the leased job has thrown, or has run out of time. */
 export function failed(record: JobRecord, error: string, attemptsMax: number, now: Moment): JobRecord {
-  return released(record, job => postponed({ ...job, lost: undefined, error: shortened(error) }, job.attempt >= attemptsMax, now))
+  return released(withOutcome(record, { error: shortened(error), atMs: now.wallMs }), job =>
+    postponed({ ...job, lost: undefined }, job.attempt >= attemptsMax, now)
+  )
 }
 
 /** The lease has run out. */
 export function abandoned(record: JobRecord, now: Moment): JobRecord {
-  return released(record, job => postponed({ ...job, lost: (job.lost ?? 0) + 1, error: lostError }, record.lease!.isLast, now))
+  return released(withOutcome(record, { error: lostError, atMs: now.wallMs }), job =>
+    postponed({ ...job, lost: (job.lost ?? 0) + 1 }, record.lease!.isLast, now)
+  )
+}
+
+/** Notes how the leased attempt ended, in its job or in the one that has replaced it. */
+function withOutcome(record: JobRecord, failure: { readonly error: string; readonly atMs: number } | undefined): JobRecord {
+  const job = record.jobs.find(({ name }) => name === record.lease!.job)
+  if (job === undefined || (failure ?? job.failedMs) === undefined) return record
+  return withJob(record, { ...job, error: failure?.error, failedMs: failure && (job.failedMs ?? failure.atMs) })
 }
 
 /** Ends the lease, and changes its job unless that was cancelled or replaced. */

@@ -7,7 +7,7 @@ import { textOfKey } from '../../api/key-text.ts'
 import { listPage } from '../../api/listing/listing-page.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import { parkedPrefix, type PointerTarget, pointersFrom } from '../../model/jobs/job-pointer.ts'
-import { isEmpty, pointersOf } from '../../model/jobs/job-record.ts'
+import { isEmpty, pointersOf, targetIn } from '../../model/jobs/job-record.ts'
 import { keyBytesOf } from '../../model/key.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { valuesOf } from '../backup/restore-as-new.ts'
@@ -90,8 +90,10 @@ export class JobPages {
       const record = recordIn(value)
       return record === undefined ? [] : { key: name, record }
     })
-    const named = found.flatMap(({ key, record }) => [...pointersOf(record)].map(([pointer, job]) => ({ pointer, key, job })))
-    await together(named, inFlightMax, ({ pointer, key, job }) => records.writePointer(pointer, { key, job, etag: '' }))
+    const named = found.flatMap(({ key, record }) =>
+      [...pointersOf(record)].map(([pointer]) => ({ pointer, target: targetIn(record, pointer, key, '') }))
+    )
+    await together(named, inFlightMax, ({ pointer, target }) => records.writePointer(pointer, target))
     const empty = found.filter(({ record }) => isEmpty(record))
     // A writer that is still at work starts over.
     await together(empty, inFlightMax, async ({ key }) => {
