@@ -1,7 +1,7 @@
 import { type Fault, fault, isFault } from '../model/fault.ts'
 import { type Key, keyLengthOf } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
-import { type JsonMembers, textMember } from './json-text.ts'
+import { type JsonMembers, textMember } from '../model/json-text.ts'
 import { jsonType } from './json-value.ts'
 
 /** A value as received in a body. */

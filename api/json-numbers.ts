@@ -1,4 +1,4 @@
-import { endOfString, isEndOfScalar, isSpace } from './json-text.ts'
+import { endOfString, isEndOfScalar, isSpace } from '../model/json-text.ts'
 
 /** A number in a JSON text. */
 export interface PlacedNumber {

@@ -20,9 +20,9 @@ export interface WireRange {
  * 13: groups keep their positions, threads list ranges of keys, and clients choose an inbox prefix.
  * 14: hosts join together, and the cluster heals itself.
  * 15: lists of changes are stored and move with their partitions, groups lend keys, and datacenters hand over.
- * 16: buckets have jobs.
+ * 16: buckets have jobs. 17: hosts know the envelope of jobs.
  */
-export const wireRange: WireRange = Object.freeze({ least: 1, most: 16 })
+export const wireRange: WireRange = Object.freeze({ least: 1, most: 17 })
 
 /** First version in which a cluster can plan changes and compare data that was taken over. */
 export const wireOfPlans = 2
@@ -86,6 +86,9 @@ export const wireOfHandovers = 15
 
 /** First version in which hosts accept the pointers of jobs. */
 export const wireOfJobs = 16
+
+/** First version in which plain writes keep a key's jobs, and hosts tell bookkeeping from a program's writes. */
+export const wireOfEnvelopes = 17
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })

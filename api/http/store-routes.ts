@@ -1,6 +1,6 @@
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { pairFault, valueOf } from '../given-value.ts'
-import { jsonTextOf, type JsonMembers, membersOf, textMember, unknownMember } from '../json-text.ts'
+import { jsonTextOf, type JsonMembers, membersOf, textMember, unknownMember } from '../../model/json-text.ts'
 import { readingOf } from '../reading.ts'
 import type { KeyDoor } from './door.ts'
 import { type HttpReply, type HttpRequest, type KeyRoute, pathParameters } from './exchange.ts'

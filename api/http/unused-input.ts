@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyRequest, FastifySchema } from 'fastify'
 import { type Fault, fault } from '../../model/fault.ts'
 import { errorOf } from '../client/errors.ts'
-import { isEmptyPayload } from '../json-text.ts'
+import { isEmptyPayload } from '../../model/json-text.ts'
 import { sessionHeader } from './schema-parts.ts'
 
 /** The parameters of a route, after `refuseUnusedInput` has checked them. */

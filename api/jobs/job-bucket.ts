@@ -16,7 +16,7 @@ import { updateAttemptsDefault, updateAttemptsMax, type Updated } from '../clien
 import { anyValue } from '../client/value-codec.ts'
 import { mayRound } from '../json-numbers.ts'
 import { jsonType } from '../json-value.ts'
-import { largestBytesOf, recordIn } from './envelope.ts'
+import { largestBytesOf, recordIn } from '../../model/jobs/envelope.ts'
 import { type JobChanges, type JobHandlers, JobOrders, jsonOf, type WorkOptions, workTermsOf } from './job-options.ts'
 import { type Committed, type Edit, misfitError } from './job-records.ts'
 import type { JobSite } from './job-site.ts'

@@ -4,9 +4,9 @@ import { signalOf } from '../client/abort.ts'
 import { badRequest } from '../client/errors.ts'
 import { bad, checkNames, wholeNumber } from '../client/operation-options.ts'
 import { anyValue } from '../client/value-codec.ts'
-import { isTooDeep } from '../json-text.ts'
+import { isTooDeep } from '../../model/json-text.ts'
 import { jsonType, textOfBytes } from '../json-value.ts'
-import { isJobName, jobNameRule } from './envelope.ts'
+import { isJobName, jobNameRule } from '../../model/jobs/envelope.ts'
 
 /** When a job is due. Default: at once. */
 export type JobTime =

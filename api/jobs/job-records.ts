@@ -15,7 +15,7 @@ import type { PutOf } from '../client/store-core.ts'
 import { hasChanged, pauseMsOf, updateAttemptsDefault } from '../client/update.ts'
 import { jsonType } from '../json-value.ts'
 import { etagOf } from '../reading.ts'
-import { envelopeOf, recordIn } from './envelope.ts'
+import { envelopeOf, recordIn } from '../../model/jobs/envelope.ts'
 
 export interface RecordPorts extends Pick<BucketPorts, 'core' | 'wallMs' | 'nowMs' | 'random' | 'pause' | 'timeoutMs'> {
   /** See `idSource`. */

@@ -4,7 +4,7 @@ import { limits } from '../../model/limits.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import { Bucket, rawBytes } from '../client/bucket.ts'
 import type { StoreKey } from '../client/store-key.ts'
-import { targetOf } from './envelope.ts'
+import { targetOf } from '../../model/jobs/envelope.ts'
 import { type AttemptHost, isLasting } from './job-attempt.ts'
 import type { Lead } from './job-visit.ts'
 

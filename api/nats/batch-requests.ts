@@ -12,7 +12,7 @@ import {
 } from '../batch/batch-operation.ts'
 import { addFault, addReply, BatchResults } from '../batch/batch-results.ts'
 import { StoreError } from '../client/errors.ts'
-import { jsonTextOf, membersOf, unknownMember } from '../json-text.ts'
+import { jsonTextOf, membersOf, unknownMember } from '../../model/json-text.ts'
 import { jsonType } from '../json-value.ts'
 import type { Incoming } from './connection.ts'
 import { begin, clientOf, refuse, succeed, userBehind } from './door-requests.ts'

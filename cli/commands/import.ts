@@ -1,5 +1,5 @@
 import { type Command, Option, InvalidArgumentError } from 'commander'
-import { recordIn } from '../../api/jobs/envelope.ts'
+import { recordIn } from '../../model/jobs/envelope.ts'
 import { counted } from '../../api/wording.ts'
 import { bucketFault } from '../../model/key.ts'
 import type { Cluster } from '../connection/cluster.ts'

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { elementsOf, endOfString, isSpace, jsonTextOf, membersOf, textMember, type JsonMembers } from '../../api/json-text.ts'
+import { elementsOf, endOfString, isSpace, jsonTextOf, membersOf, textMember, type JsonMembers } from '../../model/json-text.ts'
 import { bytesType, jsonType, textOfBytes } from '../../api/json-value.ts'
 import { withoutFence } from '../../model/consistent/lock-holder.ts'
 import { isFault } from '../../model/fault.ts'

@@ -5,7 +5,7 @@ import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { digestOfText } from '../../model/text-digest.ts'
 import { isObject, isWholeNumber } from '../../model/value-checks.ts'
-import { isTooDeep, jsonDepthMax } from '../../api/json-text.ts'
+import { isTooDeep, jsonDepthMax } from '../../model/json-text.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { WrittenSegment } from './segment-format.ts'
 

@@ -16,7 +16,7 @@ import { isSameDot } from '../../model/versions/version-vector.ts'
 import { done, type RestoredRecord } from './restore-outcome.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
-import { recordIn } from '../../api/jobs/envelope.ts'
+import { recordIn } from '../../model/jobs/envelope.ts'
 
 const requestMs = 10_000
 const flushed = { durability: 'flushed' } as const

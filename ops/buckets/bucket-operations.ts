@@ -3,7 +3,7 @@ import { changeSchemas, propertySchemas } from '../../model/bucket-properties.ts
 import { fault } from '../../model/fault.ts'
 import { isObject } from '../../model/value-checks.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
-import { jsonTextOf } from '../../api/json-text.ts'
+import { jsonTextOf } from '../../model/json-text.ts'
 import { keyEncodings } from '../../api/key-text.ts'
 import type { Admin } from '../admin.ts'
 import { nextCursor, type Paged, pageOf } from '../list-page.ts'

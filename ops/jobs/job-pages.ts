@@ -1,7 +1,7 @@
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { together } from '../../api/client/batch.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
-import { recordIn, targetOf } from '../../api/jobs/envelope.ts'
+import { recordIn, targetOf } from '../../model/jobs/envelope.ts'
 import type { JobRecords, Seen } from '../../api/jobs/job-records.ts'
 import { textOfKey } from '../../api/key-text.ts'
 import { listPage } from '../../api/listing/listing-page.ts'

@@ -1,6 +1,6 @@
 import { StoreError } from '../../api/client/errors.ts'
 import { readingOf } from '../../api/client/found.ts'
-import { recordIn } from '../../api/jobs/envelope.ts'
+import { recordIn } from '../../model/jobs/envelope.ts'
 import type { JobBucket } from '../../api/jobs/job-bucket.ts'
 import type { Job } from '../../api/jobs/job-options.ts'
 import { bucketOf, keyBytesOf } from '../../model/key.ts'

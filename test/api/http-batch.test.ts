@@ -1,7 +1,7 @@
 import t from 'tap'
 import { type BatchOperation, batchOperationOf, operationTextsOf } from '../../api/batch/batch-operation.ts'
 import { addFault, addReply, BatchResults } from '../../api/batch/batch-results.ts'
-import { membersOf } from '../../api/json-text.ts'
+import { membersOf } from '../../model/json-text.ts'
 import { fault } from '../../model/fault.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { emptyContext } from '../../model/causal-context.ts'

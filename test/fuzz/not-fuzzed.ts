@@ -24,7 +24,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'api/client/ring-source.ts': trusted,
   'api/client/value-codec.ts': 'it returns the error of JSON.parse to the program that reads the value',
   'api/jobs/job-attempt.ts': own,
-  'api/jobs/job-bucket.ts': 'it parses values that api/jobs/envelope.ts has checked',
+  'api/jobs/job-bucket.ts': 'it parses values that model/jobs/envelope.ts has checked',
   'api/jobs/job-options.ts': own,
   'api/client/watch.ts': trusted,
   'api/client/watches.ts': trusted,

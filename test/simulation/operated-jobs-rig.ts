@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
 import { StoreCore } from '../../api/client/store-core.ts'
-import { envelopeOf } from '../../api/jobs/envelope.ts'
+import { envelopeOf } from '../../model/jobs/envelope.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { StoreCluster } from '../../cli/connection/store-cluster.ts'
 import { type Access, fullAccess } from '../../model/access/access.ts'

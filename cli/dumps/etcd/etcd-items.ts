@@ -1,4 +1,4 @@
-import { jsonTextOf, type JsonMembers, membersOf } from '../../../api/json-text.ts'
+import { jsonTextOf, type JsonMembers, membersOf } from '../../../model/json-text.ts'
 import { counted } from '../../../api/wording.ts'
 import { isFault } from '../../../model/fault.ts'
 import { keyFault } from '../../../model/key.ts'

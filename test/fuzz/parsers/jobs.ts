@@ -1,5 +1,5 @@
 import { equal } from 'node:assert/strict'
-import { envelopeOf, largestBytesOf, recordIn, targetOf } from '../../../api/jobs/envelope.ts'
+import { envelopeOf, largestBytesOf, recordIn, targetOf } from '../../../model/jobs/envelope.ts'
 import { pointerAt } from '../../../model/jobs/job-pointer.ts'
 import { pointersOf } from '../../../model/jobs/job-record.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
@@ -13,7 +13,7 @@ const lease = { job: 'mail', pointer, token: 'b2', untilMs: 5, isLast: false }
 export const jobParsers: readonly FuzzedParser[] = [
   fuzzed({
     name: 'records and pointers of jobs',
-    covers: ['api/jobs/envelope.ts'],
+    covers: ['model/jobs/envelope.ts'],
     make: draw =>
       jsonLike(
         draw,

@@ -5,7 +5,7 @@ import { valueOf } from '../../../api/given-value.ts'
 import { digestsIn, isEtagList, namesEtag } from '../../../api/http/etags.ts'
 import { decoded } from '../../../api/http/content-coding.ts'
 import { changedNumberIn, parseWithBigints, roundedNumbersOf, stringifyWithBigints } from '../../../api/json-numbers.ts'
-import { elementsOf, jsonTextOf, membersOf } from '../../../api/json-text.ts'
+import { elementsOf, jsonTextOf, membersOf } from '../../../model/json-text.ts'
 import { valueMembers } from '../../../api/json-value.ts'
 import { isFault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
@@ -21,7 +21,7 @@ const terms = { bucket: 'users', encoding: 'utf8', pairBytesMax: limits.pairByte
 export const jsonParsers: readonly FuzzedParser[] = [
   fuzzed<string>({
     name: 'JSON body',
-    covers: ['api/json-text.ts', 'api/given-value.ts', 'api/json-value.ts', 'ops/admin-routes.ts'],
+    covers: ['model/json-text.ts', 'api/given-value.ts', 'api/json-value.ts', 'ops/admin-routes.ts'],
     make: draw =>
       draw.chance(0.5) ? hostileJson(draw) : jsonLike(draw, { value: 'AAEC', encoding: 'base64', content_type: 'image/png' }),
     call(given) {

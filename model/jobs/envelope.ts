@@ -5,7 +5,6 @@ import { keyFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { isObject } from '../../model/value-checks.ts'
 import { jsonTextOf, membersOf } from '../json-text.ts'
-import { textOfBytes } from '../json-value.ts'
 
 /*
  * The stored forms: a record is `{"envelope":1,"jobs":[…],"lease":{…},"value":…}`, and a pointer is `{"key":…,"job":…,"etag":…}`.
@@ -46,7 +45,7 @@ export function recordIn(bytes: Uint8Array): JobRecord | undefined {
 
 /** @returns undefined if this entry of the pointers' bucket is something else */
 export function targetOf(pointer: unknown, bytes: Uint8Array): PointerTarget | undefined {
-  const target = isPointer(pointer) ? parsed(textOfBytes(bytes)) : undefined
+  const target = isPointer(pointer) ? parsed(Buffer.from(bytes).toString()) : undefined
   if (!isObject(target)) return undefined
   const { key, job, etag, failing } = target
   const isKey = typeof key === 'string' && keyFault(Buffer.byteLength(key)) === undefined

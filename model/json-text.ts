@@ -1,6 +1,5 @@
 import { isUtf8 } from 'node:buffer'
 import { fault, isFault, type Fault } from '../model/fault.ts'
-import { textOfBytes } from './json-value.ts'
 
 /** Most levels of nesting in one body or value. Parsers in some languages overflow their stack beyond this. */
 export const jsonDepthMax = 500
@@ -17,7 +16,7 @@ export type JsonMembers = ReadonlyMap<string, string>
 /** @returns the text of the body; a fault if it is not JSON, or nested too deeply */
 export function jsonTextOf(body: Uint8Array): string | Fault {
   if (!isUtf8(body)) return fault('bad_request', 'the body is not UTF-8: send JSON as UTF-8 text')
-  const text = textOfBytes(body)
+  const text = Buffer.from(body.buffer, body.byteOffset, body.length).toString()
   try {
     JSON.parse(text)
   } catch (error) {
