@@ -4,7 +4,8 @@ import { type Fault, fault, type FaultCode } from '../../model/fault.ts'
 import { hexOf } from '../../model/hex-word.ts'
 import { type Key, keyBytesOf } from '../../model/key.ts'
 import { decodeSiblingsOrEmpty, digestOf } from '../../model/versions/siblings-codec.ts'
-import type { Cancellable, Clock } from '../../runtime/time/clock.ts'
+import type { Cancellable } from '../../runtime/time/clock.ts'
+import { type LeaseClock, LeaseTerm } from '../../runtime/time/lease-term.ts'
 import type { DeleteRequest, GetRequest, Got, PutRequest, Written } from './coordinator-protocol.ts'
 
 type Unsent<R> = R extends unknown ? Omit<R, 'options' | 'hops' | 'replyTo'> : never
@@ -24,7 +25,7 @@ export interface ClaimTerms {
 }
 
 export interface ClaimPorts {
-  readonly clock: Pick<Clock, 'now' | 'after' | 'sleptMs'>
+  readonly clock: LeaseClock
   random(): number
   /** Sends a request once. Calls `onReply` exactly once, and not before it has returned. */
   ask(request: ClaimRequest, timeoutMs: number, onReply: (reply: ClaimReply) => void): void
@@ -37,8 +38,6 @@ export interface ClaimPorts {
   onOver(): void
 }
 
-/** Share of the time to live for which a holder trusts a write. The rest allows for clock rates and late timers. */
-const trustedShare = 0.9
 /** Share of the time to live after which a holder renews. */
 const renewalShare = 1 / 3
 /** Share of the time to live after which a request counts as lost, and the least time for it. */
@@ -47,8 +46,6 @@ const requestMsMin = 250
 /** Longest pause after a first failure. It doubles with each further one, up to `pauseMsMax`. */
 const pauseMsFirst = 20
 const pauseMsMax = 1_000
-/** How often a holder checks whether its machine has slept. Timers stand still during a sleep. */
-const sleepCheckMs = 1_000
 const finalCodes: readonly FaultCode[] = ['bad_request', 'unauthorized', 'forbidden', 'too_large']
 
 /**
@@ -60,10 +57,10 @@ export class LockClaim {
   readonly #terms: ClaimTerms
   readonly #ports: ClaimPorts
   #state: 'taking' | 'held' | 'releasing' | 'over' = 'taking'
-  /** When the present state ends, on the monotonic clock. */
+  /** When taking or releasing is given up, on the monotonic clock. */
   #untilMs: number
-  /** What `Clock.sleptMs` showed when the latest successful write was sent. */
-  #sleptMs = 0
+  /** That of the latest write that succeeded in time; undefined once its timer has fired. */
+  #term: LeaseTerm | undefined
   /** ETag of this claim's latest known version; '' if it knows none. */
   #etag = ''
   /** Undefined until the lock is held. */
@@ -95,13 +92,7 @@ export class LockClaim {
 
   /** Whether the lock was held, and its time is up. */
   get isOverdue(): boolean {
-    return this.#state === 'held' && this.#nowWithSleep() >= this.#untilMs
-  }
-
-  /** The monotonic time, plus what it has missed since the latest successful write was sent. */
-  #nowWithSleep(): number {
-    const { clock } = this.#ports
-    return clock.now() + Math.max(0, (clock.sleptMs?.() ?? 0) - this.#sleptMs)
+    return this.#state === 'held' && (this.#term?.isOver ?? true)
   }
 
   /** Ends a claim whose time is up. In a process that was paused, other code can run before the timer that does this. */
@@ -135,8 +126,7 @@ export class LockClaim {
   /** @param leftMs for a read after a refusal: how long the lock that refused the write still lasts */
   #ask(request: ClaimRequest, leftMs = 0): void {
     const { ttlSeconds, timeoutMs } = this.#terms
-    const sentMs = this.#ports.clock.now()
-    const sleptMs = this.#ports.clock.sleptMs?.() ?? 0
+    const term = new LeaseTerm(this.#ports.clock, ttlSeconds * 1000)
     const renewalMs = Math.min(timeoutMs, Math.max(requestMsMin, Math.ceil(ttlSeconds * 1000 * requestShare)))
     this.#isAsking = true
     this.#ports.ask(request, this.#state === 'held' ? renewalMs : timeoutMs, reply => {
@@ -145,49 +135,27 @@ export class LockClaim {
       if ('code' in reply) this.#refused(request, reply)
       else if (reply.kind === 'got') this.#read(reply, leftMs)
       else if (request.kind === 'delete') this.#finish()
-      else this.#written(reply, sentMs, sleptMs)
+      else this.#written(reply, term)
     })
   }
 
-  #written({ digest, context }: Written, sentMs: number, sleptMs: number): void {
-    const ttlMs = this.#terms.ttlSeconds * 1000
-    const untilMs = sentMs + ttlMs * trustedShare
+  #written({ digest, context }: Written, term: LeaseTerm): void {
     this.#etag = hexOf(digest!)
-    this.#sleptMs = sleptMs
     this.#mayOwn = true
     this.#failures = 0
     if (this.#state === 'releasing') return this.#next()
-    const renewsMs = sentMs + ttlMs * renewalShare
     const isNew = this.#state === 'taking'
-    if (this.#nowWithSleep() >= untilMs)
-      return this.#retry(0, this.#fault('timeout', 'took longer to write than it lasts: raise its ttl'))
+    if (term.isOver) return this.#retry(0, this.#fault('timeout', 'took longer to write than it lasts: raise its ttl'))
     this.#state = 'held'
-    this.#untilMs = untilMs
-    this.#expireOnTime()
-    this.#pause = this.#at(renewsMs, () => this.#next())
-    this.#fence ??= stampIn(context)
-    if (isNew) this.#ports.onHeld(this.#fence)
-  }
-
-  #expireOnTime(): void {
+    this.#term = term
     this.#expiry?.cancel()
-    this.#expiry = this.#at(this.#untilMs, () => {
-      // A timer may fire a little before the clock shows its time.
-      this.#untilMs = Number.NEGATIVE_INFINITY
+    this.#expiry = term.atEnd(() => {
+      this.#term = undefined
       this.check()
     })
-  }
-
-  /** Calls `run` when `#nowWithSleep` reaches this time. */
-  #at(atMs: number, run: () => void): Cancellable {
-    const { clock } = this.#ports
-    let timer: Cancellable
-    const wait = (): void => {
-      const leftMs = Math.max(0, atMs - this.#nowWithSleep())
-      timer = clock.sleptMs === undefined || leftMs <= sleepCheckMs ? clock.after(leftMs, run) : clock.after(sleepCheckMs, wait)
-    }
-    wait()
-    return { cancel: () => timer.cancel() }
+    this.#pause = term.at(renewalShare, () => this.#next())
+    this.#fence ??= stampIn(context)
+    if (isNew) this.#ports.onHeld(this.#fence)
   }
 
   /** Finds out whether the lock's value comes from a write of this claim whose reply was lost. */
@@ -227,7 +195,7 @@ export class LockClaim {
   /** Makes another attempt after a pause, or gives up if the time of the present state is over. */
   #retry(pauseMs: number, why: Fault): void {
     const { clock } = this.#ports
-    const leftMs = this.#untilMs - clock.now()
+    const leftMs = this.#state === 'held' ? this.#term!.leftMs() : this.#untilMs - clock.now()
     if (leftMs <= 0) return this.#state === 'releasing' ? this.#finish() : this.end(why)
     if (pauseMs === 0) this.#next()
     else this.#pause = clock.after(Math.min(pauseMs, leftMs), () => this.#next())

@@ -2,10 +2,12 @@ import { randomBytes } from 'node:crypto'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import { bucketFault, ordinaryBucketFault } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { Session as SeenSession } from '../../model/session/session.ts'
 import { isSessionToken, sessionOf } from '../../model/session/session-token.ts'
 import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
+import { closeGraceMs } from '../jobs/job-attempt.ts'
 import { JobBucket } from '../jobs/job-bucket.ts'
 import { idSource } from '../jobs/job-records.ts'
 import { type JobPorts, JobSite } from '../jobs/job-site.ts'
@@ -119,6 +121,8 @@ export class Store implements Session {
   readonly #adminWindow: AdminWindow
   readonly #forJobs: JobPorts
   readonly #jobBuckets = new Map<string, JobBucket>()
+  /** Workers, and writes of late outcomes. */
+  readonly #jobWork = new Set<Promise<void>>()
   readonly #closing = new AbortController()
 
   constructor(ports: StorePorts, settings: StoreSettings) {
@@ -166,7 +170,10 @@ export class Store implements Session {
       newId: idSource(ports.unique ?? randomBytes(10).toString('hex')),
       turns: new JobTurns(core.clock),
       closed: this.#closing.signal,
-      keepAlive: work => ports.keepAlive?.(work) ?? work
+      keepAlive: work => {
+        this.#jobWork.add(work)
+        return (ports.keepAlive?.(work) ?? work).finally(() => this.#jobWork.delete(work))
+      }
     }
   }
 
@@ -289,11 +296,12 @@ export class Store implements Session {
     return await abortable(call, () => wholeList(name, request, ask), true)
   }
 
-  /** Releases locks, ends requests in flight with `Unavailable`, ends watches and workers, and closes the connections. */
+  /** Gives locks and jobs back, ends requests in flight with `Unavailable`, ends watches and workers, and disconnects. */
   async close(): Promise<void> {
     this.#closing.abort(errorOf(fault('unavailable', 'the client is closed')))
     const leaving = [...this.#forBuckets.groupMembers].map(feed => feed.return())
-    for (const ended of [...this.#locks.close(), ...leaving]) await ended
+    const working = this.#jobWork.size > 0 ? [this.#workersEnded()] : []
+    for (const ended of [...this.#locks.close(), ...leaving, ...working]) await ended
     this.#order.close()
     this.#adminWindow.close()
     this.#forBuckets.pages.window.close()
@@ -302,6 +310,14 @@ export class Store implements Session {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  /** If the cluster does not answer in time, their leases run out. */
+  #workersEnded(): Promise<void> {
+    const waitMs = Math.min(closeGraceMs + this.#settings.timeoutMs, limits.jobLeaseMs)
+    const ended = new AbortController()
+    void Promise.allSettled(this.#jobWork).then(() => ended.abort())
+    return pause(this.#forJobs.clock, waitMs, ended.signal)
   }
 
   /** A request is copied if it has to wait, since the program may reuse its objects. */

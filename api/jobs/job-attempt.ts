@@ -1,7 +1,8 @@
 import { fault } from '../../model/fault.ts'
-import { abandoned, claimed, failed, isFree, renewed, type StoredJob, succeeded } from '../../model/jobs/job-record.ts'
+import { abandoned, claimed, failed, givenBack, isFree, renewed, type StoredJob, succeeded } from '../../model/jobs/job-record.ts'
 import { limits } from '../../model/limits.ts'
 import type { Cancellable } from '../../runtime/time/clock.ts'
+import { LeaseTerm } from '../../runtime/time/lease-term.ts'
 import { onAbort } from '../client/abort.ts'
 import { errorOf, StoreError } from '../client/errors.ts'
 import { isPermanent, textOf } from './job-failure.ts'
@@ -9,9 +10,10 @@ import type { Job, WorkTerms } from './job-options.ts'
 import type { Edit, Seen } from './job-records.ts'
 import type { JobSite } from './job-site.ts'
 
-const renewMs = limits.jobLeaseMs / 4
-/** A worker gives up this long after it asked for its lease. The rest of the lease allows for the skew of clocks. */
-const trustMs = limits.jobLeaseMs * 0.9
+const renewalShare = 1 / 4
+const renewMs = limits.jobLeaseMs * renewalShare
+/** How long a close waits for handlers to follow their signal. */
+export const closeGraceMs = 250
 const retryMs = 250
 
 const leaseLost = fault('unavailable', 'the lease of the job could not be renewed, so another worker may take it over')
@@ -26,10 +28,18 @@ export interface AttemptHost {
   readonly site: JobSite
   readonly terms: WorkTerms
   report(error: unknown, job?: Job): void
+  /** Calls the job's handler. */
+  call(job: Job): Promise<unknown>
+  /** Keeps a place for a handler that goes on after its time limit. @param ended never rejects */
+  keepPlace(name: string, ended: Promise<void>): void
 }
 
-/** `lost`: the worker is at fault, and not the job. */
-type Outcome = { readonly kind: 'done' } | { readonly kind: 'failed' | 'lost'; readonly error: unknown }
+/** `lost`: the worker is at fault, and not the job. `overdue`: the handler goes on after its time limit. */
+type Outcome =
+  | { readonly kind: 'done' }
+  | { readonly kind: 'failed' | 'lost'; readonly error: unknown }
+  | { readonly kind: 'overdue'; readonly error: unknown; readonly handling: Promise<unknown> }
+  | { readonly kind: 'given-back'; readonly isRunning: boolean }
 
 /** One attempt of a job: it claims the job, runs the handler while it renews the lease, and stores the outcome. */
 export class JobAttempt {
@@ -40,8 +50,10 @@ export class JobAttempt {
   readonly #abort = new AbortController()
   /** Undefined if the last write has failed. */
   #seen: Seen | undefined
-  /** Until when the lease is certainly held, by the monotonic clock. */
-  #heldUntilMs = 0
+  /** That of the last claim or renewal that has succeeded. */
+  #term!: LeaseTerm
+  /** The next renewal, or the end of the term during a renewal. Undefined unless the handler is waited for. */
+  #leaseTimer: Cancellable | undefined
 
   constructor(host: AttemptHost, key: string, job: StoredJob, seen: Seen) {
     this.#host = host
@@ -55,36 +67,87 @@ export class JobAttempt {
   async run(onHandled: () => void): Promise<Seen | undefined> {
     const { site, terms } = this.#host
     const { records } = site
-    const { name, data, id, pointer, attempt } = this.#job
+    const { name, pointer } = this.#job
     const isClaimed = await this.#hold(record =>
       isFree(record, pointer) ? claimed(record, this.#job, this.#token, terms.attempts, records.now()) : undefined
     )
     if (!isClaimed) return undefined
-    // The handler may change its data, which is written back if it fails.
-    const copy: unknown = JSON.parse(JSON.stringify(data))
-    const job = { key: this.#key, name, data: copy, id, attempt: attempt + 1, signal: this.#abort.signal }
-    const outcome = await this.#handle(job)
+    const job = this.#shownJob()
+    const outcome = await this.#handleInTurn(job)
+    const storing = this.#store(outcome)
+    if (outcome.kind === 'overdue') this.#host.keepPlace(name, this.#storeLateSuccess(outcome.handling, storing))
     onHandled()
-    if (outcome.kind !== 'done') this.#host.report(outcome.error, job)
+    if ('error' in outcome) this.#host.report(outcome.error, job)
+    return storing
+  }
+
+  #shownJob(): Job {
+    const { name, data, id, attempt } = this.#job
+    // After a pause or a sleep, the handler's code can run before any timer.
+    const checkedSignal = (): AbortSignal => {
+      if (this.#leaseTimer !== undefined && this.#term.isOver) this.#loseLease()
+      return this.#abort.signal
+    }
+    return {
+      key: this.#key,
+      name,
+      // The handler may change its data, which is written back if it fails.
+      data: JSON.parse(JSON.stringify(data)) as unknown,
+      id,
+      attempt: attempt + 1,
+      get signal() {
+        return checkedSignal()
+      }
+    }
+  }
+
+  #store(outcome: Outcome): Promise<Seen> {
+    const { site, terms } = this.#host
     return this.#persist(record => {
-      if (outcome.kind === 'done') return succeeded(record, id, this.#token)
+      if (outcome.kind === 'done') return succeeded(record, this.#job.id, this.#token)
       if (record.lease?.token !== this.#token) return undefined
-      if (outcome.kind === 'lost') return abandoned(record, records.now())
-      return failed(record, textOf(outcome.error), isPermanent(outcome.error) ? 0 : terms.attempts, records.now())
+      const now = site.records.now()
+      if (outcome.kind === 'given-back') return givenBack(record, outcome.isRunning, now)
+      if (outcome.kind === 'lost') return abandoned(record, now)
+      return failed(record, textOf(outcome.error), isPermanent(outcome.error) ? 0 : terms.attempts, now)
     })
+  }
+
+  /** @param storing the write of the attempt's failure */
+  async #storeLateSuccess(handling: Promise<unknown>, storing: Promise<unknown>): Promise<void> {
+    const [{ status }] = await Promise.allSettled([handling, storing])
+    if (status === 'rejected') return
+    const stored = this.#store({ kind: 'done' }).then(
+      () => {},
+      (error: unknown) => this.#host.report(error)
+    )
+    await this.#host.site.ports.keepAlive(stored)
   }
 
   /** Renews the lease, or takes it with `claim`. @returns whether it is held */
   async #hold(claim: Edit = () => undefined): Promise<boolean> {
     const { records, ports } = this.#host.site
-    let askedMs = 0
+    let term!: LeaseTerm
     const { record } = await this.#persist((before, etag) => {
-      askedMs = ports.clock.now()
+      term = new LeaseTerm(ports.clock, limits.jobLeaseMs)
       return before.lease?.token === this.#token ? renewed(before, records.now()) : claim(before, etag)
     })
     if (record.lease?.token !== this.#token) return false
-    this.#heldUntilMs = askedMs + trustMs
-    return ports.clock.now() < this.#heldUntilMs
+    this.#term = term
+    return !term.isOver
+  }
+
+  /** Waits while other handlers block the thread, and renews the lease if that takes long. */
+  async #handleInTurn(job: Job): Promise<Outcome> {
+    const { clock, closed, turns } = this.#host.site.ports
+    for (let heldMs = clock.now(); !closed.aborted; ) {
+      await new Promise<void>(resolve => clock.defer(resolve))
+      if (this.#term.isOver || clock.now() - heldMs >= renewMs) {
+        if (!(await this.#hold())) break
+        heldMs = clock.now()
+      } else if (!closed.aborted && turns.mayStart()) return this.#handle(job)
+    }
+    return { kind: 'given-back', isRunning: false }
   }
 
   /**
@@ -94,46 +157,49 @@ export class JobAttempt {
   #handle(job: Job): Promise<Outcome> {
     const { site, terms } = this.#host
     const { clock, closed } = site.ports
-    const untilMs = clock.now() + terms.handlerTimeoutMs
-    if (closed.aborted) return Promise.resolve({ kind: 'lost', error: closed.reason })
     return new Promise(resolve => {
-      let timer: Cancellable | undefined
-      let isRenewing = false
       const end = (outcome: Outcome): void => {
-        timer?.cancel()
+        limit.cancel()
+        this.#leaseTimer?.cancel()
+        this.#leaseTimer = undefined
         stopListening()
         resolve(outcome)
       }
-      const cutOff = (error: unknown): void => {
-        end({ kind: 'failed', error })
+      let limit = clock.after(terms.handlerTimeoutMs, () => {
+        const error = errorOf(fault('timeout', `the handler took over ${terms.handlerTimeoutMs} ms (handlerTimeoutMs)`))
+        end({ kind: 'overdue', error, handling })
         this.#abort.abort(error)
-      }
-      const stopListening = onAbort(closed, () => cutOff(closed.reason))
-      const watch = (): void => {
-        const nowMs = clock.now()
-        if (nowMs >= untilMs)
-          return cutOff(errorOf(fault('timeout', `the handler took over ${terms.handlerTimeoutMs} ms (handlerTimeoutMs)`)))
-        const heldMs = this.#heldUntilMs - nowMs
-        timer = clock.after(Math.min(untilMs - nowMs, renewMs, heldMs > 0 ? heldMs : renewMs), watch)
-        if (heldMs <= 0) this.#abort.abort(errorOf(leaseLost))
-        if (isRenewing || heldMs > trustMs - renewMs / 2) return
-        isRenewing = true
-        void this.#renew().then(() => (isRenewing = false))
-      }
-      watch()
-      new Promise(done => done(terms.handlers.get(job.name)!(job))).then(
+      })
+      const stopListening = onAbort(closed, () => {
+        limit.cancel()
+        limit = clock.after(closeGraceMs, () => end({ kind: 'given-back', isRunning: true }))
+        this.#abort.abort(closed.reason)
+      })
+      this.#leaseTimer = this.#term.at(renewalShare, () => void this.#renew())
+      const handling = this.#host.call(job)
+      handling.then(
         () => end({ kind: 'done' }),
-        (error: unknown) => end({ kind: job.signal.aborted ? 'lost' : 'failed', error })
+        (error: unknown) => {
+          if (isPermanent(error) || !this.#abort.signal.aborted) end({ kind: 'failed', error })
+          else end(closed.aborted ? { kind: 'given-back', isRunning: false } : { kind: 'lost', error })
+        }
       )
     })
   }
 
+  /** Repeats while the handler runs. A lease that has run out is renewed too, unless another worker has ended it. */
   async #renew(): Promise<void> {
-    try {
-      if (!(await this.#hold())) this.#heldUntilMs = 0
-    } catch (error) {
-      this.#host.report(error)
-    }
+    this.#leaseTimer = this.#term.atEnd(() => this.#loseLease())
+    const isHeld = await this.#hold().catch((error: unknown) => void this.#host.report(error))
+    if (this.#leaseTimer === undefined) return
+    this.#leaseTimer.cancel()
+    const again = (): void => void this.#renew()
+    this.#leaseTimer = isHeld ? this.#term.at(renewalShare, again) : this.#host.site.ports.clock.after(renewMs, again)
+    if (!isHeld) this.#loseLease()
+  }
+
+  #loseLease(): void {
+    if (!this.#abort.signal.aborted) this.#abort.abort(errorOf(leaseLost))
   }
 
   /** Commits an edit that is safe to repeat, and tries for as long as a lease lasts. */

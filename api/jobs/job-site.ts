@@ -6,6 +6,7 @@ import type { BucketPorts } from '../client/bucket-ports.ts'
 import { badRequest, errorOf, Forbidden } from '../client/errors.ts'
 import { asRefusal, JobRecords, NotSetUp, type RecordPorts, type Seen } from './job-records.ts'
 import type { JobTurns } from './job-turns.ts'
+import { OvertakenJobs } from './overtaken-jobs.ts'
 
 /** What the jobs of a store need from it. */
 export interface JobPorts extends BucketPorts, RecordPorts {
@@ -16,7 +17,7 @@ export interface JobPorts extends BucketPorts, RecordPorts {
   readonly turns: JobTurns
   /** Aborts when the store is closed. */
   readonly closed: AbortSignal
-  /** Keeps the process alive until the work has ended. */
+  /** Keeps the process alive until the work has ended. A close waits for it, for a limited time. */
   keepAlive(work: Promise<void>): Promise<void>
 }
 
@@ -24,7 +25,7 @@ export interface JobPorts extends BucketPorts, RecordPorts {
 export interface NearWorker {
   readonly hasRoom: boolean
   handles(job: string): boolean
-  offer(pointer: string, key: string, seen: Seen): void
+  offer(pointer: string, key: string, name: string, seen: Seen): void
   forget(pointer: string): void
 }
 
@@ -35,6 +36,7 @@ export class JobSite {
   readonly workers = new Set<NearWorker>()
   /** Keys that a worker is busy with, each with what waits for the end of that. */
   readonly busyKeys = new Map<string, (() => void)[]>()
+  readonly overtaken = new OvertakenJobs()
   /** Undefined until it has begun, and after it has failed. */
   #setUp: Promise<void> | undefined
 
@@ -92,7 +94,7 @@ export class JobSite {
       if (pointer === after.record.lease?.pointer) continue
       const able = [...this.workers].filter(worker => worker.handles(name))
       const chosen = able.find(({ hasRoom }) => hasRoom) ?? able[0]
-      chosen?.offer(pointer, key, after)
+      chosen?.offer(pointer, key, name, after)
     }
   }
 }

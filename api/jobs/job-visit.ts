@@ -3,11 +3,14 @@ import { isParked, timeOf } from '../../model/jobs/job-pointer.ts'
 import { abandoned, isFree, jobAt, mustRunAlone } from '../../model/jobs/job-record.ts'
 import { type AttemptHost, JobAttempt } from './job-attempt.ts'
 import { misfitError, type Seen } from './job-records.ts'
+import { lookMsMax } from './overtaken-jobs.ts'
 
 /** A pointer that a worker has listed, or has heard of from its own store. */
 export interface Lead {
   readonly pointer: string
   readonly key: string
+  /** The name of its job. */
+  readonly name: string
   /** See `PointerTarget`. */
   readonly etag: string
   /** Set if it was listed. */
@@ -30,11 +33,10 @@ export type Visit =
 /** How long the writer of a pointer has for its commit. After that it has to try again. */
 const graceMs = 5_000
 const waitMsMin = 50
-const waitMsMax = 2_000
 
 /** When to look again at something that may change at any moment. The pauses grow. */
 export function laterMs(lead: Lead, wallMs: number): number {
-  return wallMs + Math.min(waitMsMax, Math.max(waitMsMin, wallMs - (lead.sinceMs ??= wallMs)))
+  return wallMs + Math.min(lookMsMax, Math.max(waitMsMin, wallMs - (lead.sinceMs ??= wallMs)))
 }
 
 /**
@@ -63,12 +65,15 @@ export async function visit(host: VisitHost, lead: Lead, known?: Seen): Promise<
   if (lease === undefined) {
     const job = jobAt(seen.record, pointer)!
     if (!terms.handlers.has(job.name)) return { kind: 'done' }
+    const yieldsUntilMs = site.overtaken.yieldsUntilMs(seen.record, job, lead.context !== undefined, wallMs)
+    if (yieldsUntilMs > wallMs) return { kind: 'waits', untilMs: yieldsUntilMs }
     const run = async () => (host.isStopped ? undefined : new JobAttempt(host, key, job, seen).run(() => host.handled(lead)))
     const isAlone = mustRunAlone(job, terms.attempts)
     // A job that waits to run alone holds up all others, so it must not go on waiting once it is taken or gone.
     const isWanted = async () =>
       !host.isStopped && (!isAlone || isFree((await records.read(key).catch(() => seen)).record, pointer))
     const after = await ports.turns.run(isAlone, run, isWanted)
+    if (after !== undefined) site.overtaken.ran(seen.record, job, wallMs, ports.wallMs())
     return after !== undefined && records.judge(pointer, '', after) === 'obsolete' ? { kind: 'ran' } : { kind: 'taken', untilMs }
   }
   if (lease.untilMs > wallMs)

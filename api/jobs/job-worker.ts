@@ -1,11 +1,12 @@
 import { AsyncResource } from 'node:async_hooks'
 import { assert } from '../../model/assertion.ts'
 import { isParked, timeOf } from '../../model/jobs/job-pointer.ts'
-import type { Cancellable } from '../../runtime/time/clock.ts'
+import { type Cancellable, pause } from '../../runtime/time/clock.ts'
 import { onAbort } from '../client/abort.ts'
 import { Forbidden, StoreError } from '../client/errors.ts'
 import { textOf } from './job-failure.ts'
 import type { Job, WorkTerms } from './job-options.ts'
+import { JobPlaces } from './job-places.ts'
 import type { Seen } from './job-records.ts'
 import { JobScans, type ScanHost } from './job-scans.ts'
 import type { JobSite, NearWorker } from './job-site.ts'
@@ -18,6 +19,11 @@ const offeredMax = 2_000
 const soonMs = 1_000
 /** Storing an outcome takes two writes, and reaching the next handler only one. */
 const trailingPerPlace = 2
+/** How long a handler keeps its place after its time limit. One that never ends must not keep it for ever. */
+const overdueMsMax = 30_000
+/** A worker that has lost a delayed job to another begins the next ones up to `spreadMs` late, for `rivalryMs`. */
+const spreadMs = 1_000
+const rivalryMs = 60_000
 /** Timers cannot be much longer. */
 const timerMsMax = 86_400_000
 
@@ -29,6 +35,8 @@ interface Plan {
   /** By the hosts' clock. */
   atMs: number
   timer: Cancellable | undefined
+  /** Whether it was listed before its time, so that other workers may wait for the same moment. */
+  readonly isDelayed: boolean
 }
 
 /** One call of `work`. It decides which pointer to visit when, and has a place for each visit. */
@@ -38,11 +46,9 @@ export class JobWorker implements NearWorker, ScanHost {
   readonly #stop = new AbortController()
   readonly stopped: AbortSignal = this.#stop.signal
   collisions = 0
+  visited = 0
   readonly #plans = new Map<string, Plan>()
-  /** Plans whose time has come, oldest first. */
-  readonly #ready = new Set<Plan>()
-  /** Scans that wait for a place. They come first, since their jobs are usually older. */
-  readonly #scans: (() => void)[] = []
+  readonly #places: JobPlaces<Plan>
   /** Pointers that were obsolete at a visit. Their writer usually deletes them, so this worker does only at the next one. */
   readonly #obsolete = new Set<string>()
   readonly #visits = new Set<Promise<void>>()
@@ -51,11 +57,14 @@ export class JobWorker implements NearWorker, ScanHost {
   readonly #warned = new Set<string>()
   /** A handler runs in the asynchronous context of `work`, and not in that of the update that set its job. */
   readonly #context = new AsyncResource('CarillonJobs')
+  /** By the hosts' clock. */
+  #hasRivalsUntilMs = 0
   #failure: { readonly error: unknown } | undefined
 
   constructor(site: JobSite, terms: WorkTerms) {
     this.site = site
     this.terms = terms
+    this.#places = new JobPlaces(terms.concurrency, terms.handlers.keys(), plan => this.#begin(plan))
   }
 
   get isStopped(): boolean {
@@ -63,7 +72,7 @@ export class JobWorker implements NearWorker, ScanHost {
   }
 
   get hasRoom(): boolean {
-    return this.#visits.size - this.#trailing.size < this.terms.concurrency
+    return this.#places.hasRoom
   }
 
   async run(): Promise<void> {
@@ -82,13 +91,13 @@ export class JobWorker implements NearWorker, ScanHost {
     return this.terms.handlers.has(job)
   }
 
-  offer(pointer: string, key: string, seen: Seen): void {
+  offer(pointer: string, key: string, name: string, seen: Seen): void {
     if (isParked(pointer) || this.#plans.get(pointer)?.stage === 'active') return
     const atMs = timeOf(pointer)
     const waitMs = atMs - this.site.ports.wallMs()
     const begins = this.hasRoom && waitMs <= 0
     if (!begins && this.#plans.size >= (waitMs > soonMs ? offeredMax / 2 : offeredMax)) return
-    const plan = this.#planFor({ pointer, key, etag: '', context: undefined })
+    const plan = this.#planFor({ pointer, key, name, etag: '', context: undefined })
     this.#context.runInAsyncScope(() => (begins ? this.#begin(plan, seen) : this.#schedule(plan, atMs)))
   }
 
@@ -98,7 +107,7 @@ export class JobWorker implements NearWorker, ScanHost {
     if (plan.stage === 'active') return
     if (plan.atMs > this.site.ports.wallMs()) return this.#schedule(plan, plan.atMs)
     if (this.hasRoom) return this.#begin(plan)
-    await new Promise<void>(resolve => this.#scans.push(() => resolve(this.#begin(plan))))
+    await new Promise<void>(resolve => this.#places.lineOf(lead.name).scans.push(() => resolve(this.#begin(plan))))
   }
 
   forget(pointer: string): void {
@@ -106,10 +115,30 @@ export class JobWorker implements NearWorker, ScanHost {
     if (plan?.stage === 'waiting') this.#remove(plan)
   }
 
+  unlisted(pointer: string): void {
+    if (this.#plans.get(pointer)?.lead.context !== undefined) this.forget(pointer)
+  }
+
+  call(job: Job): Promise<unknown> {
+    return this.#inOwnScope(() => this.terms.handlers.get(job.name)!(job))
+  }
+
+  keepPlace(name: string, ended: Promise<void>): void {
+    if (this.isStopped) return
+    const over = new AbortController()
+    const stopListening = onAbort(this.stopped, () => over.abort())
+    this.#places.take(name)
+    void ended.then(() => over.abort())
+    void pause(this.site.ports.dueClock, overdueMsMax, over.signal).then(() => {
+      stopListening()
+      this.#places.release(name)
+    })
+  }
+
   handled(lead: Lead): void {
     if (this.#trailing.size >= trailingPerPlace * this.terms.concurrency) return
     this.#trailing.add(lead)
-    this.#fill()
+    this.#places.release(lead.name)
   }
 
   report(error: unknown, job?: Job): void {
@@ -117,7 +146,13 @@ export class JobWorker implements NearWorker, ScanHost {
     const { onError } = this.terms
     const code = error instanceof StoreError ? error.code : 'unknown'
     if (onError === undefined) this.#warn(job === undefined ? `a request (${code})` : `the job ${job.name}`, error)
-    else new Promise(resolve => resolve(onError(error, job))).catch((thrown: unknown) => this.#warn('onError', thrown))
+    else this.#inOwnScope(() => onError(error, job)).catch((thrown: unknown) => this.#warn('onError', thrown))
+  }
+
+  /** What the program's function sets with `enterWith` stays in a scope that nothing else uses. */
+  #inOwnScope(run: () => unknown): Promise<unknown> {
+    const scope = this.#context.runInAsyncScope(() => new AsyncResource('CarillonJob'))
+    return new Promise(resolve => resolve(scope.runInAsyncScope(run)))
   }
 
   #warn(what: string, error: unknown): void {
@@ -131,9 +166,14 @@ export class JobWorker implements NearWorker, ScanHost {
   }
 
   #planFor(lead: Lead): Plan {
-    let plan = this.#plans.get(lead.pointer)
-    if (plan === undefined)
-      this.#plans.set(lead.pointer, (plan = { lead, stage: 'waiting', atMs: timeOf(lead.pointer), timer: undefined }))
+    const known = this.#plans.get(lead.pointer)
+    if (known !== undefined) return known
+    const { wallMs, random } = this.site.ports
+    const dueMs = timeOf(lead.pointer)
+    const isDelayed = lead.context !== undefined && dueMs > wallMs()
+    const atMs = isDelayed && dueMs < this.#hasRivalsUntilMs ? dueMs + random() * spreadMs : dueMs
+    const plan: Plan = { lead, stage: 'waiting', atMs, timer: undefined, isDelayed }
+    this.#plans.set(lead.pointer, plan)
     return plan
   }
 
@@ -146,12 +186,12 @@ export class JobWorker implements NearWorker, ScanHost {
     const waitMs = Math.ceil(atMs - wallMs())
     if (waitMs > 0) plan.timer = dueClock.after(Math.min(waitMs, timerMsMax), () => this.#schedule(plan, atMs))
     else if (this.hasRoom) this.#begin(plan)
-    else this.#ready.add(plan)
+    else this.#places.lineOf(plan.lead.name).ready.add(plan)
   }
 
   #unschedule(plan: Plan): void {
     plan.timer?.cancel()
-    this.#ready.delete(plan)
+    this.#places.lineOf(plan.lead.name).ready.delete(plan)
   }
 
   #remove(plan: Plan): void {
@@ -161,7 +201,7 @@ export class JobWorker implements NearWorker, ScanHost {
 
   /** A plan whose key is busy waits without a place, so that it delays no other key. */
   #begin(plan: Plan, seen?: Seen): void {
-    const { pointer, key } = plan.lead
+    const { pointer, key, name } = plan.lead
     this.#unschedule(plan)
     if (plan.stage === 'active' || this.#plans.get(pointer) !== plan) return
     assert(this.hasRoom, 'each visit has a place')
@@ -171,12 +211,13 @@ export class JobWorker implements NearWorker, ScanHost {
     if (waiting !== undefined) return void waiting.push(() => this.#schedule(plan, 0))
     const followers: (() => void)[] = []
     busyKeys.set(key, followers)
-    const visiting = this.#visit(plan.lead, seen).then(againMs => {
+    this.#places.take(name)
+    if (!isParked(pointer)) this.visited++
+    const visiting = this.#visit(plan, seen).then(againMs => {
       this.#visits.delete(visiting)
-      this.#trailing.delete(plan.lead)
       busyKeys.delete(key)
       // Those that have waited for a place come before the key's next job, which might set another for ever.
-      this.#fill()
+      if (!this.#trailing.delete(plan.lead)) this.#places.release(name)
       if (againMs === undefined) this.#remove(plan)
       else this.#schedule(plan, againMs)
       for (const follow of followers) follow()
@@ -184,22 +225,15 @@ export class JobWorker implements NearWorker, ScanHost {
     this.#visits.add(visiting)
   }
 
-  #fill(): void {
-    while (this.hasRoom && this.#scans.length > 0) this.#scans.shift()!()
-    for (const plan of this.#ready) {
-      if (!this.hasRoom) return
-      this.#begin(plan)
-    }
-  }
-
   /** @returns when to visit it again; undefined if there is no need */
-  async #visit(lead: Lead, seen: Seen | undefined): Promise<number | undefined> {
+  async #visit({ lead, isDelayed }: Plan, seen: Seen | undefined): Promise<number | undefined> {
     try {
       const isFirst = lead.sinceMs === undefined && lead.context !== undefined
       const result = await visit(this, lead, seen)
       if (result.kind === 'ran') await this.site.records.dropPointer(lead.pointer, lead.context)
       const isDropped = result.kind === 'obsolete' && (await this.#dropIfLeft(lead))
       if (isFirst && !isDropped && (result.kind === 'taken' || result.kind === 'obsolete')) this.collisions++
+      if (isFirst && isDelayed && result.kind === 'taken') this.#hasRivalsUntilMs = this.site.ports.wallMs() + rivalryMs
       return 'untilMs' in result ? result.untilMs : undefined
     } catch (error) {
       if (error instanceof Forbidden || !(error instanceof StoreError)) this.#end({ error })
@@ -223,6 +257,6 @@ export class JobWorker implements NearWorker, ScanHost {
     this.#stop.abort()
     this.site.workers.delete(this)
     for (const plan of this.#plans.values()) this.#remove(plan)
-    for (const resume of this.#scans.splice(0)) resume()
+    for (const name of this.terms.handlers.keys()) for (const resume of this.#places.lineOf(name).scans.splice(0)) resume()
   }
 }

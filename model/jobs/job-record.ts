@@ -163,6 +163,15 @@ export function failed(record: JobRecord, error: string, attemptsMax: number, no
   )
 }
 
+/**
+ * The worker has closed its store, which is no failure of the job.
+ * @param isRunning whether the handler goes on; the job then waits as long as its lease would have lasted
+ */
+export function givenBack(record: JobRecord, isRunning: boolean, now: Moment): JobRecord {
+  const dueMs = Math.max(now.wallMs, isRunning ? record.lease!.untilMs : 0)
+  return released(record, job => ({ ...job, pointer: pointerAt(dueMs, now.newId()) }))
+}
+
 /** The lease has run out. */
 export function abandoned(record: JobRecord, now: Moment): JobRecord {
   return released(withOutcome(record, { error: lostError, atMs: now.wallMs }), job =>
