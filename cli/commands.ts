@@ -173,7 +173,7 @@ const watch = grouped('Watch', [
     name: 'jobs',
     needs: { list: 'admin.jobs', retry: 'admin.job-retry', cancel: 'admin.job-cancel', repair: 'admin.jobs-repair' },
     takesData: true,
-    summary: 'show due, late and parked jobs; retry, cancel or repair',
+    summary: 'show due and failed jobs; retry, cancel or repair',
     load: () => import('./commands/jobs.ts')
   },
   {

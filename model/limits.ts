@@ -200,8 +200,10 @@ export const limits = Object.freeze({
   jobPauseMsMax: 3_600_000,
   /** Size of the error that a job keeps, as JSON. */
   jobErrorBytesMax: 200,
-  /** Pointers of a bucket that an operator's count follows: this many whose time has come, and as many parked ones. */
+  /** Pointers of a bucket that an operator's count follows: this many whose time has come, and as many failing and parked ones. */
   jobsCountedMax: 1_000,
+  /** Pointers of the next hour among which that count looks for failing jobs. */
+  jobsAheadMax: 10_000,
   /** Requests in one list of a coordinator, and other threads that it asks. Each is a bit of a small integer. */
   listRequestsMax: 30,
   /** Bytes of values after which a list takes no more writes. */

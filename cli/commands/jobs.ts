@@ -4,7 +4,8 @@ import { counted } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { JobRepair } from '../../ops/jobs/job-repair.ts'
-import { type JobsShown, remarksOn } from '../../ops/jobs/job-words.ts'
+import { changedText, changeSteps, type JobsShown, type JobVerb, remarksOn } from '../../ops/jobs/job-words.ts'
+import { confirm } from '../confirmation.ts'
 import { askAdmin } from '../connection/cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'
 import { repairedText } from '../job-repairs.ts'
@@ -33,8 +34,14 @@ interface ListFlags extends AdminFlags, BucketFlag {
   readonly limit: number
 }
 
+interface ChangeFlags extends AdminFlags, BucketFlag {
+  readonly all?: boolean
+  readonly name?: string
+  readonly yes?: boolean
+}
+
 const timeoutMsDefault = 15_000
-const bucketHeadings = ['BUCKET', 'RUNNING', 'DUE', 'LATE', 'PARKED', 'OLDEST DUE']
+const bucketHeadings = ['BUCKET', 'RUNNING', 'DUE', 'LATE', 'PARKED', 'FAILING', 'OLDEST DUE']
 const jobHeadings = ['KEY', 'JOB', 'BUCKET', 'STATE', 'FOR', 'ATTEMPTS', 'ERROR']
 const none = 'no bucket has jobs\n'
 const changes = [
@@ -43,8 +50,9 @@ const changes = [
 ] as const
 
 export const notes = `A job is due if its time has come and it does not run. After a minute it also counts as late. A parked job has used up its
-attempts. Jobs that wait for their time are not shown. In each bucket, counting stops after ${limits.jobsCountedMax} jobs whose time has come, and
-as many parked ones. The exit status is 1 if a bucket could not be counted or repaired. --json prints {buckets, jobs}.
+attempts. A failing job is tried again, and may also count as due or running. Other jobs that wait for their time are not shown. In
+each bucket, counting stops after ${limits.jobsCountedMax} jobs whose time has come, and as many failing and parked ones. The exit status is 1 if a
+bucket could not be counted or repaired. --json prints {buckets, jobs}, and causes if jobs have failed.
 
 The list names the jobs whose keys you may read. Retry and cancel need a grant to write the key. Repair needs an operator, or a
 grant to write the whole bucket. It is safe while programs run.`
@@ -52,7 +60,7 @@ grant to write the whole bucket. It is safe while programs run.`
 export function define(command: Command, terminal: Terminal): void {
   const listing = command
     .command('list', { isDefault: true })
-    .summary('count and list the jobs that run, or are due, late or parked')
+    .summary('count and list the jobs that run, or are due, late, failing or parked')
     .option('-b, --bucket <NAME>', 'only the jobs of this bucket', bucketName)
     .addOption(wholeOption('--limit <N>', 'most jobs of each state to list', 1, limits.jobsCountedMax).default(20))
   addAdminOptions(listing, timeoutMsDefault).action((flags: ListFlags) => list(terminal, flags))
@@ -60,11 +68,19 @@ export function define(command: Command, terminal: Terminal): void {
     const changing = command
       .command(each.verb)
       .summary(each.summary)
-      .argument('KEY', 'the key, as the list shows it')
-      .argument('NAME', 'name of the job')
+      .argument('[KEY]', 'the key, as the list shows it')
+      .argument('[NAME]', 'name of the job')
+      .option('--all', 'all parked and failing jobs of the bucket, instead of KEY and NAME')
+      .option('--name <NAME>', 'with --all: only the jobs of this name')
+      .option('-y, --yes', 'do not ask before cancelling all')
       .option('-b, --bucket <NAME>', 'its bucket (default: the only one that has jobs)', bucketName)
-    addAdminOptions(changing, timeoutMsDefault).action((key: string, name: string, flags: AdminFlags & BucketFlag) =>
-      change(terminal, each, keyOfArgument(key, false), name, flags)
+    addAdminOptions(changing, timeoutMsDefault).action(
+      (key: string | undefined, name: string | undefined, flags: ChangeFlags) => {
+        if (flags.all === true && key === undefined) return changeAll(terminal, each.verb, flags)
+        if (key === undefined || name === undefined || (flags.all ?? flags.name) !== undefined)
+          throw new UsageError('give either KEY and NAME, or --all with an optional --name')
+        return change(terminal, each, keyOfArgument(key, false), name, flags)
+      }
     )
   }
   const repairing = command
@@ -85,9 +101,9 @@ function list(terminal: Terminal, { bucket, limit, ...flags }: ListFlags): Promi
 
 async function listText({ output }: Terminal, shown: JobsShown): Promise<string> {
   if (shown.buckets.length === 0) return none
-  const counts = shown.buckets.map(({ bucket, running, due, late, parked, oldest_due_ms: oldestMs = 0 }) => [
+  const counts = shown.buckets.map(({ bucket, running, due, late, parked, failing, oldest_due_ms: oldestMs = 0 }) => [
     bucket,
-    ...[running, due, late, parked].map(count => count ?? '?'),
+    ...[running, due, late, parked, failing].map(count => count ?? '?'),
     oldestMs === 0 ? '' : durationText(oldestMs / 1_000)
   ])
   const jobs = shown.jobs.map(({ key, name, bucket, state, age_ms: ageMs, attempts, error }) => {
@@ -95,7 +111,9 @@ async function listText({ output }: Terminal, shown: JobsShown): Promise<string>
   })
   const remarks = remarksOn(shown)
   if (shown.jobs.some(({ state }) => state === 'parked'))
-    remarks.push('A parked job stays until you run carillon jobs retry KEY JOB, or carillon jobs cancel KEY JOB.')
+    remarks.push(
+      'A parked job stays until you run carillon jobs retry KEY JOB, or carillon jobs cancel KEY JOB. Both also take --all.'
+    )
   const parts = [await tableOf(output, bucketHeadings, counts)]
   if (jobs.length > 0) parts.push(await tableOf(output, jobHeadings, jobs))
   if (remarks.length > 0) parts.push(`${remarks.flatMap(each => wrapped(each, widthOf(output))).join('\n')}\n`)
@@ -115,6 +133,30 @@ function change(
     const job = await askAdmin(cluster, `job-${verb}`, { bucket, key, name }, flags.timeout, 'id')
     const text = `the job ${name} of ${keyLine(bytes)} in ${job.bucket} ${done}\n`
     await terminal.output.write(flags.json === true ? jsonLine(cluster, job) : text)
+  })
+}
+
+async function changeAll(terminal: Terminal, verb: JobVerb, { bucket, name, yes, ...flags }: ChangeFlags): Promise<void> {
+  const which = `${name === undefined ? '' : ` named ${name}`}${bucket === undefined ? '' : ` in ${bucket}`}`
+  if (verb === 'cancel' && yes !== true)
+    await confirm(terminal, `Cancel all parked and failing jobs${which}? They will never run.`, 'no job was cancelled')
+  await withCluster(terminal, flags, async cluster => {
+    let sums = { changed: 0, forbidden: 0 }
+    const progress = await startProgress(terminal, verb, 0, () => ({ doneUnits: sums.changed, text: changedText(verb, sums) }))
+    try {
+      await interruptible(terminal, async signal => {
+        const take = (cursor: string) => {
+          if (signal.aborted) throw new CommandFailure('the command was interrupted')
+          return askAdmin(cluster, `jobs-${verb}`, { bucket, name, cursor }, flags.timeout, 'changed')
+        }
+        for await (const each of changeSteps(take)) sums = each
+      }).finally(() => progress.end())
+    } catch (error) {
+      if (sums.changed > 0) await terminal.errors.write(`at least ${changedText(verb, sums)}: run it again for the rest\n`)
+      throw error
+    }
+    await terminal.output.write(flags.json === true ? jsonLine(cluster, sums) : `${changedText(verb, sums)}\n`)
+    if (sums.forbidden > 0) throw new CommandFailure('your grants do not cover all jobs: ask for one to write the whole bucket')
   })
 }
 

@@ -14,7 +14,7 @@ const jobsPath = 'api/v1/jobs'
 const timeoutMs = 15_000
 /** A count reads the record of each job. */
 const polling = { everyMs: 15_000, timeoutMs }
-const levels = { parked: 'bad', late: 'warn', due: 'none', running: 'good' } as const
+const levels = { parked: 'bad', failing: 'warn', late: 'warn', due: 'none', running: 'good' } as const
 
 function countColumn(heading: string, name: JobShown['state']): SortedColumn<JobBucketShown> {
   return {

@@ -263,6 +263,23 @@ tests:
               do: See `carillon jobs` for the reason.
       - { alertname: CarillonJobsUnmeasured, eval_time: 15m, exp_alerts: [] }
 
+  - name: jobs that keep failing, and a bucket in which ever other jobs fail once
+    interval: 1m
+    input_series:
+      - { series: 'carillon_jobs_failing{instance="a",bucket="orders"}', values: 20x6 0x3 }
+      - { series: 'carillon_jobs_failing_seconds{instance="a",bucket="orders"}', values: 0+60x6 0x3 }
+      - { series: 'carillon_jobs_failing{instance="a",bucket="mails"}', values: 3x10 }
+      - { series: 'carillon_jobs_failing_seconds{instance="a",bucket="mails"}', values: 1x10 }
+    alert_rule_test:
+      - alertname: CarillonJobsFailing
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, bucket: orders }
+            exp_annotations:
+              summary: The bucket orders has jobs that keep failing, at least 20
+              do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry --all`.
+      - { alertname: CarillonJobsFailing, eval_time: 9m, exp_alerts: [] }
+
   - name: a key that keeps failing, one whose name Prometheus may not read, and one that fails briefly
     interval: 1m
     input_series:

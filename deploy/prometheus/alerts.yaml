@@ -173,6 +173,15 @@ groups:
           summary: The bucket {{ $labels.bucket }} has late jobs, at least {{ $value }}
           do: Start or add workers that handle these jobs; `carillon jobs` names them.
 
+      # By age, since a busy bucket always has some job that has just failed once.
+      - alert: CarillonJobsFailing
+        expr: max by (job, bucket) (carillon_jobs_failing) > 0 and max by (job, bucket) (carillon_jobs_failing_seconds) > 120
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The bucket {{ $labels.bucket }} has jobs that keep failing, at least {{ $value }}
+          do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry --all`.
+
       - alert: CarillonJobsParked
         expr: max by (job, bucket) (carillon_jobs_parked) > 0
         for: 1m

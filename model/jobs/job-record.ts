@@ -53,8 +53,8 @@ export type JobOrder = { readonly data: unknown; readonly delayMs: number; reado
 /** `waiting`: its time has not come. `due`: it waits for a worker, or for another job of its key. */
 export type JobState = 'waiting' | 'due' | 'running' | 'parked'
 
-/** The states that operators see, in the order of their lists. `late`: due for over a minute. */
-export const shownStates = Object.freeze(['parked', 'late', 'due', 'running'] as const)
+/** The states that operators see, in the order of their lists. `late`: due for over a minute. `failing`: between two attempts. */
+export const shownStates = Object.freeze(['parked', 'failing', 'late', 'due', 'running'] as const)
 
 export const emptyRecord: JobRecord = Object.freeze({ value: undefined, jobs: [], lease: undefined })
 

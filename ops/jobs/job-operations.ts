@@ -4,7 +4,7 @@ import { operation } from '../operation.ts'
 import { parameter } from '../parameter.ts'
 import { json, schema } from '../schema.ts'
 
-const { text, whole, flag, choice, objects, orNull } = schema
+const { text, texts, whole, flag, choice, objects, orNull } = schema
 
 const onlyBucket = parameter.text('May be left out if only one bucket has jobs')
 const named = { bucket: text(), key: text(), name: text(), id: text() }
@@ -22,9 +22,27 @@ const change = {
   errors: [400, 404, 503]
 } as const
 
+const stepCursor = parameter.text('That of the last reply; none for the first step')
+const changeOfAll = {
+  ...change,
+  notes: 'Continue until `cursor` is null.',
+  parameters: {
+    bucket: onlyBucket,
+    name: parameter.text('Only the jobs of this name'),
+    error: parameter.text('Only the jobs with exactly this error'),
+    cursor: stepCursor
+  },
+  reply: json('What this step has done', {
+    bucket: text(),
+    changed: whole(),
+    forbidden: whole('Jobs that were left alone, since the caller may not write their keys'),
+    cursor: orNull(text('For the next step; null after the last'))
+  })
+} as const
+
 export const jobOperations = {
   jobs: operation({
-    summary: 'The jobs that run, or are due, late or parked',
+    summary: 'The jobs that run, or are due, late, failing or parked',
     route: 'GET /api/v1/jobs',
     tag: 'buckets',
     right: 'reader',
@@ -40,7 +58,10 @@ export const jobOperations = {
         running: whole(),
         due: whole('Jobs whose time has come, and that do not run'),
         late: whole('Those that have been due for over a minute'),
+        failing: whole('Jobs whose last attempt failed, also while they are due or run again'),
         parked: whole(),
+        total: whole('All of these, each counted once'),
+        oldest_failing_ms: whole('How long the oldest failing job has failed'),
         oldest_due_ms: whole('How long the oldest due job has waited'),
         more: flag('Whether there may be more jobs than were counted'),
         failure: text('Only if the jobs could not be counted')
@@ -49,11 +70,16 @@ export const jobOperations = {
         {
           ...named,
           state: choice(shownStates),
-          age_ms: whole('Time since it became due, or was parked'),
+          age_ms: whole('Time since it became due, began to fail, or was parked'),
+          failing_ms: orNull(whole('How long it has been failing, unless it is parked')),
           attempts: whole('Attempts that have begun'),
           error: orNull(text('Why the last attempt failed'))
         },
         'The oldest of each state whose keys the caller may read'
+      ),
+      causes: objects(
+        { bucket: text(), name: text(), error: text(), failing: whole(), parked: whole(), keys: texts() },
+        'The most frequent errors of the parked and failing jobs that the caller may read, if there are any'
       )
     }),
     errors: [400, 404, 503],
@@ -78,13 +104,25 @@ export const jobOperations = {
     route: 'POST /api/v1/jobs/cancel',
     handle: (admin, query, { sender }) => admin.jobs.cancel(sender, query)
   }),
+  'jobs-retry': operation({
+    ...changeOfAll,
+    summary: 'One step of `carillon jobs retry --all`',
+    route: 'POST /api/v1/jobs/retry-all',
+    handle: (admin, query, { sender }) => admin.jobs.changeAll(sender, 'retry', query)
+  }),
+  'jobs-cancel': operation({
+    ...changeOfAll,
+    summary: 'One step of `carillon jobs cancel --all`',
+    route: 'POST /api/v1/jobs/cancel-all',
+    handle: (admin, query, { sender }) => admin.jobs.changeAll(sender, 'cancel', query)
+  }),
   'jobs-repair': operation({
     summary: 'One step of `carillon jobs repair`; a writer needs a grant for the whole bucket',
     route: 'POST /api/v1/jobs/repair',
     tag: 'buckets',
     right: 'writer',
     effect: 'idempotent',
-    parameters: { bucket: onlyBucket, cursor: parameter.text('That of the last reply; none for the first step') },
+    parameters: { bucket: onlyBucket, cursor: stepCursor },
     reply: json('What this step has done', {
       bucket: text(),
       pointers: whole('Pointers that were written'),

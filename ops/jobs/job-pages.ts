@@ -9,6 +9,7 @@ import type { CausalContext } from '../../model/causal-context.ts'
 import { parkedPrefix, type PointerTarget, pointersFrom } from '../../model/jobs/job-pointer.ts'
 import { isEmpty, pointersOf, targetIn } from '../../model/jobs/job-record.ts'
 import { keyBytesOf } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { valuesOf } from '../backup/restore-as-new.ts'
 
@@ -16,12 +17,19 @@ import { valuesOf } from '../backup/restore-as-new.ts'
 export interface PointerRange {
   readonly from?: Uint8Array
   readonly to?: Uint8Array
+  /** Whether to pass over the pointers that are not marked as failing. */
+  readonly onlyFailing?: true
 }
 
 export const parkedPointers: PointerRange = Object.freeze({ from: Buffer.from(parkedPrefix) })
 
 export function pointersDueBy(wallMs: number): PointerRange {
   return { to: Buffer.from(pointersFrom(wallMs + 1)) }
+}
+
+/** The retries that are not due yet. No pause reaches further. */
+export function retriesAfter(wallMs: number): PointerRange {
+  return { from: Buffer.from(pointersFrom(wallMs + 1)), onlyFailing: true, ...pointersDueBy(wallMs + limits.jobPauseMsMax) }
 }
 
 interface Page<Row> {
@@ -44,9 +52,9 @@ export interface FollowedPointer extends PointerTarget {
 }
 
 export const jobRequestMs = 5_000
-const pageKeysMax = 250
+export const pageKeysMax = 250
 const pageBytesMax = 256 * 1024
-const inFlightMax = 32
+export const inFlightMax = 32
 
 /** Works through the records or pointers of one bucket, a page at a time. Every method may reject with a `StoreError`. */
 export class JobPages {
@@ -61,11 +69,12 @@ export class JobPages {
   }
 
   /** Leaves out entries that are no pointers. */
-  async follow(range: PointerRange, cursor: string): Promise<Page<FollowedPointer>> {
+  async follow({ onlyFailing, ...range }: PointerRange, cursor: string): Promise<Page<FollowedPointer>> {
     const page = await this.#list(this.#records.pointerBucket, range, cursor)
     const rows = await together(page.rows, inFlightMax, async ({ name, value, context }) => {
       const target = targetOf(name, value)
-      return target === undefined ? [] : [{ pointer: name, context, seen: await this.#records.read(target.key), ...target }]
+      if (target === undefined || (onlyFailing && !target.failing)) return []
+      return [{ pointer: name, context, seen: await this.#records.read(target.key), ...target }]
     })
     return { rows: rows.flat(), cursor: page.cursor }
   }

@@ -4,10 +4,18 @@ import { timeOf } from '../../model/jobs/job-pointer.ts'
 import { jobAt, stateOf } from '../../model/jobs/job-record.ts'
 import { limits } from '../../model/limits.ts'
 import { MetricRegistry, type MetricSnapshot } from '../../runtime/metrics/metrics.ts'
-import { type FollowedPointer, type JobPages, parkedPointers, type PointerRange, pointersDueBy } from './job-pages.ts'
-import type { JobCounts, JobShown } from './job-words.ts'
+import {
+  type FollowedPointer,
+  type JobPages,
+  pageKeysMax,
+  parkedPointers,
+  type PointerRange,
+  pointersDueBy,
+  retriesAfter
+} from './job-pages.ts'
+import type { JobCause, JobCounts, JobShown } from './job-words.ts'
 
-/** The oldest jobs of a bucket whose time has come, and its oldest parked ones. */
+/** The oldest jobs of a bucket whose time has come, its next retries, and its oldest parked ones. */
 export interface JobSurvey {
   readonly bucket: string
   readonly jobs: readonly JobShown[]
@@ -20,15 +28,18 @@ export interface JobSurvey {
 const lateAfterMs = 60_000
 /** No further page is begun after this time. */
 const surveyMsMax = 5_000
+/** With the longest keys, this many causes still fit into a reply beside a full list. */
+const causesMax = 20
+const causeKeysMax = 3
 const noQuorum = 'too few hosts answer, so jobs may not run either: see carillon status'
 const hidden = 'stale or deleted pointers hide its jobs: start any hosts that are down, and run carillon jobs repair'
 
 export async function surveyJobs(core: StoreCore, pages: JobPages, bucket: string): Promise<JobSurvey> {
   const [wallMs, untilMs] = [Math.floor(core.wallMs()), core.now() + surveyMsMax]
-  const scan = async (range: PointerRange) => {
+  const scan = async (range: PointerRange, pagesLeft = Infinity) => {
     const jobs: JobShown[] = []
     let cursor: string | undefined = ''
-    for (let count = 0; cursor !== undefined && count < limits.jobsCountedMax && core.now() < untilMs; ) {
+    for (let count = 0; cursor !== undefined && count < limits.jobsCountedMax && core.now() < untilMs && pagesLeft-- > 0; ) {
       const page = await pages.follow(range, cursor)
       jobs.push(...page.rows.flatMap(row => jobShown(bucket, row, wallMs) ?? []))
       count += page.rows.length
@@ -37,9 +48,16 @@ export async function surveyJobs(core: StoreCore, pages: JobPages, bucket: strin
     return { jobs, more: cursor !== undefined }
   }
   try {
-    const parts = await Promise.all([scan(pointersDueBy(wallMs)), scan(parkedPointers)])
-    const failure = parts.some(({ jobs, more }) => more && jobs.length === 0) ? hidden : undefined
-    return { bucket, jobs: parts.flatMap(({ jobs }) => jobs), more: parts.some(({ more }) => more), failure }
+    const parts = await Promise.all([
+      scan(pointersDueBy(wallMs)),
+      scan(parkedPointers),
+      scan(retriesAfter(wallMs), limits.jobsAheadMax / pageKeysMax)
+    ])
+    const [due, parked] = parts
+    const failure = [due, parked].some(({ jobs, more }) => more && jobs.length === 0) ? hidden : undefined
+    // A job that has failed meanwhile may be in two parts.
+    const byName = new Map(parts.flatMap(({ jobs }) => jobs).map(job => [`${job.name} ${job.key}`, job]))
+    return { bucket, jobs: [...byName.values()], more: parts.some(({ more }) => more), failure }
   } catch (error) {
     if (!(error instanceof StoreError)) throw error
     return { bucket, jobs: [], more: true, failure: error.code === 'quorum_unavailable' ? noQuorum : error.message }
@@ -51,23 +69,43 @@ function jobShown(bucket: string, { pointer, key, seen }: FollowedPointer, wallM
   const job = jobAt(seen.record, pointer)
   if (job === undefined) return undefined
   const state = stateOf(job, seen.record, wallMs)
-  if (state === 'waiting') return undefined
-  const { name, id, attempt, error = null } = job
+  const { name, id, attempt, error = null, failedMs } = job
+  const failingMs = failedMs === undefined || state === 'parked' ? null : Math.max(0, wallMs - failedMs)
+  const shown = { bucket, key, name, id, attempts: attempt, error, failing_ms: failingMs }
+  if (state === 'waiting') return failingMs === null ? undefined : { ...shown, state: 'failing', age_ms: failingMs }
   const ageMs = Math.max(0, wallMs - timeOf(pointer))
   const isLate = state === 'due' && ageMs > lateAfterMs
-  return { bucket, key, name, id, state: isLate ? 'late' : state, age_ms: ageMs, attempts: attempt, error }
+  return { ...shown, state: isLate ? 'late' : state, age_ms: ageMs }
 }
 
 export function countsOf(jobs: readonly JobShown[]): JobCounts {
   const having = (state: JobShown['state']) => jobs.filter(job => job.state === state)
   const due = [...having('late'), ...having('due')]
+  const failingMs = jobs.flatMap(job => job.failing_ms ?? [])
   return {
     running: having('running').length,
     due: due.length,
     late: having('late').length,
+    failing: failingMs.length,
     parked: having('parked').length,
+    total: jobs.length,
+    oldest_failing_ms: Math.max(0, ...failingMs),
     oldest_due_ms: Math.max(0, ...due.map(job => job.age_ms))
   }
+}
+
+/** Groups the parked and failing jobs by bucket, name and error. The largest groups come first. */
+export function causesOf(jobs: readonly JobShown[]): JobCause[] {
+  const causes = new Map<string, JobCause>()
+  for (const { bucket, name, error, key, state, failing_ms: failingMs } of jobs) {
+    if (state !== 'parked' && failingMs === null) continue
+    const id = `${bucket} ${name} ${error}`
+    const cause = causes.get(id) ?? { bucket, name, error: error ?? '', failing: 0, parked: 0, keys: [] }
+    const count = state === 'parked' ? 'parked' : 'failing'
+    causes.set(id, { ...cause, [count]: cause[count] + 1, keys: [...cause.keys, key].slice(0, causeKeysMax) })
+  }
+  const sizeOf = ({ failing, parked }: JobCause): number => failing + parked
+  return [...causes.values()].sort((one, other) => sizeOf(other) - sizeOf(one)).slice(0, causesMax)
 }
 
 /** @param bucket the label */
@@ -75,10 +113,14 @@ export function jobMetrics({ jobs, failure }: JobSurvey, bucket: string): Metric
   const [metrics, labels] = [new MetricRegistry(), { bucket }]
   metrics.gauge('jobs_unmeasured', 'Buckets whose jobs could not be counted', labels).set(Number(failure !== undefined))
   if (failure !== undefined && jobs.length === 0) return metrics.snapshot()
-  const { running, due, late, parked, oldest_due_ms: oldestMs } = countsOf(jobs)
+  const { running, due, late, failing, parked, oldest_due_ms: oldestMs, oldest_failing_ms: failingMs } = countsOf(jobs)
   metrics.gauge('jobs_running', 'Jobs that a worker runs', labels).set(running)
   metrics.gauge('jobs_due', 'Jobs whose time has come, and that do not run', labels).set(due)
   metrics.gauge('jobs_late', 'Jobs that have been due for over a minute, and do not run', labels).set(late)
+  metrics.gauge('jobs_failing', 'Jobs whose last attempt failed, and that are tried again', labels).set(failing)
+  metrics
+    .gauge('jobs_failing_seconds', 'How long the oldest failing job has failed', labels, { over: 'max' })
+    .set(failingMs / 1_000)
   metrics.gauge('jobs_parked', 'Jobs that have used up their attempts', labels).set(parked)
   metrics.gauge('jobs_due_seconds', 'How long the oldest due job has waited', labels, { over: 'max' }).set(oldestMs / 1_000)
   return metrics.snapshot()

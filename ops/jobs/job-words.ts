@@ -1,3 +1,4 @@
+import { counted } from '../../api/wording.ts'
 import type { shownStates } from '../../model/jobs/job-record.ts'
 
 /* What operators are told about jobs. The command line and the console load this file. */
@@ -11,10 +12,23 @@ export interface JobNamed {
 
 export interface JobShown extends JobNamed {
   readonly state: (typeof shownStates)[number]
-  /** Time since it became due, or was parked. */
+  /** Time since it became due, began to fail, or was parked. */
   readonly age_ms: number
   readonly attempts: number
   readonly error: string | null
+  /** How long it has been failing, also while it is due or runs again; null if it has not failed, or is parked. */
+  readonly failing_ms: number | null
+}
+
+/** The parked and failing jobs that have the same name and error. */
+export interface JobCause {
+  readonly bucket: string
+  readonly name: string
+  readonly error: string
+  readonly failing: number
+  readonly parked: number
+  /** The keys of the oldest few. */
+  readonly keys: readonly string[]
 }
 
 export interface JobCounts {
@@ -22,8 +36,12 @@ export interface JobCounts {
   /** Includes the late ones. */
   readonly due: number
   readonly late: number
+  /** Includes those that are due or run again. */
+  readonly failing: number
   readonly parked: number
+  readonly total: number
   readonly oldest_due_ms: number
+  readonly oldest_failing_ms: number
 }
 
 export interface JobBucketNamed {
@@ -42,6 +60,39 @@ export interface JobBucketShown extends JobBucketNamed, Partial<JobCounts> {
 export interface JobsShown {
   readonly buckets: readonly JobBucketShown[]
   readonly jobs: readonly JobShown[]
+  /** Absent if there are none. */
+  readonly causes?: readonly JobCause[]
+}
+
+export type JobVerb = 'retry' | 'cancel'
+
+export interface JobsChanged {
+  readonly bucket: string
+  readonly changed: number
+  /** Jobs that were left alone, since the caller may not write their keys. */
+  readonly forbidden: number
+}
+
+export interface JobsChangedStep extends JobsChanged {
+  /** Null after the last step. */
+  readonly cursor: string | null
+}
+
+/** Takes the steps of a retry or cancel of all jobs, and yields the sums after each. */
+export async function* changeSteps(take: (cursor: string) => Promise<JobsChangedStep>): AsyncGenerator<JobsChanged> {
+  let [changed, forbidden] = [0, 0]
+  for (let cursor: string | null = ''; cursor !== null; ) {
+    const step: JobsChangedStep = await take(cursor)
+    changed += step.changed
+    forbidden += step.forbidden
+    cursor = step.cursor
+    yield { bucket: step.bucket, changed, forbidden }
+  }
+}
+
+export function changedText(verb: JobVerb, { changed, forbidden }: Omit<JobsChanged, 'bucket'>): string {
+  const left = forbidden === 0 ? '' : `; ${counted(forbidden, 'job')} left alone, whose keys you may not write`
+  return `${counted(changed, 'job')} ${verb === 'retry' ? 'retried' : 'cancelled'}${left}`
 }
 
 export interface JobsRepaired {
@@ -59,7 +110,7 @@ export function remarksOn({ buckets, jobs }: JobsShown): string[] {
     if (failure !== undefined) return `The jobs of ${bucket} could not be counted: ${failure}.`
     return more === true ? `Only the oldest jobs of ${bucket} were counted: there may be more.` : []
   })
-  const count = buckets.reduce((sum, { running = 0, due = 0, parked = 0 }) => sum + running + due + parked, 0)
+  const count = buckets.reduce((sum, { running = 0, due = 0, parked = 0, total = running + due + parked }) => sum + total, 0)
   if (count > jobs.length)
     remarks.push(`The list has ${jobs.length} of ${count}: the oldest jobs of each state that your grants cover.`)
   return remarks

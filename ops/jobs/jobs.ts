@@ -7,6 +7,7 @@ import { together } from '../../api/client/batch.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { keyIn } from '../../api/client/store-key.ts'
+import { isJobName, jobNameRule } from '../../api/jobs/envelope.ts'
 import { idSource, JobRecords, type RecordPorts } from '../../api/jobs/job-records.ts'
 import { valid } from '../../api/request-members.ts'
 import { type Access, fullAccess, knowsBucket, knowsKeys, mayUse, refusalText } from '../../model/access/access.ts'
@@ -25,9 +26,10 @@ import { keyOfText, ordinaryBucketFault } from '../../model/key.ts'
 import { wireOfAll, wireOfJobs } from '../../model/wire-version.ts'
 import { prometheusText } from '../../runtime/metrics/prometheus.ts'
 import { fittingRows } from '../list-page.ts'
+import { changeFailed, failedRanges } from './failed-jobs.ts'
 import { JobPages, jobRequestMs, parkedPointers, pointersDueBy } from './job-pages.ts'
-import { countsOf, jobMetrics, type JobSurvey, surveyJobs } from './job-survey.ts'
-import type { JobBucketNamed, JobBucketShown, JobNamed, JobsRepaired, JobsShown } from './job-words.ts'
+import { causesOf, countsOf, jobMetrics, type JobSurvey, surveyJobs } from './job-survey.ts'
+import type { JobBucketNamed, JobBucketShown, JobNamed, JobsChangedStep, JobsRepaired, JobsShown, JobVerb } from './job-words.ts'
 
 export interface JobQuery {
   /** May be left out if the caller sees only one bucket with jobs. */
@@ -38,12 +40,14 @@ export interface JobQuery {
   readonly id: string | undefined
 }
 
+type FailedJobsQuery = Readonly<Record<'bucket' | 'name' | 'error' | 'cursor', string | undefined>>
+
 /** If counting the jobs takes longer, metrics show the previous count. */
 const metricsWaitMs = 1_000
 const surveysInFlightMax = 4
 const repairPasses = ['records', 'due', 'parked'] as const
-/** The index of the pass, the time at which the repair began, and the cursor of the pass's listing. */
-const repairCursor = /^([0-2])\.(\d{1,14})\.(.*)$/
+/** The index of the pass, the time at which the work began, and the cursor of the pass's listing. */
+const stepCursor = /^(\d)\.(\d{1,14})\.(.*)$/
 
 /** Jobs for operators. Every method but `metrics` may reject with a `StoreError`. */
 export class JobAdmin {
@@ -91,8 +95,10 @@ export class JobAdmin {
     const readable = surveys
       .flatMap(({ jobs }) => jobs.filter(({ bucket, key }) => mayUse(access, 'read', keyOfText(bucket, key))))
       .sort((one, other) => other.age_ms - one.age_ms)
+    const causes = causesOf(readable)
     return {
       buckets,
+      ...(causes.length > 0 && { causes }),
       jobs: fittingRows(shownStates.flatMap(state => readable.filter(job => job.state === state).slice(0, limit)))
     }
   }
@@ -102,7 +108,9 @@ export class JobAdmin {
       const state = stateOf(job, record, now.wallMs)
       if (state === 'running') throw badRequest(`the job ${job.name} is running: wait until that attempt has ended`)
       if (state === 'waiting' && job.attempt === 0)
-        throw badRequest(`the job ${job.name} has not failed, and its time has not come: wait for it, or cancel it`)
+        throw badRequest(
+          `the job ${job.name} has not failed since it was set, and its time has not come: wait for it, or cancel it`
+        )
       return retried(record, job, now)
     })
   }
@@ -116,17 +124,39 @@ export class JobAdmin {
     const described = await this.#describe(false)
     const bucket = decidedHere(described, access, only)
     if (!isAtLeast(access.role, 'operator')) checkWrite(access, `${bucket}\0`)
-    const parts = repairCursor.exec(cursor === '' ? `0.${Math.floor(this.#core.wallMs())}.` : cursor)
-    if (parts === null) throw badRequest('the cursor is not valid for this request: start again with an empty one')
-    const [pass, beganMs, listed] = [Number(parts[1]), Number(parts[2]), parts[3]!]
+    const { pass, beganMs, listed, next } = this.#placeOf(cursor, repairPasses.length)
     const pages = this.#pages(described, bucket)
     const step = await (repairPasses[pass] === 'records'
       ? pages.repairRecords(listed)
       : pages.dropStale(repairPasses[pass] === 'due' ? pointersDueBy(beganMs) : parkedPointers, listed))
     this.#surveys.delete(bucket)
-    const nextPass = step.cursor === undefined ? pass + 1 : pass
-    const next = nextPass === repairPasses.length ? null : `${nextPass}.${beganMs}.${step.cursor ?? ''}`
-    return { bucket, pointers: 0, empty: 0, stale: 0, ...step, cursor: next }
+    return { bucket, pointers: 0, empty: 0, stale: 0, ...step, cursor: next(step.cursor) }
+  }
+
+  /** One step of retrying or cancelling all parked and failing jobs, with its own figures. */
+  async changeAll(access: Access, verb: JobVerb, query: FailedJobsQuery): Promise<JobsChangedStep> {
+    const { name, error, cursor = '' } = query
+    if (name !== undefined && !isJobName(name)) throw badRequest(`the name of a job has to be ${jobNameRule}`)
+    const described = await this.#describe(false)
+    const bucket = decidedHere(described, access, query.bucket)
+    const { pass, beganMs, listed, next } = this.#placeOf(cursor, failedRanges(0).length)
+    const page = await this.#pages(described, bucket).follow(failedRanges(beganMs)[pass]!, listed)
+    const sums = await changeFailed(new JobRecords(bucket, this.#ports), page.rows, { verb, access, name, error, beganMs })
+    this.#surveys.delete(bucket)
+    return { ...sums, cursor: next(page.cursor) }
+  }
+
+  /** Reads the cursor of work that takes several passes. `next` makes the following one from that of the pass's listing. */
+  #placeOf(cursor: string, passes: number) {
+    const parts = stepCursor.exec(cursor === '' ? `0.${Math.floor(this.#core.wallMs())}.` : cursor)
+    if (parts === null || Number(parts[1]) >= passes)
+      throw badRequest('the cursor is not valid for this request: start again with an empty one')
+    const [pass, beganMs, listed] = [Number(parts[1]), Number(parts[2]), parts[3]!]
+    const next = (after: string | undefined): string | null => {
+      const nextPass = after === undefined ? pass + 1 : pass
+      return nextPass === passes ? null : `${nextPass}.${beganMs}.${after ?? ''}`
+    }
+    return { pass, beganMs, listed, next }
   }
 
   /**
