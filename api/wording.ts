@@ -46,3 +46,16 @@ export function truncated(text: string, columns: number): string {
 export function percentOf(share: number): string {
   return `${(100 * share).toFixed(1)} %`
 }
+
+const spans = [
+  ['second', 1],
+  ['minute', 60],
+  ['hour', 3_600],
+  ['day', 86_400]
+] as const
+
+/** A duration in its largest unit of which there are at least two: `90 minutes`, `3 days`. */
+export function durationText(seconds: number): string {
+  const [noun, length] = spans.findLast(([, each]) => seconds >= 2 * each) ?? spans[0]
+  return counted(Math.floor(Math.max(0, seconds) / length), noun)
+}

@@ -1,5 +1,4 @@
 import { InvalidArgumentError, Option } from 'commander'
-import { counted } from '../api/wording.ts'
 
 const scales: Readonly<Record<string, number>> = Object.freeze({
   '': 1,
@@ -50,17 +49,4 @@ export function quantityOption(flags: string, description: string, unit: Quantit
     if (!(value >= least && value <= most)) throw new InvalidArgumentError(`Expected ${least} to ${most}.`)
     return value
   })
-}
-
-const spans = [
-  ['second', 1],
-  ['minute', 60],
-  ['hour', 3_600],
-  ['day', 86_400]
-] as const
-
-/** A duration in its largest unit of which there are at least two: `90 minutes`, `3 days`. */
-export function durationText(seconds: number): string {
-  const [noun, length] = spans.findLast(([, each]) => seconds >= 2 * each) ?? spans[0]
-  return counted(Math.floor(Math.max(0, seconds) / length), noun)
 }

@@ -1,5 +1,6 @@
 /** Paths that several parts of the page share, so that each path is polled only once. */
 export const clusterPath = 'api/v1/cluster'
+export const findingsPath = 'api/v1/findings'
 export const planPath = 'api/v1/plan'
 export const workPath = 'api/v1/work'
 export const ringPath = 'api/v1/ring'

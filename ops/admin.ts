@@ -29,6 +29,9 @@ import { clocksShown } from './cluster/clock-offsets.ts'
 import { type ClusterShown, clusterShown, type PlaceShown, type RingShown, ringShown } from './cluster/cluster.ts'
 import { type OwedKeysPage, owedKeys, type ReplicationShown, replicationOf } from './cluster/replication.ts'
 import { DatacenterAdmin } from './datacenters/datacenters.ts'
+import { clusterFindings } from './findings/cluster-findings.ts'
+import type { Finding } from './findings/finding.ts'
+import { asUnread } from './findings/program-findings.ts'
 import { GroupAdmin } from './groups/groups.ts'
 import { type HistoryQuery, type HostHistoryShown, historyOf } from './history/history.ts'
 import { askHost } from './host-questions.ts'
@@ -42,6 +45,7 @@ import { ProfileAdmin } from './profile/profile.ts'
 import { type ReachOfHosts, reachOfHosts } from './reach/reach.ts'
 import { beginRepair, onlyRepair, type WorkShown, workOfHosts } from './repair/work.ts'
 import type { JsonText, Members } from '../api/request-members.ts'
+import { answerAgeMsMax, SharedAnswers } from './shared-answers.ts'
 import { type SlowQuery, type SlowShown, slowRequestsOf } from './slow/slow.ts'
 import { UserAdmin } from './users/users.ts'
 
@@ -75,6 +79,7 @@ const sizesMsMax = 5_000
  */
 export class Admin {
   #sizes: { readonly atMs: number; readonly sizes: Promise<BucketSizes> } | undefined
+  readonly #checkups: SharedAnswers<CheckupShown>
   readonly #core: StoreCore
   /** The ring keeper's last reply. */
   #described: RingKeeperReply | undefined
@@ -105,6 +110,7 @@ export class Admin {
   }) {
     this.#core = options.core
     this.#host = options.host
+    this.#checkups = new SharedAnswers(options.core)
     this.#timeoutMs = options.timeoutMs ?? timeoutMsDefault
     this.#surveyMs = Math.min(surveyMsMax, this.#timeoutMs)
     this.profiles = new ProfileAdmin(options.core, this.#timeoutMs)
@@ -211,9 +217,25 @@ export class Admin {
   }
 
   /** What every host reports about its machine, connections, crashes and pending hints. */
-  async checkup(access: Access = fullAccess): Promise<CheckupShown> {
-    const checkup = await checkupOf(this.#core, await this.#describe(), this.#surveyMs, realWallMs())
+  async checkup(access: Access = fullAccess, ageMs = 0): Promise<CheckupShown> {
+    const checkup = await this.#checkups.get(
+      async () => checkupOf(this.#core, await this.#describe(), this.#surveyMs, realWallMs()),
+      ageMs
+    )
     return { ...checkup, buckets: checkup.buckets.filter(({ bucket }) => knowsBucket(access, bucket)) }
+  }
+
+  /** Made only from what the caller may ask for itself. Consoles poll it, so all callers share recent answers of the costly parts. */
+  async findings(access: Access): Promise<readonly Finding[]> {
+    const [about, ring, reach, checkup, jobs, groups] = await Promise.all([
+      this.cluster(),
+      this.ring(),
+      this.reach(undefined),
+      this.checkup(access, answerAgeMsMax),
+      this.jobs.list(access, undefined, 1, answerAgeMsMax).catch(asUnread),
+      this.groups.list(access, undefined, answerAgeMsMax).catch(asUnread)
+    ])
+    return clusterFindings({ about, ring, reach, checkup, jobs, groups }, [], realWallMs())
   }
 
   /** The writes that each datacenter still owes the others. */

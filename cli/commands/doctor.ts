@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { printable, counted } from '../../api/wording.ts'
+import { type Finding, findingLine } from '../../ops/findings/finding.ts'
 import { doctorFacts, type DoctorFlags } from '../doctor/doctor-facts.ts'
-import type { Finding } from '../doctor/finding.ts'
 import { type DoctorFacts, findingsOf } from '../doctor/findings.ts'
 import { addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type TextSink, type Terminal } from '../terminal.ts'
@@ -10,9 +10,6 @@ import { widthOf, wrapped } from '../text/wrapping.ts'
 interface Flags extends DoctorFlags {
   readonly json?: boolean
 }
-
-/** Findings that every embedded store would get, since it is a single host. */
-const askForHosts: readonly Finding['code'][] = ['quorum_at_risk', 'bucket_replicas']
 
 export const notes = `
 It changes nothing. A warning alone leaves the exit status at 0. If no host of the cluster runs on this machine, it also checks
@@ -31,6 +28,8 @@ whether one could.
   hints         over 10 minutes old, for a host that is up     for one that is down
   actors                                                       3 restarts, the last within the hour
   buckets       r or w above the number of hosts that are up   n above the number of hosts, or changing
+  jobs          parked, failing for 2 minutes, or due for 5    failing or late; cannot be counted
+  groups        a key has been failing for 2 minutes           a key fails; 5 minutes behind; starts over
 
 --json prints {ok, findings: [{severity, code, hosts, detail, remedy}]}. hosts is empty if the finding concerns the whole
 cluster or this machine. Later releases may add codes.`
@@ -44,7 +43,7 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--config <FILE>', 'configuration of a host on this machine (default: carillon.yaml if it exists)')
   addAdminOptions(command).action(async (flags: Flags) => {
     const facts = await doctorFacts(terminal, flags)
-    const findings = findingsOf(facts).filter(({ code }) => flags.data === undefined || !askForHosts.includes(code))
+    const findings = findingsOf(facts)
     const problems = findings.filter(({ severity }) => severity === 'problem').length
     await terminal.output.write(
       flags.json === true
@@ -65,9 +64,10 @@ function checkedText({ cluster, local }: DoctorFacts): string {
 
 const indent = ' '.repeat(9)
 
-function findingText(sink: TextSink, { severity, hosts, detail, remedy }: Finding): string {
+function findingText(sink: TextSink, finding: Finding): string {
+  const { severity, remedy } = finding
   const width = widthOf(sink) - indent.length
-  const what = wrapped(printable(`${hosts.length === 0 ? '' : `${hosts.join(', ')}: `}${detail}`), width)
+  const what = wrapped(printable(findingLine(finding)), width)
   const lines = [...what, ...wrapped(printable(`→ ${remedy}`), width)]
   const head = painted(sink, severity === 'problem' ? 'red' : 'yellow', severity.padEnd(indent.length))
   return `${head}${lines.join(`\n${indent}`)}\n`

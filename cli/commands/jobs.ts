@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { keyLine, textOfKey } from '../../api/key-text.ts'
-import { counted } from '../../api/wording.ts'
+import { counted, durationText } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { JobRepair } from '../../ops/jobs/job-repair.ts'
@@ -19,7 +19,6 @@ import {
   wholeOption,
   withCluster
 } from '../options.ts'
-import { durationText } from '../quantity.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { startProgress } from '../text/progress.ts'
 import { jsonLine } from '../text/silent-host.ts'
@@ -150,11 +149,13 @@ async function changeAll(terminal: Terminal, verb: JobVerb, { bucket, name, yes,
           return askAdmin(cluster, `jobs-${verb}`, { bucket, name, cursor }, flags.timeout, 'changed')
         }
         for await (const each of changeSteps(take)) sums = each
-      }).finally(() => progress.end())
+      })
     } catch (error) {
+      await progress.end()
       if (sums.changed > 0) await terminal.errors.write(`at least ${changedText(verb, sums)}: run it again for the rest\n`)
       throw error
     }
+    await progress.end()
     await terminal.output.write(flags.json === true ? jsonLine(cluster, sums) : `${changedText(verb, sums)}\n`)
     if (sums.forbidden > 0) throw new CommandFailure('your grants do not cover all jobs: ask for one to write the whole bucket')
   })

@@ -1,14 +1,17 @@
 import type { Command } from 'commander'
-import { bytesText, printable, counted } from '../../api/wording.ts'
+import { bytesText, printable, counted, durationText } from '../../api/wording.ts'
 import { type Background, causeText } from '../../model/history/host-totals.ts'
 import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
+import { clusterFindings } from '../../ops/findings/cluster-findings.ts'
+import { type Finding, findingLine } from '../../ops/findings/finding.ts'
+import { asUnread, unreadFinding } from '../../ops/findings/program-findings.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { describeCluster, describeRing, marginOf, type Margin, askAdmin } from '../connection/cluster-shapes.ts'
+import { checkedFacts } from '../doctor/checked-facts.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
-import { durationText } from '../quantity.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 import { healingLines } from '../text/plan-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
@@ -18,7 +21,8 @@ import { type Column, hostTable } from './hosts.ts'
 export const notes = `
 The cluster is healthy if every key can be read and written, every host is up and answers, no actor keeps crashing, and clocks
 agree within 500 ms. The exit status is 1 if some keys have too few copies on hosts that are up. DATA is the size of a host's
-files, RECLAIMABLE the part of it that carillon compact returns to the disk.
+files, RECLAIMABLE the part of it that carillon compact returns to the disk. Problems and warnings are those of carillon doctor,
+such as parked jobs. They change neither the health nor the exit status, and --json has them as findings.
 
 --json prints {cluster, epoch, healthy, reasons: [{code, host, detail}], partitions, replicas, fewest_reachable_replicas,
 partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Each host has clock_offset_ms (positive:
@@ -44,16 +48,21 @@ const statusColumns: readonly Column[] = [
 export function define(command: Command, terminal: Terminal): void {
   addAdminOptions(command).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
-      const [about, ring, work] = await Promise.all([
+      const [about, ring, work, checked] = await Promise.all([
         describeCluster(cluster, flags.timeout),
         describeRing(cluster, flags.timeout),
         // If a host is slow to answer or of an earlier release, the repair line is omitted.
-        askAdmin(cluster, 'work', {}, flags.timeout, 'hosts').catch(() => undefined)
+        askAdmin(cluster, 'work', {}, flags.timeout, 'hosts').catch(() => undefined),
+        checkedFacts(cluster, flags.timeout).catch(asUnread)
       ])
       const background = await backgroundOf(cluster, work, flags.timeout)
       const isFounding = about.health?.reasons.some(({ code }) => code === 'founding')
       const margin = marginOf(ring, about.hosts, isFounding)
       const { healthy, reasons } = healthOf(about, margin)
+      const findings =
+        'unread' in checked
+          ? [unreadFinding('hosts', checked, 'doctor')]
+          : clusterFindings({ about, ring, ...checked }, cluster.silent, terminal.clock.wallMs())
       if (flags.json === true) {
         const { epoch, partitions, replicas } = ring
         const shown = {
@@ -61,6 +70,7 @@ export function define(command: Command, terminal: Terminal): void {
           epoch,
           healthy,
           reasons,
+          findings,
           partitions,
           replicas,
           fewest_reachable_replicas: margin.fewest,
@@ -84,6 +94,10 @@ export function define(command: Command, terminal: Terminal): void {
             .map((text, index) => labelled(terminal.output, index === 0 ? 'background  ' : '            ', text)),
           ...reasons.map(({ detail }, index) =>
             labelled(terminal.output, index === 0 ? 'look at     ' : '            ', printable(detail))
+          ),
+          ...findingLines(
+            terminal,
+            findings.filter(({ code }) => !reasons.some(reason => reason.code === code))
           )
         ]
         await terminal.output.write(`${lines.join('\n')}\n\n${await hostTable(terminal, about.hosts, statusColumns)}`)
@@ -133,6 +147,17 @@ function headlines(
     `${painted(output, 'bold', cluster)}: ${health}`,
     `hosts       ${up} of ${present} up${place}`,
     `copies      ${copies} of each key, ${margin.fewest === copies ? 'all' : `at least ${margin.fewest}`} on hosts that are up`
+  ]
+}
+
+const findingsShownMax = 6
+
+function findingLines({ output }: Terminal, findings: readonly Finding[]): string[] {
+  if (findings.length === 0) return []
+  const more = findings.length > findingsShownMax ? `${findings.length - findingsShownMax} more, and ` : ''
+  return [
+    ...findings.slice(0, findingsShownMax).map(each => labelled(output, each.severity.padEnd(12), printable(findingLine(each)))),
+    labelled(output, ' '.repeat(12), `carillon doctor has ${more}the remedies`)
   ]
 }
 

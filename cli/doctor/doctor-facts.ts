@@ -1,13 +1,10 @@
 import { StoreError } from '../../api/client/errors.ts'
-import type { CheckupShown } from '../../ops/cluster/checkup.ts'
-import type { ReachOfHosts } from '../../ops/reach/reach.ts'
-import { shaped } from '../../ops/reply-shape.ts'
-import type { Cluster } from '../connection/cluster.ts'
+import type { ClusterFacts } from '../../ops/findings/cluster-findings.ts'
 import { describeCluster, describeRing } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
 import type { SilentHost } from '../text/silent-host.ts'
-import type { ClusterFacts } from './cluster-findings.ts'
+import { checkedFacts } from './checked-facts.ts'
 import type { DoctorFacts, Unanswered } from './findings.ts'
 import { isHere, localFacts } from './local-machine.ts'
 
@@ -24,9 +21,13 @@ export async function doctorFacts(terminal: Terminal, flags: DoctorFlags): Promi
       terminal,
       flags,
       async connected => {
-        const facts = await clusterFacts(connected, flags.timeout)
+        const [about, ring, checked] = await Promise.all([
+          describeCluster(connected, flags.timeout),
+          describeRing(connected, flags.timeout),
+          checkedFacts(connected, flags.timeout)
+        ])
         silent = [...connected.silent]
-        return facts
+        return { about, ring, ...checked }
       },
       false
     )
@@ -54,24 +55,4 @@ export async function doctorFacts(terminal: Terminal, flags: DoctorFlags): Promi
 async function localFactsBeside(hosts: readonly string[], config: string | undefined): Promise<DoctorFacts['local']> {
   if (!isHere(hosts)) return localFacts(config)
   return config === undefined ? undefined : { ...(await localFacts(config)), ports: [] }
-}
-
-async function clusterFacts(cluster: Cluster, timeoutMs: number): Promise<ClusterFacts> {
-  const [about, ring, checkup, reach] = await Promise.all([
-    describeCluster(cluster, timeoutMs),
-    describeRing(cluster, timeoutMs),
-    describe<CheckupShown>(cluster, 'checkup', timeoutMs),
-    describe<ReachOfHosts>(cluster, 'reach', timeoutMs)
-  ])
-  return { about, ring, checkup, reach }
-}
-
-/** @returns undefined if the host runs an earlier release */
-async function describe<T>(cluster: Cluster, name: string, timeoutMs: number): Promise<T | undefined> {
-  try {
-    return shaped(await cluster.admin(name, {}, timeoutMs), 'hosts', name)
-  } catch (error) {
-    if (error instanceof StoreError && error.code === 'not_found') return undefined
-    throw error
-  }
 }

@@ -1,7 +1,6 @@
-import { type ClusterFacts, clusterFindings } from './cluster-findings.ts'
-import type { Finding } from './finding.ts'
+import { type ClusterFacts, clusterFindings } from '../../ops/findings/cluster-findings.ts'
+import { type Finding, ranked } from '../../ops/findings/finding.ts'
 import { type LocalFacts, localFindings } from './local-findings.ts'
-import { machineFindings } from './machine-findings.ts'
 import type { SilentHost } from '../text/silent-host.ts'
 
 /** Everything that the findings are derived from, as plain data. */
@@ -23,22 +22,12 @@ export interface Unanswered {
   readonly error: string
 }
 
-const severities = ['problem', 'warning'] as const
-
 /** Decides what is wrong. Problems come first; within a severity, the checks with the widest impact come first. */
 export function findingsOf({ nowMs, cluster, silent, local }: DoctorFacts): readonly Finding[] {
   const hasCluster = 'about' in cluster
-  const found = hasCluster
-    ? [
-        ...clusterFindings(cluster, silent, nowMs),
-        ...(cluster.checkup?.hosts ?? []).flatMap(({ host, machine }) =>
-          machine === null ? [] : machineFindings(machine, nowMs, host).map(finding => ({ ...finding, hosts: [host] }))
-        )
-      ]
-    : [unansweredFinding(cluster)]
+  const found = hasCluster ? clusterFindings(cluster, silent, nowMs) : [unansweredFinding(cluster)]
   const here = local === undefined ? [] : localFindings(local, nowMs, hasCluster)
-  const all = merged([...found, ...here])
-  return severities.flatMap(severity => all.filter(finding => finding.severity === severity))
+  return ranked([...found, ...here])
 }
 
 function unansweredFinding({ code, error }: Unanswered): Finding {
@@ -52,15 +41,4 @@ function unansweredFinding({ code, error }: Unanswered): Finding {
       ? 'give the cluster’s token with --token-file, or in CARILLON_TOKEN'
       : 'start the hosts, or name others with --servers nats://HOST:PORT'
   }
-}
-
-/** Combines findings that differ only in their hosts, such as those of hosts that share a disk. */
-function merged(findings: readonly Finding[]): Finding[] {
-  const byText = new Map<string, Finding>()
-  for (const finding of findings) {
-    const text = JSON.stringify([finding.severity, finding.code, finding.detail, finding.remedy])
-    const same = byText.get(text)
-    byText.set(text, same === undefined ? finding : { ...same, hosts: [...new Set([...same.hosts, ...finding.hosts])] })
-  }
-  return [...byText.values()]
 }

@@ -1,7 +1,7 @@
 import { bytesText } from '../../api/wording.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
-import type { Finding } from './finding.ts'
-import { machineFindings, type MachineFinding } from './machine-findings.ts'
+import type { Finding } from '../../ops/findings/finding.ts'
+import { machineFindings, type MachineFinding } from '../../ops/findings/machine-findings.ts'
 
 /** What a host would find on the machine that runs the command. */
 export interface LocalFacts {

@@ -2,6 +2,7 @@ import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
 import { mayRemove } from '../../ops/cluster/host-remedies.ts'
+import type { Finding } from '../../ops/findings/finding.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
 import { healingWords } from './plan-words.ts'
 import { counted } from './text.ts'
@@ -52,6 +53,47 @@ export function healthOf(cluster: ClusterShown, changes: readonly HostChange[], 
   ]
   const level = (['bad', 'warn'] as const).find(level => concerns.some(concern => concern.level === level)) ?? 'good'
   return { level, sentence: sentenceOf(cluster, concerns.length), concerns: concerns.toSorted((a, b) => rank(a) - rank(b)) }
+}
+
+/** Findings that the console shows from its own, more frequent polls, with their times and links. */
+const shownLive = new Set([
+  'no_quorum',
+  'founding',
+  'datacenter_leaving',
+  'host_away',
+  'host_unready',
+  'host_waiting',
+  'actor_crashing',
+  'clock_apart',
+  'unreachable',
+  'links_blocked',
+  'limited',
+  'disk_full',
+  'disk_filling',
+  'disk_high_water'
+])
+
+/** By the first word of a finding's code. */
+const findingLinks: Readonly<Record<string, Concern['link']>> = {
+  jobs: ['#/jobs', 'Show the jobs'],
+  group: ['#/groups', 'Show the groups']
+}
+
+export function findingConcerns(findings: readonly Finding[]): Concern[] {
+  return findings
+    .filter(({ code }) => !shownLive.has(code))
+    .map(({ severity, code, hosts, detail, remedy }) => {
+      const [what = '', ...why] = detail.split(': ')
+      const link = findingLinks[code.split('_', 1)[0]!]
+      return {
+        level: severity === 'problem' ? 'bad' : 'warn',
+        title: hosts.length === 0 ? sentenceCase(what) : `${listed(hosts)}: ${what}`,
+        since: undefined,
+        cause: why.length === 0 ? '' : `${sentenceCase(why.join(': '))}.`,
+        next: `${sentenceCase(remedy)}.`,
+        ...(link && { link })
+      }
+    })
 }
 
 /** Hosts that join together are one reason. A host whose join is blocked has that reason alone. */

@@ -28,6 +28,19 @@ export function packJson(text: string): string {
   return tokensOf(text).join('')
 }
 
+/** The text of an object's member, with all digits of its numbers. @param text a valid JSON object */
+export function memberJson(text: string, name: string): string | undefined {
+  const tokens = tokensOf(text)
+  let [depth, start] = [0, 0]
+  for (const [index, token] of tokens.entries()) {
+    if (depth === 1 && start > 0 && (token === ',' || token === '}')) return tokens.slice(start, index).join('')
+    if (depth === 1 && token === ':' && JSON.parse(tokens[index - 1]!) === name) start = index + 1
+    if (token === '{' || token === '[') depth++
+    if (token === '}' || token === ']') depth--
+  }
+  return undefined
+}
+
 export function jsonFault(text: string): string | undefined {
   try {
     JSON.parse(text)

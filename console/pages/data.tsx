@@ -63,9 +63,15 @@ export function DataPage({ route: { query } }: { readonly route: Route }) {
           <SearchForm key={`${bucket} ${prefix} ${key}`} bucket={bucket} text={key === '' ? prefix : (keyText(key) ?? '')} />
           {prefixes[0] !== '' && <Prefixes bucket={bucket} prefixes={prefixes} />}
           {key === '' ? (
-            <KeyList key={`keys ${bucket} ${prefix}`} bucket={bucket} prefix={prefix} />
+            <KeyList key={`keys ${bucket} ${prefix}`} bucket={bucket} prefix={prefix} hasJobs={listed.properties.jobs === 'on'} />
           ) : (
-            <KeyView key={`key ${bucket} ${key}`} bucket={bucket} name={key} type={typeOf(listed)} />
+            <KeyView
+              key={`key ${bucket} ${key}`}
+              bucket={bucket}
+              name={key}
+              type={typeOf(listed)}
+              hasJobs={listed.properties.jobs === 'on'}
+            />
           )}
         </>
       )}

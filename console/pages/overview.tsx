@@ -100,9 +100,11 @@ export function ConcernItem({ concern: { level, title, since, cause, next, link 
     <li class={level}>
       <h2>{oneLine(title, 400)}</h2>
       {since !== undefined && <SinceText since={since} />}
-      <p>
-        <WithFlags text={visible(cause)} />
-      </p>
+      {cause !== '' && (
+        <p>
+          <WithFlags text={visible(cause)} />
+        </p>
+      )}
       <p>
         <span class="muted">Next: </span>
         <WithFlags text={next} /> {link !== undefined && <a href={link[0]}>{link[1]}</a>}

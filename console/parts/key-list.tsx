@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks'
 import { bytesText } from '../../api/wording.ts'
+import { valuePreview } from '../model/key-jobs.ts'
 import { encodedKey, shownKey } from '../model/key-name.ts'
 import { mayUse } from '../model/rights.ts'
 import { previewText } from '../model/stored-value.ts'
@@ -16,8 +17,14 @@ import { type SortedColumn, SortedTable } from './table.tsx'
 /** A page reads some records of every partition. */
 const everyMs = 30_000
 
+interface KeyListProps {
+  readonly bucket: string
+  readonly prefix: string
+  readonly hasJobs: boolean
+}
+
 /** The keys of a bucket, page by page. Each page replaces the one before, so that long lists stay fast. */
-export function KeyList({ bucket, prefix }: { readonly bucket: string; readonly prefix: string }) {
+export function KeyList({ bucket, prefix, hasJobs }: KeyListProps) {
   const rights = useRights()
   const [cursors, setCursors] = useState<readonly string[]>([])
   const [deleted, setDeleted] = useState<number | undefined>()
@@ -57,7 +64,7 @@ export function KeyList({ bucket, prefix }: { readonly bucket: string; readonly 
         </p>
       )}
       {pairs.length > 0 && (
-        <SortedTable columns={columnsOf(bucket)} rows={pairs} keyOf={({ key }) => key} noun="key" first={keysPerPage} />
+        <SortedTable columns={columnsOf(bucket, hasJobs)} rows={pairs} keyOf={({ key }) => key} noun="key" first={keysPerPage} />
       )}
       {poll.value !== undefined && pairs.length === 0 && (
         <Empty title={next === null && cursors.length === 0 ? `There are no keys${which}.` : 'This page has no keys.'}>
@@ -78,7 +85,7 @@ export function KeyList({ bucket, prefix }: { readonly bucket: string; readonly 
   )
 }
 
-function columnsOf(bucket: string): readonly SortedColumn<ListedKey>[] {
+function columnsOf(bucket: string, hasJobs: boolean): readonly SortedColumn<ListedKey>[] {
   const ttlOf = (row: ListedKey): number | null => ('detail' in row ? null : row.ttl)
   return [
     {
@@ -94,11 +101,11 @@ function columnsOf(bucket: string): readonly SortedColumn<ListedKey>[] {
           ) : (
             row.siblings > 1 && <Badge level="warn">{row.siblings} values</Badge>
           )}
-          <span class="slim">{preview(row)}</span>
+          <span class="slim">{preview(row, hasJobs)}</span>
         </>
       )
     },
-    { heading: 'Value', kind: 'wide', cell: preview },
+    { heading: 'Value', kind: 'wide', cell: row => preview(row, hasJobs) },
     {
       heading: 'Size',
       kind: 'number',
@@ -114,8 +121,9 @@ function columnsOf(bucket: string): readonly SortedColumn<ListedKey>[] {
   ]
 }
 
-function preview(row: ListedKey) {
-  const text = 'detail' in row ? undefined : previewText(row)
-  const otherwise = 'detail' in row ? row.detail : row.content_type || 'bytes'
+function preview(row: ListedKey, hasJobs: boolean) {
+  const stored = 'detail' in row ? undefined : previewText(row)
+  const text = hasJobs && stored !== undefined ? valuePreview(stored) : stored
+  const otherwise = 'detail' in row ? row.detail : text === stored ? row.content_type || 'bytes' : 'a value with jobs'
   return <span class="preview">{text === undefined ? <i>{oneLine(otherwise)}</i> : oneLine(text)}</span>
 }

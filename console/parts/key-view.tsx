@@ -1,8 +1,10 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { bytesText } from '../../api/wording.ts'
 import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'
+import { wireOfEnvelopes } from '../../model/wire-version.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { jsonFault } from '../model/json-layout.ts'
+import { openEnvelope } from '../model/key-jobs.ts'
 import { keyText, shownKey, textForGrants } from '../model/key-name.ts'
 import { mayOperate, mayUse } from '../model/rights.ts'
 import { differenceOf, hexText, type StoredKey, type StoredValue, textOf } from '../model/stored-value.ts'
@@ -15,6 +17,7 @@ import { deleteKey, explainPath, operate, readKey, setKey, writeKey } from '../s
 import { Card, Empty } from './card.tsx'
 import { ConfirmButton } from './confirm-button.tsx'
 import { HostName } from './host-name.tsx'
+import { JobCard } from './job-card.tsx'
 import { Failure } from './notes.tsx'
 import { ReplicaTable } from './replica-table.tsx'
 import { TypedValue } from './typed-value.tsx'
@@ -122,15 +125,13 @@ interface KeyProps {
   /** The key, in base64url. */
   readonly name: string
   readonly type: BucketType
+  readonly hasJobs: boolean
 }
 
-/** One key: its values, which can be edited or resolved, and what each replica holds. */
-export function KeyView({ bucket, name, type }: KeyProps) {
+function useStoredKey(bucket: string, name: string) {
   const [stored, setStored] = useState<StoredKey | undefined>()
   const [failure, setFailure] = useState<string | undefined>()
   const [attempt, setAttempt] = useState(0)
-  const rights = useRights()
-  const mayWrite = mayUse(rights, 'writes', bucket, textForGrants(name))
   useEffect(() => {
     const request = new AbortController()
     readKey(bucket, name, request.signal).then(
@@ -146,6 +147,21 @@ export function KeyView({ bucket, name, type }: KeyProps) {
     return () => request.abort()
   }, [bucket, name, attempt])
   const reload = (): void => setAttempt(count => count + 1)
+  return { stored, failure, reload }
+}
+
+/** One key: its values, which can be edited or resolved, its jobs, and what each replica holds. */
+export function KeyView({ bucket, name, type, hasJobs }: KeyProps) {
+  const { stored, failure, reload } = useStoredKey(bucket, name)
+  const rights = useRights()
+  const mayWrite = mayUse(rights, 'writes', bucket, textForGrants(name))
+  const wire = usePoll<ClusterShown>(clusterPath).value?.wire ?? 0
+  // Hosts of earlier releases would drop the key's jobs.
+  const mayEdit = mayWrite && (!hasJobs || wire >= wireOfEnvelopes)
+  const opened = useMemo(
+    () => (hasJobs && stored?.values.length === 1 ? openEnvelope(stored.values[0]!) : undefined),
+    [hasJobs, stored]
+  )
   const { values = [], context = '' } = stored ?? {}
   const change = (member: string): Promise<void> => operate(bucket, name, member, values[0]?.expiresMs).finally(reload)
   const store = async (value: StoredValue): Promise<void> => {
@@ -161,7 +177,10 @@ export function KeyView({ bucket, name, type }: KeyProps) {
       </button>
       {mayWrite && values.length > 0 && (
         <ConfirmButton label="Delete the key" isDanger isAboutData act={() => deleteKey(bucket, name, context).then(reload)}>
-          <p>This deletes {counted(values.length, 'value')} of the key on all replicas. It cannot be undone.</p>
+          <p>
+            This deletes {counted(values.length, 'value')} of the key{hasJobs && ' and its jobs'} on all replicas. It cannot be
+            undone.
+          </p>
         </ConfirmButton>
       )}
     </span>
@@ -171,25 +190,28 @@ export function KeyView({ bucket, name, type }: KeyProps) {
   const fits = values.length === 0 || (values.length === 1 && jsonFault(text ?? '') === undefined)
   return (
     <>
-      <Card title={<span class="key">{shownKey(name)}</span>} actions={actions}>
-        <Failure text={failure === undefined ? undefined : `Can’t read this key: ${failure}.`} />
-        {stored === undefined ? (
-          failure === undefined && <p class="muted">Reading the value …</p>
-        ) : isMergeable(type) && type !== 'register' && fits ? (
-          <>
-            <TypedValue
-              key={type}
-              type={type}
-              value={text === undefined ? text : JSON.parse(text)}
-              operate={mayWrite ? change : undefined}
-            />
-            {values[0] && <Facts value={values[0]} name={name} />}
-          </>
-        ) : (
-          // A new context means that the values have changed: an editor must not keep the text that belongs to the old ones.
-          <Values key={context} values={values} name={name} store={mayWrite ? store : undefined} />
-        )}
-      </Card>
+      <div class={opened && 'pair'}>
+        <Card title={<span class="key">{shownKey(name)}</span>} actions={actions}>
+          <Failure text={failure === undefined ? undefined : `Can’t read this key: ${failure}.`} />
+          {stored === undefined ? (
+            failure === undefined && <p class="muted">Reading the value …</p>
+          ) : isMergeable(type) && type !== 'register' && fits ? (
+            <>
+              <TypedValue
+                key={type}
+                type={type}
+                value={text === undefined ? text : JSON.parse(text)}
+                operate={mayWrite ? change : undefined}
+              />
+              {values[0] && <Facts value={values[0]} name={name} />}
+            </>
+          ) : (
+            // A new context means that the values have changed: an editor must not keep the text that belongs to the old ones.
+            <Values key={context} values={opened?.values ?? values} name={name} store={mayEdit ? store : undefined} />
+          )}
+        </Card>
+        {opened && <JobCard record={opened.record} />}
+      </div>
       {mayOperate(rights) && <ReplicaTable path={explainPath(bucket, name)} hasSiblings={type === 'plain'} />}
     </>
   )

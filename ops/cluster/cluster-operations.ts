@@ -1,4 +1,4 @@
-import { nextCursor, pageOf } from '../list-page.ts'
+import { fittingRows, nextCursor, pageOf } from '../list-page.ts'
 import { httpOperation, operation } from '../operation.ts'
 import { pageCursor, parameter } from '../parameter.ts'
 import { json, schema } from '../schema.ts'
@@ -100,6 +100,22 @@ export const clusterOperations = {
     right: 'reader',
     effect: 'reads',
     handle: (admin, _, { sender }) => admin.checkup(sender)
+  }),
+  findings: operation({
+    summary: 'What is wrong with hosts, jobs and groups, with remedies; up to 30 s old',
+    route: 'GET /api/v1/findings',
+    right: 'reader',
+    effect: 'reads',
+    reply: json('Findings, the worst first', {
+      findings: objects({
+        severity: choice(['problem', 'warning']),
+        code: text(),
+        hosts: texts(),
+        detail: text(),
+        remedy: text()
+      })
+    }),
+    handle: async (admin, _, { sender }) => ({ findings: fittingRows(await admin.findings(sender)) })
   }),
   compact: operation({
     summary: 'Start shrinking the files of a host, unless that is in progress',

@@ -8,6 +8,7 @@ import { type Access, knowsKeys, mayUse } from '../../model/access/access.ts'
 import { bucketFault, keyFault } from '../../model/key.ts'
 import { textOfKey } from '../../api/key-text.ts'
 import { keyPartOf } from '../../api/request-members.ts'
+import { SharedAnswers } from '../shared-answers.ts'
 import { groupMetrics } from './group-metrics.ts'
 
 /** A group as requests and replies name it. */
@@ -58,20 +59,21 @@ const metricsWaitMs = 1_000
 export class GroupAdmin {
   readonly #core: StoreCore
   readonly #host: string
-  /** The measurement in flight. Callers share it, since it asks every data thread about every group. */
-  #measuring: Promise<GroupsListed> | undefined
+  /** Callers share a measurement, since it asks every data thread about every group. */
+  readonly #listed: SharedAnswers<GroupsListed>
   /** The last measurement for metrics; undefined if it failed. */
   #measured: readonly GroupStatus[] | undefined = []
 
   constructor(core: StoreCore, host: string) {
     this.#core = core
     this.#host = host
+    this.#listed = new SharedAnswers(core)
   }
 
   /** @param bucket default: all buckets */
-  async list(access: Access, bucket: string | undefined): Promise<GroupsShown> {
+  async list(access: Access, bucket: string | undefined, ageMs = 0): Promise<GroupsShown> {
     if (bucket !== undefined) checkBucket(bucket)
-    const { groups } = await this.#measure()
+    const { groups } = await this.#measure(ageMs)
     const known = groups.filter(each => (bucket ?? each.bucket) === each.bucket && knowsGroup(access, each))
     return { groups: known.map(each => groupShown(access, each)) }
   }
@@ -114,13 +116,13 @@ export class GroupAdmin {
     )
   }
 
-  #measure(): Promise<GroupsListed> {
-    return (this.#measuring ??= this.#ask<GroupsListed>({ kind: 'list-groups' }).finally(() => (this.#measuring = undefined)))
+  #measure(ageMs = 0): Promise<GroupsListed> {
+    return this.#listed.get(() => this.#ask<GroupsListed>({ kind: 'list-groups' }), ageMs)
   }
 
   async #change(order: WithoutReplyTo<GroupOrder>): Promise<void> {
     await this.#ask<GroupChanged>(order)
-    this.#measuring = undefined
+    this.#listed.forget()
   }
 
   #ask<Reply extends GroupsListed | GroupChanged>(order: WithoutReplyTo<GroupOrder>): Promise<Reply> {

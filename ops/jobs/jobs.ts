@@ -7,12 +7,12 @@ import { together } from '../../api/client/batch.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { keyIn } from '../../api/client/store-key.ts'
-import { isJobName, jobNameRule } from '../../api/jobs/envelope.ts'
 import { idSource, JobRecords, type RecordPorts } from '../../api/jobs/job-records.ts'
 import { valid } from '../../api/request-members.ts'
 import { type Access, fullAccess, knowsBucket, knowsKeys, mayUse, refusalText } from '../../model/access/access.ts'
 import { isAtLeast } from '../../model/access/role.ts'
 import { fault } from '../../model/fault.ts'
+import { isJobName, jobNameRule } from '../../model/jobs/envelope.ts'
 import {
   type JobRecord,
   type Moment,
@@ -26,6 +26,7 @@ import { keyOfText, ordinaryBucketFault } from '../../model/key.ts'
 import { wireOfAll, wireOfJobs } from '../../model/wire-version.ts'
 import { prometheusText } from '../../runtime/metrics/prometheus.ts'
 import { fittingRows } from '../list-page.ts'
+import { SharedAnswers } from '../shared-answers.ts'
 import { changeFailed, failedRanges } from './failed-jobs.ts'
 import { JobPages, jobRequestMs, parkedPointers, pointersDueBy } from './job-pages.ts'
 import { causesOf, countsOf, jobMetrics, type JobSurvey, surveyJobs } from './job-survey.ts'
@@ -55,8 +56,8 @@ export class JobAdmin {
   readonly #host: string
   readonly #describe: (mayBeKnown: boolean) => Promise<RingKeeperReply>
   readonly #ports: RecordPorts
-  /** Surveys in flight, by bucket. Callers share them, since each may read many records. */
-  readonly #surveys = new Map<string, Promise<JobSurvey>>()
+  /** Surveys by bucket. Callers share them, since each may read many records. */
+  readonly #surveys: SharedAnswers<JobSurvey>
   /** The count for metrics that is in flight, and the last one. */
   #measuring: Promise<void> | undefined
   #measured: readonly JobSurvey[] = []
@@ -64,6 +65,7 @@ export class JobAdmin {
   constructor(core: StoreCore, host: string, describe: (mayBeKnown: boolean) => Promise<RingKeeperReply>) {
     this.#core = core
     this.#host = host
+    this.#surveys = new SharedAnswers(core)
     this.#describe = describe
     this.#ports = {
       core: core.forHost(),
@@ -81,10 +83,10 @@ export class JobAdmin {
   }
 
   /** An operator gets all counts, but only the jobs that its grants cover. @param limit most jobs of each state */
-  async list(access: Access, only: string | undefined, limit: number): Promise<JobsShown> {
+  async list(access: Access, only: string | undefined, limit: number, ageMs = 0): Promise<JobsShown> {
     const described = await this.#describe(false)
     const named = only === undefined ? bucketsIn(described, access) : [bucketNamed(described, access, only)]
-    const surveys = await this.#surveyAll(described, named)
+    const surveys = await this.#surveyAll(described, named, ageMs)
     const buckets = named.map((each): JobBucketShown => {
       const survey = surveys.find(({ bucket }) => bucket === each.bucket)
       if (survey === undefined) return each
@@ -129,7 +131,7 @@ export class JobAdmin {
     const step = await (repairPasses[pass] === 'records'
       ? pages.repairRecords(listed)
       : pages.dropStale(repairPasses[pass] === 'due' ? pointersDueBy(beganMs) : parkedPointers, listed))
-    this.#surveys.delete(bucket)
+    this.#surveys.forget(bucket)
     return { bucket, pointers: 0, empty: 0, stale: 0, ...step, cursor: next(step.cursor) }
   }
 
@@ -142,7 +144,7 @@ export class JobAdmin {
     const { pass, beganMs, listed, next } = this.#placeOf(cursor, failedRanges(0).length)
     const page = await this.#pages(described, bucket).follow(failedRanges(beganMs)[pass]!, listed)
     const sums = await changeFailed(new JobRecords(bucket, this.#ports), page.rows, { verb, access, name, error, beganMs })
-    this.#surveys.delete(bucket)
+    this.#surveys.forget(bucket)
     return { ...sums, cursor: next(page.cursor) }
   }
 
@@ -195,15 +197,11 @@ export class JobAdmin {
   }
 
   /** Leaves out the buckets of other datacenters, whose copies here may be out of date. */
-  #surveyAll(described: RingKeeperReply, named: readonly JobBucketNamed[]): Promise<JobSurvey[]> {
+  #surveyAll(described: RingKeeperReply, named: readonly JobBucketNamed[], ageMs = 0): Promise<JobSurvey[]> {
     const here = named.filter(({ other_datacenter: home }) => home === null)
-    return together(here, surveysInFlightMax, ({ bucket }) => {
-      const survey =
-        this.#surveys.get(bucket) ??
-        surveyJobs(this.#core, this.#pages(described, bucket), bucket).finally(() => this.#surveys.delete(bucket))
-      this.#surveys.set(bucket, survey)
-      return survey
-    })
+    return together(here, surveysInFlightMax, ({ bucket }) =>
+      this.#surveys.get(() => surveyJobs(this.#core, this.#pages(described, bucket), bucket), ageMs, bucket)
+    )
   }
 
   async #change(
@@ -222,7 +220,7 @@ export class JobAdmin {
       const which = `the job ${JSON.stringify(name.slice(0, 64))} of the key ${JSON.stringify(key.slice(0, 80))} in ${bucket}`
       throw errorOf(fault('not_found', `${which} has finished, was replaced, or never existed: see carillon jobs`))
     })
-    this.#surveys.delete(bucket)
+    this.#surveys.forget(bucket)
     return { bucket, key, name, id: id! }
   }
 

@@ -37,14 +37,25 @@ export const embeddedSteps: Steps = {
 
       const orders = store.withJobs('orders')
       const key = 'a&b +é'
-      await orders.update(key, (_, jobs) => (jobs.set('mail', null), 1))
+      await orders.update(key, (_, jobs) => (jobs.set('mail', '<i>to</i>'), jobs.set('bill', null), 1))
       const stop = new AbortController()
-      const mail = () => Promise.reject(new Error('no such mailbox'))
-      const worker = orders.work({ mail }, { attempts: 1, signal: stop.signal, onError: () => {} })
-      await until('the job is parked', async () => (await orders.jobsOf(key))[0]?.state === 'parked', 60_000)
+      const mail = () => Promise.reject(new Error('no such mailbox <b>x</b>'))
+      const worker = orders.work({ mail, bill: mail }, { attempts: 1, signal: stop.signal, onError: () => {} })
+      await until('the jobs are parked', async () => (await orders.jobsOf(key)).every(({ state }) => state === 'parked'), 60_000)
       stop.abort()
       await worker
       await visit(page, 'Jobs')
+      const cause = page.getByRole('row', { name: /^bill in orders.*<b>x<\/b>/ })
+      await cause.getByRole('link', { name: key }).click()
+      await page.getByRole('region', { name: 'Jobs of this key' }).getByText('"<i>to</i>"').waitFor()
+      t.equal(await page.locator('pre.value').first().innerText(), '1')
+      await visit(page, 'Overview')
+      await page.getByRole('heading', { name: '2 jobs of orders are parked' }).waitFor()
+      await page.getByRole('link', { name: 'Show the jobs' }).click()
+      await cause.getByRole('button', { name: 'Cancel all' }).click()
+      await page.getByRole('dialog').getByRole('button', { name: 'Cancel all' }).click()
+      await cause.waitFor({ state: 'detached' })
+      await page.getByText('1 job cancelled.').waitFor()
       for (const [row, name] of [
         [/^mail of .* parked .*no such mailbox/, 'Retry'],
         [/^mail of .* due /, 'Cancel job']
@@ -52,7 +63,7 @@ export const embeddedSteps: Steps = {
         await page.getByRole('row', { name: row }).getByRole('button', { name }).click()
         await page.getByRole('dialog').getByRole('button', { name }).click()
       }
-      await page.getByRole('row', { name: /^orders 0 0 0 0/ }).waitFor()
+      await page.getByRole('row', { name: /^orders 0 0 0 0 0/ }).waitFor()
       t.same(await orders.jobsOf(key), [])
     })
   }

@@ -225,3 +225,30 @@ t.test('jobs in a bucket with rate=1 → counted and repaired, and the next requ
   t.equal((await rig.carillon('jobs repair')).status, 0)
   await t.resolves(rig.during(rig.store.bucket('orders').get('k0', { timeoutMs: 100 })))
 })
+
+t.test('more than a page of parked jobs → status reports them, and one command changes all, within the grants', async t => {
+  const rig = await (await new JobRig(42, { hosts: 1 }).setUp()).add('waiting', 'due')
+  await together([...names(260), 'eu-1', 'eu-2'], 64, async key => {
+    const record = rig.record('parked')
+    await rig.point(key, record)
+    await rig.put(key, record)
+  })
+  const grants = [{ bucket: 'orders', prefix: 'eu-' }]
+  const found = async (access: ReturnType<typeof accessOf>) =>
+    (await rig.carillon('status --json', access)).out.match(/\d+ jobs of orders are parked[^"]*/)?.[0]
+  t.equal(await found(accessOf('r', 'reader', grants)), '2 jobs of orders are parked: the job mail failed with “no such mailbox”')
+  t.equal(await found(accessOf('o', 'operator', [])), '262 jobs of orders are parked')
+  t.notMatch((await rig.carillon('status', accessOf('s', 'reader', []))).out, /orders|mailbox/)
+  t.match((await rig.carillon('status')).out, /problem +262 jobs of orders are parked/)
+
+  for (const words of ['retry', 'retry k0', 'retry k0 --all', 'cancel k0 mail --name mail'])
+    fits(t, await rig.carillon(`jobs ${words}`), { status: 2 }, words)
+  fits(t, await rig.carillon('jobs cancel --all', undefined, 'n'), { status: 1, err: /no job was cancelled/ })
+  fits(t, await rig.carillon('jobs retry --all --name ?'), { status: 1, err: /name of a job/ })
+  fits(t, await rig.carillon('jobs retry --all --name other'), { status: 0, out: '0 jobs retried\n' })
+  const operator = accessOf('o', 'operator', grants)
+  fits(t, await rig.carillon('jobs cancel --all --yes', operator), { status: 1, out: /^2 jobs cancelled; 260 jobs left/ })
+  fits(t, await rig.carillon('jobs retry --all --name mail', operator), { out: '0 jobs retried\n' })
+  fits(t, await rig.carillon('jobs retry --all --name mail'), { status: 0, out: '260 jobs retried\n' })
+  fits(t, (await rig.admin('h1', 'jobs', {})).buckets, [{ due: 261, parked: 0, failing: 0 }])
+})

@@ -1,6 +1,5 @@
-import { bytesText } from '../../api/wording.ts'
+import { bytesText, durationText } from '../../api/wording.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
-import { durationText } from '../quantity.ts'
 import type { Finding } from './finding.ts'
 import { natsFindings } from './nats-findings.ts'
 

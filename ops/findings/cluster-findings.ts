@@ -1,15 +1,15 @@
-import { counted } from '../../api/wording.ts'
-import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
-import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
-import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
-import { costOfRemoval } from '../../ops/cluster/host-remedies.ts'
-import { healingText } from '../../ops/plans/healing-text.ts'
-import type { ReachOfHosts } from '../../ops/reach/reach.ts'
-import { reachTroubles } from '../../ops/reach/reach-words.ts'
-import { durationText } from '../quantity.ts'
-import type { SilentHost } from '../text/silent-host.ts'
-import type { Finding } from './finding.ts'
-import { bucketFindings, isAway, lostFindings, riskFindings } from './quorum-findings.ts'
+import { counted, durationText } from '../../api/wording.ts'
+import type { CheckupShown, HostCheckup } from '../cluster/checkup.ts'
+import { clockApartText } from '../cluster/clock-offsets.ts'
+import type { ClusterShown, HostShown, RingShown } from '../cluster/cluster.ts'
+import { costOfRemoval } from '../cluster/host-remedies.ts'
+import { healingText } from '../plans/healing-text.ts'
+import type { ReachOfHosts } from '../reach/reach.ts'
+import { reachTroubles } from '../reach/reach-words.ts'
+import { type Finding, ranked } from './finding.ts'
+import { machineFindings } from './machine-findings.ts'
+import { type ProgramFacts, programFindings } from './program-findings.ts'
+import { bucketFindings, isAway, isUp, lostFindings, riskFindings } from './quorum-findings.ts'
 
 /**
  * Hints for a host that is up are a problem once they are this old, in milliseconds. They are usually delivered within seconds.
@@ -20,7 +20,13 @@ const restartsMin = 3
 const restartRecentMs = 3_600_000
 const errorCharactersMax = 120
 
-export interface ClusterFacts {
+/** Findings that every embedded store would get, since it is a single host. */
+const askForHosts: readonly Finding['code'][] = ['quorum_at_risk', 'bucket_replicas']
+
+/** An address that did not answer the caller, and why. */
+type SilentHost = Readonly<Record<'server' | 'why', string>>
+
+export interface ClusterFacts extends ProgramFacts {
   readonly about: ClusterShown
   readonly ring: RingShown
   /** Undefined if the cluster runs an earlier release. */
@@ -28,14 +34,15 @@ export interface ClusterFacts {
   readonly reach: ReachOfHosts | undefined
 }
 
-/** Problems of the cluster, excluding those of its machines. Those that affect the most requests come first. */
+/** The list that the doctor, `carillon status` and the console show. Findings that affect the most requests come first. */
 export function clusterFindings(
-  { about, ring, checkup, reach }: ClusterFacts,
+  { about, ring, checkup, reach, ...programs }: ClusterFacts,
   silent: readonly SilentHost[],
   nowMs: number
 ): readonly Finding[] {
-  return [
-    ...lostFindings(ring, about.hosts),
+  const lost = lostFindings(ring, about.hosts)
+  const found = [
+    ...lost,
     ...awayFindings(about, silent),
     ...riskFindings(ring, about.hosts),
     ...readyFindings(about),
@@ -45,8 +52,15 @@ export function clusterFindings(
     ...(checkup === undefined ? [uncheckedFinding] : bucketFindings(checkup, about.hosts, ring)),
     ...(checkup?.hosts ?? []).flatMap(host => hintFindings(host, about.hosts)),
     ...(checkup?.hosts ?? []).flatMap(host => restartFindings(host, nowMs)),
-    ...(checkup?.hosts ?? []).flatMap(limitFindings)
+    ...(checkup?.hosts ?? []).flatMap(limitFindings),
+    // Without a quorum, neither jobs nor groups can be read.
+    ...(lost.length > 0 ? [] : programFindings(programs)),
+    ...(checkup?.hosts ?? []).flatMap(({ host, machine }) =>
+      machine === null ? [] : machineFindings(machine, nowMs, host).map(finding => ({ ...finding, hosts: [host] }))
+    )
   ]
+  const isEmbedded = about.hosts.filter(isUp).every(({ http, nats }) => http === '' && nats === '')
+  return ranked(found.filter(({ code }) => !isEmbedded || !askForHosts.includes(code)))
 }
 
 const uncheckedFinding: Finding = Object.freeze({

@@ -1,7 +1,7 @@
 import { counted } from '../../api/wording.ts'
 import { quorumOf } from '../../model/quorum.ts'
-import type { BucketNeeds, CheckupShown } from '../../ops/cluster/checkup.ts'
-import type { HostShown, RingShown } from '../../ops/cluster/cluster.ts'
+import type { BucketNeeds, CheckupShown } from '../cluster/checkup.ts'
+import type { HostShown, RingShown } from '../cluster/cluster.ts'
 import type { Finding } from './finding.ts'
 
 export const isUp = ({ state }: Pick<HostShown, 'state'>): boolean => state === 'up' || state === 'leaving' || state === 'joining'

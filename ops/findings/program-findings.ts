@@ -1,0 +1,80 @@
+import { StoreError } from '../../api/client/errors.ts'
+import { counted, durationText } from '../../api/wording.ts'
+import { groupText } from '../groups/group-words.ts'
+import type { GroupShown, GroupsShown } from '../groups/groups.ts'
+import type { JobBucketShown, JobCause, JobsShown } from '../jobs/job-words.ts'
+import type { Finding } from './finding.ts'
+
+/** The thresholds of the alerts. */
+const failingMsMax = 2 * 60_000
+const behindMsMax = 5 * 60_000
+
+/** A list that could not be read. It has only the code of the fault, whose text may name what grants hide. */
+interface Unread {
+  readonly unread: string
+}
+
+/** The jobs and groups, as far as the caller may see them. Undefined if the cluster runs a release without them. */
+export interface ProgramFacts {
+  readonly jobs?: JobsShown | Unread | undefined
+  readonly groups?: GroupsShown | Unread | undefined
+}
+
+export function asUnread(error: unknown): Unread {
+  if (error instanceof StoreError) return { unread: error.code }
+  throw error
+}
+
+export function unreadFinding(what: string, { unread }: Unread, command = what): Finding {
+  return found(false, 'not_checked', `the ${what} could not be checked (${unread})`, `run carillon ${command}`)
+}
+
+/** What is wrong with the work of users' programs. */
+export function programFindings({ jobs = { buckets: [], jobs: [] }, groups = { groups: [] } }: ProgramFacts): Finding[] {
+  return [
+    ...('unread' in jobs ? [unreadFinding('jobs', jobs)] : jobs.buckets.flatMap(each => jobFindings(each, jobs.causes ?? []))),
+    ...('unread' in groups ? [unreadFinding('groups', groups)] : groups.groups.flatMap(each => groupFinding(each) ?? []))
+  ]
+}
+
+function jobFindings(shown: JobBucketShown, causes: readonly JobCause[]): Finding[] {
+  const { bucket, more = false, failure, oldest_due_ms: dueMs = 0, oldest_failing_ms: failingMs = 0 } = shown
+  const listing = `carillon jobs --bucket ${bucket}`
+  const retry = `fix the cause, then run carillon jobs retry --all --bucket ${bucket}`
+  const about = (state: 'parked' | 'failing' | 'late', isProblem: boolean, remedy: string, oldestMs?: number): Finding[] => {
+    const count = shown[state] ?? 0
+    if (count === 0) return []
+    const cause = causes.find(each => each.bucket === bucket && state !== 'late' && each[state] > 0)
+    const what = `${more ? 'at least ' : ''}${counted(count, 'job')} of ${bucket} ${count === 1 ? 'is' : 'are'} ${state}`
+    const age = oldestMs === undefined ? '' : `, for up to ${durationText(oldestMs / 1_000)}`
+    const why = cause === undefined ? '' : `: the job ${cause.name} failed with “${cause.error}”`
+    return [found(isProblem, `jobs_${state}`, what + age + why, remedy)]
+  }
+  return [
+    ...about('parked', true, retry),
+    ...about('failing', failingMs > failingMsMax, `${retry}, or wait for the next attempts`, failingMs),
+    ...about('late', dueMs > behindMsMax, `start or add workers that handle them; ${listing} names them`, dueMs),
+    ...(failure === undefined
+      ? []
+      : [found(false, 'jobs_unmeasured', `the jobs of ${bucket} could not be counted`, `see the reason in ${listing}`)])
+  ]
+}
+
+function groupFinding(group: GroupShown): Finding | undefined {
+  const { failing_count: count = 0, failing = [], behind_ms: behindMs } = group
+  const name = `the group ${groupText(group)}`
+  if (count > 0) {
+    // Without a grant for the keys, only the age of the oldest unconfirmed change is known.
+    const isProblem = (failing[0]?.age_ms ?? behindMs) > failingMsMax
+    const remedy = 'fix its consumer, or give up on a change with carillon groups skip; carillon groups names the keys'
+    return found(isProblem, 'group_failing', `${name} is failing on ${counted(count, 'key')}`, remedy)
+  }
+  const remedy = 'start or add consumers, or run carillon groups remove if it is no longer used'
+  if (group.starts_over) return found(false, 'group_starts_over', `${name} has to get all keys again`, remedy)
+  if (behindMs <= behindMsMax) return undefined
+  return found(false, 'group_behind', `${name} is ${durationText(behindMs / 1_000)} behind`, remedy)
+}
+
+function found(isProblem: boolean, code: string, detail: string, remedy: string): Finding {
+  return { severity: isProblem ? 'problem' : 'warning', code, hosts: [], detail, remedy }
+}

@@ -1,0 +1,66 @@
+import t, { type Test } from 'tap'
+import { testStore } from '../../deploy/testing/test-store.ts'
+import { changeSteps } from '../../ops/jobs/job-words.ts'
+import { fits } from '../patterns.ts'
+
+async function invoicesOf(t: Test) {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const invoices = store.withJobs('invoices')
+  const set = (key: string, delay = 0) => invoices.update(key, (_, jobs) => (jobs.set('print', null, { delay }), 1))
+  return { store, invoices, set, counts: async () => (await store.admin('jobs')).buckets[0]! }
+}
+
+const patient = { attempts: 99, onError() {} }
+
+t.test('jobs fail for minutes, and one is set again → failing since the first attempt; a retry runs none early', async t => {
+  const { store, invoices, set, counts } = await invoicesOf(t)
+  let isJammed = true
+  void invoices.work({ print: () => (isJammed ? Promise.reject(new Error('paper jam')) : undefined) }, patient)
+  for (const key of ['a', 'b']) await set(key)
+  await set('timer', 1_800)
+  await store.advance(180_000)
+  await set('b', 600)
+  await store.admin('jobs-repair')
+  const { jobs, causes } = await store.admin('jobs')
+  t.same(
+    jobs.map(job => job.failing_ms! > 150_000),
+    [true, true]
+  )
+  fits(t, causes, [{ name: 'print', error: 'paper jam', failing: 2, parked: 0 }])
+  const found = async () => (await store.admin('findings')).findings.filter(({ code }) => code.startsWith('jobs'))
+  fits(t, await found(), [{ severity: 'problem', code: 'jobs_failing', detail: /^2 jobs of invoices .*paper jam/ }])
+  isJammed = false
+  for await (const { changed } of changeSteps(cursor => store.admin('jobs-retry', { cursor }))) t.equal(changed, 1)
+  await store.advance(20_000)
+  fits(t, await counts(), { failing: 1, total: 1 })
+  await store.advance(600_000)
+  t.same(await found(), [])
+})
+
+t.test('a job is replaced during each attempt → its successor is failing until an attempt succeeds', async t => {
+  const { store, invoices, set, counts } = await invoicesOf(t)
+  let runs = 0
+  const print = async (): Promise<void> => {
+    await set('a', 100)
+    if (++runs === 1) throw new Error('no toner')
+  }
+  void invoices.work({ print }, patient)
+  await set('a')
+  await store.advance(50_000)
+  fits(t, await invoices.jobsOf('a'), [{ error: 'no toner' }])
+  await store.advance(100_000)
+  t.same([runs, (await invoices.jobsOf('a'))[0]!.error, (await counts()).failing], [2, undefined, 0])
+})
+
+t.test('a consumer fails on a key → a finding names its group', async t => {
+  const { store } = await invoicesOf(t)
+  const feed = store.bucket('notes').changes({ group: 'index' })
+  await feed.ready()
+  await store.bucket('notes').set('n', 1)
+  await feed.next()
+  await feed.return()
+  await store.advance(180_000)
+  const findings = (await store.admin('findings')).findings.filter(({ code }) => code.startsWith('group'))
+  fits(t, findings, [{ severity: 'problem', detail: 'the group index of notes is failing on 1 key' }])
+})
