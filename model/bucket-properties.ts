@@ -133,8 +133,8 @@ export const bucketSchema = {
     type: oneOf('off', 'on'),
     default: 'off',
     isOptional: true,
-    about: 'Whether its values have jobs; it can be turned on in an empty consistent bucket, and stays so until that is dropped',
-    more: '`store.withJobs` sets it: see [jobs](jobs.md).'
+    about: 'Whether its values have jobs; it can be turned on in a consistent bucket, and stays so until that is dropped',
+    more: '`store.withJobs` sets it if the bucket is empty: see [jobs](jobs.md).'
   },
   merge: {
     type: { kind: 'name', check: resolverNameFault },

@@ -33,6 +33,8 @@ export interface GetRequest {
    * has to limit its pace. Doors never pass it on from a client, and earlier releases ignore it.
    */
   readonly isForHost?: true
+  /** See `PutRequest`. */
+  readonly isBookkeeping?: boolean | undefined
   readonly replyTo: Ref<GetReply>
 }
 
@@ -51,6 +53,11 @@ export interface PutRequest {
   readonly isContextImplied?: boolean | undefined
   /** The coordinator has made a put a set, because of the bucket's `writes`. It stays a put for a record of a later era. */
   readonly isSetImplied?: true
+  /**
+   * Marks the bookkeeping of jobs, and only together with `timeoutMs`. In a bucket with jobs it passes the limits, and a write that
+   * is anything else is refused. Earlier releases ignore it.
+   */
+  readonly isBookkeeping?: boolean | undefined
   /**
    * `create` succeeds only if the key has no live value. `set` replaces what a quorum knows. `touch` has no value, and changes only
    * the expiry; its reply has no digest if the key has no value.
@@ -75,6 +82,8 @@ export interface DeleteRequest {
   readonly ifMatch: string
   /** See `ClearRequest`. It is not sent to other threads. */
   readonly clears?: Clearing | undefined
+  /** See `PutRequest`. */
+  readonly isBookkeeping?: boolean | undefined
   readonly options: QuorumOptions
   readonly hops: number
   readonly timeoutMs?: number | undefined

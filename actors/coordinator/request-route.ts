@@ -12,6 +12,7 @@ import { refuseRequest } from './tracing/ended-request.ts'
 import { needsOf } from './request-needs.ts'
 import type { Replica, RingIndex } from '../ring/ring-index.ts'
 import { dataThreadOf, isDataThreadOf } from '../ring/ring-view.ts'
+import { passesLimits } from './admission/job-exemptions.ts'
 
 export const hopsMax = 2
 
@@ -97,7 +98,7 @@ export function requestFault(
   if (refusal !== undefined || request.kind !== 'put') return refusal
   const limit = context.resources.settings.pairBytesMax
   const size = keyLengthOf(request.key) + request.value.length
-  if (size > limit) {
+  if (size > limit && !passesLimits(request, bucketIn(state, request.key).properties, state)) {
     const detail = `key and value are ${size} bytes, over the limit of ${limit}: split the value`
     return fault('too_large', detail, { limit, size, outcome: 'refused' })
   }

@@ -19,6 +19,7 @@ import { askedOf, deadlineOf, needsOf } from './request-needs.ts'
 import { hopsMax, isConditional, routeOf } from './request-route.ts'
 import { traceOf } from './tracing/request-trace.ts'
 import { roomFault } from './admission/room-check.ts'
+import { passesLimits } from './admission/job-exemptions.ts'
 
 const noParts: RoutedRequest['parts'] = Object.freeze([])
 
@@ -75,7 +76,9 @@ function start(state: CoordinatorState, request: StoreRequest, context: Coordina
   if (route === undefined || 'code' in route) return route
   if (state.gate.refusal !== undefined && request.kind !== 'get' && !isInternalKey(request.key)) return state.gate.refusal
   const excess =
-    state.limits.excess(request, route.properties, state.threads, context) ??
+    (passesLimits(request, route.properties, state)
+      ? undefined
+      : state.limits.excess(request, route.properties, state.threads, context)) ??
     state.admission.excess(request, state) ??
     roomFault(request, route, state, context)
   if (excess !== undefined) return excess

@@ -38,8 +38,8 @@ const lockPrefix = `${lockBucket}\0`
 export interface StoreCoreOptions extends AttemptsOptions {
   readonly view?: RingView | undefined
   /**
-   * Set for a program's store: its calls on keys wait for room, except those on locks. Default false, since a door has to pass
-   * overload on to its clients.
+   * Set for a program's store: its calls on keys wait for room, except those on locks and the bookkeeping of jobs. Default false,
+   * since a door has to pass overload on to its clients.
    */
   readonly waitsForRoom?: boolean | undefined
   /** Most requests that are in flight or wait for room. Default: `limits.clientRequestsMax`. */
@@ -64,6 +64,10 @@ export function touchOf(key: Key, ttlSeconds: number, ifMatch: string): PutOf {
 }
 
 const noBytes = new Uint8Array(0)
+
+function marked(request: StoreRequest, isBookkeeping: boolean | undefined): StoreRequest {
+  return isBookkeeping ? { isBookkeeping, ...request } : request
+}
 
 /** Operations on keys, sent by the core directly or through a session. */
 export type KeyStore = Pick<StoreCore, 'get' | 'put' | 'delete' | 'view'>
@@ -161,10 +165,17 @@ export class StoreCore implements Receiver {
    * @param traceparent W3C trace context, if the request is traced
    * @throws {StoreError}
    */
-  get(key: Key, options: QuorumOptions, timeoutMs: number, traceparent?: string, call?: AbortableCall): Promise<Got> {
+  get(
+    key: Key,
+    options: QuorumOptions,
+    timeoutMs: number,
+    traceparent?: string,
+    call?: AbortableCall,
+    isBookkeeping = false
+  ): Promise<Got> {
     const correlation = this.#attempts.nextCorrelation()
     const message: GetRequest = { kind: 'get', key, options, hops: 0, timeoutMs, replyTo: this.#ref(correlation) }
-    return this.#submit(correlation, message, timeoutMs, traceparent, call) as Promise<Got>
+    return this.#submit(correlation, marked(message, isBookkeeping), timeoutMs, traceparent, call) as Promise<Got>
   }
 
   /** The same store for a host's own purposes: see `GetRequest.isForHost`. */
@@ -223,7 +234,14 @@ export class StoreCore implements Receiver {
       timeoutMs,
       replyTo: this.#ref(correlation)
     }
-    return this.#submit(correlation, message, timeoutMs, traceparent, call, isInSeries) as Promise<Written>
+    return this.#submit(
+      correlation,
+      marked(message, put.isBookkeeping),
+      timeoutMs,
+      traceparent,
+      call,
+      isInSeries
+    ) as Promise<Written>
   }
 
   /** @throws {StoreError} its `outcome` says whether the delete may have been stored */
@@ -239,7 +257,7 @@ export class StoreCore implements Receiver {
       timeoutMs,
       replyTo: this.#ref(correlation)
     }
-    return this.#submit(correlation, message, timeoutMs, traceparent, call) as Promise<Written>
+    return this.#submit(correlation, marked(message, del.isBookkeeping), timeoutMs, traceparent, call) as Promise<Written>
   }
 
   /**
@@ -346,7 +364,8 @@ export class StoreCore implements Receiver {
     isInSeries = false
   ): Promise<Answer> {
     const { reads, writes } = this.#attempts
-    const window = !this.#waitsForRoom || message.key.startsWith(lockPrefix) ? undefined : message.kind === 'get' ? reads : writes
+    const goesAtOnce = !this.#waitsForRoom || message.isBookkeeping === true || message.key.startsWith(lockPrefix)
+    const window = goesAtOnce ? undefined : message.kind === 'get' ? reads : writes
     const refusal = call?.signal.aborted === true ? abortError(call.signal, 'refused') : this.#refusal(window)
     if (refusal !== undefined) return Promise.reject(refusal)
     if (this.view === undefined) {
@@ -382,7 +401,7 @@ export class StoreCore implements Receiver {
     const calls = reads.requests + writes.requests
     if (window !== undefined)
       return this.#excess(calls, this.requestsMax, 'requests') ?? this.#excess(window.bytes, limits.clientCallBytesMax, 'bytes')
-    // A program's locks and feeds are counted apart from its calls, so that no burst keeps them from being renewed.
+    // A program's locks, leases and feeds are counted apart from its calls, so that no burst keeps them from being renewed.
     return this.#excess(inFlight.size - calls, this.#waitsForRoom ? limits.clientRequestsMax : this.requestsMax, 'requests')
   }
 

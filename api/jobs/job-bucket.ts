@@ -16,7 +16,7 @@ import { updateAttemptsDefault, updateAttemptsMax, type Updated } from '../clien
 import { anyValue } from '../client/value-codec.ts'
 import { mayRound } from '../json-numbers.ts'
 import { jsonType } from '../json-value.ts'
-import { largestBytesOf, recordIn } from '../../model/jobs/envelope.ts'
+import { largestBytesOf, recordOrValueIn } from '../../model/jobs/envelope.ts'
 import { type JobChanges, type JobHandlers, JobOrders, jsonOf, type WorkOptions, workTermsOf } from './job-options.ts'
 import { type Committed, type Edit, misfitError } from './job-records.ts'
 import type { JobSite } from './job-site.ts'
@@ -70,7 +70,8 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
 
   /** @returns undefined if the key has no value @throws {StoreError} */
   async get(key: string, options?: ReadOptions): Promise<Found<Value> | undefined> {
-    return this.#unwrapped(key, await this.#records.get(key, options))
+    const found = await this.#records.get(key, options)
+    return this.#unwrapped(this.#recordIn(key, found), found)
   }
 
   /** The keys in the order of their bytes, each with what `get` returns for it. @throws {StoreError} */
@@ -129,13 +130,13 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     await this.#site.ports.keepAlive(new JobWorker(this.#site, workTermsOf(handlers, options)).run())
   }
 
-  /** Records without a value do not count towards the limit. */
+  /** Records without a value in JSON are left out, and do not count towards the limit. */
   async *#entries({ limit, ...options }: Omit<KeysOptions, 'keysAs'>): AsyncGenerator<Entry<Value>> {
     if (limit === 0) return
     const pageSize = limit === undefined ? options.pageSize : Math.min(limit, options.pageSize ?? limits.listPageMax)
     let count = 0
     for await (const entry of this.#records.entries({ ...options, pageSize })) {
-      const found = this.#unwrapped(entry.key, entry)
+      const found = this.#unwrapped(recordOrValueIn(entry.value) ?? emptyRecord, entry)
       if (found === undefined) continue
       yield { ...found, key: entry.key }
       if (++count === limit) return
@@ -143,13 +144,12 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
   }
 
   #recordIn(key: string, found: Found<Uint8Array> | undefined): JobRecord {
-    const record = found === undefined ? emptyRecord : recordIn(found.value)
+    const record = found === undefined ? emptyRecord : recordOrValueIn(found.value)
     if (record === undefined) throw misfitError(this.name, key, 'value')
     return record
   }
 
-  #unwrapped(key: string, found: Found<Uint8Array> | undefined): Found<Value> | undefined {
-    const json = this.#recordIn(key, found).value
+  #unwrapped({ value: json }: JobRecord, found: Found<Uint8Array> | undefined): Found<Value> | undefined {
     if (found === undefined || json === undefined) return undefined
     const value = JSON.parse(json) as Value
     return { ...found, value, siblings: [{ ...found.siblings[0]!, value }] }
@@ -160,7 +160,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     options: JobUpdateOptions,
     edit: (record: JobRecord, line: KeyLine, etag: string) => ReturnType<Edit>
   ): Promise<Committed> {
-    const { records, ports } = this.#site
+    const { updates, ports } = this.#site
     if (options !== null && (options as { ttl?: unknown }).ttl !== undefined)
       throw badRequest('a value with jobs has no ttl, since they would expire with it: set a job that deletes it')
     checkNames(options, optionNames)
@@ -180,7 +180,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
         return edit(record, line, etag)
       }
       checkAbort(signal, 'refused')
-      return this.#site.whenSetUp(() => records.update(key, tryOnce, { attemptsMax, timeoutMs, onSend }))
+      return this.#site.whenSetUp(() => updates.update(key, tryOnce, { attemptsMax, timeoutMs, onSend }))
     }
     return abortable(
       { signal },

@@ -1,21 +1,23 @@
 import type { QuorumOptions, Written } from '../../actors/coordinator/coordinator-protocol.ts'
-import { noOptions } from '../../actors/coordinator/option-table.ts'
+import { keepTtl, noOptions } from '../../actors/coordinator/option-table.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import { stampIn } from '../../model/consistent/shown-value.ts'
 import { fault } from '../../model/fault.ts'
 import { hexOf } from '../../model/hex-word.ts'
+import { isBookkeeping } from '../../model/jobs/bookkeeping.ts'
+import { envelopeOf, recordOrValueIn } from '../../model/jobs/envelope.ts'
 import type { PointerTarget } from '../../model/jobs/job-pointer.ts'
-import { emptyRecord, isEmpty, type JobRecord, type Moment, pointersOf, targetIn } from '../../model/jobs/job-record.ts'
+import { emptyRecord, hasWork, isEmpty, type JobRecord, type Moment, pointersOf, targetIn } from '../../model/jobs/job-record.ts'
 import { keyOfText, pointerBucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import type { TypedValue } from '../../model/versions/value-coding.ts'
 import type { BucketPorts } from '../client/bucket-ports.ts'
-import { badRequest, errorOf, StoreError, Unavailable } from '../client/errors.ts'
+import { badRequest, errorOf, StorageFull, StoreError, Unavailable } from '../client/errors.ts'
 import { readingOf } from '../client/found.ts'
 import type { PutOf } from '../client/store-core.ts'
 import { hasChanged, pauseMsOf, updateAttemptsDefault } from '../client/update.ts'
 import { jsonType } from '../json-value.ts'
 import { etagOf } from '../reading.ts'
-import { envelopeOf, recordIn } from '../../model/jobs/envelope.ts'
 
 export interface RecordPorts extends Pick<BucketPorts, 'core' | 'wallMs' | 'nowMs' | 'random' | 'pause' | 'timeoutMs'> {
   /** See `idSource`. */
@@ -27,8 +29,10 @@ export interface Seen {
   readonly record: JobRecord
   /** '' if the key has no record. */
   readonly etag: string
-  /** Why the record must not be written: the key has a value without an envelope, or its bucket is not consistent. */
+  /** Why the record must not be written: the key has a value that is not JSON, or its bucket is not consistent. */
   readonly misfit?: 'value' | 'bucket'
+  /** Set if it was read, and has no jobs. It may then lack the envelope. */
+  readonly stored?: TypedValue
 }
 
 /** Runs again for each try. @returns undefined to write nothing */
@@ -69,7 +73,7 @@ export class NotSetUp extends Unavailable {}
 export function misfitError(bucket: string, key: string, misfit: NonNullable<Seen['misfit']>): StoreError {
   const remedy = `read or delete it through store.bucket('${bucket}')`
   if (misfit === 'value')
-    return badRequest(`the key ${JSON.stringify(key)} has a value that was not written with jobs: ${remedy}`)
+    return badRequest(`the key ${JSON.stringify(key)} has a value that is not JSON, so it cannot have jobs: ${remedy}`)
   const detail = `the bucket ${bucket} was dropped, or is still being set up for jobs: try again`
   return new NotSetUp(fault('unavailable', detail, { outcome: 'refused' }))
 }
@@ -85,10 +89,13 @@ export class JobRecords {
   /** Called after each acknowledged commit. */
   onCommit: (key: string, after: Seen, displaced: readonly string[]) => void = () => {}
   readonly #ports: RecordPorts
+  readonly #isBookkeeping: boolean
   /** Number of updates in a row that created a key with jobs. */
   #newKeys = 0
 
-  constructor(bucket: string, ports: RecordPorts) {
+  /** @param use `bookkeeping` is for workers and operators, whose requests wait behind no burst, limit or full disk */
+  constructor(bucket: string, ports: RecordPorts, use: 'updates' | 'bookkeeping' = 'updates') {
+    this.#isBookkeeping = use === 'bookkeeping'
     this.bucket = bucket
     this.pointerBucket = pointerBucketOf(bucket)
     this.#ports = ports
@@ -100,19 +107,28 @@ export class JobRecords {
   }
 
   async read(key: string, timeoutMs = this.#ports.timeoutMs): Promise<Seen> {
-    const got = await this.#ports.core.get(keyOfText(this.bucket, key), noOptions, timeoutMs)
+    const got = await this.#ports.core.get(
+      keyOfText(this.bucket, key),
+      noOptions,
+      timeoutMs,
+      undefined,
+      undefined,
+      this.#isBookkeeping
+    )
     const { versions, context } = readingOf(got, this.#ports.wallMs())
     if (versions.length === 0) return { record: emptyRecord, etag: '' }
-    const [record, etag] = [recordIn(versions[0]!.value), etagOf(got.siblings)]
+    const [record, etag] = [recordOrValueIn(versions[0]!.value), etagOf(got.siblings)]
     if (record === undefined) return { record: emptyRecord, etag, misfit: 'value' }
-    return isDecided(context!) ? { record, etag } : { record, etag, misfit: 'bucket' }
+    if (!isDecided(context!)) return { record, etag, misfit: 'bucket' }
+    return hasWork(record) ? { record, etag } : { record, etag, stored: versions[0]! }
   }
 
   /** As `commit`. A key that is likely to be new is reserved without a read, since a reservation shows that it was. */
   async update(key: string, edit: Edit, terms: CommitTerms & { readonly timeoutMs: number }): Promise<Committed> {
     const unlessTaken = (error: unknown): string => {
       this.#newKeys = 0
-      return hasChanged(error) ? '' : asRefusal(error)
+      // A delete needs no room.
+      return hasChanged(error) || error instanceof StorageFull ? '' : asRefusal(error)
     }
     const etag = this.#newKeys < newKeysMin ? '' : await this.reserve(key, terms.timeoutMs).catch(unlessTaken)
     const seen = etag === '' ? await this.read(key, terms.timeoutMs).catch(asRefusal) : { record: emptyRecord, etag }
@@ -140,7 +156,7 @@ export class JobRecords {
       try {
         if (added.length > 0) etag = await this.#prepare(key, seen, record, added, timeoutMs)
         terms.onSend?.()
-        const written = await this.#swap(key, record, etag, timeoutMs)
+        const written = await this.#swap(key, seen.record, record, etag, timeoutMs)
         const committed = { record, etag: isEmpty(record) ? '' : hexOf(written.digest!), written, attempts }
         const displaced = [...before.keys()].filter(pointer => !after.has(pointer))
         this.onCommit(key, committed, displaced)
@@ -166,10 +182,10 @@ export class JobRecords {
     return seen.misfit === 'bucket' || (etag !== '' && seen.etag === etag) ? 'pending' : 'obsolete'
   }
 
-  /** Makes every commit on this ETag fail. An empty record is deleted. */
-  async fence(key: string, { record, etag, misfit }: Seen): Promise<void> {
+  /** Makes every commit on this ETag fail. An empty record is deleted. A value without jobs keeps its form and expiry. */
+  async fence(key: string, { record, etag, misfit, stored }: Seen): Promise<void> {
     if (misfit !== undefined || etag === '') return
-    await this.#swap(key, record, etag, this.#ports.timeoutMs).catch((error: unknown) => {
+    await this.#swap(key, record, record, etag, this.#ports.timeoutMs, stored).catch((error: unknown) => {
       if (!hasChanged(error)) throw error
     })
   }
@@ -182,7 +198,7 @@ export class JobRecords {
   /** Idempotent. */
   writePointer(pointer: string, target: PointerTarget, timeoutMs = this.#ports.timeoutMs): Promise<unknown> {
     return this.#ports.core.put(
-      putOf(this.pointerBucket, pointer, Buffer.from(JSON.stringify(target)), 'set'),
+      putOf(this.pointerBucket, pointer, Buffer.from(JSON.stringify(target)), 'set', '', this.#isBookkeeping),
       strictly,
       timeoutMs
     )
@@ -191,7 +207,11 @@ export class JobRecords {
   /** Only for a pointer that is `obsolete`. @param context of its listing, so that it stays if a restore has written it again */
   dropPointer(pointer: string, context: CausalContext | undefined): Promise<unknown> {
     const { core, timeoutMs } = this.#ports
-    return core.delete({ key: keyOfText(this.pointerBucket, pointer), context, ifMatch: '' }, strictly, timeoutMs)
+    return core.delete(
+      { key: keyOfText(this.pointerBucket, pointer), context, ifMatch: '', isBookkeeping: this.#isBookkeeping },
+      strictly,
+      timeoutMs
+    )
   }
 
   /** Writes the new pointers of a commit. @returns the ETag to commit on */
@@ -214,12 +234,27 @@ export class JobRecords {
     }
   }
 
-  #swap(key: string, record: JobRecord, etag: string, timeoutMs: number): Promise<Written> {
+  /** @param stored what to write instead of the envelope of `record` */
+  #swap(
+    key: string,
+    before: JobRecord,
+    record: JobRecord,
+    etag: string,
+    timeoutMs: number,
+    stored?: TypedValue
+  ): Promise<Written> {
     const { core } = this.#ports
     if (etag === '') return this.#create(key, record, timeoutMs)
+    const value = stored?.value ?? envelopeOf(record)
+    const isMarked = this.#isBookkeeping && isBookkeeping(before, record, value.length)
     if (isEmpty(record))
-      return core.delete({ key: keyOfText(this.bucket, key), context: undefined, ifMatch: etag }, noOptions, timeoutMs)
-    return core.put(putOf(this.bucket, key, envelopeOf(record), 'put', etag), noOptions, timeoutMs)
+      return core.delete(
+        { key: keyOfText(this.bucket, key), context: undefined, ifMatch: etag, isBookkeeping: isMarked },
+        noOptions,
+        timeoutMs
+      )
+    const put = putOf(this.bucket, key, value, 'put', etag, isMarked)
+    return core.put(stored ? { ...put, contentType: stored.contentType, ttlSeconds: keepTtl } : put, noOptions, timeoutMs)
   }
 
   /** A read of a missing key does not show that its bucket was dropped, but this write does. */
@@ -242,9 +277,18 @@ function isDecided(context: CausalContext): boolean {
   return stampIn(context) !== 0
 }
 
-function putOf(bucket: string, key: string, value: Uint8Array, mode: PutOf['mode'], ifMatch = ''): PutOf {
+function putOf(bucket: string, key: string, value: Uint8Array, mode: PutOf['mode'], ifMatch = '', isMarked = false): PutOf {
   const ttlSeconds = limits.ttlSecondsMax
-  return { key: keyOfText(bucket, key), value, contentType: jsonType, context: undefined, mode, ifMatch, ttlSeconds }
+  return {
+    key: keyOfText(bucket, key),
+    value,
+    contentType: jsonType,
+    context: undefined,
+    mode,
+    ifMatch,
+    ttlSeconds,
+    isBookkeeping: isMarked
+  }
 }
 
 /** Throws the failure of a step before the commit, which has changed neither value nor jobs. */

@@ -32,7 +32,10 @@ export interface NearWorker {
 /** What the writers and workers of one store share for one bucket. */
 export class JobSite {
   readonly ports: JobPorts
+  /** For the bookkeeping of workers. */
   readonly records: JobRecords
+  /** For a program's own reads and writes, to which all limits apply. */
+  readonly updates: JobRecords
   readonly workers = new Set<NearWorker>()
   /** Keys that a worker is busy with, each with what waits for the end of that. */
   readonly busyKeys = new Map<string, (() => void)[]>()
@@ -42,8 +45,10 @@ export class JobSite {
 
   constructor(bucket: string, ports: JobPorts) {
     this.ports = ports
-    this.records = new JobRecords(bucket, ports)
-    this.records.onCommit = (key, after, displaced) => this.#tellWorkers(key, after, displaced)
+    this.records = new JobRecords(bucket, ports, 'bookkeeping')
+    this.updates = new JobRecords(bucket, ports)
+    for (const records of [this.records, this.updates])
+      records.onCommit = (key, after, displaced) => this.#tellWorkers(key, after, displaced)
   }
 
   /** Sets the bucket up before the work, and again if the work finds that it was dropped. @throws {StoreError} */

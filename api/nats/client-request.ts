@@ -10,7 +10,7 @@ import { areOptions } from '../../actors/coordinator/wire/options-wire.ts'
 import type { Message } from '../../bus/bus.ts'
 import { type CausalContext, entriesOf } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { bucketFault, type Key, keyFault, pointerBucketOf } from '../../model/key.ts'
+import { bucketFault, bucketOf, isPointerBucket, type Key, keyFault, pointerBucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isWholeNumber } from '../../model/value-checks.ts'
@@ -52,17 +52,19 @@ export function clientRequestOf(
   const { timeoutMs } = given
   if (timeoutMs !== undefined && !isWholeNumber(timeoutMs, 0, limits.requestTimeoutMsMax))
     return fault('bad_request', '"timeoutMs" is not valid: expected a whole number of milliseconds')
-  if (kind === 'get') return { kind, key, options, hops: 0, timeoutMs, replyTo }
+  // The host that decides a record checks this mark. No host can check a pointer.
+  const isMarked = given['isBookkeeping'] === true && !isPointerBucket(bucketOf(key))
+  if (kind === 'get') return marked(isMarked, { kind, key, options, hops: 0, timeoutMs, replyTo })
   const { context, ifMatch } = given
   if (context !== undefined && !isContext(context))
     return fault('bad_request', `the context is malformed, or has more than ${limits.contextEntriesMax} entries`)
   if (typeof ifMatch !== 'string' || ifMatch.length > etagCharactersMax)
     return fault('bad_request', '"ifMatch" is not an ETag: send the one of a read')
-  if (kind === 'delete') return { kind, key, context, ifMatch, options, hops: 0, timeoutMs, replyTo }
+  if (kind === 'delete') return marked(isMarked, { kind, key, context, ifMatch, options, hops: 0, timeoutMs, replyTo })
   const { value, contentType, mode, ttlSeconds, countsAcks } = given
   if (!(value instanceof Uint8Array)) return fault('bad_request', 'the value is not binary: send bytes')
   const size = key.length - key.indexOf('\0') - 1 + value.length
-  if (size > pairBytesMax) {
+  if (size > (isMarked ? limits.pairBytesCeiling : pairBytesMax)) {
     const detail = `key and value are ${size} bytes, over the limit of ${pairBytesMax}: split the value`
     return fault('too_large', detail, { limit: pairBytesMax, size, outcome: 'refused' })
   }
@@ -76,7 +78,11 @@ export function clientRequestOf(
   const isCounted = countsAcks === true
   const terms = { contentType, context, ifMatch, ttlSeconds, options, countsAcks: isCounted }
   const put = { kind, key, value, mode, ...terms, hops: 0, timeoutMs, replyTo } as const
-  return given['isContextImplied'] === true ? { isContextImplied: true, ...put } : put
+  return marked(isMarked, given['isContextImplied'] === true ? { isContextImplied: true, ...put } : put)
+}
+
+function marked(isBookkeeping: boolean, request: StoreRequest): StoreRequest {
+  return isBookkeeping ? { isBookkeeping, ...request } : request
 }
 
 const malformedPeek = fault(

@@ -7,7 +7,9 @@ type ClientRequest = Exclude<ReturnType<typeof clientRequestOf>, Fault>
 /** @returns why a user may not send this request; undefined if it may */
 export function keysRefusal(access: Access, request: ClientRequest): Fault | undefined {
   switch (request.kind) {
+    // Only workers may read past the limits of a bucket, and those are writers.
     case 'get':
+      return refusalOf(access, request.isBookkeeping ? 'write' : 'read', request.key)
     case 'peek':
       return refusalOf(access, 'read', request.key)
     case 'peek-list': {

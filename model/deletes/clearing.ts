@@ -19,11 +19,16 @@ export interface Clearing {
 /** How far touches may move a stamp between the two steps. This is enough for 131,072 touches of one key. */
 const touchedMsMax = 256
 
-/** Whether `version` is what touches have made of `found`. */
-export function isTouched(version: Sibling | undefined, found: Sibling | undefined): boolean {
+/** Whether `version` is what touches have made of `found`. @param continues accepts other bytes as well */
+export function isTouched(
+  version: Sibling | undefined,
+  found: Sibling | undefined,
+  continues?: (version: Sibling, found: Sibling) => boolean
+): boolean {
   if (version?.tombstone !== false || found?.tombstone !== false || !isStampOfTouch(version.modifiedMs)) return false
   const movedMs = version.modifiedMs - found.modifiedMs
   if (movedMs <= 0 || movedMs > touchedMsMax) return false
+  if (continues?.(version, found) === true) return true
   return unlessMalformed(() => Buffer.compare(plainVersion(version).value, plainVersion(found).value) === 0)
 }
 

@@ -1,10 +1,12 @@
-import { isFault } from '../../model/fault.ts'
-import { isPointer, type PointerTarget } from '../../model/jobs/job-pointer.ts'
-import type { JobRecord, Lease, StoredJob } from '../../model/jobs/job-record.ts'
-import { keyFault } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
-import { isObject } from '../../model/value-checks.ts'
+import { isFault } from '../fault.ts'
+import { isPointer, type PointerTarget } from './job-pointer.ts'
+import type { JobRecord, Lease, StoredJob } from './job-record.ts'
+import { keyFault } from '../key.ts'
+import { limits } from '../limits.ts'
+import { isObject } from '../value-checks.ts'
 import { jsonTextOf, membersOf } from '../json-text.ts'
+import type { Sibling } from '../versions/siblings.ts'
+import { MalformedValue, plainVersion } from '../versions/value-coding.ts'
 
 /*
  * The stored forms: a record is `{"envelope":1,"jobs":[…],"lease":{…},"value":…}`, and a pointer is `{"key":…,"job":…,"etag":…}`.
@@ -41,6 +43,29 @@ export function recordIn(bytes: Uint8Array): JobRecord | undefined {
   const lease = parsed(members.get('lease'))
   if (!Array.isArray(jobs) || !jobs.every(isJob) || (lease !== undefined && !isLease(lease))) return undefined
   return { value: members.get('value'), jobs, lease }
+}
+
+/** The text as `recordIn` would find it in an envelope. @returns undefined if the bytes are not JSON */
+export function jsonIn(bytes: Uint8Array): string | undefined {
+  const text = jsonTextOf(bytes)
+  return isFault(text) ? undefined : text.trim()
+}
+
+/** As `recordIn`, but JSON without an envelope counts as a value without jobs. */
+export function recordOrValueIn(bytes: Uint8Array): JobRecord | undefined {
+  const record = recordIn(bytes)
+  const value = record === undefined ? jsonIn(bytes) : undefined
+  return value === undefined ? record : { value, jobs: [], lease: undefined }
+}
+
+/** As `recordOrValueIn`, for a version that may be compressed, or damaged. */
+export function recordInVersion(version: Sibling): JobRecord | undefined {
+  try {
+    return recordOrValueIn(plainVersion(version).value)
+  } catch (error) {
+    if (error instanceof MalformedValue) return undefined
+    throw error
+  }
 }
 
 /** @returns undefined if this entry of the pointers' bucket is something else */

@@ -64,6 +64,15 @@ export function isEmpty({ value, jobs, lease }: JobRecord): boolean {
   return value === undefined && jobs.length === 0 && lease === undefined
 }
 
+export function hasWork({ jobs, lease }: JobRecord): boolean {
+  return jobs.length > 0 || lease !== undefined
+}
+
+/** Whether the key was deleted while a job ran. */
+export function isOnlyLeased(record: JobRecord | undefined): boolean {
+  return record?.lease !== undefined && record.value === undefined && record.jobs.length === 0
+}
+
 /** The pointers that have to exist, each with the name of its job. */
 export function pointersOf({ jobs, lease }: JobRecord): Map<string, string> {
   const pointers = new Map<string, string>()

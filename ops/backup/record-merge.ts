@@ -83,7 +83,7 @@ export async function mergeRecord(
   // The rounds before and after a return to a snapshot are unrelated, too. A read of a missing key may leave a tombstone.
   if (type === 'consistent' && how === 'concurrent')
     return hasValue(before, core.wallMs()) && !isReserved
-      ? restoreIfLater(core, key, heldIn(siblings).value, terms.isDry)
+      ? restoreIfLater(core, key, heldIn(siblings).value, owners.properties, terms.isDry)
       : leftOut('obsolete')
   if (!terms.isDry) await store()
   return isInDoubt ? leftOut('obsolete') : done(before === emptySiblings ? 'new' : 'merged')

@@ -2,11 +2,13 @@ import { errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { withoutEra } from '../../model/versions/era.ts'
 import { fault } from '../../model/fault.ts'
+import { envelopeOf } from '../../model/jobs/envelope.ts'
+import { emptyRecord } from '../../model/jobs/job-record.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { keptBy, merge, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
 import { spread, wayToStore } from './record-merge.ts'
-import { deleteSeen, putValue, readRecord, valuesOf } from './restore-as-new.ts'
+import { deleteSeen, holdsWork, putValue, readRecord, valuesOf, writableIn } from './restore-as-new.ts'
 import { done, type RestoredRecord, type RestoreRecord } from './restore-outcome.ts'
 
 /** A write names a time to live, which the host that takes it counts from its own clock. So an expiry is only this exact. */
@@ -31,7 +33,7 @@ export async function mirrorRecord(
   const shown = (record: Siblings): readonly Sibling[] => {
     // Values that are written again obey today's resolver, whatever the era of their record.
     const values = keptBy(resolver, { context: withoutEra(record.context), versions: valuesOf(record, core.wallMs()) }).versions
-    return isVoted || isMergeable(type) ? values.slice(-1) : values
+    return isVoted || isMergeable(type) ? values.slice(-1).map(value => writableIn(owners.properties, value)) : values
   }
   const isMirrored = (record: Siblings): boolean => areSame(shown(record), shown(siblings))
   let present = await read()
@@ -49,6 +51,10 @@ export async function mirrorRecord(
     if (writes === writesMax) throw errorOf(fault('unavailable', 'the key keeps changing: stop the clients that write it'))
     const wanted = shown(siblings)
     const seen = isVoted ? undefined : present.context
+    const busy = shown(present).find(value => holdsWork(owners.properties, value))
+    // A plain value would keep the present jobs, and a delete their lease.
+    if (busy !== undefined && !wanted.some(value => holdsWork(owners.properties, value)))
+      await putValue(core, key, { ...busy, value: envelopeOf(emptyRecord) }, { mode: 'put' })
     if (wanted.length === 0) await deleteSeen(core, key, seen)
     // All have seen the same, so they become siblings, even in a bucket whose writes replace.
     for (const version of wanted) await putValue(core, key, version, { mode: 'put', context: seen, aheadMs })

@@ -2,7 +2,7 @@ import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import { hasBallot } from '../../model/consistent/ballot.ts'
 import { shownRecord } from '../../model/consistent/shown-value.ts'
-import { isEmpty } from '../../model/jobs/job-record.ts'
+import { hasWork, isEmpty } from '../../model/jobs/job-record.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'
@@ -34,10 +34,25 @@ export function fitsType({ versions }: Siblings, type: BucketType = 'plain'): bo
 /** The values that a bucket with these properties would keep of a record, the oldest first. */
 export function keptValuesOf(
   siblings: Siblings,
-  { type = 'plain', resolver }: BucketProperties,
+  { type = 'plain', resolver, jobs }: BucketProperties,
   nowMs: number
 ): readonly Sibling[] {
-  return valuesOf(siblings, nowMs).slice(type === 'plain' && resolver === 'siblings' ? 0 : -1)
+  return valuesOf(siblings, nowMs)
+    .slice(type === 'plain' && resolver === 'siblings' ? 0 : -1)
+    .map(value => writableIn({ jobs }, value))
+}
+
+type JobsProperty = { readonly jobs?: BucketProperties['jobs'] }
+
+/** Whether a value that is not compressed has jobs or a lease. */
+export function holdsWork({ jobs }: JobsProperty, { value }: Sibling): boolean {
+  const record = jobs === 'on' ? recordIn(value) : undefined
+  return record !== undefined && hasWork(record)
+}
+
+/** Earlier releases let jobs have an expiry, which hosts now refuse. */
+export function writableIn(properties: JobsProperty, value: Sibling): Sibling {
+  return value.expiresMs !== 0 && holdsWork(properties, value) ? { ...value, expiresMs: 0 } : value
 }
 
 /** Writes values as new ones, with dots of this cluster, unless the key has a value. A concurrent write is never replaced. */
@@ -113,12 +128,13 @@ export async function restoreIfLater(
   core: StoreCore,
   key: Key,
   held: Sibling | undefined,
+  properties: BucketProperties,
   isDry: boolean
 ): Promise<RestoredRecord> {
   const present = await readRecord(core, key)
   if (held === undefined || held.modifiedMs <= (newest(present)?.modifiedMs ?? 0)) return done('known')
   if (isDry) return done('minted')
-  const [value] = valuesOf(shownRecord(held), core.wallMs())
+  const [value] = keptValuesOf(shownRecord(held), properties, core.wallMs())
   const { context } = present
   await (value === undefined ? deleteSeen(core, key, context) : putValue(core, key, value, { mode: 'put', context }))
   return done('minted')

@@ -10,7 +10,15 @@ import { fault, isFault } from '../../model/fault.ts'
 import { bucketFault, ordinaryBucketFault } from '../../model/key.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { isObject } from '../../model/value-checks.ts'
-import { wireOfAll, wireOfJobs, wireOfSetsAndLocks, wireOfResizes, wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
+import {
+  wireOfAll,
+  wireOfEnvelopes,
+  wireOfJobs,
+  wireOfSetsAndLocks,
+  wireOfResizes,
+  wireOfTypes,
+  wireSpoken
+} from '../../model/wire-version.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { hasKeys } from '../../api/listing/listing-page.ts'
@@ -113,7 +121,7 @@ export class BucketAdmin {
       throw badRequest('some hosts run a release that has no writes=replace: upgrade all hosts first')
     const misfit = all.type === 'consistent' || before.type === 'consistent' ? misfitOf(change, before, view) : undefined
     if (misfit !== undefined) throw errorOf(misfit)
-    if (all.jobs === 'on' || before.jobs === 'on') await this.#checkJobs(bucket, all, before, view)
+    if (all.jobs === 'on' || before.jobs === 'on') await this.#checkJobs(bucket, all, before, view, 'type' in properties)
     if ((all.type ?? 'plain') !== (before.type ?? 'plain')) {
       const notYet = all.type === 'consistent' ? notYetConsistent(view) : undefined
       if (notYet !== undefined) throw errorOf(notYet)
@@ -154,7 +162,13 @@ export class BucketAdmin {
   }
 
   /** @throws {StoreError} the bucket cannot have jobs with these properties, or has to keep them */
-  async #checkJobs(bucket: string, after: BucketProperties, before: BucketProperties, view: RingView): Promise<void> {
+  async #checkJobs(
+    bucket: string,
+    after: BucketProperties,
+    before: BucketProperties,
+    view: RingView,
+    setsType: boolean
+  ): Promise<void> {
     if (after.jobs !== 'on') throw badRequest('a bucket with jobs keeps them: use another bucket, or drop this one')
     if (after.type !== 'consistent') throw badRequest('a bucket with jobs has to be consistent: set type=consistent as well')
     if (after.ttl !== 0)
@@ -164,9 +178,16 @@ export class BucketAdmin {
     if (before.jobs === 'on') return
     if (wireOfAll(hostsOfAll(view)) < wireOfJobs)
       throw badRequest('some hosts run a release without jobs: upgrade all hosts first')
-    if (await this.#hasKeys(bucket))
+    if (!(await this.#hasKeys(bucket))) return
+    const hasData = `the bucket ${bucket} has other data`
+    if (before.type !== 'consistent')
+      throw badRequest(`${hasData}, so it cannot have jobs: use another bucket, or run carillon bucket drop ${bucket}`)
+    if (wireOfAll(hostsOfAll(view)) < wireOfEnvelopes)
+      throw badRequest(`${hasData}, and some hosts run a release that cannot give it jobs: upgrade all hosts first`)
+    // In every release, `withJobs` and restores set the type too. So a change without it is an operator's own decision.
+    if (setsType)
       throw badRequest(
-        `the bucket ${bucket} has other data, so it cannot have jobs: use another bucket, or run carillon bucket drop ${bucket}`
+        `${hasData}, whose plain readers would meet envelopes: if they can, run carillon bucket set ${bucket} jobs=on, without the type`
       )
   }
 

@@ -212,7 +212,7 @@ export class JobAdmin {
     const { key, name } = query
     const bucket = decidedHere(await this.#describe(false), access, query.bucket)
     checkWrite(access, keyIn(bucket, key))
-    const records = new JobRecords(bucket, this.#ports)
+    const records = new JobRecords(bucket, this.#ports, 'bookkeeping')
     let { id } = query
     await records.commit(key, record => {
       const job = record.jobs.find(each => each.name === name && each.id === (id ??= each.id))
@@ -225,7 +225,7 @@ export class JobAdmin {
   }
 
   #pages(described: RingKeeperReply, bucket: string): JobPages {
-    return new JobPages(this.#core, described, new JobRecords(bucket, this.#ports))
+    return new JobPages(this.#core, described, new JobRecords(bucket, this.#ports, 'bookkeeping'))
   }
 }
 

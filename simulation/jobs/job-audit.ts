@@ -1,6 +1,6 @@
 import { type Bucket, rawBytes } from '../../api/client/bucket.ts'
 import type { Store } from '../../api/client/store.ts'
-import { recordIn } from '../../model/jobs/envelope.ts'
+import { recordOrValueIn } from '../../model/jobs/envelope.ts'
 import { isParked } from '../../model/jobs/job-pointer.ts'
 import { emptyRecord, type JobRecord, pointersOf } from '../../model/jobs/job-record.ts'
 import { pointerBucketOf } from '../../model/key.ts'
@@ -76,6 +76,6 @@ export class JobAudit {
 
   async #read(key: string): Promise<JobRecord> {
     const found = await this.#records.get(key)
-    return found === undefined ? emptyRecord : recordIn(found.value)!
+    return found === undefined ? emptyRecord : recordOrValueIn(found.value)!
   }
 }

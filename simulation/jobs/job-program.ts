@@ -1,16 +1,19 @@
 import { StoreError } from '../../api/client/errors.ts'
 import { readingOf } from '../../api/client/found.ts'
-import { recordIn } from '../../model/jobs/envelope.ts'
+import { recordOrValueIn } from '../../model/jobs/envelope.ts'
 import type { JobBucket } from '../../api/jobs/job-bucket.ts'
 import type { Job } from '../../api/jobs/job-options.ts'
 import { bucketOf, keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { answered } from '../../ops/host-questions.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import { pick, shuffled } from '../operator/act.ts'
 import { ClientProcess } from '../programs/client-process.ts'
 import type { ProgramWorld } from '../programs/program-world.ts'
 import { type Call, type Habit, type JobLedger, type Orders, promised, type Write } from './job-ledger.ts'
 import { jobBucket, type JobScenario } from './job-scenario.ts'
+
+type Fate = 'stored' | 'refused' | 'indeterminate'
 
 const jobNames = ['mail', 'bill', 'ship']
 const oddHabits: readonly Habit[] = ['steady', 'slow', 'slow', 'hangs', 'throws-once', 'throws-once', 'throws', 'writes']
@@ -24,6 +27,7 @@ export class JobProgram extends ClientProcess {
   readonly #scenario: JobScenario
   readonly #ledger: JobLedger
   readonly #bucket: JobBucket<number, Record<string, number>> = this.store.withJobs(jobBucket)
+  readonly #plain = this.store.bucket(jobBucket)
 
   constructor(world: ProgramWorld, scenario: JobScenario, ledger: JobLedger, name: string) {
     super(world, name, world.cluster.random.fork(`skew/${name}`).next() * scenario.skewMs)
@@ -33,7 +37,7 @@ export class JobProgram extends ClientProcess {
     this.core.onGot = (key, got) => {
       if (bucketOf(key) !== jobBucket) return
       for (const { value } of readingOf(got, this.clock.wallMs()).versions)
-        ledger.saw(keyBytesOf(key).toString(), recordIn(value)!)
+        ledger.saw(keyBytesOf(key).toString(), recordOrValueIn(value)!)
     }
   }
 
@@ -41,7 +45,9 @@ export class JobProgram extends ClientProcess {
   writeAny(): Promise<void> {
     const { dice } = this
     if (dice.next() < 0.1) return this.update(`single-${this.#ledger.writes.length}`, this.#drawOrders())
+    if (dice.next() < 0.04) return this.#setBlindly(`blind-${this.name}-${this.#ledger.writes.length}`)
     const key = `shared-${dice.below(this.#scenario.keys)}`
+    if (dice.next() < 0.2) return this.#writePlainly(key)
     return dice.next() < 0.15 ? this.delete(key) : this.update(key, this.#drawOrders())
   }
 
@@ -62,15 +68,50 @@ export class JobProgram extends ClientProcess {
       return number
     })
     const fate = await fateOf(updating)
-    if (write === undefined) return
-    this.#say(`write ${write.number} is ${fate}`)
-    if (fate !== 'indeterminate') ledger[fate](write)
+    if (write !== undefined) this.#ended(write, fate)
   }
 
-  async delete(key: string): Promise<void> {
+  #ended(write: Write, fate: Fate): void {
+    this.#say(`write ${write.number} is ${fate}`)
+    if (fate !== 'indeterminate') this.#ledger[fate](write)
+  }
+
+  /** What a program does that knows nothing of jobs. It waits for a value, since an earlier write would keep the bucket plain. */
+  async #writePlainly(key: string): Promise<void> {
+    const found = await answered(this.#bucket.get(key))
+    if (found === undefined) return
+    const kind = pick(['put', 'put', 'put', 'delete', 'clear'], this.dice)
+    if (kind === 'delete') return this.delete(key, () => this.#plain.delete(key))
+    if (kind === 'clear') return this.#clear(key, found.value)
+    const write = this.#ledger.begin(key, found.value, {})
+    this.#ended(write, await fateOf(this.#plain.put(key, write.number, { ifMatch: found.etag })))
+  }
+
+  /** A write without a condition, beside the key's worker. Nothing else writes the key, so the ledger knows what it replaces. */
+  async #setBlindly(key: string): Promise<void> {
+    await this.update(key, { mail: { habit: 'throws-once', delayMs: 0 } })
+    const found = await answered(this.#bucket.get(key))
+    if (found === undefined) return
+    const write = this.#ledger.begin(key, found.value, {})
+    this.#ended(write, await fateOf(this.#plain.set(key, write.number)))
+  }
+
+  /** @param key no other key begins with it */
+  async #clear(key: string, value: number): Promise<void> {
     const effect = { key, untilMs: Number.POSITIVE_INFINITY }
     this.#ledger.deletes.push(effect)
-    const fate = await fateOf(this.#bucket.delete(key))
+    const fate = await fateOf(this.#plain.clear({ prefix: key }))
+    this.#say(`the clear of ${key} is ${fate}`)
+    if (fate !== 'stored') return
+    effect.untilMs = this.#world.nowMs
+    if ((await answered(this.#bucket.get(key)))?.value === value)
+      this.#world.report(promised.write, key, `write ${value} has outlasted a clear`)
+  }
+
+  async delete(key: string, remove: () => Promise<unknown> = () => this.#bucket.delete(key)): Promise<void> {
+    const effect = { key, untilMs: Number.POSITIVE_INFINITY }
+    this.#ledger.deletes.push(effect)
+    const fate = await fateOf(remove())
     this.#say(`the delete of ${key} is ${fate}`)
     if (fate !== 'indeterminate') effect.untilMs = fate === 'stored' ? this.#world.nowMs : Number.NEGATIVE_INFINITY
   }
@@ -143,7 +184,7 @@ function forEver(): Promise<void> {
   return new Promise(() => {})
 }
 
-async function fateOf(write: Promise<unknown>): Promise<'stored' | 'refused' | 'indeterminate'> {
+async function fateOf(write: Promise<unknown>): Promise<Fate> {
   try {
     await write
     return 'stored'

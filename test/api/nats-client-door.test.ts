@@ -219,6 +219,10 @@ t.test('I28: a message with any fields → a request with only valid fields, or 
   const checked = (fields: Record<string, unknown>) => clientRequestOf({ ...fields, replyTo } as unknown as Message, 10_240)
   const read = { kind: 'get', key: 'b\0k', options: {}, hops: 0, timeoutMs: 100 }
   t.strictSame(checked({ ...read, isForHost: true }), { ...read, replyTo }, 'a client cannot evade the limits of a bucket')
+  const marked = { ...put, isBookkeeping: true, value: new Uint8Array(20_000) }
+  fits(t, checked(marked), { isBookkeeping: true }, 'the deciding host checks bookkeeping')
+  fits(t, checked({ ...marked, key: '_jobs-b\0k' }), { code: 'too_large' })
+  fits(t, checked({ ...marked, key: '_jobs-b\0k', value: new Uint8Array(1) }), { kind: 'put', isBookkeeping: undefined })
   const longest = `_jobs-${'b'.repeat(64)}\0${'k'.repeat(512)}`
   fits(t, checked({ ...put, key: longest }), { key: longest })
   fits(t, checked({ ...put, key: `${longest}k` }), { code: 'too_large' })

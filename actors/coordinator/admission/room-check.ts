@@ -6,6 +6,7 @@ import { highestN } from '../../ring/bucket-table.ts'
 import { isDataThreadOf } from '../../ring/ring-view.ts'
 import type { CoordinatorMessage, StoreRequest } from '../coordinator-protocol.ts'
 import type { CoordinatorContext, CoordinatorState, Route } from '../coordinator-state.ts'
+import { needsNoRoom } from './job-exemptions.ts'
 
 /**
  * Checks the disks of the key's owners. A new value needs a quorum of owners below the high-water mark. The other owners store it
@@ -14,12 +15,15 @@ import type { CoordinatorContext, CoordinatorState, Route } from '../coordinator
  */
 export function roomFault(
   request: StoreRequest,
-  { set }: Route,
-  { fullHosts }: CoordinatorState,
+  route: Route,
+  state: CoordinatorState,
   context: CoordinatorContext
 ): Fault | undefined {
+  const { set } = route
+  const { fullHosts } = state
   const { room } = context.resources.shared
   if ((room.fullShare === 0 && !fullHosts.isAny) || request.kind !== 'put' || isInternalKey(request.key)) return undefined
+  if (needsNoRoom(request, route, state)) return undefined
   const nowMs = context.now()
   const full = set.replicas.flatMap(({ host, isSelf, isPresent }) => {
     const share = isSelf ? room.fullShare : fullHosts.shareOf(host.name, nowMs)

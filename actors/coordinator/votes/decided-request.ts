@@ -8,6 +8,7 @@ import type { StoreRequest } from '../coordinator-protocol.ts'
 import { keepTtl } from '../option-table.ts'
 import type { RequestProgress } from '../tracing/kept-request.ts'
 import { revivalFault } from '../writes/kept-expiry.ts'
+import { asGiven, continuesRecord, type JobTerms, jobWriteOf } from './job-writes.ts'
 
 type Write = Exclude<StoreRequest, { kind: 'get' }>
 
@@ -24,6 +25,8 @@ export interface DecidedRequest {
   readonly expiresMs: number
   /** Set if the request is no client's delete, but erases a value that had expired by this time. */
   readonly erasesByMs?: number | undefined
+  /** Set for a write in a bucket with jobs. */
+  readonly jobs?: JobTerms | undefined
 }
 
 /** The result of applying a request to a given value. */
@@ -46,26 +49,30 @@ export function effectsOf(requests: readonly DecidedRequest[], before: Sibling |
 }
 
 function effectOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: number): Effect {
-  const { request } = decided
+  const { request, jobs } = decided
   if (request.kind === 'get') return unchanged(decided, before, undefined)
   if (decided.erasesByMs !== undefined) return erased(decided, before, decided.erasesByMs, wallMs)
   const isLive = before !== undefined && !before.tombstone && (before.expiresMs === 0 || before.expiresMs > wallMs)
   const refusal =
-    refusalOf(request, before, isLive) ??
+    refusalOf(request, before, isLive, jobs) ??
     (isLive ? undefined : revivalFault(request, shownRecord(before), decided.expiresMs, wallMs))
   if (refusal !== undefined) return unchanged(decided, before, refusal)
   const isDelete = request.kind === 'delete'
   const isTouch = !isDelete && request.mode === 'touch'
   // A clear also deletes an expired value, which a host with a slower clock would still show.
   const isCleared =
-    isDelete && request.clears !== undefined && before?.tombstone === false && !hasOutdatedContext(request, before, true)
+    isDelete && request.clears !== undefined && before?.tombstone === false && !hasOutdatedContext(request, before, true, jobs)
   if ((isDelete || isTouch) && !isLive && !isCleared) return unchanged(decided, before, undefined)
-  const { value, contentType } = isTouch ? before! : decided.stored
   const { expiresMs } = !isDelete && isLive && request.ttlSeconds === keepTtl ? before : decided
+  const write = jobs === undefined ? asGiven : jobWriteOf(request, isLive ? before : undefined, expiresMs, jobs)
+  if (write.kind === 'refused') return unchanged(decided, before, write.why)
+  if (write.kind === 'unchanged') return unchanged(decided, before, undefined)
+  const { value, contentType } = write.kind === 'merged' ? write.stored : isTouch ? before! : decided.stored
+  const tombstone = isDelete && write.kind !== 'merged'
   // The stamp of a lock is its fence, and follows its round.
-  const isRenewal = isTouch && bucketOf(request.key) !== lockBucket
+  const isRenewal = write.kind === 'bookkeeping' || (isTouch && bucketOf(request.key) !== lockBucket)
   const modifiedMs = isRenewal ? stampOfTouch(before!) : stampOfWrite(nextModifiedMs(before, wallMs))
-  const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone: isDelete }
+  const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone }
   return { decided, value: after, isChange: true, refusal: undefined }
 }
 
@@ -80,9 +87,9 @@ function unchanged(decided: DecidedRequest, value: Sibling | undefined, refusal:
   return { decided, value, isChange: false, refusal }
 }
 
-function refusalOf(request: Write, before: Sibling | undefined, isLive: boolean): Fault | undefined {
+function refusalOf(request: Write, before: Sibling | undefined, isLive: boolean, jobs: JobTerms | undefined): Fault | undefined {
   const isCreate = request.kind === 'put' && request.mode === 'create'
-  const isOutdated = hasOutdatedContext(request, before, isLive)
+  const isOutdated = hasOutdatedContext(request, before, isLive, jobs)
   if (!isCreate && request.ifMatch === '' && !isOutdated) return undefined
   const etag = before !== undefined && isLive ? shownDigest(before).toString(16) : undefined
   const figures = { outcome: 'refused', ...(etag === undefined ? {} : { etag: `"${etag}"` }) } as const
@@ -101,11 +108,11 @@ function refusalOf(request: Write, before: Sibling | undefined, isLive: boolean)
  * Whether the key was written after the request's context. Such a request would replace what its client has not seen, or renew a
  * lock that another client has held meanwhile. A create and an ETag name the state of the key exactly, so they decide alone.
  */
-function hasOutdatedContext(request: Write, before: Sibling | undefined, isLive: boolean): boolean {
+function hasOutdatedContext(request: Write, before: Sibling | undefined, isLive: boolean, jobs: JobTerms | undefined): boolean {
   const { context, ifMatch } = request
   if (context === undefined || before === undefined || (ifMatch !== '' && ifMatch !== '*')) return false
   if (request.kind === 'put' && request.isContextImplied === true) return false
-  if (request.kind === 'delete' && isTouched(before, request.clears?.winner)) return false
+  if (request.kind === 'delete' && isTouched(before, request.clears?.winner, jobs && continuesRecord)) return false
   const stamp = stampIn(context)
   if (stamp === stampOf(before)) return false
   return isLive || (request.kind === 'put' && request.mode === 'put' && stamp !== 0)

@@ -84,7 +84,7 @@ function publish(
   context: CoordinatorContext
 ): void {
   if (state.door === undefined) return
-  const operation = request.kind === 'delete' ? 'delete' : 'put'
+  const operation = value.tombstone ? 'delete' : 'put'
   const contentType = plainType(withoutBallot(value.contentType))
   const accepted: Accepted = { kind: 'accepted', key: request.key, operation, contentType, context: written }
   context.send(state.door, accepted)

@@ -33,6 +33,8 @@ import { SentValues } from './sent-values.ts'
 import { UnflushedVote } from './unflushed-vote.ts'
 import { VoteRound } from './vote-round.ts'
 import { homelessFault } from '../../ring/handover.ts'
+import { knowsEnvelopes } from '../admission/job-exemptions.ts'
+import type { JobTerms } from './job-writes.ts'
 
 /** Delays the next attempt of a decision, because another host is deciding the same key or the ring is changing. */
 export class DecisionPause implements RequestInFlight {
@@ -443,12 +445,18 @@ export function decide(
     needed: routed.needs.needed,
     stored: request.kind === 'put' ? state.compression.toStore(request, route.properties.compression, context) : noValue,
     expiresMs: expiresMsOf(routed, context),
-    erasesByMs
+    erasesByMs,
+    jobs: request.kind !== 'get' && knowsEnvelopes(route.properties, state) ? jobTermsOf(route, state, context) : undefined
   }
   state.unanswered++
   state.bytes += decided.stored.value.length
   if (state.decisions.begin(decided)) new Decision([decided], route).start(state, context)
   return undefined
+}
+
+function jobTermsOf({ properties }: Route, state: CoordinatorState, context: CoordinatorContext): JobTerms {
+  const { pairBytesMax } = context.resources.settings
+  return { pairBytesMax, toStore: value => state.compression.toStore(value, properties.compression, context) }
 }
 
 function leaseTimeOf(context: CoordinatorContext): LeaseTime {

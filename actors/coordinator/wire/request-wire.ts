@@ -74,9 +74,22 @@ function readReply(reader: Reader): { strength: Strength; answered: number; epoc
   return { strength, answered, epoch, receipt: (flags & 4) === 0 ? undefined : (JSON.parse(reader.utf8()) as Receipt) }
 }
 
-/** An appended field, which earlier releases neither write nor read. */
-function writeTimeout({ timeoutMs }: StoreRequest, writer: Writer): void {
-  if (timeoutMs !== undefined) writer.varint(timeoutMs)
+const markForHost = 1
+const markBookkeeping = 2
+
+/** The timeout and the mark are appended fields, which earlier releases neither write nor read. */
+function writeTail(request: StoreRequest, writer: Writer): void {
+  if (request.timeoutMs === undefined) return
+  writer.varint(request.timeoutMs)
+  if (request.kind === 'get' && request.isForHost) writer.varint(markForHost)
+  else if (request.isBookkeeping) writer.varint(markBookkeeping)
+}
+
+/** Adds the mark that follows the request's other fields. */
+function withMark<R extends StoreRequest>(reader: Reader, request: R): R {
+  const mark = readLastNumber(reader)
+  if (mark === markBookkeeping) return { isBookkeeping: true, ...request }
+  return mark === markForHost && request.kind === 'get' ? { isForHost: true, ...request } : request
 }
 
 /** Reads a number at the end of a message, which earlier releases do not write. */
@@ -91,15 +104,14 @@ const get: MessageCodec<GetRequest> = {
     writer.latin1(message.key)
     writeOptions(message.options, writer)
     writer.u8(message.hops)
-    writeTimeout(message, writer)
-    if (message.isForHost && message.timeoutMs !== undefined) writer.varint(1)
+    writeTail(message, writer)
   },
   read(reader) {
     const key = reader.latin1() as Key
     const options = readOptions(reader)
     const hops = reader.u8()
     const request: GetRequest = { kind: 'get', key, options, hops, timeoutMs: readLastNumber(reader), replyTo: noReplyTo }
-    return readLastNumber(reader) === 1 ? { isForHost: true, ...request } : request
+    return withMark(reader, request)
   }
 }
 
@@ -126,7 +138,7 @@ const put: MessageCodec<PutRequest> = {
     }
     writer.utf8(message.contentType)
     writer.bytes(message.value)
-    writeTimeout(message, writer)
+    writeTail(message, writer)
   },
   read(reader) {
     const key = reader.latin1() as Key
@@ -135,7 +147,7 @@ const put: MessageCodec<PutRequest> = {
     const flags = reader.u8()
     const context = (flags & flagContext) === 0 ? undefined : readContextFrom(reader)
     const hasConditions = (flags & flagConditions) !== 0
-    return {
+    return withMark<PutRequest>(reader, {
       kind: 'put',
       key,
       options,
@@ -149,7 +161,7 @@ const put: MessageCodec<PutRequest> = {
       value: reader.bytes(),
       timeoutMs: readLastNumber(reader),
       replyTo: noReplyTo
-    }
+    })
   }
 }
 
@@ -163,7 +175,7 @@ const del: MessageCodec<DeleteRequest> = {
     writer.latin1(message.ifMatch)
     writer.u8(message.context === undefined ? 0 : flagContext)
     if (message.context !== undefined) writeContext(message.context, writer)
-    writeTimeout(message, writer)
+    writeTail(message, writer)
   },
   read(reader) {
     const key = reader.latin1() as Key
@@ -171,7 +183,16 @@ const del: MessageCodec<DeleteRequest> = {
     const hops = reader.u8()
     const ifMatch = reader.latin1()
     const context = (reader.u8() & flagContext) === 0 ? undefined : readContextFrom(reader)
-    return { kind: 'delete', key, options, hops, ifMatch, context, timeoutMs: readLastNumber(reader), replyTo: noReplyTo }
+    return withMark<DeleteRequest>(reader, {
+      kind: 'delete',
+      key,
+      options,
+      hops,
+      ifMatch,
+      context,
+      timeoutMs: readLastNumber(reader),
+      replyTo: noReplyTo
+    })
   }
 }
 
