@@ -7,7 +7,7 @@ import type * as Library from '../../index.ts'
 import { root } from '../project/checkout.ts'
 
 /** The latest release. Clusters, directories and backups of it have to work with this build. */
-export const lastRelease = '9d752f60'
+export const lastRelease = '6355e64f'
 
 const run = promisify(execFile)
 /** Inside the checkout, so that the builds find its packages. */

@@ -4,13 +4,21 @@ import { until } from '../../bench/targets/waiting.ts'
 import { connect } from '../../api/client/client.ts'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import type { TargetHost } from '../../bench/targets/target-host.ts'
-import { wireOfParcels, wireOfResizes, wireOfUsers, wireRange } from '../../model/wire-version.ts'
+import {
+  wireOfGroupsAndRanges,
+  wireOfJobs,
+  wireOfParcels,
+  wireOfResizes,
+  wireOfUsers,
+  wireRange
+} from '../../model/wire-version.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { fits } from '../patterns.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { pauseLoad, temporaryDirectory } from './cluster-rig.ts'
 import { buildOf, lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
 import { followTogether, pauseConsumers } from './mixed-feeds.ts'
+import { runJobsTogether } from './mixed-jobs.ts'
 import { checkListings } from './mixed-listings.ts'
 
 interface Release {
@@ -70,18 +78,21 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
 
       const access = { servers: cluster.servers, ...(token === '' ? {} : { token }) }
       const store = await connect(access)
-      const earlierStore = await (await libraryOf(lastRelease)).connect(access)
+      const hasGroups = wire >= wireOfGroupsAndRanges
+      const earlierStore = await (await libraryOf(hasGroups ? commit : lastRelease)).connect(access)
       t.teardown(() => Promise.all([store.close(), earlierStore.close()]))
       const bucket = store.bucket<string>('mixed')
       const acknowledged = new Map<string, string | undefined>()
       /** The last stopped host of a release that may end without answering its last writes. */
       let endedEarlier: string | undefined
       const failures: string[] = []
-      const followers = commit === lastRelease ? [store, earlierStore] : []
+      const followers = hasGroups ? [store, earlierStore] : []
       const haveArrived = await followTogether(followers, 'mixed', text => failures.push(text))
-      const resumePaused = commit === lastRelease ? await pauseConsumers(earlierStore, 'mixed') : undefined
+      const resumePaused = hasGroups ? await pauseConsumers(earlierStore, 'mixed') : undefined
       const stop = new AbortController()
       t.teardown(() => stop.abort())
+      const checkJobs =
+        wire >= wireOfJobs ? await runJobsTogether(earlierStore, store, stop.signal, text => failures.push(text)) : undefined
       const load = Array.from({ length: writers }, async (_, writer) => {
         const own = (writer === 0 ? earlierStore : store).bucket<string>('mixed')
         for (let turn = 0; !stop.signal.aborted; turn++, await pauseLoad()) {
@@ -167,6 +178,7 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
         await until(`${host.name} uses the newest wire version`, async () => (await shown(host)).wire === wireRange.most, 30_000)
       await checkListings(t, [store, earlierStore], wireRange.most)
       await resumePaused?.(t, store, acknowledged)
+      await checkJobs?.(t)
       t.same(failures, [])
       if (token !== '') {
         const [status, text] = await addUser()
