@@ -190,7 +190,10 @@ export class JobAttempt {
   /** Repeats while the handler runs. A lease that has run out is renewed too, unless another worker has ended it. */
   async #renew(): Promise<void> {
     this.#leaseTimer = this.#term.atEnd(() => this.#loseLease())
-    const isHeld = await this.#hold().catch((error: unknown) => void this.#host.report(error))
+    const isHeld = await this.#hold().catch((error: unknown) => {
+      this.#host.report(error)
+      return false
+    })
     if (this.#leaseTimer === undefined) return
     this.#leaseTimer.cancel()
     const again = (): void => void this.#renew()

@@ -233,13 +233,24 @@ export class JobWorker implements NearWorker, ScanHost {
       if (result.kind === 'ran') await this.site.records.dropPointer(lead.pointer, lead.context)
       const isDropped = result.kind === 'obsolete' && (await this.#dropIfLeft(lead))
       if (isFirst && !isDropped && (result.kind === 'taken' || result.kind === 'obsolete')) this.collisions++
-      if (isFirst && isDelayed && result.kind === 'taken') this.#hasRivalsUntilMs = this.site.ports.wallMs() + rivalryMs
+      if (isFirst && isDelayed && result.kind === 'taken') this.#noteRival()
       return 'untilMs' in result ? result.untilMs : undefined
     } catch (error) {
       if (error instanceof Forbidden || !(error instanceof StoreError)) this.#end({ error })
       else this.report(error)
       return laterMs(lead, this.site.ports.wallMs())
     }
+  }
+
+  /** The first rival also spreads the jobs that are planned already. */
+  #noteRival(): void {
+    const { wallMs, random } = this.site.ports
+    const spreadUntilMs = this.#hasRivalsUntilMs
+    this.#hasRivalsUntilMs = wallMs() + rivalryMs
+    if (wallMs() < spreadUntilMs) return
+    for (const plan of this.#plans.values())
+      if (plan.isDelayed && plan.stage === 'waiting' && plan.atMs === timeOf(plan.lead.pointer))
+        this.#schedule(plan, plan.atMs + random() * spreadMs)
   }
 
   async #dropIfLeft({ pointer, context }: Lead): Promise<boolean> {

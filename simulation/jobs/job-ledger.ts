@@ -17,7 +17,7 @@ export const promised = Object.freeze({
 })
 
 /** What a job's handler does. */
-export type Habit = 'quick' | 'steady' | 'slow' | 'hangs' | 'throws-once' | 'throws' | 'writes' | 'kills'
+export type Habit = 'quick' | 'steady' | 'slow' | 'hangs' | 'throws-once' | 'throws' | 'writes' | 'closes' | 'kills'
 
 /** What an update does with the job of each name. */
 export type Orders = Readonly<Record<string, { readonly habit: Habit; readonly delayMs: number } | 'cancel'>>
@@ -134,6 +134,8 @@ export class JobLedger {
     const write = this.#writeOf(record)
     if (write !== undefined) this.stored(write)
     for (const job of record.jobs) {
+      if (job.error?.includes('the client is closed') === true)
+        this.#world.report(promised.bystander, key, `a close counts as a failure of the job ${job.name}`)
       const set = write?.jobs.get(job.name)
       if (set === undefined || set.write.number !== job.data)
         this.#world.report(promised.write, key, `the value ${record.value} has the job ${job.name} of write ${Number(job.data)}`)

@@ -16,7 +16,17 @@ import { jobBucket, type JobScenario } from './job-scenario.ts'
 type Fate = 'stored' | 'refused' | 'indeterminate'
 
 const jobNames = ['mail', 'bill', 'ship']
-const oddHabits: readonly Habit[] = ['steady', 'slow', 'slow', 'hangs', 'throws-once', 'throws-once', 'throws', 'writes']
+const oddHabits: readonly Habit[] = [
+  'steady',
+  'slow',
+  'slow',
+  'hangs',
+  'throws-once',
+  'throws-once',
+  'throws',
+  'writes',
+  'closes'
+]
 const delayMsMax = 12_000
 /** A steady job takes this long, and a killer strikes halfway. */
 const steadyMs = 1_500
@@ -163,7 +173,15 @@ export class JobProgram extends ClientProcess {
     if (habit === 'throws' || (habit === 'throws-once' && attempt === 1)) throw new Error('the handler has failed')
     if (habit === 'hangs' && attempt === 1) await forEver()
     if (habit === 'writes') await this.update(key, { [call.job.name]: { habit: 'quick', delayMs: 0 } })
-    if (habit === 'slow' && attempt === 1) {
+    // A deployment. The process outlives its store, and so may its handlers.
+    if (habit === 'closes' && attempt === 1)
+      this.#world.spawn(
+        this.store
+          .close()
+          .then(() => this.pause(this.dice.next() * steadyMs))
+          .then(() => this.kill())
+      )
+    if ((habit === 'slow' || habit === 'closes') && attempt === 1) {
       const obeyed = this.dice.next() < 0.5 ? signal : undefined
       await pause(this.clock, this.dice.next() * 1.5 * limits.jobLeaseMs, obeyed)
       obeyed?.throwIfAborted()
