@@ -127,7 +127,7 @@ function awayRemedy(about: ClusterShown, host: HostShown): string {
 }
 
 /** Host and port of a URL, which may lack the protocol. */
-function addressIn(url: string): string {
+function addressIn(url = ''): string {
   return url.replace(/^[a-z]+:\/\//, '')
 }
 

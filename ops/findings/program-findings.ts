@@ -1,6 +1,5 @@
 import { StoreError } from '../../api/client/errors.ts'
 import { counted, durationText } from '../../api/wording.ts'
-import { groupText } from '../groups/group-words.ts'
 import type { GroupShown, GroupsShown } from '../groups/groups.ts'
 import type { JobBucketShown, JobCause, JobsShown } from '../jobs/job-words.ts'
 import type { Finding } from './finding.ts'
@@ -62,7 +61,7 @@ function jobFindings(shown: JobBucketShown, causes: readonly JobCause[]): Findin
 
 function groupFinding(group: GroupShown): Finding | undefined {
   const { failing_count: count = 0, failing = [], behind_ms: behindMs } = group
-  const name = `the group ${groupText(group)}`
+  const name = `the group ${group.group} of ${group.bucket}${group.prefix === '' ? '' : ` with the prefix ${group.prefix}`}`
   if (count > 0) {
     // Without a grant for the keys, only the age of the oldest unconfirmed change is known.
     const isProblem = (failing[0]?.age_ms ?? behindMs) > failingMsMax
