@@ -143,7 +143,8 @@ export class JobAdmin {
     const bucket = decidedHere(described, access, query.bucket)
     const { pass, beganMs, listed, next } = this.#placeOf(cursor, failedRanges(0).length)
     const page = await this.#pages(described, bucket).follow(failedRanges(beganMs)[pass]!, listed)
-    const sums = await changeFailed(new JobRecords(bucket, this.#ports), page.rows, { verb, access, name, error, beganMs })
+    const records = new JobRecords(bucket, this.#ports, 'bookkeeping')
+    const sums = await changeFailed(records, page.rows, { verb, access, name, error, beganMs })
     this.#surveys.forget(bucket)
     return { ...sums, cursor: next(page.cursor) }
   }

@@ -102,3 +102,12 @@ t.test('jobs: one ends while a burst fills the client → its outcome is stored 
   await burst
   t.strictSame(await parcels.jobsOf('p'), [])
 })
+
+t.test('jobs: a record has no room for a lease, as after a lowered size limit → its job runs', async t => {
+  const { plain, set, startJob } = await parcelRig(t)
+  await set('p', '')
+  const envelope = (await plain.get('p'))!.value as object
+  await plain.set('p', { ...envelope, value: 'x'.repeat(10_230 - JSON.stringify(envelope).length) })
+  await startJob()
+  t.ok(JSON.stringify((await plain.get('p'))!.value).length > 10_240)
+})
