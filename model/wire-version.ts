@@ -89,6 +89,8 @@ export const wireOfJobs = 16
 
 /** First version in which plain writes keep a key's jobs, and hosts tell bookkeeping from a program's writes. */
 export const wireOfEnvelopes = 17
+/** From this version on, a group skips a number in its replies to a member if another member has had changes. */
+export const wireOfSkippedNumbers = 17
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })

@@ -112,7 +112,7 @@ export interface ChangesPulled {
   readonly positionWithin: string
   /** Where to resume after each of the changes. If one is '' or missing, the one before it applies, or `positionWithin`. */
   readonly positions?: readonly string[] | undefined
-  /** Sequence number of this reply, if it goes to a member of a group. */
+  /** Number of this reply to a member of a group. It rises by exactly one only if no other member has had changes meanwhile. */
   readonly number?: number | undefined
   /** In the reply to a renewal: whether the member still holds what it keeps. */
   readonly isHeld?: boolean | undefined

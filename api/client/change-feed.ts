@@ -71,6 +71,14 @@ export interface StoreChange<T, K extends StoreKey = StoreKey> {
   readonly position: string
 }
 
+/** Stands between a feed of bytes and its loop. */
+export interface ChangeFilter<T, K extends StoreKey> {
+  /** @returns what the loop gets; undefined to leave the change out, which then counts as handled */
+  pass(change: StoreChange<Uint8Array, K>): StoreChange<T, K> | undefined
+  /** The changes that have passed may no longer be the last ones that were handled. */
+  forget(): void
+}
+
 const waitMs = 5_000
 /** Members of a group poll at least this often, to show that they are still alive. */
 const waitMsOfMember = 3_000
@@ -93,7 +101,10 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
   readonly #reader: FeedReader
   readonly #options: ChangesOptions
   readonly #bucket: string
-  readonly #codec: ValueCodec<T>
+  readonly #codec: ValueCodec<unknown>
+  readonly #filter: ChangeFilter<T, K> | undefined
+  /** In a group: the number of the last reply. */
+  #number: number | undefined = undefined
   readonly #waitMs: number
   readonly #ended = new AbortController()
   #pulled: ChangesPulled | undefined = undefined
@@ -114,7 +125,13 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
   #queueTail: Promise<unknown> = Promise.resolve()
 
   /** @internal */
-  constructor(ports: ChangeFeedPorts, bucket: string, options: ChangesOptions, codec: ValueCodec<T>) {
+  constructor(
+    ports: ChangeFeedPorts,
+    bucket: string,
+    options: ChangesOptions,
+    codec: ValueCodec<T> | ValueCodec<Uint8Array>,
+    filter?: ChangeFilter<T, K>
+  ) {
     checkOptions(options)
     const { since = '', prefix = '', group, start, handlerTimeoutMs = handlerTimeoutMsDefault } = options
     const terms = { bucket, prefix: Buffer.from(prefix, 'utf8').latin1Slice(), since, group, startsFirst: start === sinceFirst }
@@ -130,6 +147,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     this.#options = { ...options }
     this.#bucket = bucket
     this.#codec = codec
+    this.#filter = filter
     this.#members = ports.groupMembers
     this.#position = since === sinceFirst ? '' : since
   }
@@ -223,14 +241,20 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
 
   /** @returns undefined at the end of the reply */
   #take({ changes }: ChangesPulled): StoreChange<T, K> | undefined {
-    const change = changes[this.#index]
-    if (change === undefined || this.#loan?.begin() === false) return undefined
-    this.#position = this.#positions[this.#index++]!
-    try {
-      return this.#toStoreChange(change)
-    } catch (error) {
-      this.#loan?.markUnread()
-      throw error
+    for (;;) {
+      const change = changes[this.#index]
+      if (change === undefined || this.#loan?.begin() === false) return undefined
+      this.#position = this.#positions[this.#index++]!
+      try {
+        const decoded = this.#toStoreChange(change)
+        if (this.#filter === undefined) return decoded as StoreChange<T, K>
+        const passed = this.#filter.pass(decoded as StoreChange<Uint8Array, K>)
+        if (passed !== undefined) return passed
+      } catch (error) {
+        this.#loan?.markUnread()
+        throw error
+      }
+      this.#loan?.confirm()
     }
   }
 
@@ -278,7 +302,9 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     const { asked, isRenewable } = this.#reader.lease
     if (isMember) this.#loan = new MemberLoan(pulled, asked, isRenewable ? this.#loanPorts : undefined)
     if (pulled.changes.length === 0) this.#position = pulled.position
-    const { gap } = pulled
+    const { gap, number = 0 } = pulled
+    if (gap !== undefined || (isMember && !(this.#number === number - 1 && this.#reader.showsOthers))) this.#filter?.forget()
+    this.#number = number
     if (gap !== undefined) await this.#notify(() => this.#reportGap({ bucket: this.#bucket, why: gap }))
   }
 
@@ -291,7 +317,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     })
   }
 
-  #toStoreChange({ key, op, siblings, isRepeated, attempt = 1 }: Change): StoreChange<T, K> {
+  #toStoreChange({ key, op, siblings, isRepeated, attempt = 1 }: Change): StoreChange<unknown, K> {
     const bytes = keyBytesOf(key)
     const got = { siblings, kind: 'got', strength: 'weak', answered: 0, epoch: '', receipt: undefined } as const
     const { versions } = op === 'put' ? readingOf(got, 0) : { versions: [] }

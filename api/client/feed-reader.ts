@@ -2,6 +2,7 @@ import type { ChangesPulled, FeedShare, PullChanges } from '../../actors/feed/fe
 import { type HostView, isReachable } from '../../actors/ring/ring-view.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
+import { wireOfAll, wireOfSkippedNumbers } from '../../model/wire-version.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import { cannotStartFirst, feedServerAt, knowsLeaving, knowsLoans, meetingPlace } from '../feed-place.ts'
 import { errorOf, StoreError } from './errors.ts'
@@ -66,6 +67,12 @@ export class FeedReader {
   /** After `next` has returned: when its request was sent, and whether its host knows renewals. */
   get lease(): { readonly asked: Moment; readonly isRenewable: boolean } {
     return { asked: this.#asked!.moment, isRenewable: knowsLoans(this.#asked!.host) }
+  }
+
+  /** Whether the numbers of a group's replies show the work of other members: see `ChangesPulled.number`. */
+  get showsOthers(): boolean {
+    const { view } = this.#core
+    return view !== undefined && wireOfAll(view.hosts) >= wireOfSkippedNumbers
   }
 
   /**

@@ -1,12 +1,11 @@
-import { fault } from '../../model/fault.ts'
-import { timeOf } from '../../model/jobs/job-pointer.ts'
-import { deleted, emptyRecord, type JobRecord, type JobState, stateOf, updated } from '../../model/jobs/job-record.ts'
+import { deleted, emptyRecord, type JobRecord, type JobState, updated } from '../../model/jobs/job-record.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { abortable, type CallOptions, checkAbort } from '../client/abort.ts'
 import { Bucket, rawBytes } from '../client/bucket.ts'
 import type { KeysOptions } from '../client/bucket-ports.ts'
-import { badRequest, errorOf } from '../client/errors.ts'
+import { ChangeFeed, type ChangesOptions } from '../client/change-feed.ts'
+import { badRequest } from '../client/errors.ts'
 import { type Found, storedOf } from '../client/found.ts'
 import type { KeyLine } from '../client/key-line.ts'
 import { checkedListing, type Entry } from '../client/listed-keys.ts'
@@ -16,11 +15,13 @@ import { updateAttemptsDefault, updateAttemptsMax, type Updated } from '../clien
 import { anyValue } from '../client/value-codec.ts'
 import { mayRound } from '../json-numbers.ts'
 import { jsonType } from '../json-value.ts'
-import { largestBytesOf, recordOrValueIn } from '../../model/jobs/envelope.ts'
+import { recordOrValueIn } from '../../model/jobs/envelope.ts'
+import { checkMatch, fitting, statusesOf } from './job-checks.ts'
 import { type JobChanges, type JobHandlers, JobOrders, jsonOf, type WorkOptions, workTermsOf } from './job-options.ts'
 import { type Committed, type Edit, misfitError } from './job-records.ts'
 import type { JobSite } from './job-site.ts'
 import { JobWorker } from './job-worker.ts'
+import { ValueFilter } from './value-filter.ts'
 
 export interface JobUpdateOptions extends CallOptions {
   /** Most attempts to read and write; default 64. */
@@ -79,14 +80,16 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     return this.#entries(checkedListing(options))
   }
 
+  /** As `Bucket.changes`, with the values. It leaves out a change if it knows that the same value was handled last. */
+  changes(options: ChangesOptions = {}): ChangeFeed<Value, string> {
+    const filter = new ValueFilter<Value>(({ key, siblings }) => this.#recordIn(key, siblings[0]))
+    return new ChangeFeed(this.#site.ports, this.name, options, rawBytes, filter)
+  }
+
   /** The key's jobs that have not finished, in the order in which they were set. @throws {StoreError} */
   async jobsOf(key: string, options?: ReadOptions): Promise<StatusOf<Jobs>[]> {
     const record = this.#recordIn(key, await this.#records.get(key, options))
-    const wallMs = this.#site.ports.wallMs()
-    return record.jobs.map(job => {
-      const { name, data, id, pointer, attempt, error } = job
-      return { name, data, id, state: stateOf(job, record, wallMs), dueMs: timeOf(pointer), attempt, error } as StatusOf<Jobs>
-    })
+    return statusesOf(record, this.#site.ports.wallMs()) as StatusOf<Jobs>[]
   }
 
   /**
@@ -104,7 +107,9 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
       // Workers change the record too. A slow function would never get past the renewals of a lease.
       if (last === undefined || last.before !== record.value)
         last = await ports.order.callBack(line, () => resultOf(change, record.value))
-      return last.json === undefined ? undefined : this.#checked(key, updated(record, last.json, last.orders, records.now()))
+      return last.json === undefined
+        ? undefined
+        : fitting(key, updated(record, last.json, last.orders, records.now()), ports.pairBytesMax())
     })
     return written && Object.assign(storedOf(written), { value: last!.value!, attempts })
   }
@@ -115,8 +120,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     const { ifMatch, ...others } = options
     const wanted = ifMatchOf(ifMatch)
     await this.#commit(key, others, (record, _, etag) => {
-      if (wanted !== '' && (record.value === undefined || (wanted !== '*' && wanted !== etag)))
-        throw errorOf(fault('precondition_failed', 'the key has changed, or has no value: read it again', { outcome: 'refused' }))
+      checkMatch(wanted, record, etag)
       return record.value === undefined ? undefined : deleted(record)
     })
   }
@@ -143,7 +147,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     }
   }
 
-  #recordIn(key: string, found: Found<Uint8Array> | undefined): JobRecord {
+  #recordIn(key: string, found: Pick<Found<Uint8Array>, 'value'> | undefined): JobRecord {
     const record = found === undefined ? emptyRecord : recordOrValueIn(found.value)
     if (record === undefined) throw misfitError(this.name, key, 'value')
     return record
@@ -192,16 +196,6 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
   #keyOf(key: string): Key {
     if (typeof key !== 'string') throw bad('a key with jobs', key, 'a string')
     return keyIn(this.name, key)
-  }
-
-  #checked(key: string, record: JobRecord): JobRecord {
-    const size = Buffer.byteLength(key) + largestBytesOf(record)
-    const limit = this.#site.ports.pairBytesMax()
-    if (size <= limit) return record
-    const detail =
-      `key, value and jobs need ${size} bytes with the room for errors, over the limit of ${limit}: ` +
-      'make them smaller, or spread the jobs over more keys'
-    throw errorOf(fault('too_large', detail, { limit, size, outcome: 'refused' }))
   }
 }
 

@@ -45,6 +45,8 @@ interface Member {
   number: number | undefined
   confirmed: number | undefined
   lastNumber: number
+  /** Whether another member has had changes since its last reply. */
+  isOvertaken: boolean
   loan: Loan
   /** Notices for its next reply. */
   due: Notices
@@ -173,6 +175,7 @@ export class GroupLoans {
     // A later request has overtaken this one.
     if (seen !== member.number) return false
     const { loan } = member
+    if (loan.state !== 'held') this.#noteWork(member)
     this.#takeHandled(loan, report.handled)
     const isOverdue = member.heardMs - loan.progressMs >= handlerTimeoutMs
     const hasFailed = report.hasFailed || isOverdue
@@ -223,7 +226,10 @@ export class GroupLoans {
     const lent = isLending ? this.#backlog.lend(member.size, Math.ceil(this.#backlog.lendable / asking)) : []
     member.heardMs = this.#ports.now()
     member.loan = loanOf('held', lent, 0, member.heardMs, notices)
-    member.number = ++member.lastNumber
+    member.lastNumber += member.isOvertaken ? 2 : 1
+    member.number = member.lastNumber
+    member.isOvertaken = false
+    if (lent.length > 0) this.#noteWork(member)
     member.isNew = false
     if (member.heardMs < this.#repeatsUntilMs) for (const delivery of lent) delivery.isRepeated = true
     const changes = lent.map(delivery => this.#backlog.changeOf(delivery))
@@ -260,6 +266,10 @@ export class GroupLoans {
     this.#advance()
   }
 
+  #noteWork(worker: Member): void {
+    for (const member of this.#members.values()) member.isOvertaken ||= member !== worker
+  }
+
   /** The member of a request, which joins if it is new or late. */
   #hear(name: string): Member {
     const heardMs = this.#ports.now()
@@ -268,7 +278,7 @@ export class GroupLoans {
       member = this.#late.get(name) ?? newMember(this.#ports.firstNumber(), heardMs)
       member.isNew = true
       member.due = this.#progress.announced
-      this.#late.delete(name)
+      member.isOvertaken = this.#late.delete(name)
       this.#members.set(name, member)
     }
     member.heardMs = heardMs
@@ -285,6 +295,7 @@ export class GroupLoans {
     this.#awaited.delete(name)
     const { loan } = member
     const wasLate = loan.state !== 'held' && loan.open.length > 0
+    if (wasLate) this.#noteWork(member)
     this.#takeHandled(loan, report.handled)
     if (hasNoted) confirmNotices(loan.notices)
     member.due = stillDue(member)
@@ -349,7 +360,17 @@ export class GroupLoans {
 
 function newMember(lastNumber: number, heardMs: number): Member {
   const loan = loanOf('held', [], 0, heardMs)
-  return { heardMs, isNew: true, size: replyGrowth, number: undefined, confirmed: undefined, lastNumber, loan, due: {} }
+  return {
+    heardMs,
+    isNew: true,
+    isOvertaken: false,
+    size: replyGrowth,
+    number: undefined,
+    confirmed: undefined,
+    lastNumber,
+    loan,
+    due: {}
+  }
 }
 
 function loanOf(state: Loan['state'], open: Delivery[], handled: number, nowMs: number, notices: Notices = {}): Loan {

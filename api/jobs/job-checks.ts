@@ -1,0 +1,32 @@
+import { fault } from '../../model/fault.ts'
+import { timeOf } from '../../model/jobs/job-pointer.ts'
+import { type JobRecord, stateOf } from '../../model/jobs/job-record.ts'
+import { errorOf } from '../client/errors.ts'
+import { largestBytesOf } from '../../model/jobs/envelope.ts'
+
+/*
+ * What the TypeScript client and the doors both check and show of a record.
+ */
+
+/** @param wanted an ETag, `*` for any value, or '' for no condition @throws {PreconditionFailed} */
+export function checkMatch(wanted: string, record: JobRecord, etag: string): void {
+  if (wanted !== '' && (record.value === undefined || (wanted !== '*' && wanted !== etag)))
+    throw errorOf(fault('precondition_failed', 'the key has changed, or has no value: read it again', { outcome: 'refused' }))
+}
+
+/** @throws {TooLarge} */
+export function fitting(key: string, record: JobRecord, limit: number): JobRecord {
+  const size = Buffer.byteLength(key) + largestBytesOf(record)
+  if (size <= limit) return record
+  const detail =
+    `key, value and jobs need ${size} bytes with the room for errors, over the limit of ${limit}: ` +
+    'make them smaller, or spread the jobs over more keys'
+  throw errorOf(fault('too_large', detail, { limit, size, outcome: 'refused' }))
+}
+
+export function statusesOf(record: JobRecord, wallMs: number) {
+  return record.jobs.map(job => {
+    const { name, data, id, pointer, attempt, error } = job
+    return { name, data, id, state: stateOf(job, record, wallMs), dueMs: timeOf(pointer), attempt, error }
+  })
+}
