@@ -33,6 +33,15 @@ export function roundedNumbersOf(text: string, bigints: boolean): PlacedNumber[]
   return rounded
 }
 
+/** The first number that a double would change, or that is an integer beyond 2^53. @param text valid JSON */
+export function unsafeNumberIn(text: string): PlacedNumber | undefined {
+  let found: PlacedNumber | undefined
+  visitScalars(text, (path, scalar) => {
+    if (isNumber(scalar) && (!isExact(scalar) || typeof numberOf(scalar) === 'bigint')) found ??= { path: path(), text: scalar }
+  })
+  return found
+}
+
 /**
  * Finds a number that was read inexactly and would be written back changed. Either its place holds another number, or its rounded
  * value appears elsewhere.

@@ -171,9 +171,15 @@ const watch = grouped('Watch', [
   },
   {
     name: 'jobs',
-    needs: { list: 'admin.jobs', retry: 'admin.job-retry', cancel: 'admin.job-cancel', repair: 'admin.jobs-repair' },
+    needs: {
+      list: 'admin.jobs',
+      retry: 'admin.job-retry',
+      cancel: 'admin.job-cancel',
+      repair: 'admin.jobs-repair',
+      forward: 'jobs'
+    },
     takesData: true,
-    summary: 'show due and failed jobs; retry, cancel or repair',
+    summary: 'show, retry, cancel, repair or forward jobs',
     load: () => import('./commands/jobs.ts')
   },
   {

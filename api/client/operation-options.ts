@@ -126,11 +126,11 @@ export function ttlOf(ttl: Ttl | undefined): number {
 }
 
 /** @returns the digest, or '' if there is none. @throws {BadRequest} */
-export function ifMatchOf(ifMatch: string | undefined): string {
+export function ifMatchOf(ifMatch: string | undefined, name = 'ifMatch'): string {
   if (ifMatch === undefined) return ''
   const found = typeof ifMatch === 'string' ? etagPattern.exec(ifMatch) : null
   const digest = found?.[1] ?? found?.[2] ?? found?.[3]
-  if (digest === undefined) throw bad('ifMatch', ifMatch, 'the etag of a read or write of this key, or * for any value')
+  if (digest === undefined) throw bad(name, ifMatch, 'the etag of a read or write of this key, or * for any value')
   return digest
 }
 

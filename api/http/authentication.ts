@@ -39,6 +39,7 @@ export const routeNeeds: Readonly<Record<string, RouteNeed>> = Object.freeze({
   'PATCH /api/v1/buckets/:bucket/keys/:key': 'keys',
   'DELETE /api/v1/buckets/:bucket/keys/:key': 'keys',
   'POST /api/v1/buckets/:bucket/batch': 'keys',
+  'POST /api/v1/buckets/:bucket/jobs': 'jobs',
   'GET /api/v1/buckets/:bucket/changes': 'range'
 })
 

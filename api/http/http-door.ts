@@ -14,6 +14,7 @@ import type { DoorTraces } from '../door-traces.ts'
 import { methodsOf } from './allowed-methods.ts'
 import { credentialsMissing, declareNeeds, requireAccess } from './authentication.ts'
 import { batchRoutes } from './batch-routes.ts'
+import { jobRoutes } from './job-routes.ts'
 import { BrokenRequests } from './broken-requests.ts'
 import { withoutByteOrderMark } from './byte-order-mark.ts'
 import { changeRoutes } from './change-routes.ts'
@@ -162,6 +163,7 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   watchServers(app, limit, new PlainRequests({ settings, log, ...routes, ...steps }))
   for (const route of routes.jsonRoutes) app.route({ ...route })
   batchRoutes(app, door)
+  jobRoutes(app, door, () => operations?.host() ?? core.host)
   if (operations !== undefined) {
     changeRoutes(app, door, operations.host)
     operations.add(app, door, gate)

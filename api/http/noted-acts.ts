@@ -7,7 +7,7 @@ import { pathOf } from './failures.ts'
 
 const mutatingMethods: ReadonlySet<string> = new Set(['POST', 'PUT', 'PATCH', 'DELETE'])
 /** Routes that read and write keys. Any other request that changes something is an operator action. */
-const dataRoute = /^\/api\/v1\/(?:store|buckets\/:bucket\/(?:keys|batch))(?:\/|$)/
+const dataRoute = /^\/api\/v1\/(?:store|buckets\/:bucket\/(?:keys|batch|jobs))(?:\/|$)/
 const pathMax = 120
 const bodyBytesMax = 16 * 1024
 

@@ -43,6 +43,8 @@ function parameter(about: string, type: OptionType): Schema {
   return { type: 'integer', minimum: type.min, maximum: type.max, description: description + note }
 }
 
+export const timeoutQuery: Schema = { type: 'object', properties: parameters(timeoutOption) }
+
 const common = {
   ...parameters(timeoutOption),
   encoding: { type: 'string', enum: ['utf8', 'base64url'], default: 'utf8', description: 'Encoding of the key' }

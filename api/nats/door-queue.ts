@@ -5,6 +5,7 @@ import { serveBatch } from './batch-requests.ts'
 import { takePull } from './change-requests.ts'
 import type { Incoming } from './connection.ts'
 import { inFlightOf, refuse, serve, userBehind } from './door-requests.ts'
+import { serveJobs } from './job-requests.ts'
 import { overloadFault } from './kv-reply.ts'
 import { givenBy } from './kv-request.ts'
 import type { DoorContext, State } from './nats-door-state.ts'
@@ -71,6 +72,7 @@ export function serveArrived(state: State, context: DoorContext): void {
     else {
       started++
       if (incoming.about?.operation === 'batch') serveBatch(state, incoming, context)
+      else if (incoming.about?.operation === 'jobs') serveJobs(state, incoming, context)
       else serve(state, incoming, context)
     }
     state.arrivedBytes -= incoming.data.length

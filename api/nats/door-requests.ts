@@ -28,8 +28,8 @@ const tickMs = 50
 const graceMs = 200
 
 /** The requests that count against the door's intake. */
-export function inFlightOf({ pending, stuck }: State): number {
-  return pending.size - stuck
+export function inFlightOf({ pending, stuck, jobSteps }: State): number {
+  return pending.size - stuck + jobSteps.size
 }
 
 export function serve(state: State, incoming: Incoming, context: DoorContext): void {

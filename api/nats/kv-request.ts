@@ -70,7 +70,7 @@ export function kvRequestOf(
   payload: Uint8Array,
   pairBytesMax: number
 ): KvRequest | Fault {
-  if (asked === undefined || asked.operation === 'batch') {
+  if (asked === undefined || asked.operation === 'batch' || asked.operation === 'jobs') {
     return fault(
       'bad_request',
       `the subject is not valid: expected ${cluster}.kv.get|put|create|delete|update|set|touch.BUCKET.KEY, or ${cluster}.kv.changes.BUCKET`

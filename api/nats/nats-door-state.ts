@@ -2,6 +2,7 @@ import type { HostSubscription } from '../../bus/nats/host-connection.ts'
 import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import { withheldRepeats } from '../../actors/coordinator/peer-threads.ts'
 import type { ChangesPulled } from '../../actors/feed/feed-protocol.ts'
+import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import type { RingNews } from '../../actors/ring/ring-news.ts'
 import { kvOperations, kvOperationWildcard, queueGroup } from '../../bus/subjects/subject.ts'
 import type { Access } from '../../model/access/access.ts'
@@ -56,6 +57,8 @@ export type NatsDoorMessage =
   | { readonly kind: 'service-asked'; readonly verb: ServiceVerb; readonly reply: string }
   /** The pause before a request's next attempt is over. */
   | { readonly kind: 'retry'; readonly pending: number }
+  /** A request for jobs goes on with this one of `jobSteps`. */
+  | { readonly kind: 'job-step'; readonly number: number }
   | { readonly kind: 'tick' }
   | { readonly kind: 'renew' }
 
@@ -94,6 +97,11 @@ export interface State {
   readonly pending: IdTable<Pending>
   /** Requests for changes that wait, by correlation number. */
   readonly pulls: Map<number, { readonly reply: string; readonly untilMs: number }>
+  /** Number of requests for jobs that have begun, and their next steps, which count against the intake. */
+  jobRequests: number
+  readonly jobSteps: Map<number, () => void>
+  /** Undefined until the first request for jobs. */
+  newJobId: (() => string) | undefined
   /** Admits requests by how long they have waited at the door. */
   readonly admission: Admission
   readonly intake: IntakeLimit
@@ -107,6 +115,7 @@ export interface State {
   /** Numbers the groups of requests that are started together. Those of a group prefer the same coordinators. */
   turn: number
   routes: Routes | undefined
+  table: BucketTable
   ringBytes: Uint8Array | undefined
   /** Requests for keys that wait for room, and the size of their payloads. */
   readonly arrived: Incoming[]
@@ -147,6 +156,9 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     subscriptions: [],
     pending: new IdTable(),
     pulls: new Map(),
+    jobRequests: 0,
+    jobSteps: new Map(),
+    newJobId: undefined,
     admission: new Admission({ ...admissionTerms, alertMs }),
     intake: new IntakeLimit(),
     stuck: 0,
@@ -155,6 +167,7 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     shed: context.metrics.counter('requests_refused_total', 'Requests that were refused, by code', { code: 'overloaded' }),
     turn: 1,
     routes: undefined,
+    table: {},
     ringBytes: undefined,
     arrived: [],
     arrivedBytes: 0,

@@ -12,6 +12,7 @@ import { pullMissed, pullReplied } from './change-requests.ts'
 import { enqueue, excess, requestsMax, serveArrived, wake } from './door-queue.ts'
 import { clientOf, lost, missed, publish, resume, refuse, replied, tick } from './door-requests.ts'
 import { Routes } from '../client/routes.ts'
+import { runJobStep } from './job-requests.ts'
 import { faultReply, header, textReply } from './kv-reply.ts'
 import { RequestQueue } from './request-queue.ts'
 import { type DoorContext, type NatsDoorArguments, type NatsDoorMessage, type State, stateOf } from './nats-door-state.ts'
@@ -57,6 +58,9 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
         return wake(state, context)
       case 'retry':
         return resume(state, message.pending, context)
+      case 'job-step':
+        runJobStep(state, message.number)
+        return wake(state, context)
       case 'ring-asked':
         return answerRing(state, message.reply, context)
       case 'service-asked':
@@ -70,6 +74,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
         if (isOutdated(message.view, state.routes?.view)) return
         state.routes = new Routes(message.view, state.routes, context.host)
         state.ringBytes = undefined
+        state.table = message.table
         // While this host starts, its relay passes requests on to those that serve.
         if (hostNamed(message.view, context.host)?.isAside === true && message.view.hosts.some(isServing)) return
         for (const queue of state.queues) queue.follow(message.view)
@@ -95,7 +100,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
   // Only called while the door drains: first it stops receiving requests, then it completes those in flight.
   idle(state) {
     if (state.leaving === 'no') leave(state)
-    return state.leaving === 'done' && state.pending.size === 0 && state.arrived.length === 0
+    return state.leaving === 'done' && state.pending.size === 0 && state.arrived.length === 0 && state.jobRequests === 0
   },
 
   stop(state) {

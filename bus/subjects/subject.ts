@@ -203,7 +203,7 @@ export function checkedInbox(payload: Uint8Array): string | undefined {
 }
 
 /** Operations of the key-value door, which any NATS client can use. */
-export type KvOperation = 'get' | 'put' | 'create' | 'delete' | 'update' | 'batch' | 'set' | 'touch'
+export type KvOperation = 'get' | 'put' | 'create' | 'delete' | 'update' | 'batch' | 'set' | 'touch' | 'jobs'
 
 /**
  * What each operation does with its key. A subject does not tell what is in a batch, so it needs the right to write. A user who
@@ -217,7 +217,8 @@ export const kvUses: Readonly<Record<KvOperation, KeyUse>> = Object.freeze({
   update: 'write',
   batch: 'write',
   set: 'write',
-  touch: 'write'
+  touch: 'write',
+  jobs: 'write'
 })
 
 export const kvOperations: readonly KvOperation[] = Object.freeze(Object.keys(kvUses) as KvOperation[])

@@ -1,4 +1,6 @@
+import { accessOf } from '../../model/access/access.ts'
 import { type Grant, everyBucket } from '../../model/access/grant.ts'
+import { needRefusal } from '../../model/access/need.ts'
 import { isAtLeast, type Role } from '../../model/access/role.ts'
 import { changesSubject, eventCountsSubject, isSubjectTail, kvOperations, kvUses, ownRequests, ringSubject } from './subject.ts'
 import { certificateGuest, userInboxes, userLinkSubject, userToken } from './user-subject.ts'
@@ -26,11 +28,17 @@ export function userPermissions(
   const own = userToken(name)
   const names = requestNames(cluster, requestPrefix, host)
   const all = role === 'admin' ? [{ bucket: everyBucket, prefix: '' }] : grants
+  const access = accessOf(name, role, grants)
   const plain = all.flatMap(grant => {
-    const operations = kvOperations.filter(operation => kvUses[operation] === 'read' || mayWrite(role, grant))
+    const operations = kvOperations.filter(
+      operation => operation !== 'jobs' && (kvUses[operation] === 'read' || mayWrite(role, grant))
+    )
+    // The key of a request for jobs is in its payload. In a subject, `*` stands for every bucket too.
+    const hasJobs = needRefusal(access, 'jobs', grant) === undefined
     return names.flatMap(first => [
       ...operations.flatMap(operation => keysOf(`${first}.kv.${operation}`, grant)),
-      ...changesOf(first, grant)
+      ...changesOf(first, grant),
+      ...(hasJobs ? [`${first}.kv.jobs.${grant.bucket}`] : [])
     ])
   })
   return {

@@ -7,6 +7,7 @@ import { JobRepair } from '../../ops/jobs/job-repair.ts'
 import { changedText, changeSteps, type JobsShown, type JobVerb, remarksOn } from '../../ops/jobs/job-words.ts'
 import { confirm } from '../confirmation.ts'
 import { askAdmin } from '../connection/cluster-shapes.ts'
+import { defineForward } from '../forward/forward-command.ts'
 import { interruptible } from '../interruption.ts'
 import { repairedText } from '../job-repairs.ts'
 import {
@@ -54,7 +55,10 @@ each bucket, counting stops after ${limits.jobsCountedMax} jobs whose time has c
 bucket could not be counted or repaired. --json prints {buckets, jobs}, and causes if jobs have failed.
 
 The list names the jobs whose keys you may read. Retry and cancel need a grant to write the key. Repair needs an operator, or a
-grant to write the whole bucket. It is safe while programs run.`
+grant to write the whole bucket. It is safe while programs run.
+
+Forward sends {bucket, key, name, data, id, attempt}. A status of 2xx, or a reply without Nats-Service-Error, completes the job.
+422 parks it, and other failures are retried. Each failure is printed. SIGINT or SIGTERM ends it once its running jobs have ended.`
 
 export function define(command: Command, terminal: Terminal): void {
   const listing = command
@@ -87,6 +91,7 @@ export function define(command: Command, terminal: Terminal): void {
     .summary('let workers find every job again after a loss of data, and remove leftovers')
     .option('-b, --bucket <NAME>', 'only this bucket', bucketName)
   addConnectionOptions(repairing).action((flags: ConnectionFlags & BucketFlag) => repair(terminal, flags))
+  defineForward(command, terminal)
 }
 
 function list(terminal: Terminal, { bucket, limit, ...flags }: ListFlags): Promise<void> {

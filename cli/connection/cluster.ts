@@ -5,6 +5,7 @@ import type { MergeTrial } from '../../api/client/merge-trial.ts'
 import type { Ttl } from '../../api/client/operation-options.ts'
 import type { ChangesOptions, StoreChange } from '../../api/client/change-feed.ts'
 import type { WatchGap } from '../../api/client/watch.ts'
+import type { JobHandlers, WorkOptions } from '../../api/jobs/job-options.ts'
 import type { KeyFileKind } from '../../bus/nats/nats-keys.ts'
 import type { SilentHost } from '../text/silent-host.ts'
 
@@ -54,6 +55,8 @@ export interface Cluster {
   watch(bucket: string, stop: AbortSignal, onReady: () => void, onGap: (gap: WatchGap) => void): AsyncIterable<WatchEvent>
   /** Changes with their values, until `stop`. */
   changes(bucket: string, options: ChangesOptions, stop: AbortSignal): AsyncIterable<StoreChange<Uint8Array>>
+  /** Runs a worker, as `JobBucket.work` does. */
+  work(bucket: string, handlers: JobHandlers<Record<string, unknown>>, options: WorkOptions): Promise<void>
   /**
    * Sends a request to `<cluster>.admin.<name>`, or to the next host if one is silent: see `HostRequests`.
    * @returns the JSON of the reply

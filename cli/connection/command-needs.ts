@@ -3,10 +3,10 @@ import type { Need } from '../../model/access/need.ts'
 import type { AdminName } from '../../ops/operations.ts'
 
 /**
- * `admin.NAME`: the right of this admin request, which is the most that the command needs. `keys`, `range`: the command uses the
- * doors for data. `nothing`: it does not contact a cluster.
+ * `admin.NAME`: the right of this admin request, which is the most that the command needs. `keys`, `range`, `jobs`: the command
+ * uses the doors for data. `nothing`: it does not contact a cluster.
  */
-export type CommandNeed = `admin.${AdminName}` | 'keys' | 'range' | 'nothing'
+export type CommandNeed = `admin.${AdminName}` | 'keys' | 'range' | 'jobs' | 'nothing'
 
 /** The permission that a command requires if the cluster has users. It is given per subcommand if the subcommands differ. */
 export type CommandNeeds = CommandNeed | Readonly<Record<string, CommandNeed>>
@@ -19,6 +19,7 @@ const words: Readonly<Record<Need, string>> = Object.freeze({
   keys: 'a grant for the keys',
   range: 'a grant for all keys that it reads',
   clear: 'a grant to write all keys that it deletes',
+  jobs: 'grants to write the whole of BUCKET and _jobs-BUCKET',
   drop: 'the role operator, and a grant to write the whole bucket',
   group: 'the role operator, and a grant for all keys that the group follows',
   bucket: 'a grant for keys of the bucket, or the role operator',
@@ -28,7 +29,7 @@ const words: Readonly<Record<Need, string>> = Object.freeze({
 /** @returns undefined if the command or subcommand declares no requirement */
 export async function needOf(needs: CommandNeeds | undefined, subcommand: string): Promise<Need | 'nothing' | undefined> {
   const need = typeof needs === 'object' ? needs[subcommand] : needs
-  if (need === undefined || need === 'keys' || need === 'range' || need === 'nothing') return need
+  if (need === undefined || need === 'keys' || need === 'range' || need === 'jobs' || need === 'nothing') return need
   // Loaded here, since the other commands do not need the table.
   const { requests } = await import('../../ops/operations.ts')
   return requests.get(need.slice('admin.'.length))?.right

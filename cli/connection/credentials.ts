@@ -59,7 +59,7 @@ export function natsAccessOf(
   return { ...(keyFile && { keyFile }), ...(inboxPrefix === '' ? {} : { inboxPrefix }) }
 }
 
-function tokenIn(name: string, path: string): string {
+export function tokenIn(name: string, path: string): string {
   // Editors and shells append a newline.
   const token = textIn(name, path).trim()
   if (token === '') throw new UsageError(`${name} names ${path}, which is empty.`)
@@ -77,7 +77,7 @@ function codeOf(character: string): string {
   return `U+${character.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0')}`
 }
 
-function pemIn(flag: string, given: string | undefined, variable: string, fallback = ''): string | undefined {
+export function pemIn(flag: string, given: string | undefined, variable: string, fallback = ''): string | undefined {
   const [name, path] = given === undefined ? [variable, fallback] : [flag, given]
   if (path === '') return undefined
   const text = pemOfText(textIn(name, path))
@@ -85,7 +85,7 @@ function pemIn(flag: string, given: string | undefined, variable: string, fallba
   return text
 }
 
-function textIn(name: string, path: string): string {
+export function textIn(name: string, path: string): string {
   try {
     const { size } = statSync(path)
     if (size > fileBytesMax) throw new Error(`it is ${size} bytes, over the limit of ${fileBytesMax}`)

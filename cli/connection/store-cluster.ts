@@ -8,6 +8,7 @@ import type { MergeTrial } from '../../api/client/merge-trial.ts'
 import type { ReadOptions, Ttl, WriteOptions } from '../../api/client/operation-options.ts'
 import type { Store } from '../../api/client/store.ts'
 import type { WatchGap } from '../../api/client/watch.ts'
+import type { JobHandlers, WorkOptions } from '../../api/jobs/job-options.ts'
 import { until } from '../interruption.ts'
 import { bytesOfKey } from '../text/pair-text.ts'
 import type { SilentHost } from '../text/silent-host.ts'
@@ -111,6 +112,10 @@ export class StoreCluster implements Cluster {
   async *changes(bucket: string, options: ChangesOptions, stop: AbortSignal): AsyncGenerator<StoreChange<Uint8Array>> {
     const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
     yield* until(stop, (await this.#store).bucket(bucket, { codec: rawBytes }).changes(given))
+  }
+
+  async work(bucket: string, handlers: JobHandlers<Record<string, unknown>>, options: WorkOptions): Promise<void> {
+    await (await this.#store).withJobs(bucket).work(handlers, options)
   }
 
   admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown> {

@@ -1,4 +1,4 @@
-import { type Key, keyOfText, keyText } from '../key.ts'
+import { type Key, keyOfText, keyText, pointerBucketOf } from '../key.ts'
 import { everyBucket, type Grant, grantText } from './grant.ts'
 import { isAtLeast, type Role } from './role.ts'
 
@@ -38,6 +38,11 @@ export function mayUse({ reads, writes }: Access, use: KeyUse, keys: string): bo
   const allowed = use === 'read' ? reads : writes
   for (let at = 0; at < allowed.length; at++) if (keys.startsWith(allowed[at]!)) return true
   return false
+}
+
+/** What a user must be allowed to write for jobs on any key of a bucket: all its keys, and all their pointers. */
+export function jobRanges(bucket: string): readonly string[] {
+  return [`${bucket}\0`, `${pointerBucketOf(bucket)}\0`]
 }
 
 /** Whether the user may see the bucket: it is an operator, or may read at least one of its keys. */

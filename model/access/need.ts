@@ -1,4 +1,4 @@
-import { type Access, knowsBucket, mayUse, refusalText } from './access.ts'
+import { type Access, jobRanges, knowsBucket, mayUse, refusalText } from './access.ts'
 import { isAtLeast, type Role } from './role.ts'
 
 /**
@@ -7,12 +7,13 @@ import { isAtLeast, type Role } from './role.ts'
  * - `keys`: the door checks each key in the request as it parses that key
  * - `range`: the caller must be allowed to read all keys with the prefix in the request
  * - `clear`: the caller must be allowed to write all keys with the prefix in the request
+ * - `jobs`: the caller must be allowed to write all keys of the bucket in the request, and the pointers of its jobs
  * - `drop`: the caller must be an operator who may write all keys of the bucket in the request
  * - `group`: the caller must be an operator who may read all keys with the prefix in the request
  * - `bucket`: the caller must be allowed to read at least one key of the bucket in the request
  * - `data`: the request can return any stored data, so the caller must be an operator who may read all keys
  */
-export type Need = Role | 'keys' | 'range' | 'clear' | 'drop' | 'group' | 'bucket' | 'data'
+export type Need = Role | 'keys' | 'range' | 'clear' | 'jobs' | 'drop' | 'group' | 'bucket' | 'data'
 
 /** Keys that a request names, for the needs that depend on them. */
 export interface Named {
@@ -30,6 +31,10 @@ export function needRefusal(access: Access, need: Need, { bucket, prefix }: Name
     case 'clear': {
       const [use, keys] = [need === 'clear' ? 'write' : 'read', `${bucket}\0${prefix}`] as const
       return mayUse(access, use, keys) ? undefined : refusalText(access, use, keys)
+    }
+    case 'jobs': {
+      const missing = jobRanges(bucket).find(keys => !mayUse(access, 'write', keys))
+      return missing === undefined ? undefined : refusalText(access, 'write', missing)
     }
     case 'drop':
       return needRefusal(access, 'operator', { bucket, prefix }) ?? needRefusal(access, 'clear', { bucket, prefix: '' })

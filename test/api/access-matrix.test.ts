@@ -105,9 +105,14 @@ t.test('I25: every NATS operation and admin request × role × grant × bucket �
     for (const bucket of ['mine', 'other']) {
       for (const operation of kvOperations) {
         const payload = payloads[operation]
-        const allowed = isAllowed(person, 'keys', { bucket, key, isWrite: kvUses[operation] === 'write' })
-        const isBatch = operation === 'batch'
-        const subjectOf = (start: string): string => `carillon.kv.${start}${operation}.${bucket}${isBatch ? '' : `.${key}`}`
+        const allowed = isAllowed(person, operation === 'jobs' ? 'jobs' : 'keys', {
+          bucket,
+          key,
+          isWrite: kvUses[operation] === 'write'
+        })
+        const hasKeysInPayload = operation === 'batch' || operation === 'jobs'
+        const subjectOf = (start: string): string =>
+          `carillon.kv.${start}${operation}.${bucket}${hasKeysInPayload ? '' : `.${key}`}`
         const about = `${operation} of ${bucket}, ${user.name}`
         checks.push(
           ask(user, subjectOf(`@${user.name}.`), payload).then(outcome =>
@@ -118,7 +123,7 @@ t.test('I25: every NATS operation and admin request × role × grant × bucket �
             t.equal(!isRefused(outcome), allowed && !person.reads.includes('eu-'), `${about}, plain: ${outcome}`)
           )
         )
-        if (!isBatch)
+        if (!hasKeysInPayload)
           checks.push(
             ask(user, `carillon.kv.@${user.name}.${operation}.${bucket}`, payload, inHeader).then(outcome =>
               t.equal(!isRefused(outcome), allowed, `${about}, key in the header: ${outcome}`)

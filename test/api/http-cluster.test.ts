@@ -307,6 +307,7 @@ t.test('openapi: the document → names every route; its page → loads nothing 
     '/api/v1/buckets/{bucket}/keys',
     '/api/v1/buckets/{bucket}/keys/{key}',
     '/api/v1/buckets/{bucket}/batch',
+    '/api/v1/buckets/{bucket}/jobs',
     '/healthz',
     '/readyz',
     '/metrics',

@@ -217,7 +217,7 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
     fits(t, info, { type: 'io.nats.micro.v1.info_response', id: ping.id, description: String })
     t.same(
       info.endpoints.map((endpoint: { name: string }) => endpoint.name),
-      ['get', 'put', 'create', 'delete', 'update', 'batch', 'set', 'touch']
+      ['get', 'put', 'create', 'delete', 'update', 'batch', 'set', 'touch', 'jobs']
     )
     const stats = JSON.parse((await client.request(`$SRV.STATS.carillon.${ping.id}`)).payload.toString())
     fits(t, stats, { type: 'io.nats.micro.v1.stats_response', started: /^\d{4}-/, endpoints: Array })

@@ -47,6 +47,8 @@ export function isAllowed({ user, reads, writes }: Person, need: Need | 'open', 
       return named.startsWith(reads)
     case 'clear':
       return writes !== undefined && named.startsWith(writes)
+    case 'jobs':
+      return writes === ''
     case 'drop':
       return writes !== undefined && `${bucket}:`.startsWith(writes) && ['operator', 'admin'].includes(user.role)
     case 'group':

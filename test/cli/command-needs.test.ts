@@ -84,7 +84,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** These need a whole cluster. */
-const untried = ['backup create', 'restore', 'record']
+const untried = ['backup create', 'restore', 'record', 'jobs forward']
 
 t.test('I25: every command × role → it works only if the user has what its help says', async t => {
   const store = new SmallStore()

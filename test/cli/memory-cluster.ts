@@ -42,6 +42,10 @@ export class MemoryCluster implements Cluster {
   readonly #attempts = new Map<string, number>()
   #counter = 0
 
+  work(): Promise<void> {
+    return Promise.reject(new Error('jobs need a real store'))
+  }
+
   async get(bucket: string, key: Uint8Array, options: RequestOptions): Promise<Found | undefined> {
     return this.#during(async () => {
       this.reads += 1

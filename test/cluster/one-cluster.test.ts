@@ -1,9 +1,11 @@
-// test: seconds 360
+// test: seconds 420
 import t from 'tap'
 import { onOneCluster } from './cluster-sections.ts'
+import { jobsAtDoors } from './door-jobs.ts'
 import { frozenHost } from './frozen-host.ts'
 import { shopWithKills } from './jobs-shop.ts'
 import { paymentsBackend } from './payments-backend.ts'
+import { pythonShopWithKills } from './python-shop.ts'
 import { stoppedHosts } from './quorum.ts'
 import { readiness } from './readiness.ts'
 import { siblings } from './siblings.ts'
@@ -11,5 +13,15 @@ import { silentHost } from './silent-host.ts'
 
 // The last section stops two hosts.
 t.test('three hosts, one fault after the other', t =>
-  onOneCluster(t, [siblings, readiness, frozenHost, silentHost, paymentsBackend, shopWithKills, stoppedHosts])
+  onOneCluster(t, [
+    siblings,
+    jobsAtDoors,
+    readiness,
+    frozenHost,
+    silentHost,
+    paymentsBackend,
+    shopWithKills,
+    pythonShopWithKills,
+    stoppedHosts
+  ])
 )

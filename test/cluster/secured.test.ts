@@ -16,6 +16,7 @@ import { certificateLogins } from './certificate-logins.ts'
 import {
   adminsChangeThemselves,
   groupsOfUsers,
+  jobRequestsOfUsers,
   jobsOfWriter,
   removalWithoutRoom,
   unattendedBackup,
@@ -118,6 +119,9 @@ t.test('three hosts on separate addresses with TLS and credentials → one clust
   await t.test('a backup by a user → a reader sees its time at every host', t => unattendedBackup(t, { hosts, ca, token }))
   await t.test('jobs of a writer → they run after the set-up and with two grants; errors name what is missing', t =>
     jobsOfWriter(t, { hosts, ca, token })
+  )
+  await t.test('requests for jobs, at every door → a grant for a prefix reaches no other key', t =>
+    jobRequestsOfUsers(t, { hosts, ca, token })
   )
   await t.test('the benchmark, as a user, at every door', t => benchAtEveryDoor(t, hosts[0]!, ca, token))
   await t.test('admins that change themselves', t => adminsChangeThemselves(t, { hosts, ca, token }))

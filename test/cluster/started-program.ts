@@ -22,7 +22,7 @@ export async function started(
   for (const stream of [child.stdout, child.stderr]) stream.on('data', text => void (printed += text))
   child.on('exit', status => status && t.fail(`${program} has failed: ${printed}`))
   await until(`${program} prints ${ready}`, () => ready.test(printed), waitMs)
-  return { end, printed }
+  return { end, printed, output: () => printed }
 }
 
 /** @returns the address of a new nats-server with JetStream */

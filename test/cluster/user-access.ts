@@ -163,6 +163,53 @@ export async function jobsOfWriter(t: Test, { hosts, ca, token }: Place): Promis
   t.same([(await both!.get('o-1'))?.value, await both!.jobsOf('o-1')], ['placed', []])
 }
 
+/** The key of a request for jobs is in its payload, where no nats-server sees it. */
+export async function jobRequestsOfUsers(t: Test, { hosts, ca, token }: Place): Promise<void> {
+  const { http, nats } = hosts[0]!
+  const store = await connect({ servers: [nats], token, tls: { ca }, timeoutMs, connectTimeoutMs: timeoutMs })
+  t.teardown(() => store.close())
+  const bills = store.withJobs('bills')
+  const before = await bills.update('us.1', () => 'private')
+  const post = (path: string, as: string, body: string) =>
+    askTls(`${http}/api/v1/${path}`, { ca, token: as, method: 'POST', body })
+  const requests = ['{"op":"get","key":"us.1"}', '{"op":"write","key":"us.1","value":"taken","jobs":{"mail":{"delay":3600}}}']
+  const outcomesOf = async (user: string, grants: readonly string[]): Promise<string[]> => {
+    const own = (JSON.parse((await post('users', token, JSON.stringify({ user, role: 'writer', grants }))).body) as UserChanged)
+      .token!
+    const atServer = await login(t, nats, ca, user, own)
+    const { url } = (await atServer.request('carillon.link.h1.data-0', '', { timeout: timeoutMs })).json<{ url: string }>()
+    const connections = [atServer, await login(t, url, ca, user, own)]
+    const outcomes = new Set<string>()
+    for (const body of requests) {
+      outcomes.add(`http ${(await post('buckets/bills/jobs', own, body)).status}`)
+      t.ok([400, 403].includes((await post('buckets/bills%00eu./jobs', own, body)).status), 'a prefix in the name of the bucket')
+      for (const connection of connections)
+        for (const end of ['jobs.bills', 'jobs.bills.eu.1', '@.jobs.bills', '@.jobs.bills.eu.1'])
+          outcomes.add(`${end} ${await outcomeAt(connection, `carillon.kv.${end.replace('@', `@${user}`)}`, body)}`)
+    }
+    await Promise.all(connections.map(connection => connection.close()))
+    return [...outcomes]
+  }
+  const refused = ['http 403', 'jobs.bills denied', 'jobs.bills.eu.1 denied', '@.jobs.bills 403', '@.jobs.bills.eu.1 400']
+  t.same(await outcomesOf('prefix', ['bills:eu.', '_jobs-bills']), refused)
+  t.same(await outcomesOf('prefixes', ['bills:eu.', '_jobs-bills:eu.']), refused)
+  t.same(await outcomesOf('half', ['bills']), refused)
+  t.equal((await bills.get('us.1'))?.etag, before!.etag)
+  const served = ['http 200', 'jobs.bills 200', 'jobs.bills.eu.1 denied', '@.jobs.bills 200', '@.jobs.bills.eu.1 400']
+  t.same(await outcomesOf('whole', ['bills', '_jobs-bills']), served)
+}
+
+/** @returns the status of the reply, or `denied`. A server may name the mapped subject then, so the request itself stays open */
+function outcomeAt(connection: NatsConnection, subject: string, body: string): Promise<string> {
+  const denial = async (): Promise<string> => {
+    for await (const status of connection.status()) if (status.type === 'error') return outcomeOf(status.error)
+    return 'closed'
+  }
+  const outcomeOf = ({ message }: Error): string => (/permissions violation/i.test(message) ? 'denied' : message)
+  const reply = connection.request(subject, body, { timeout: timeoutMs })
+  return Promise.race([denial(), reply.then(({ headers }) => headers?.get('Nats-Service-Error-Code') || '200', outcomeOf)])
+}
+
 /** Admins that change themselves. Each step follows the reply to the one before without a pause. */
 export async function adminsChangeThemselves(t: Test, { hosts, ca, token }: Place): Promise<void> {
   const { http, nats } = hosts[0]!

@@ -87,6 +87,7 @@ function request(draw: Draw): Buffer {
     ['GET', `/api/v1/buckets/users/keys?from=a&to=b&cursor=${cursor(draw)}`],
     ['PUT', '/api/v1/buckets/users/keys/k', { a: 1 }],
     ['POST', '/api/v1/buckets/users/keys/k', { increment: 1, id: 'a:1' }],
+    ['POST', '/api/v1/buckets/users/jobs', { op: 'write', key: 'a', value: 1, jobs: { mail: { delay: 1 } } }],
     ['POST', '/api/v1/buckets/users/batch', { operations: [{ op: 'get', key: 'a' }] }],
     ['GET', '/api/v1/explain/users/k'],
     ['GET', '/api/v1/cluster'],

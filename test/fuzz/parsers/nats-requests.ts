@@ -88,7 +88,7 @@ function requestOf(about: string, bytes: Buffer, headerBytes: number): unknown {
 }
 
 function subject(draw: Draw): string {
-  const operation = draw.pick(['get', 'put', 'create', 'delete', 'update', 'batch', 'set', 'touch', 'changes'])
+  const operation = draw.pick(['get', 'put', 'create', 'delete', 'update', 'batch', 'set', 'touch', 'changes', 'jobs'])
   const user = draw.chance(0.2) ? '@alice.' : ''
   return draw.chance(0.1) ? 'carillon.a.host-1.data-0.!.host-2.data-0' : `carillon.kv.${user}${operation}.users.${draw.token(9)}`
 }

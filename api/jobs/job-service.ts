@@ -1,0 +1,64 @@
+import type { BucketTable } from '../../actors/ring/bucket-table.ts'
+import { fault } from '../../model/fault.ts'
+import { type JobRecord, updated } from '../../model/jobs/job-record.ts'
+import { ordinaryBucketFault } from '../../model/key.ts'
+import { badRequest, errorOf } from '../client/errors.ts'
+import { valid } from '../request-members.ts'
+import { checkMatch, fitting, statusesOf } from './job-checks.ts'
+import { JobRecords, misfitError, type RecordPorts } from './job-records.ts'
+import { jobRequestOf, type JobWrite } from './job-request.ts'
+
+/** What a door provides for one request. */
+export interface JobServicePorts extends RecordPorts {
+  readonly table: BucketTable
+  readonly pairBytesMax: number
+  /** When the request arrived, by `nowMs`. */
+  readonly startedMs: number
+}
+
+/**
+ * Serves a request about a key with jobs, for both doors. The door has checked the grants.
+ * @returns the reply as JSON @throws {StoreError}
+ */
+export async function serveJobRequest(bucket: string, body: Uint8Array, ports: JobServicePorts): Promise<string> {
+  valid(ordinaryBucketFault(bucket))
+  const request = jobRequestOf(bucket, body, ports.pairBytesMax)
+  if (!hasJobs(ports.table, bucket))
+    throw badRequest(`the bucket ${bucket} is not set up for jobs: run carillon bucket set ${bucket} type=consistent jobs=on`)
+  const records = new JobRecords(bucket, ports)
+  return request.op === 'get' ? get(records, request.key) : write(records, request, ports)
+}
+
+export function hasJobs(table: BucketTable, bucket: string): boolean {
+  return Object.hasOwn(table, bucket) && table[bucket]!.properties.jobs === 'on'
+}
+
+async function get(records: JobRecords, key: string): Promise<string> {
+  const { record, etag, misfit } = await records.read(key)
+  if (misfit !== undefined) throw misfitError(records.bucket, key, misfit)
+  if (record.value === undefined) throw errorOf(fault('not_found', 'there is no value under this key'))
+  const jobs = statusesOf(record, records.now().wallMs).map(({ dueMs, error = null, ...job }) => ({
+    ...job,
+    due_ms: dueMs,
+    error
+  }))
+  return `{"value":${record.value},${JSON.stringify({ etag: `"${etag}"`, jobs }).slice(1)}`
+}
+
+/** The timeout limits the tries against other writers. So a failed condition is always the request's own. */
+async function write(records: JobRecords, request: JobWrite, ports: JobServicePorts): Promise<string> {
+  const { key, value, orders, ifMatch, isCreate } = request
+  const checkTime = (): void => {
+    if (ports.nowMs() - ports.startedMs < ports.timeoutMs) return
+    throw errorOf(fault('timeout', `nothing was written within ${ports.timeoutMs} ms: try again`, { outcome: 'refused' }))
+  }
+  const edit = (record: JobRecord, etag: string): JobRecord => {
+    checkTime()
+    if (isCreate && record.value !== undefined)
+      throw errorOf(fault('key_exists', 'the key has a value: read it, and write with "if_match"', { outcome: 'refused' }))
+    checkMatch(ifMatch, record, etag)
+    return fitting(key, updated(record, value, orders, records.now()), ports.pairBytesMax)
+  }
+  const { etag } = await records.commit(key, edit, { attemptsMax: Number.POSITIVE_INFINITY, onSend: checkTime })
+  return JSON.stringify({ etag: `"${etag}"` })
+}

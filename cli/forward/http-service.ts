@@ -1,0 +1,46 @@
+import http, { type IncomingMessage } from 'node:http'
+import https from 'node:https'
+import { failureOf, type Service, type ServiceTerms } from './service.ts'
+
+/** The status decides. The body is read only within these limits: for the text of an error, and to reuse the connection. */
+const replyBytesMax = 16 * 1024
+const replyMsMax = 1_000
+/** Shorter than servers keep an idle connection, so that a request does not meet its close. */
+const idleMsMax = 1_000
+
+/** Posts each job. It follows no redirect, which would take the job and the credentials elsewhere. */
+export function httpService({ url, login, token, ca }: ServiceTerms): Service {
+  const { Agent, request } = url.protocol === 'https:' ? https : http
+  const agent = new Agent({ keepAlive: true, timeout: idleMsMax, ca })
+  const auth = login && `${login.user}:${login.password}`
+  const standing = { 'Content-Type': 'application/json', ...(token !== undefined && { Authorization: `Bearer ${token}` }) }
+  return {
+    async send(id, body, signal) {
+      const headers = { 'Idempotency-Key': id, ...standing }
+      const reply = await new Promise<IncomingMessage>((resolve, reject) => {
+        request(url, { method: 'POST', agent, auth, headers, signal }, resolve).on('error', reject).end(body)
+      })
+      const [status, text] = [String(reply.statusCode), beginningOf(reply)]
+      if (!status.startsWith('2')) throw failureOf(status, await text)
+    },
+    close: async () => agent.destroy()
+  }
+}
+
+/** Never rejects. */
+function beginningOf(reply: IncomingMessage): Promise<string> {
+  const timer = setTimeout(() => reply.destroy(), replyMsMax)
+  const chunks: Buffer[] = []
+  let bytes = 0
+  reply.on('data', (chunk: Buffer) => {
+    chunks.push(chunk)
+    bytes += chunk.length
+    if (bytes > replyBytesMax) reply.destroy()
+  })
+  return new Promise(resolve => {
+    reply.on('close', () => {
+      clearTimeout(timer)
+      resolve(Buffer.concat(chunks).toString())
+    })
+  })
+}
