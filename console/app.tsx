@@ -91,7 +91,7 @@ export function App() {
   const offered = pages.filter(({ isForClusters }) => !embedded || isForClusters !== true)
   const page = offered.find(({ name }) => name === route.page) ?? pages[0]!
   const name = oneLine(cluster.value?.cluster ?? 'Carillon', 60)
-  const worst = watched?.health.concerns.find(({ level }) => level !== 'good')
+  const worst = watched?.health.concerns.find(({ level, isMinor = false }) => level !== 'good' && !isMinor)
   const problem = cluster.failure === undefined || access !== 'open' ? worst : ({ level: 'bad', title: 'No answer' } as const)
   useTab(problem?.level ?? 'good', [...(problem === undefined ? [] : [oneLine(problem.title, 60)]), page.title, name].join(' · '))
   return (

@@ -97,7 +97,8 @@ export function define(command: Command, terminal: Terminal): void {
           ),
           ...findingLines(
             terminal,
-            findings.filter(({ code }) => !reasons.some(reason => reason.code === code))
+            // The lines about copies and reasons have said these already.
+            findings.filter(({ code }) => code !== 'quorum_at_risk' && !reasons.some(reason => reason.code === code))
           )
         ]
         await terminal.output.write(`${lines.join('\n')}\n\n${await hostTable(terminal, about.hosts, statusColumns)}`)

@@ -16,6 +16,8 @@ export interface Concern {
   readonly since: Since | undefined
   readonly cause: string
   readonly next: string
+  /** Whether only the overview shows it. Some warnings stay for good, such as that of a cluster with one host. */
+  readonly isMinor?: boolean
   /** Link to a page that helps: its URL hash and the link text. */
   readonly link?: readonly [hash: string, text: string]
 }
@@ -91,6 +93,7 @@ export function findingConcerns(findings: readonly Finding[]): Concern[] {
         since: undefined,
         cause: why.length === 0 ? '' : `${sentenceCase(why.join(': '))}.`,
         next: `${sentenceCase(remedy)}.`,
+        isMinor: severity === 'warning',
         ...(link && { link })
       }
     })

@@ -65,15 +65,16 @@ export async function surveyJobs(core: StoreCore, pages: JobPages, bucket: strin
 }
 
 /** @returns undefined if the pointer is stale */
-function jobShown(bucket: string, { pointer, key, seen }: FollowedPointer, wallMs: number): JobShown | undefined {
-  const job = jobAt(seen.record, pointer)
+function jobShown(bucket: string, { pointer, key, job: named, seen }: FollowedPointer, wallMs: number): JobShown | undefined {
+  // A failing job may have got its next pointer since the listing.
+  const job = jobAt(seen.record, pointer) ?? seen.record.jobs.find(each => each.name === named && each.failedMs !== undefined)
   if (job === undefined) return undefined
   const state = stateOf(job, seen.record, wallMs)
   const { name, id, attempt, error = null, failedMs } = job
   const failingMs = failedMs === undefined || state === 'parked' ? null : Math.max(0, wallMs - failedMs)
   const shown = { bucket, key, name, id, attempts: attempt, error, failing_ms: failingMs }
   if (state === 'waiting') return failingMs === null ? undefined : { ...shown, state: 'failing', age_ms: failingMs }
-  const ageMs = Math.max(0, wallMs - timeOf(pointer))
+  const ageMs = Math.max(0, wallMs - timeOf(job.pointer))
   const isLate = state === 'due' && ageMs > lateAfterMs
   return { ...shown, state: isLate ? 'late' : state, age_ms: ageMs }
 }

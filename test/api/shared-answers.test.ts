@@ -3,7 +3,7 @@ import { SharedAnswers } from '../../ops/shared-answers.ts'
 
 t.test('shared answers: asked again only if too old, forgotten or failed', async t => {
   let [nowMs, count] = [0, 0]
-  const answers = new SharedAnswers<number>({ now: () => nowMs })
+  const answers = new SharedAnswers<number>({ wallMs: () => nowMs })
   const get = (ageMs: number) => answers.get(async () => ++count, ageMs)
   t.same([...(await Promise.all([get(0), get(0)])), await get(0), await get(50)], [1, 1, 2, 2])
   nowMs = 50

@@ -251,4 +251,11 @@ t.test('more than a page of parked jobs → status reports them, and one command
   fits(t, await rig.carillon('jobs retry --all --name mail', operator), { out: '0 jobs retried\n' })
   fits(t, await rig.carillon('jobs retry --all --name mail'), { status: 0, out: '260 jobs retried\n' })
   fits(t, (await rig.admin('h1', 'jobs', {})).buckets, [{ due: 261, parked: 0, failing: 0 }])
+
+  const moved = rig.record('waiting')
+  await rig.put('moved', { ...moved, jobs: [{ ...moved.jobs[0]!, attempt: 2, failedMs: 1 }] })
+  for (const state of ['due', 'late'] as const) await rig.point('moved', rig.record(state))
+  fits(t, (await rig.admin('h1', 'jobs', {})).buckets, [{ due: 261, failing: 1 }], 'found once by its former pointers')
+  await rig.add('parked')
+  t.equal((await rig.admin('h1', 'jobs-cancel', { error: '', cursor: `1.${Math.floor(rig.clock.wallMs())}.` })).changed, 0)
 })
