@@ -21,8 +21,13 @@ const soonMs = 1_000
 const trailingPerPlace = 2
 /** How long a handler keeps its place after its time limit. One that never ends must not keep it for ever. */
 const overdueMsMax = 30_000
-/** A worker that has lost a delayed job to another begins the next ones up to `spreadMs` late, for `rivalryMs`. */
-const spreadMs = 1_000
+/**
+ * A worker that has lost a delayed job to another begins the next ones up to `spreadMsMax` late, for `rivalryMs`. Each one that it
+ * wins shortens that, so few workers are less late than many.
+ */
+const spreadMsMax = 2_000
+const spreadMsMin = 500
+const spreadMsPerWin = 100
 const rivalryMs = 60_000
 /** Timers cannot be much longer. */
 const timerMsMax = 86_400_000
@@ -59,6 +64,7 @@ export class JobWorker implements NearWorker, ScanHost {
   readonly #context = new AsyncResource('CarillonJobs')
   /** By the hosts' clock. */
   #hasRivalsUntilMs = 0
+  #spreadMs = spreadMsMax
   #failure: { readonly error: unknown } | undefined
 
   constructor(site: JobSite, terms: WorkTerms) {
@@ -171,7 +177,7 @@ export class JobWorker implements NearWorker, ScanHost {
     const { wallMs, random } = this.site.ports
     const dueMs = timeOf(lead.pointer)
     const isDelayed = lead.context !== undefined && dueMs > wallMs()
-    const atMs = isDelayed && dueMs < this.#hasRivalsUntilMs ? dueMs + random() * spreadMs : dueMs
+    const atMs = isDelayed && dueMs < this.#hasRivalsUntilMs ? dueMs + random() * this.#spreadMs : dueMs
     const plan: Plan = { lead, stage: 'waiting', atMs, timer: undefined, isDelayed }
     this.#plans.set(lead.pointer, plan)
     return plan
@@ -234,6 +240,7 @@ export class JobWorker implements NearWorker, ScanHost {
       const isDropped = result.kind === 'obsolete' && (await this.#dropIfLeft(lead))
       if (isFirst && !isDropped && (result.kind === 'taken' || result.kind === 'obsolete')) this.collisions++
       if (isFirst && isDelayed && result.kind === 'taken') this.#noteRival()
+      if (isDelayed && result.kind === 'ran') this.#spreadMs = Math.max(spreadMsMin, this.#spreadMs - spreadMsPerWin)
       return 'untilMs' in result ? result.untilMs : undefined
     } catch (error) {
       if (error instanceof Forbidden || !(error instanceof StoreError)) this.#end({ error })
@@ -247,10 +254,11 @@ export class JobWorker implements NearWorker, ScanHost {
     const { wallMs, random } = this.site.ports
     const spreadUntilMs = this.#hasRivalsUntilMs
     this.#hasRivalsUntilMs = wallMs() + rivalryMs
+    this.#spreadMs = spreadMsMax
     if (wallMs() < spreadUntilMs) return
     for (const plan of this.#plans.values())
       if (plan.isDelayed && plan.stage === 'waiting' && plan.atMs === timeOf(plan.lead.pointer))
-        this.#schedule(plan, plan.atMs + random() * spreadMs)
+        this.#schedule(plan, plan.atMs + random() * this.#spreadMs)
   }
 
   async #dropIfLeft({ pointer, context }: Lead): Promise<boolean> {

@@ -147,7 +147,7 @@ t.test(
 
 for (const [workers, requestsMax, lateMsMax] of [
   [1, 4.5, 50],
-  [6, 10, 1_050]
+  [6, 7, 2_050]
 ] as const)
   t.test(`workers: delayed jobs, workers=${workers} → each takes at most ${requestsMax} requests`, async t => {
     const { world, pass, set, start } = await workerRig()
