@@ -1,5 +1,8 @@
 // test: slow
-import { writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { headers as newHeaders } from 'nats'
 import t, { type Test } from 'tap'
@@ -7,6 +10,7 @@ import type { Job } from '../../api/jobs/job-options.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import { connectToNats } from '../../bus/nats/nats-connect.ts'
 import { StoreCluster } from '../../cli/connection/store-cluster.ts'
+import { makeCertificates } from '../../deploy/security/certificates.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { folderFor, natsServerFor } from '../bus/nats-fixture.ts'
 import { fits } from '../patterns.ts'
@@ -90,7 +94,7 @@ t.test(
         const headers = newHeaders()
         headers.set('Nats-Service-Error', 'no way')
         headers.set('Nats-Service-Error-Code', key)
-        message.respond('', { headers })
+        return void message.respond('', { headers })
       }
     })
     await connection.flush()
@@ -105,6 +109,25 @@ t.test(
     t.match((await forwarded(t, ['a'], ...to, 'nobody')).parked['a'], /^2: .*no responders/)
   }
 )
+
+t.test('jobs forward over TLS: the service is reached only if its authority is trusted', async t => {
+  const directory = await folderFor(t)
+  await makeCertificates({ directory, hosts: ['a'], names: [], days: 2 })
+  const [caFile, certFile, keyFile] = [join(directory, 'ca.pem'), join(directory, 'a.pem'), join(directory, 'a-key.pem')]
+  const server = createServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, (_, reply) =>
+    reply.writeHead(422).end()
+  )
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => server.close().closeAllConnections())
+  const { ports, door } = await natsServerFor(t, { tls: { caFile, certFile, keyFile, asksClients: false } })
+  for (const [reached, ...to] of [
+    [/answered 422/, `https://127.0.0.1:${(server.address() as AddressInfo).port}`],
+    [/no responders/, `tls://${door.user}:${encodeURIComponent(door.password)}@127.0.0.1:${ports.client}`, '--subject', 'nobody']
+  ] as const) {
+    fits(t, (await forwarded(t, ['a'], '--to', ...to)).parked, { a: /certificate/ })
+    fits(t, (await forwarded(t, ['a'], '--to-ca', caFile, '--to', ...to)).parked, { a: reached })
+  }
+})
 
 t.test('jobs forward: flags that do not fit → a usage error without the password, before any connection', async t => {
   const { url } = await jobReceiver(t, () => t.fail('nothing is sent'))
