@@ -62,6 +62,32 @@ t.test('sole owner: the clock goes back, with and without a record of the lock �
   t.same([first.stored, second.stored, third.stored], [['value'], ['value'], ['value']])
 })
 
+t.test('sole owner: a lock changes faster than the clock → fences stay with the clock, and rise even after a purge', async t => {
+  const { cluster, client, create, purge } = watching(lock, { weather: { delayMinMs: 0.1, delayMaxMs: 0.1 } })
+  const host = cluster.host('h1')
+  const [beganMs, wallMs] = [cluster.clock.now(), host.wallMs]
+  const stamps: number[] = []
+  for (let ifMatch = ''; stamps.length < 1_200; ) {
+    // The simulated disk is too slow for that, so the clock is held back.
+    host.skew(beganMs - cluster.clock.now())
+    const reply = client.put('h1', lock, 'me', undefined, {}, { mode: ifMatch === '' ? 'create' : 'put', ifMatch, ttlSeconds: 1 })
+    if (reply?.kind !== 'written') throw new Error(`the write failed: ${JSON.stringify(reply)}`)
+    ifMatch = reply.digest!.toString(16)
+    stamps.push(stampIn(reply.context))
+  }
+  const aheadMs = timeOfStamp(stamps.at(-1)!) - wallMs
+  const record = cluster
+    .machine('h1')
+    .disk.pairs(partitionOf(positionOf(lock), partitions))!
+    .get(lock)!
+  t.equal(heldIn(decodeSiblings(record)).ballot.round, timeOfStamp(stamps.at(-1)!), 'the next round is above every stamp')
+  t.ok(aheadMs < 10, `the last fence is ${aheadMs} ms ahead`)
+  t.ok(purge())
+  host.skew(-3_600_000)
+  stamps.push(create().stamp)
+  t.ok(stamps.every((stamp, at) => at === 0 || stamps[at - 1]! < stamp))
+})
+
 t.test('lock: a second owner, or a second datacenter → the round is announced first', async t => {
   for (const options of [{ hosts: 2 }, { datacenters: 2 }]) t.same(watching(lock, options).create().stored, ['intent', 'value'])
 })

@@ -1,6 +1,6 @@
 import type { Ref } from '../../../bus/bus.ts'
 import { type Held, heldIn, mergeHeld, withIntent, withValue } from '../../../model/consistent/held.ts'
-import { neverWritten } from '../../../model/consistent/shown-value.ts'
+import { neverWritten, stampOf, timeOfStamp } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { type Key, lockBucket } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
@@ -111,6 +111,8 @@ type OnCounted = (votes: VoteRound, state: CoordinatorState, context: Coordinato
 /** Maximum pause before the second attempt. It doubles with each further attempt, up to `pauseMsMax`. */
 const pauseMsFirst = 4
 const pauseMsMax = 250
+/** A write skips the stamp of a touch: see `stampOfWrite`. */
+const stampsPerWriteMax = 2
 
 const noRecord = new Uint8Array(0)
 
@@ -157,7 +159,7 @@ export class Decision {
     const held = heldIn(this.#known)
     this.#round = Math.max(this.#round, held.ballot.round)
     if (this.#sent.isAny || held.isOpen) return this.#announce(state, context)
-    const round = this.#nextRound(context)
+    const round = this.#keepsRound(held, state, context) ? held.ballot.round : this.#nextRound(context)
     this.#effects = this.#effectsOn(held.value, round, state, context)
     if (!this.#effects.some(({ isChange }) => isChange)) this.#confirm(held, state, context)
     // Round 0 had no vote: this host deleted the key while the bucket had another type.
@@ -182,6 +184,22 @@ export class Decision {
     return set.replicas.length === 1 && view.others === undefined && dots.hasNoGaps && store.isSettled(partition, this.#key)
   }
 
+  /**
+   * A sole owner can change a lock several times in a millisecond, and new rounds would then carry its fences ahead of the clock.
+   * So it continues its own round until the clock has passed it, or the stamps could reach those of the next round.
+   */
+  #keepsRound({ value, ballot: { round } }: Held, state: CoordinatorState, context: CoordinatorContext): boolean {
+    return (
+      this.#isLock &&
+      value !== undefined &&
+      this.#attempts === 0 &&
+      round >= Math.floor(context.wallMs()) &&
+      timeOfStamp(stampOf(value) + stampsPerWriteMax * this.#requests.length) === round &&
+      this.#needsNoPromise(context) &&
+      state.decisions.settled.has(this.#key, value, this.#ring, context.resources.dots)
+    )
+  }
+
   #nextRound(context: CoordinatorContext): number {
     // The rounds of locks follow the clock, so that fences also rise in a cluster that replaces this one.
     // So do all rounds once a datacenter is removed: its last value may be on one owner only, and must not outrank a new one.
@@ -189,7 +207,7 @@ export class Decision {
     return Math.max(this.#round + 1, followsClock ? Math.floor(context.wallMs()) : 0)
   }
 
-  /** Each change of a lock takes a new round, which gives it its stamp. */
+  /** A change of a lock gets its stamp from its round. */
   get #isLock(): boolean {
     return this.#route.bucket === lockBucket
   }
