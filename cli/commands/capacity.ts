@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { bytesText } from '../../api/wording.ts'
+import { bytesText, counted } from '../../api/wording.ts'
 import { capacityFormulae, type CapacityEstimate, estimateCapacity } from '../../model/capacity/capacity.ts'
 import { capacityConstants, unusedConstants } from '../../model/capacity/capacity-constants.ts'
 import { totalOf } from '../../model/capacity/capacity-demand.ts'
@@ -15,7 +15,7 @@ type Flags = CapacityPlan & { readonly formulae?: boolean; readonly json?: boole
 type Bounded = keyof typeof capacityBounds
 
 const requiredOptions: readonly (readonly [Bounded, flags: string, description: string, QuantityUnit])[] = [
-  ['keys', '--keys <N>', 'different keys, today', 'count'],
+  ['keys', '--keys <N>', 'number of keys today', 'count'],
   ['keyBytes', '--key-bytes <BYTES>', 'average size of a key', 'bytes'],
   ['valueBytes', '--value-bytes <BYTES>', 'average size of a value, as stored', 'bytes'],
   ['readsPerSecond', '--reads-per-second <N>', 'gets per second at peak', 'count'],
@@ -41,10 +41,10 @@ const defaultedOptions: readonly (readonly [
   ['hostMemory', '--host-memory <BYTES>', 'memory of a host', 'bytes', '16GB'],
   ['hostDisk', '--host-disk <BYTES>', 'disk of a host', 'bytes', '500GB'],
   ['hostNetwork', '--network <BITS>', 'network bandwidth of a host, one way', 'network', '1Gbit'],
-  ['cpuUse', '--cpu-use <SHARE>', 'most CPU in use, as a share: latency grows beyond it', 'share', ''],
-  ['memoryUse', '--memory-use <SHARE>', 'most memory in use, as a share', 'share', ''],
-  ['diskUse', '--disk-use <SHARE>', 'most disk space in use, as a share', 'share', ''],
-  ['networkUse', '--network-use <SHARE>', 'most network bandwidth in use, as a share', 'share', '']
+  ['cpuUse', '--cpu-use <SHARE>', 'highest share of CPU to use: latency grows beyond it', 'share', ''],
+  ['memoryUse', '--memory-use <SHARE>', 'highest share of memory to use', 'share', ''],
+  ['diskUse', '--disk-use <SHARE>', 'highest share of disk space to use', 'share', ''],
+  ['networkUse', '--network-use <SHARE>', 'highest share of network bandwidth to use', 'share', '']
 ]
 
 export const notes = `
@@ -122,8 +122,8 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
   const percent = (share: number): string => `${(share * 100).toFixed(share < 0.1 ? 1 : 0)} %`
   const reason =
     decidedBy === 'replicas'
-      ? `as many as have to be for n = ${plan.n} and ${plan.failures} away`
-      : `one fewer has too little ${decidedBy}`
+      ? `the minimum for n = ${plan.n}, with ${counted(plan.failures, 'host')} allowed to be down`
+      : `fewer would not have enough ${resourceNames[decidedBy]}`
   const { disk, memory } = host
   const rows = [
     [
@@ -131,7 +131,7 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
       `${use.cpu.needed.toFixed(2)} cores`,
       `${plan.hostCpu}`,
       percent(use.cpu.needed / plan.hostCpu),
-      `put ${host.putUs.toFixed(0)} µs, get ${host.getUs.toFixed(0)} µs of all hosts`
+      `put ${host.putUs.toFixed(0)} µs, get ${host.getUs.toFixed(0)} µs, summed over all hosts`
     ],
     [
       'memory',
@@ -152,20 +152,21 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
       `${bytesText(use.network.needed, 'decimal')}/s`,
       `${bytesText(plan.hostNetwork, 'decimal')}/s`,
       percent(use.network.needed / plan.hostNetwork),
-      'one way'
+      'in each direction'
     ]
   ]
   const head = [
-    labelled(terminal.output, '', `${hosts} hosts: ${reason}.`),
+    labelled(terminal.output, '', `${counted(hosts, 'host')}: ${reason}.`),
     labelled(
       terminal.output,
       '',
-      `${Math.ceil(host.pairs).toLocaleString('en-US')} keys on the fullest host, ${(totalOf(disk) / Math.max(1, host.pairs)).toFixed(0)} B of disk each; ${host.partitions} partitions, chosen at the cluster's birth.`
+      `The fullest host holds ${Math.ceil(host.pairs).toLocaleString('en-US')} keys, at ${(totalOf(disk) / Math.max(1, host.pairs)).toFixed(0)} B of disk each.`
     ),
-    labelled(terminal.output, '', `Such a host needs about ${timeText(host.joinSeconds)} to join.`),
+    labelled(terminal.output, '', `It needs about ${timeText(host.joinSeconds)} to join.`),
+    labelled(terminal.output, '', `Create the cluster with ${host.partitions} partitions.`),
     ''
   ].join('\n')
-  const table = await tableOf(terminal.output, ['OF A HOST', 'NEEDED', 'THERE IS', 'IN USE', 'OF WHICH'], rows)
+  const table = await tableOf(terminal.output, ['PER HOST', 'NEEDED', 'AVAILABLE', 'USED', 'DETAILS'], rows)
   if (!hasFormulae) return `${head}\n${table}\n--formulae shows how this is worked out, and where each constant was measured.\n`
   const formulae = await tableOf(
     terminal.output,
@@ -179,10 +180,15 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
   return `${head}\n${table}\n${formulae}\n${await tableOf(terminal.output, ['CONSTANT', 'WHAT, AND WHERE IT WAS MEASURED'], constants)}`
 }
 
+const resourceNames = Object.freeze({ cpu: 'CPU', memory: 'memory', disk: 'disk space', network: 'network bandwidth' })
+
 const partNames: Readonly<Record<string, string>> = Object.freeze({
   hotCache: 'hot cache',
   memoryTable: 'memory table',
-  waiting: 'to be written over'
+  trees: 'Merkle trees',
+  routes: 'NATS routes',
+  pages: 'pages being written',
+  waiting: 'freed pages'
 })
 
 function partsText(parts: Readonly<Record<string, number>>): string {

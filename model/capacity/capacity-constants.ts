@@ -21,58 +21,53 @@ const idleMeshes = 'meshes of 12 and 30 bare nats-servers'
  */
 export const capacityConstants = Object.freeze({
   pageBytes: constant(4_096, 'B', 'a page of LMDB', 'storage/table/table.ts, mdb_stat'),
-  pageHeaderBytes: constant(16, 'B', 'of a page that LMDB keeps for itself', 'LMDB, mdb.c: PAGEHDRSZ'),
-  nodeBytes: constant(10, 'B', 'a pair’s place in a page: header and pointer', 'LMDB, mdb.c: NODESIZE and indx_t'),
+  pageHeaderBytes: constant(16, 'B', 'header of a page', 'LMDB, mdb.c: PAGEHDRSZ'),
+  nodeBytes: constant(10, 'B', 'header and pointer of a pair in a page', 'LMDB, mdb.c: NODESIZE and indx_t'),
   keyBytes: constant(
     10,
     'B',
-    'beside the key: partition 2, a bucket’s name of 7 and the byte behind it',
+    'overhead of a key: partition 2, bucket name 7, separator 1',
     'model/key.ts, storage/table/table.ts'
   ),
   ascendingFill: constant(
     0.91,
     '',
-    'of a leaf, if keys come in order but several writes are in flight',
+    'fill of a leaf if keys arrive in order but several writes are in flight',
     'docs/storage.md, Measured: 187 B a pair of 169'
   ),
   splitFill: constant(
     0.95,
     '',
-    'of what chance would fill, since a batch comes in order',
+    'fill of a leaf relative to random inserts, since each batch is sorted',
     'docs/storage.md, Measured: 263 B a pair of 169'
   ),
   recordBytes: constant(
     39,
     'B',
-    'beside the value: header 6, and a key’s version with one vector entry, one dot, flags and time',
+    'overhead of a value: header 6, and a key’s version with one vector entry, one dot, flags and time',
     'storage/records/record.ts, model/versions/siblings-codec.ts; test/model/capacity/capacity-constants.test.ts counts it'
   ),
   vectorEntryBytes: constant(
     10,
     'B',
-    'a further replica that has minted a version of the key',
+    'each further replica that has created a version of the key',
     'model/versions/dot-codec.ts; counted by the same test'
   ),
-  fencePages: constant(1, 'pages', 'of spacers behind each partition', 'docs/storage.md, The files'),
-  copiesOfTouched: constant(
-    2,
-    '',
-    'times the pages of one batch that wait to be written over',
-    'LMDB: pages are free two commits later'
-  ),
+  fencePages: constant(1, 'pages', 'padding after each partition', 'docs/storage.md, The files'),
+  copiesOfTouched: constant(2, '', 'batches whose freed pages cannot be reused yet', 'LMDB: pages are free two commits later'),
   segmentBytes: constant(16 * 1024 * 1024, 'B', 'a segment of the commit log', 'model/limits.ts: logSegmentBytes'),
-  segmentSeconds: constant(5, 's', 'after which a segment is sealed, at most', 'docs/storage.md, The way of a write'),
+  segmentSeconds: constant(5, 's', 'longest time until a segment is sealed', 'docs/storage.md, The way of a write'),
   segmentsOnDisk: constant(
     5,
     '',
-    'log files of a data thread: one open, one on its way, three spare',
+    'log files of a data thread: one open, one sealed, three spare',
     'docs/storage.md: The log keeps up to three'
   ),
-  logEntryBytes: constant(9, 'B', 'an entry of the log beside key and record', 'docs/storage.md, Log segment'),
+  logEntryBytes: constant(9, 'B', 'overhead of an entry in the log', 'docs/storage.md, Log segment'),
   heapBytes: constant(
     170e6,
     'B',
-    'a host’s heaps, stacks and buffers under load that lasts, nats-server included, beside what is below',
+    'a host’s heaps, stacks and buffers under sustained load, with its nats-server, without the parts below',
     'bench/capacity.ts --keys 200000, less the other parts'
   ),
   youngHeapBytes: constant(
@@ -84,7 +79,7 @@ export const capacityConstants = Object.freeze({
   codeBytes: constant(
     60e6,
     'B',
-    'programs and libraries that it has mapped',
+    'programs and libraries mapped into memory',
     'RssFile of a bare node and nats-server: 34 and 9 MB; native modules more'
   ),
   hotCacheBytesMin: constant(
@@ -93,17 +88,17 @@ export const capacityConstants = Object.freeze({
     'hot-value cache of a data thread by default',
     'model/limits.ts: hotCacheBytesDefault'
   ),
-  hotEntryBytes: constant(256, 'B', 'an entry of that cache beside its record', 'storage/hot-cache.ts: entryBytes'),
-  memoryEntryBytes: constant(160, 'B', 'an entry of the memory table beside key and record', 'storage/memory-table.ts'),
+  hotEntryBytes: constant(256, 'B', 'overhead of an entry in that cache', 'storage/hot-cache.ts: entryBytes'),
+  memoryEntryBytes: constant(160, 'B', 'overhead of an entry in the memory table', 'storage/memory-table.ts'),
   memoryTableBytesMax: constant(
     128 * 1024 * 1024,
     'B',
-    'memory table of a data thread at most',
+    'largest memory table of a data thread',
     'model/limits.ts: memoryTableBytesMax'
   ),
   treeBytes: constant(1_024, 'B', 'the top of a partition’s Merkle tree, whatever its size', 'model/repair/summary.ts'),
-  joinPairUs: constant(18, 'µs', 'that a joining host needs for a pair', muchData),
-  joinByteUs: constant(0.07, 'µs/B', 'more for each byte of key and value', muchData),
+  joinPairUs: constant(18, 'µs', 'time for a joining host to fetch a pair', muchData),
+  joinByteUs: constant(0.07, 'µs/B', 'extra time for each byte of key and value', muchData),
   routeBytes: constant(370_000, 'B', 'a route of a nats-server', idleMeshes),
   putUs: constant(106, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
   getUs: constant(30, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
@@ -116,11 +111,11 @@ export const capacityConstants = Object.freeze({
     'docs/storage.md, Measured: 5.5 and 21 µs at 256 in flight'
   ),
   getByteUs: constant(0.0026, 'µs/B', 'the same, for each replica that a get asks', 'docs/storage.md, Measured: 3.5 and 5.8 µs'),
-  routeSecondUs: constant(85, 'µs/s', 'CPU of a route that nothing passes', idleMeshes),
+  routeSecondUs: constant(85, 'µs/s', 'CPU of an idle route', idleMeshes),
   askAllShare: constant(1 / 16, '', 'share of gets that ask all owners', 'decision 16'),
-  putBytes: constant(655, 'B', 'that a put sends, N=3, three values of 100 bytes included', 'counted in the simulator'),
-  getBytes: constant(342, 'B', 'that a get sends, R=2, one value of 100 bytes included', 'counted in the simulator'),
-  natsBytes: constant(90, 'B', 'that NATS adds to a message', 'its protocol lines, with subjects'),
+  putBytes: constant(655, 'B', 'traffic of a put, N=3, three values of 100 bytes included', 'counted in the simulator'),
+  getBytes: constant(342, 'B', 'traffic of a get, R=2, one value of 100 bytes included', 'counted in the simulator'),
+  natsBytes: constant(90, 'B', 'overhead of a NATS message', 'its protocol lines, with subjects'),
   gossipBytes: constant(437, 'B/s', 'gossip of a host', 'bench/membership.ts'),
   loadFactor: constant(1.1, '', 'a host holds at most this multiple of its share, plus one partition', 'decision 2'),
   shareWanted: constant(30, '', 'partitions that a host should hold at least', 'decision 2')

@@ -84,7 +84,7 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ['k', `⌊(${known.pageBytes.value} − ${known.pageHeaderBytes.value}) ÷ (key + record)⌋ pairs to a full leaf`],
   [
     'leaf',
-    `ascending keys ${known.ascendingFill.value} k; any order ${known.splitFill.value} (k + 1)(H(k + 1) − H((k + 1) ÷ 2)); records above half a page lie in pages of their own`
+    `ascending keys ${known.ascendingFill.value} k; any order ${known.splitFill.value} (k + 1)(H(k + 1) − H((k + 1) ÷ 2)); records above half a page get pages of their own`
   ],
   [
     'disk',
@@ -97,7 +97,7 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ],
   [
     'hot cache',
-    `(record + ${known.hotEntryBytes.value} B) × hot share × pairs, or ${known.hotCacheBytesMin.value / 2 ** 20} MiB a data thread where that is more and all pairs need as much: the setting hotCacheBytes, for each data thread`
+    `(record + ${known.hotEntryBytes.value} B) × hot share × pairs, but at least ${known.hotCacheBytesMin.value / 2 ** 20} MiB a data thread if the pairs fill that; hotCacheBytes sets it for each data thread`
   ],
   [
     'memory table',
@@ -116,5 +116,5 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ['cores', `(puts a second × µs + gets a second × µs) × ${known.loadFactor.value} ÷ (hosts − failures)`],
   ['network', 'bytes of puts and gets, by the same share, one way'],
   ['join', `pairs × (${known.joinPairUs.value} µs + ${known.joinByteUs.value} µs a byte), or as long as the network needs`],
-  ['hosts', 'the fewest, from n on, with which CPU, memory, disk and network are all within the share that may be used']
+  ['hosts', 'the smallest number, at least n, that keeps CPU, memory, disk and network within their allowed shares']
 ])
