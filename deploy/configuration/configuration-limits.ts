@@ -2,7 +2,7 @@ import { limits } from '../../model/limits.ts'
 import { Type } from './setting-types.ts'
 
 const client =
-  'a user, whatever it connects with; with the cluster’s token or without one, a connection to the NATS doors or an address at the HTTP interface'
+  'a user, whatever it connects with; with the cluster’s token or without one, a connection to the NATS interface or an address at the HTTP interface'
 
 /** Per-host limits on clients, in the format of `configuration-schema.ts`. */
 export const clientLimits = {

@@ -3,6 +3,7 @@ import t from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
+import { carillonPath } from '../../deploy/host-process.ts'
 import { root } from '../project/checkout.ts'
 import { fits } from '../patterns.ts'
 import { startCluster } from './cluster-rig.ts'
@@ -12,16 +13,18 @@ import { exampleMsMax, examplesOf, ofThisBuild, patternOf, run } from './documen
 const httpPortPrinted = 7071
 
 t.test('README.md, docs/http.md: their examples run in order on three hosts → they print what the pages show', async t => {
-  const cluster = await startCluster(t)
+  // The README names a partition, so the cluster has as many as that of `npm start`.
+  const cluster = await startCluster(t, { settings: { partitions: 256 } })
   const [first] = cluster.hosts
   if (first === undefined) throw new Error('the cluster has no hosts')
   const moved = (text: string) =>
     text.replace(/\b7[04][27][1-3]\b/g, port => String(Number(port) - httpPortPrinted + first.httpPort))
+  const carillon = `CARILLON_SERVERS=nats://127.0.0.1:${first.natsPort} "${process.execPath}" "${carillonPath}"`
   const directory = t.testdir()
   const examples = examplesOf(readFileSync(join(root, 'README.md'), 'utf8')).filter(example => !example.code.startsWith('npm '))
   t.same(
     examples.map(example => example.language),
-    ['js', 'sh', 'sh', 'js', 'wire', 'js', 'js']
+    ['js', 'sh', 'sh', 'sh', 'sh', 'js', 'wire', 'js', 'js']
   )
   const overHttp = examplesOf(readFileSync(join(root, 'docs', 'http.md'), 'utf8')).filter(example => example.printed !== '')
   t.equal(overHttp.length, 4)
@@ -33,7 +36,9 @@ t.test('README.md, docs/http.md: their examples run in order on three hosts → 
       fits(t, await overSocket(first.natsPort, sent, received.length), patternOf(received.join('\n')), name)
     } else if (language === 'sh') {
       // Replies do not end with a newline, but the README shows each on a line of its own.
-      fits(t, (await run('sh', ['-c', runnable.replaceAll('curl ', "curl -sS -w '\\n' ")])).trim(), patternOf(printed), name)
+      const script = runnable.replaceAll('curl ', "curl -sS -w '\\n' ").replaceAll('npx carillon', carillon)
+      const output = (await run('sh', ['-c', script])).trim()
+      fits(t, printed.startsWith('└─') ? excerptOf(output, printed) : output, patternOf(printed), name)
     } else {
       const file = join(directory, `example-${index}.mjs`)
       writeFileSync(file, ofThisBuild(runnable.replace('./data/', `${directory}/`)))
@@ -48,6 +53,14 @@ t.test('README.md, docs/http.md: their examples run in order on three hosts → 
     'the counter, run five times at once, misses no visit'
   )
 })
+
+/** The lines of the output that an excerpt shows, in their order. */
+function excerptOf(output: string, excerpt: string): string {
+  const wanted = excerpt.split('\n').map(patternOf)
+  const found: string[] = []
+  for (const line of output.split('\n')) if (wanted[found.length]?.test(line) === true) found.push(line)
+  return found.join('\n')
+}
 
 function sidesOf(code: string): { sent: string[]; received: string[] } {
   const lines = code.split('\n')

@@ -81,7 +81,9 @@ t.test('documents: a local cluster that differs from that of npm start → it ha
 })
 
 t.test('docs/decisions: numbered without gaps, each with context, decision and consequences', async t => {
-  const names = readdirSync(join(root, 'docs/decisions')).toSorted()
+  const names = readdirSync(join(root, 'docs/decisions'))
+    .filter(name => name !== 'README.md')
+    .toSorted()
   for (const [index, name] of names.entries()) {
     t.match(name, new RegExp(`^${String(index + 1).padStart(4, '0')}-[a-z0-9-]+\\.md$`))
     const headings = [...read(`docs/decisions/${name}`).matchAll(/^## (.*)$/gm)].map(match => match[1])

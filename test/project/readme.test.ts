@@ -1,6 +1,6 @@
 import t from 'tap'
 import { existsSync, readdirSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { read, root } from './checkout.ts'
 
 const documents = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).filter(name => name.endsWith('.md'))
@@ -53,13 +53,19 @@ t.test('source: a page of the manual is named → it exists, with the heading', 
   t.same(deadAmong(links), [])
 })
 
-t.test('README.md: links every page of the manual', async t => {
-  const readme = read('README.md')
-  const pages = documents.filter(name => !name.startsWith('decisions'))
+t.test('docs/README.md: links every page of the manual', async t => {
+  const index = read('docs/README.md')
+  const pages = documents.filter(name => name !== 'README.md' && !isDecision(name))
   t.same(
-    pages.filter(name => !readme.includes(`](docs/${name})`)),
+    pages.filter(name => !index.includes(`](${name})`)),
     []
   )
+})
+
+t.test('docs/decisions/README.md: lists every decision once, under its title', async t => {
+  const listed = read('docs/decisions/README.md').match(/^- .*/gm) ?? []
+  const wanted = documents.filter(isDecision).map(name => `- [${/^# (.*)/.exec(read(`docs/${name}`))?.[1]}](${basename(name)})`)
+  t.same(listed.toSorted(), wanted.toSorted())
 })
 
 t.test('Markdown: a file or folder of the checkout is named → it exists', async t => {
@@ -90,6 +96,10 @@ t.test('npm start: runs the program that package.json names as `carillon`', asyn
   const started = [...parts.matchAll(/'([^']+)'/g)].map(match => match[1]).join('/')
   t.equal(started, project.bin['carillon'])
 })
+
+function isDecision(name: string): boolean {
+  return /^decisions\/\d/.test(name)
+}
 
 function sourceOf(built: string): string {
   return built.replace(/^(\.\/)?build\//, '').replace(/\.js$/, '.ts')
