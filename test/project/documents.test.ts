@@ -23,9 +23,7 @@ t.test('docs/errors.md: the table has the HTTP status of each code', async t => 
 })
 
 t.test('docs/glossary.md: each term is explained once', async t => {
-  const terms = [...read('docs/glossary.md').matchAll(/^- \*\*[^\n]*?\*\*(?=:)/gm)].flatMap(([head]) =>
-    [...head.matchAll(/\*\*([^*]+)\*\*/g)].map(match => match[1]?.toLowerCase())
-  )
+  const terms = [...read('docs/glossary.md').matchAll(/\*\*([^*]+)\*\*/g)].map(([, term = '']) => term.toLowerCase())
   t.same(
     terms.filter((term, index) => terms.indexOf(term) !== index),
     []
