@@ -22,10 +22,19 @@ export function textOf(thrown: unknown): string {
     // If all addresses of a name refuse a connection, Node throws an AggregateError without a message.
     const next: unknown = cause ?? (Array.isArray(errors) ? errors[0] : undefined)
     const own = typeof error === 'string' ? error : typeof message === 'string' ? message : ''
-    const text = own === '' && next === undefined ? inspect(error, { depth: 1, breakLength: Number.POSITIVE_INFINITY }) : own
+    const shown = error === thrown ? error : codesOf(error)
+    const text = own === '' && next === undefined ? inspect(shown, { depth: 1, breakLength: Number.POSITIVE_INFINITY }) : own
     if (text !== '' && !texts.some(earlier => earlier.includes(text))) texts.push(text)
     if (next === undefined) break
     error = next
   }
   return texts.join(': ') || 'an error without a message'
+}
+
+/** A cause is often a request or a response, whose other members hold credentials. */
+function codesOf(cause: unknown): unknown {
+  if (typeof cause !== 'object' || cause === null) return cause
+  const { name, code, status, statusCode } = cause as Record<string, unknown>
+  const members = Object.entries({ name, code, status, statusCode })
+  return Object.fromEntries(members.filter(([, value]) => typeof value === 'string' || typeof value === 'number'))
 }

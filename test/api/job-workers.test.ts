@@ -135,6 +135,9 @@ t.test('workers: the text of a failure names each cause once, whatever was throw
     [circle, refused, new Error('no: disk', { cause: 'disk' }), new Error('no', { cause: { status: 503 } }), null].map(textOf),
     ['again', 'fetch failed: refused', 'no: disk', 'no: { status: 503 }', 'null']
   )
+  const headers = { cookie: 'hush' }
+  for (const cause of [{ status: 401, headers }, new Response('', { status: 401, headers })])
+    t.equal(textOf(new Error('no', { cause })), 'no: { status: 401 }')
 })
 
 t.test('workers: several jobs wait to run alone → the others run between two of them', async t => {

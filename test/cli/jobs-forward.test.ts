@@ -148,3 +148,21 @@ t.test('jobs forward: flags that do not fit → a usage error without the passwo
     t.notMatch(terminal.err, /secret/)
   }
 })
+
+t.test('jobs forward over HTTP: a reply repeats the URL or the credentials → they are neither stored nor printed', async t => {
+  const { url } = await jobReceiver(t, (_, response) => {
+    const { url: path, headers } = response.req
+    response.writeHead(422).end(`no ${path} in v1 for ${headers.authorization}: hush hook is gone`)
+  })
+  const file = join(await folderFor(t), 'token')
+  writeFileSync(file, 'hush'.repeat(100))
+  const hook = `${url}/v1/hush%20hook?sig=hush`
+  for (const [scheme, ...to] of [
+    ['Bearer', hook, '--to-token-file', file],
+    ['Basic', hook.replace('//', '//me:hush@')]
+  ]) {
+    const { parked, printed } = await forwarded(t, ['a'], '--to', ...to)
+    t.same(parked, { a: `1: the service answered 422: no ****** in v1 for ${scheme} ***: *** is gone` })
+    t.notMatch(printed, /hush/)
+  }
+})
