@@ -111,3 +111,17 @@ t.test('jobs: a record has no room for a lease, as after a lowered size limit â†
   await startJob()
   t.ok(JSON.stringify((await plain.get('p'))!.value).length > 10_240)
 })
+
+t.test('jobs: the last worker has died with a lease â†’ once that has run out, a delete or a clear leaves nothing', async t => {
+  const { store, plain, set } = await parcelRig(t)
+  await set('other')
+  const lease = { job: 'ship', pointer: pointerAt(store.wallMs(), 'dead'), untilMs: store.wallMs() + 600_000 }
+  for (const key of ['p', 'q']) await plain.set(key, { envelope: 1, jobs: [], lease, value: 1 })
+  await plain.delete('q')
+  t.ok(await plain.get('q'))
+  await store.advance(601_000)
+  await plain.delete('p')
+  t.equal(await plain.get('p'), undefined)
+  await plain.clear()
+  t.equal(await plain.get('q'), undefined)
+})

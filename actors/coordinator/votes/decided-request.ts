@@ -64,7 +64,7 @@ function effectOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: 
     isDelete && request.clears !== undefined && before?.tombstone === false && !hasOutdatedContext(request, before, true, jobs)
   if ((isDelete || isTouch) && !isLive && !isCleared) return unchanged(decided, before, undefined)
   const { expiresMs } = !isDelete && isLive && request.ttlSeconds === keepTtl ? before : decided
-  const write = jobs === undefined ? asGiven : jobWriteOf(request, isLive ? before : undefined, expiresMs, jobs)
+  const write = jobs === undefined ? asGiven : jobWriteOf(request, isLive ? before : undefined, expiresMs, jobs, wallMs)
   if (write.kind === 'refused') return unchanged(decided, before, write.why)
   if (write.kind === 'unchanged') return unchanged(decided, before, undefined)
   const { value, contentType } = write.kind === 'merged' ? write.stored : isTouch ? before! : decided.stored

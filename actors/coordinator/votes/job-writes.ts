@@ -44,10 +44,11 @@ export function jobWriteOf(
   request: PutRequest | DeleteRequest,
   live: Sibling | undefined,
   expiresMs: number,
-  terms: JobTerms
+  terms: JobTerms,
+  wallMs: number
 ): JobWrite {
   const before = live && recordInVersion(live)
-  if (request.kind === 'delete') return deleteOf(request, before, terms)
+  if (request.kind === 'delete') return deleteOf(request, before, terms, wallMs)
   const given = request.mode === 'touch' ? undefined : recordIn(request.value)
   if (expiresMs !== 0 && hasWork(given ?? before ?? emptyRecord)) return wouldExpire
   if (request.isBookkeeping) {
@@ -74,10 +75,10 @@ function plainWriteOf(request: PutRequest, before: JobRecord, terms: JobTerms): 
   return { kind: 'refused', why: fault('too_large', detail, { limit, size, outcome: 'refused' }) }
 }
 
-function deleteOf(request: DeleteRequest, before: JobRecord | undefined, terms: JobTerms): JobWrite {
+function deleteOf(request: DeleteRequest, before: JobRecord | undefined, terms: JobTerms, wallMs: number): JobWrite {
   const hasNoValue = before !== undefined && before.value === undefined
   if (request.isBookkeeping) return hasNoValue ? asGiven : notBookkeeping
-  if (before?.lease === undefined) return asGiven
+  if (before?.lease === undefined || before.lease.untilMs <= wallMs) return asGiven
   // That is how a worker of an earlier release ends the lease of a deleted key.
   if (hasNoValue && request.ifMatch !== '' && request.ifMatch !== '*') return asGiven
   return hasNoValue && before.jobs.length === 0 ? { kind: 'unchanged' } : merged(deleted(before), terms)
