@@ -104,7 +104,7 @@ export class JobAttempt {
   #store(outcome: Outcome): Promise<Seen> {
     const { site, terms } = this.#host
     return this.#persist(record => {
-      if (outcome.kind === 'done') return succeeded(record, this.#job.id, this.#token)
+      if (outcome.kind === 'done') return succeeded(record, this.#job, this.#token)
       if (record.lease?.token !== this.#token) return undefined
       const now = site.records.now()
       if (outcome.kind === 'given-back') return givenBack(record, outcome.isRunning, now)

@@ -160,9 +160,12 @@ export function renewed(record: JobRecord, now: Moment): JobRecord {
 }
 
 /** The job is done even if its lease was lost meanwhile. @returns undefined if the record shows that already */
-export function succeeded(record: JobRecord, id: string, token: string): JobRecord | undefined {
+export function succeeded(record: JobRecord, { id, name }: StoredJob, token: string): JobRecord | undefined {
   if (record.lease?.token === token) return withoutJob({ ...withOutcome(record, undefined), lease: undefined }, id)
-  return record.jobs.some(job => job.id === id) ? withoutJob(record, id) : undefined
+  const job = record.jobs.find(each => each.name === name)
+  if (job?.id === id) return withoutJob(record, id)
+  const hasInheritedFailure = job?.attempt === 0 && job.failedMs !== undefined
+  return hasInheritedFailure ? withJob(record, { ...job, error: undefined, failedMs: undefined }) : undefined
 }
 
 /** The handler of the leased job has thrown, or has run out of time. */

@@ -64,3 +64,17 @@ t.test('a consumer fails on a key → a finding names its group', async t => {
   const findings = (await store.admin('findings')).findings.filter(({ code }) => code.startsWith('group'))
   fits(t, findings, [{ severity: 'problem', detail: 'the group index of notes is failing on 1 key' }])
 })
+
+t.test('a periodic job succeeds after its time limit → its next turn is not failing, and outlasts a cancel of all', async t => {
+  const { store, invoices, set, counts } = await invoicesOf(t)
+  let end!: (value?: unknown) => void
+  const print = () => new Promise(resolve => (end = resolve)).then(() => set('a', 900))
+  void invoices.work({ print }, { attempts: 1, handlerTimeoutMs: 1_000, onError() {} })
+  await set('a')
+  await store.advance(3_000)
+  end()
+  await store.advance(3_000)
+  fits(t, await counts(), { total: 0 })
+  for await (const { changed } of changeSteps(cursor => store.admin('jobs-cancel', { cursor }))) t.equal(changed, 0)
+  fits(t, await invoices.jobsOf('a'), [{ state: 'waiting', error: undefined }])
+})
