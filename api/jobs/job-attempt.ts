@@ -54,6 +54,8 @@ export class JobAttempt {
   #term!: LeaseTerm
   /** The next renewal, or the end of the term during a renewal. Undefined unless the handler is waited for. */
   #leaseTimer: Cancellable | undefined
+  /** A handler that has its signal may return because it gives up. After its time limit or a close, that proves no success. */
+  #isSignalRead = false
 
   constructor(host: AttemptHost, key: string, job: StoredJob, seen: Seen) {
     this.#host = host
@@ -85,6 +87,7 @@ export class JobAttempt {
     const { name, data, id, attempt } = this.#job
     // After a pause or a sleep, the handler's code can run before any timer.
     const checkedSignal = (): AbortSignal => {
+      this.#isSignalRead = true
       if (this.#leaseTimer !== undefined && this.#term.isOver) this.#loseLease()
       return this.#abort.signal
     }
@@ -116,7 +119,7 @@ export class JobAttempt {
   /** @param storing the write of the attempt's failure */
   async #storeLateSuccess(handling: Promise<unknown>, storing: Promise<unknown>): Promise<void> {
     const [{ status }] = await Promise.allSettled([handling, storing])
-    if (status === 'rejected') return
+    if (status === 'rejected' || this.#isSignalRead) return
     const stored = this.#store({ kind: 'done' }).then(
       () => {},
       (error: unknown) => this.#host.report(error)
@@ -178,7 +181,7 @@ export class JobAttempt {
       this.#leaseTimer = this.#term.at(renewalShare, () => void this.#renew())
       const handling = this.#host.call(job)
       handling.then(
-        () => end({ kind: 'done' }),
+        () => end(closed.aborted && this.#isSignalRead ? { kind: 'given-back', isRunning: false } : { kind: 'done' }),
         (error: unknown) => {
           if (isPermanent(error) || !this.#abort.signal.aborted) end({ kind: 'failed', error })
           else end(closed.aborted ? { kind: 'given-back', isRunning: false } : { kind: 'lost', error })

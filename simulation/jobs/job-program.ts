@@ -167,7 +167,7 @@ export class JobProgram extends ClientProcess {
   }
 
   async #follow(call: Call): Promise<void> {
-    const { key, attempt, signal } = call.job
+    const { key, attempt } = call.job
     const { habit } = call.set
     await this.pause(habit === 'steady' ? steadyMs : habit === 'kills' ? steadyMs / 2 : this.dice.next() * 50)
     if (habit === 'throws' || (habit === 'throws-once' && attempt === 1)) throw new Error('the handler has failed')
@@ -182,7 +182,7 @@ export class JobProgram extends ClientProcess {
           .then(() => this.kill())
       )
     if ((habit === 'slow' || habit === 'closes') && attempt === 1) {
-      const obeyed = this.dice.next() < 0.5 ? signal : undefined
+      const obeyed = this.dice.next() < 0.5 ? call.job.signal : undefined
       await pause(this.clock, this.dice.next() * 1.5 * limits.jobLeaseMs, obeyed)
       obeyed?.throwIfAborted()
     }

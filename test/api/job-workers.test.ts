@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { clientDefaults } from '../../api/client/client-options.ts'
 import { errorOf } from '../../api/client/errors.ts'
@@ -151,4 +152,12 @@ t.test('workers: several jobs wait to run alone → the others run between two o
     )
   await Promise.all(['alone 1', 'alone 2', 'a', 'alone 3', 'b'].map(run))
   t.same(ran, ['alone 1', 'a', 'b', 'alone 2', 'alone 3'])
+})
+
+t.test('workers: a handler returns because its signal aborts at the time limit → its job stays', async t => {
+  const { films, advance, set } = await workerRig(t)
+  await set('a')
+  void films.work({ encode: ({ signal }) => once(signal, 'abort') }, { attempts: 1, handlerTimeoutMs: 1_000, onError() {} })
+  await advance(5_000)
+  fits(t, await films.jobsOf('a'), [{ state: 'parked' }])
 })

@@ -170,3 +170,16 @@ for (const [workers, requestsMax, lateMsMax] of [
     t.ok(requests / 80 <= requestsMax, `${requests / 80} requests`)
     t.ok(Math.max(...lateMs) <= lateMsMax, `${Math.max(...lateMs)} ms late`)
   })
+
+t.test('workers: handlers return during a close → a job is done only if its handler cannot have given up', async t => {
+  const { play, pass, set, start, jobsOf } = await workerRig()
+  await set(['heeds', 'finishes'], 'encode')
+  const finish = new AbortController()
+  const { store } = start(({ clock }) => ({ encode: job => pause(clock, 40_000, (job.key === 'heeds' ? job : finish).signal) }))
+  await pass(1_000)
+  const closing = store.close()
+  finish.abort()
+  await play(closing)
+  fits(t, await jobsOf('heeds'), [{ state: 'due', error: undefined }])
+  t.same(await jobsOf('finishes'), [])
+})
