@@ -18,6 +18,7 @@ import { codecRegistry } from '../../bus/codec.ts'
 import { MemoryNetwork } from '../../bus/memory/memory-bus.ts'
 import { clientThread } from '../../bus/subjects/subject.ts'
 import { clientRequestOf } from '../../api/nats/client-request.ts'
+import { keysRefusal } from '../../api/nats/request-keys.ts'
 import { encodeContext } from '../../model/causal-context.ts'
 import { type Access, accessOf, fullAccess } from '../../model/access/access.ts'
 import type { LoadCounts } from '../../model/busiest/load-counts.ts'
@@ -374,4 +375,12 @@ t.test('client door: a user is limited → its connections share one allowance, 
   send(get)
   await settled()
   fits(t, answers.at(-1)!.message, { kind: 'refused', fault: { detail: /^the user shop may have 2 requests per second/ } })
+})
+
+t.test('a read that is marked as bookkeeping → it needs the grant to write', async t => {
+  const refusal = (readOnly: boolean, isBookkeeping: boolean) => {
+    const access = accessOf('ann', 'writer', [{ bucket: 'b', prefix: '', ...(readOnly && { readOnly }) }])
+    return keysRefusal(access, { kind: 'get', key: keyOfText('b', 'k'), isBookkeeping } as StoreRequest)?.code
+  }
+  t.strictSame([refusal(true, false), refusal(true, true), refusal(false, true)], [undefined, 'forbidden', undefined])
 })
