@@ -11,6 +11,7 @@ import {
   withStanding,
   withState
 } from '../../model/membership/membership.ts'
+import { decodeArrived, decodeSeen } from '../../model/moves/ring-change.ts'
 import { assertTransition, expelledRow, removedRow, without } from '../../model/moves/step/transitions.ts'
 import { Suspicion, suspicionTimes } from '../../model/membership/suspicion.ts'
 import {
@@ -63,7 +64,8 @@ export function setRow(
     // The epoch includes the attempts of joining hosts, and a new incarnation ends a declared death.
     known.incarnation !== member.incarnation ||
     // It also depends on their suspicions and arrivals. A restart must not make a suspected one look as if it had all writes.
-    (member.standing === 'joining' && (known.state !== member.state || (known.arrived === '') !== (member.arrived === ''))) ||
+    (member.standing === 'joining' &&
+      (known.state !== member.state || (decodeArrived(known) === 'none') !== (decodeArrived(member) === 'none'))) ||
     wasThere !== isThere ||
     before?.about !== state.members.row(member.uid)?.about
   )
@@ -119,7 +121,7 @@ function logChange(state: GossipState, known: Member | undefined, member: Member
     if (absence?.isPlanned === false || absence?.incarnation === incarnation) return
     absences.set(uid, { isPlanned: false, incarnation })
     say('warn', 'a host is down')
-  } else if (known.seen !== '' && member.seen === '' && known.incarnation === incarnation) {
+  } else if (decodeSeen(known) !== 'aside' && decodeSeen(member) === 'aside' && known.incarnation === incarnation) {
     // Within one incarnation, only a clean stop takes back `seen`.
     absences.set(uid, { isPlanned: true, incarnation })
     say('info', 'a host is stopping cleanly')
@@ -127,7 +129,7 @@ function logChange(state: GossipState, known: Member | undefined, member: Member
     log.debug({ member: member.name, uid, incarnation }, 'suspecting that a host is down')
   } else if (absence === undefined) {
     if (known.state === 'suspect') say('info', 'a host did not answer for a moment')
-  } else if (member.seen !== '') {
+  } else if (decodeSeen(member) !== 'aside') {
     absences.delete(uid)
     say('info', 'a host is back')
   }

@@ -3,7 +3,7 @@ import { goneDatacenters, membersIn, otherDatacenters } from '../../model/ring/d
 import { hexWord } from '../../model/hex-word.ts'
 import { barredOf } from '../../model/moves/lost-hosts.ts'
 import { displacedOf, isGone, ringMembers } from '../../model/membership/membership.ts'
-import { atTurn, boundEpochOf, changesOf, isOrphaned, membershipEpoch } from '../../model/moves/ring-change.ts'
+import { atTurn, boundEpochOf, changesOf, decodeSeen, isOrphaned, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { blockedJoinText } from '../ring/blocked-join.ts'
@@ -198,7 +198,7 @@ function hostViewOf(member: SeenMember): HostView {
     seen,
     arrived,
     ...(member.isWaiting === true ? { isWaiting: true } : {}),
-    ...(seen === '' ? { isAside: true } : {})
+    ...(decodeSeen(member) === 'aside' ? { isAside: true } : {})
   }
 }
 

@@ -1,3 +1,4 @@
+import { decodeSeen } from '../../model/moves/ring-change.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { wireOfAll, wireOfJointJoinsAndHealing, wireOfRecovery } from '../../model/wire-version.ts'
 import { type BucketTable, keyClassesOf, replicaCountsIn } from './bucket-table.ts'
@@ -54,7 +55,7 @@ export function isLostSource(view: RingView, uid: number): boolean {
  * no way to know which ring an unreachable host writes to.
  */
 export function mayCopy(view: RingView): boolean {
-  return view.hosts.every(host => !writesToBoth(host, view) || host.seen === view.epoch) && hasSources(view)
+  return view.hosts.every(host => !writesToBoth(host, view) || decodeSeen(host, view.epoch) === 'current') && hasSources(view)
 }
 
 /** Excludes hosts that own nothing: those that wait to join later, are drained, or are dead and being replaced or removed. */

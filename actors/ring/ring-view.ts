@@ -32,9 +32,9 @@ export interface HostView {
   readonly successor?: number
   /** Whether an operator has declared it dead. It is leaving the ring, and nothing can be read from it. */
   readonly isRemoving: boolean
-  /** Epoch of the ring to which all its data threads write. */
+  /** The epoch that it uses or knows: see `decodeSeen`. */
   readonly seen: string
-  /** The future ring for which it has all its data: see `arrivalOf`. */
+  /** Its latest report on a change of the ring: see `decodeArrived`. */
   readonly arrived: string
   /** Whether it is waiting for permission to join. It owns nothing, and no other host waits for it. */
   readonly isWaiting?: boolean

@@ -1,4 +1,5 @@
 import { bucketOf, type Key } from '../../model/key.ts'
+import { decodeSeen } from '../../model/moves/ring-change.ts'
 import { type BucketTable, keyClassesOf, propertiesOf, type ServedProperties } from './bucket-table.ts'
 import { type BucketChoice, bucketsOfClasses } from './key-classes.ts'
 import { takesPart } from './participants.ts'
@@ -15,7 +16,9 @@ export interface Placement {
 export function isSettled({ epoch, future, hosts }: RingView): boolean {
   if (future.length > 0) return false
   const members = hosts.filter(takesPart)
-  return members.every(host => host.state === 'up' && host.standing === 'up' && !host.isReplaced && host.seen === epoch)
+  return members.every(
+    host => host.state === 'up' && host.standing === 'up' && !host.isReplaced && decodeSeen(host, epoch) === 'current'
+  )
 }
 
 /** The buckets whose keys in this partition the host at index `self` does not own; undefined if it owns those of all buckets. */

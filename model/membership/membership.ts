@@ -115,9 +115,9 @@ export interface Member {
   readonly route: string
   readonly version: string
   readonly pid: number
-  /** Epoch of the ring that all data threads of the host use for writes, as of its heartbeat; '' while it starts or stops. */
+  /** The epoch that the host's data threads use, or that it knows while a promise binds it. Read it with `decodeSeen`. */
   readonly seen: string
-  /** The future ring for which the host has all its data, see `arrivalOf`; '' if none. */
+  /** The host's latest report on a change of the ring: copied, promised or refused. Read it with `decodeArrived`. */
   readonly arrived: string
 }
 

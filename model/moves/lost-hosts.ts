@@ -1,7 +1,7 @@
 import { type Death, displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
 import { quorumOf } from '../quorum.ts'
 import { ringOf, type RingOptions } from '../ring/ring.ts'
-import { beingRemoved, changesOf } from './ring-change.ts'
+import { beingRemoved, changesOf, decodeSeen } from './ring-change.ts'
 
 /** The host's declaration that the member `uid` is dead, if it has one. */
 export function deathIn({ dead }: Member, uid: number): Death | undefined {
@@ -62,7 +62,8 @@ export function removalCommandOf(name: string, members: readonly Member[], hosts
  */
 export function barredOf(members: readonly Member[], epoch: string): readonly string[] {
   const going = new Set(members.flatMap(({ state, removing }) => (isGone(state) ? [] : (removing ?? []))))
-  const isBarred = ({ uid, state, seen }: Member): boolean => state === 'removed' || (going.has(uid) && seen !== epoch)
+  const isBarred = ({ uid, state, seen }: Member): boolean =>
+    state === 'removed' || (going.has(uid) && decodeSeen({ seen }, epoch) !== 'current')
   const names = new Set(members.filter(isBarred).map(({ name }) => name))
   for (const member of members) if (!isGone(member.state) && !isBarred(member)) names.delete(member.name)
   return [...names]

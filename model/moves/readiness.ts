@@ -8,9 +8,11 @@ import {
   beingRemoved,
   type Change,
   changesOf,
-  copiedOf,
+  decodeSeen,
   hasAttempts,
+  hasCopied,
   hasLostDisk,
+  hasPromised,
   membershipEpoch,
   movingNow,
   type Promised,
@@ -89,13 +91,13 @@ export function unready(
     (removed.has(member.uid) && kind !== 'leave') ||
     (member.standing === 'joining' && member !== by && !companions.includes(member)) ||
     (kind === 'join' && member.name === by.name && member !== by && member.state === 'down')
-  return members.filter(member => !isExempt(member) && member.arrived !== wanted)
+  return members.filter(member => !isExempt(member) && !hasPromised(member, wanted))
 }
 
 /** Those of the `unready` hosts that have not reported their data either. */
 export function copying(change: Change, members: readonly Member[]): readonly Member[] {
-  const copied = copiedOf(arrivalOf(membershipEpoch(members), change.subject.uid))
-  return unready(change, members).filter(({ arrived }) => arrived !== copied)
+  const arrival = arrivalOf(membershipEpoch(members), change.subject.uid)
+  return unready(change, members).filter(member => !hasCopied(member, arrival))
 }
 
 /** Whether all hosts that coordinate writes use the ring of these members. */
@@ -107,7 +109,11 @@ export function unseen(members: readonly Member[]): readonly Member[] {
   const [removed, epoch] = [beingRemoved(members), membershipEpoch(members)]
   return members.filter(
     ({ state, standing, uid, seen }) =>
-      !isGone(state) && standing !== 'joining' && standing !== 'drained' && !removed.has(uid) && seen !== epoch
+      !isGone(state) &&
+      standing !== 'joining' &&
+      standing !== 'drained' &&
+      !removed.has(uid) &&
+      decodeSeen({ seen }, epoch) !== 'current'
   )
 }
 

@@ -175,10 +175,12 @@ export function movingNow(members: readonly Member[], promised?: Promised, binds
   }
   if (bindsJoins && changes.length > 0 && !joinsTogether(members))
     return changes.find(({ kind, subject }) => kind !== 'join' || !hasLaterSelf(subject, members))
-  let isHeldUp = false
+  let isBehindSilentJoin = false
   for (const change of changes) {
-    if (change.kind !== 'join' ? !isHeldUp : change.subject.state === 'joining') return change
-    isHeldUp = true
+    const isLiveJoin = change.kind === 'join' && change.subject.state === 'joining'
+    const isFirstInLine = change.kind !== 'join' && !isBehindSilentJoin
+    if (isLiveJoin || isFirstInLine) return change
+    isBehindSilentJoin = true
   }
   return undefined
 }
@@ -208,7 +210,7 @@ export function refusalOf({ uid, incarnation }: Member): string {
 /** Whether an owner or a companion says that it has not promised a join whose leader is down. */
 export function isRefused({ kind, by, companions = [] }: Change, members: readonly Member[]): boolean {
   if (kind !== 'join' || by.state !== 'down') return false
-  return [...ringMembers(members), ...companions].some(({ arrived }) => arrived === refusalOf(by))
+  return [...ringMembers(members), ...companions].some(each => decodeArrived(each, { deadLeader: by }) === 'refused')
 }
 
 /**
@@ -223,9 +225,27 @@ export function boundEpochOf(followed: Change | undefined, members: readonly Mem
   return ringMembers(members).length === 0 ? undefined : asBound(membershipEpoch(members))
 }
 
+/** What a host says in `Member.seen`, relative to one epoch. */
+export type SeenCase =
+  /** All its threads write by the rings of that epoch. */
+  | 'current'
+  /** It knows that epoch, but a promise binds it to another change than the one whose turn it is. */
+  | 'bound'
+  /** It is starting or stopping. */
+  | 'aside'
+  /** It is in another epoch, or none was given. */
+  | 'other'
+
+export function decodeSeen({ seen }: Pick<Member, 'seen'>, epoch?: string): SeenCase {
+  if (seen === epoch) return 'current'
+  if (seen === '') return 'aside'
+  return epoch !== undefined && seen === asBound(epoch) ? 'bound' : 'other'
+}
+
 /** Whether a host has shown that it knows the members of this epoch, whichever change it follows. */
-export function knowsEpoch({ seen }: Pick<Member, 'seen'>, epoch: string): boolean {
-  return seen === epoch || seen === asBound(epoch)
+export function knowsEpoch(host: Pick<Member, 'seen'>, epoch: string): boolean {
+  const seen = decodeSeen(host, epoch)
+  return seen === 'current' || seen === 'bound'
 }
 
 function asBound(epoch: string): string {
@@ -277,12 +297,12 @@ export function promisedChange(members: readonly Member[], promised: Promised): 
 export function promisedChanges(members: readonly Member[], promised: Promised): readonly Change[] {
   return changesOf(members, true).filter(change => {
     const { kind, subject, by, ticket } = change
-    return (
-      (subject.uid === promised.subject || (kind === 'join' && promised.announced !== undefined)) &&
-      (promised.announced?.some(([uid, then]) => uid === by.uid && then === (kind === 'join' ? by.incarnation : ticket)) ??
-        ticket <= promised.ticket) &&
-      !isAbandoned(change, members)
-    )
+    // The promise to a deputy also holds for the leader that it stands in for.
+    const coversSubject = subject.uid === promised.subject || (kind === 'join' && promised.announced !== undefined)
+    const attempt = kind === 'join' ? by.incarnation : ticket
+    const isSameAttempt =
+      promised.announced?.some(([uid, then]) => uid === by.uid && then === attempt) ?? ticket <= promised.ticket
+    return coversSubject && isSameAttempt && !isAbandoned(change, members)
   })
 }
 
@@ -378,6 +398,40 @@ export function copiedOf(arrival: string): string {
   return arrivalOf(arrival, 0)
 }
 
+/** What a host says in `Member.arrived`. */
+export type ArrivedCase =
+  /** It has reported nothing. */
+  | 'none'
+  /** It has its data for the join of a group, but has not promised it. */
+  | 'copied'
+  /** It has its data for the change, and keeps writing to both rings. */
+  | 'promised'
+  /** It has not promised the attempt of a newcomer that is down, and never will. */
+  | 'refused'
+  /** Its report is about something that the caller did not ask about, such as an earlier change. */
+  | 'other'
+
+/** A report is a hash, so the caller says what it asks about: the `arrival` of a change, or the `deadLeader` of a join. */
+export function decodeArrived(
+  { arrived }: Pick<Member, 'arrived'>,
+  { arrival, deadLeader }: { readonly arrival?: string | undefined; readonly deadLeader?: Member } = {}
+): ArrivedCase {
+  if (arrived === '') return 'none'
+  if (arrived === arrival) return 'promised'
+  if (arrival !== undefined && arrived === copiedOf(arrival)) return 'copied'
+  return deadLeader !== undefined && arrived === refusalOf(deadLeader) ? 'refused' : 'other'
+}
+
+export function hasPromised(host: Pick<Member, 'arrived'>, arrival: string): boolean {
+  return decodeArrived(host, { arrival }) === 'promised'
+}
+
+/** Whether a host has reported its data for a change, with or without a promise. */
+export function hasCopied(host: Pick<Member, 'arrived'>, arrival: string): boolean {
+  const arrived = decodeArrived(host, { arrival })
+  return arrived === 'copied' || arrived === 'promised'
+}
+
 /** The ticket for a new change of the ring. It is higher than that of any member, so that earlier requests come first. */
 export function ticketOf(members: readonly Member[]): number {
   return members.reduce((highest, { incarnation, ticket = 0 }) => Math.max(highest, incarnation, ticket), 0) + 1
@@ -430,7 +484,7 @@ function withoutQueued(members: readonly Member[]): readonly Member[] {
   const queued = changes
     .slice(changes.findIndex(({ by }) => by === moving.by))
     .flatMap(({ kind, by }) => (kind === 'join' && !isListed(by, moving.by.joinsWith) ? by : []))
-    .filter(each => each.arrived === '' && hasOwnName(each, members))
+    .filter(each => decodeArrived(each) === 'none' && hasOwnName(each, members))
   return members.filter(member => !queued.includes(member))
 }
 

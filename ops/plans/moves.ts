@@ -2,7 +2,7 @@ import type { TransferStatus } from '../../actors/moves/transfer-protocol.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
-import { arrivalOf, copiedOf } from '../../model/moves/ring-change.ts'
+import { arrivalOf, hasCopied } from '../../model/moves/ring-change.ts'
 import { answered } from '../host-questions.ts'
 
 /** A replica of a partition that a host gains. */
@@ -45,7 +45,7 @@ export function movesShown(view: RingView, transfers: readonly HostTransfer[]): 
       .map(({ name, arrived }) => ({
         partition,
         host: name,
-        copied: arrived === arrival || arrived === copiedOf(arrival) || copied.get(name)?.has(partition) === true
+        copied: hasCopied({ arrived }, arrival) || copied.get(name)?.has(partition) === true
       }))
   )
   return { moves, bytes: current.reduce((sum, { bytes }) => sum + bytes, 0) }

@@ -1,6 +1,6 @@
 import type { Key } from '../../../model/key.ts'
 import { isProbeKey } from '../../../model/probe-key.ts'
-import { arrivalOf } from '../../../model/moves/ring-change.ts'
+import { arrivalOf, hasPromised } from '../../../model/moves/ring-change.ts'
 import { wireOfAll, wireOfJointJoinsAndHealing } from '../../../model/wire-version.ts'
 import type { RecordReader } from '../../../storage/record-store.ts'
 import type { RingNews } from '../../ring/ring-news.ts'
@@ -31,7 +31,7 @@ export function votingOf({ epoch, moving, hosts, isOrphaned }: RingView): string
 /** Other hosts may hear that a group has joined before its own hosts do. So these serve reads once they have promised the join. */
 export function hasAllData(view: RingView, self: HostView): boolean {
   if (self.state !== 'joining') return self.standing !== 'drained'
-  return view.companions !== undefined && isMoving(view, self) && self.arrived === arrivalOf(view.epoch, view.moving)
+  return view.companions !== undefined && isMoving(view, self) && hasPromised(self, arrivalOf(view.epoch, view.moving))
 }
 
 /**

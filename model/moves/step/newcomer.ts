@@ -3,7 +3,7 @@ import { isGone, type Joiner, type Member } from '../../membership/membership.ts
 import { freeSeat, seatsOverlap } from '../../ring/seat.ts'
 import { hasOwnName, isListed } from '../joint-join.ts'
 import { isToBeRefilled, isUnfounded } from '../readiness.ts'
-import { changesOf, deputyOf, promisedChange } from '../ring-change.ts'
+import { changesOf, deputyOf, hasPromised, promisedChange } from '../ring-change.ts'
 import type { Draft } from './draft.ts'
 import { begin, namesakesOf, regroup, removedRow, without } from './transitions.ts'
 
@@ -87,7 +87,7 @@ function chooseGroup(draft: Draft): readonly Joiner[] | undefined {
   const kept = willing.filter(each => isListed(each, self.joinsWith))
   const arrival = draft.arrivalFor({ subject: self })
   const { taken, untilMs = own.copied === arrival ? input.nowMs + lateJoinersMs : undefined } = own.gathering
-  const isOpen = self.arrived !== arrival && input.nowMs <= (untilMs ?? input.nowMs)
+  const isOpen = !hasPromised(self, arrival) && input.nowMs <= (untilMs ?? input.nowMs)
   const room = isOpen ? limits.companionsMax - Math.max(taken, kept.length) : 0
   const added = willing.filter(each => !kept.includes(each)).slice(0, room)
   draft.remember({ gathering: { taken: taken + added.length, ...(untilMs !== undefined && { untilMs }) } })

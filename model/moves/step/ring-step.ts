@@ -10,8 +10,11 @@ import {
   changesOf,
   copiedOf,
   declaredDead,
+  decodeArrived,
+  decodeSeen,
   hasLostDisk,
   hasLostMembers,
+  hasPromised,
   isRefused,
   membershipEpoch,
   movingNow,
@@ -103,17 +106,22 @@ export type LeaderPhase =
   /** It ends the change. If it dies after that, any host that has heard of the end spreads it. */
   | 'ready'
 
+/** The phases in which a host has acted. It has none without a change to follow or to lead, or if it only takes note of an event. */
+export interface Phases {
+  readonly follower?: FollowerPhase | undefined
+  readonly leader?: LeaderPhase | undefined
+}
+
 /** The rows that a host writes, and what else it does, after an event. Pure. */
-export function ringStep(input: StepInput, event: RingEvent): StepOutput {
+export function ringStep(input: StepInput, event: RingEvent): StepOutput & Phases {
   const draft = new Draft(input)
-  take(draft, event)
+  if (event.kind === 'advance') return Object.assign(draft, advance(draft))
+  takeNote(draft, event)
   return draft
 }
 
-function take(draft: Draft, event: RingEvent): void {
+function takeNote(draft: Draft, event: Exclude<RingEvent, { kind: 'advance' }>): void {
   switch (event.kind) {
-    case 'advance':
-      return advance(draft)
     case 'copied':
       return draft.remember({ copied: event.arrival })
     case 'handed-over':
@@ -133,9 +141,9 @@ function take(draft: Draft, event: RingEvent): void {
   }
 }
 
-function advance(draft: Draft): void {
+function advance(draft: Draft): Phases {
   releasePromise(draft)
-  if (isGone(draft.self.state)) return
+  if (isGone(draft.self.state)) return {}
   // Reads stay closed only as long as a phase below asks for it.
   draft.remember({ closing: '' })
   // First settle what this host announces, since that decides the epoch. What is over makes room for what comes next.
@@ -145,9 +153,9 @@ function advance(draft: Draft): void {
   beginOrdered(draft)
   if (draft.self.standing === 'joining') prepareNewcomer(draft)
   // A leader needs its own promise too, so it follows before it leads.
-  follow(draft)
+  const follower = follow(draft)
   refuseDeadJoiner(draft)
-  lead(draft)
+  return { follower, leader: lead(draft) }
 }
 
 /** Drops the promise once its change has ended, or can no longer end. */
@@ -161,21 +169,29 @@ function releasePromise(draft: Draft): void {
 /** Tells the hosts that have promised a dead newcomer's join that this one has not. Only then can the next change begin. */
 function refuseDeadJoiner(draft: Draft): void {
   const { self, members, own } = draft
-  const silent = changesOf(members).filter(({ kind, by }) => kind === 'join' && by.state === 'down' && by.arrived !== '')
+  const silent = changesOf(members).filter(
+    ({ kind, by }) => kind === 'join' && by.state === 'down' && decodeArrived(by) !== 'none'
+  )
   // Only the latest leader can have promises: the others have lost their turns, or are its companions.
   const dead = silent.findLast(({ by }) => !silent.some(({ companions }) => companions?.includes(by)))?.by
   if (dead === undefined || own.promised !== undefined || !draft.support.groups) return
   if (!isOwner(self, members) && !isListed(self, dead.joinsWith)) return
   const arrival = draft.moving && draft.arrivalFor(draft.moving)
-  const hasReported = arrival !== undefined && (self.arrived === arrival || self.arrived === copiedOf(arrival))
-  if (!hasReported && self.arrived !== refusalOf(dead)) draft.write({ ...self, arrived: refusalOf(dead) })
+  const reported = decodeArrived(self, { arrival, deadLeader: dead })
+  if (reported === 'none' || reported === 'other') draft.write({ ...self, arrived: refusalOf(dead) })
 }
 
-function follow(draft: Draft): void {
+function follow(draft: Draft): FollowerPhase | undefined {
   const { moving } = draft
-  if (moving === undefined) return
+  if (moving === undefined) return undefined
   const arrival = draft.arrivalFor(moving)
-  switch (followerPhaseOf(draft, moving, arrival)) {
+  const phase = followerPhaseOf(draft, moving, arrival)
+  actAsFollower(draft, phase, moving, arrival)
+  return phase
+}
+
+function actAsFollower(draft: Draft, phase: FollowerPhase, moving: Change, arrival: string): void {
+  switch (phase) {
     case 'copying':
     case 'stalled':
     case 'objecting':
@@ -197,7 +213,7 @@ function followerPhaseOf(draft: Draft, moving: Change, arrival: string): Followe
   const dead = [...declaredDead(members), ...(by.removing === replaced.uid ? [replaced.uid] : [])]
   if (dead.some(uid => draft.row(uid)?.state !== 'down')) return 'objecting'
   if (own.copied !== arrival) return 'copying'
-  return self.arrived === arrival || isDueToPromise(draft, moving, arrival) ? 'promised' : 'copied'
+  return hasPromised(self, arrival) || isDueToPromise(draft, moving, arrival) ? 'promised' : 'copied'
 }
 
 /** A newcomer that leads promises first, and in a group only once all have copied. A host that is replaced promises last. */
@@ -207,7 +223,7 @@ function isDueToPromise({ self, members }: Draft, moving: Change, arrival: strin
     awaited.every(each => each === self) && paceOf(moving, members)?.isPaused !== true
   if (subject.standing !== 'joining') return true
   if (replaced === self) return subject.state === 'joining' && isLast(unready(moving, members))
-  if (subject !== self) return subject.arrived === arrival
+  if (subject !== self) return hasPromised(subject, arrival)
   return companions === undefined || isLast(copying(moving, members))
 }
 
@@ -241,13 +257,21 @@ function close(draft: Draft, arrival: string): boolean {
   return draft.input.own.closing === arrival && draft.input.isClosed
 }
 
-function lead(draft: Draft): void {
+function lead(draft: Draft): LeaderPhase | undefined {
   const { self, moving } = draft
   const changes = changesOf(draft.members).filter(({ by }) => by === self)
   const isOvertaken = takeTurn(draft, changes[0])
-  const change = [moving, ...changes].find(each => each?.by === self && each.subject === moving?.subject) ?? changes[0]
-  if (change === undefined) return
-  switch (leaderPhaseOf(draft, change, isOvertaken)) {
+  // Several hosts may announce the same removal, and each of them may end it.
+  const ownAtTurn = moving?.by === self ? moving : changes.find(({ subject }) => subject === moving?.subject)
+  const change = ownAtTurn ?? changes[0]
+  if (change === undefined) return undefined
+  const phase = leaderPhaseOf(draft, change, isOvertaken)
+  actAsLeader(draft, phase, change)
+  return phase
+}
+
+function actAsLeader(draft: Draft, phase: LeaderPhase, change: Change): void {
+  switch (phase) {
     case 'queued':
     case 'collecting':
       return
@@ -268,14 +292,20 @@ function lead(draft: Draft): void {
 
 function leaderPhaseOf(draft: Draft, change: Change, isOvertaken: boolean): LeaderPhase {
   const { self, members, input } = draft
-  const { kind, subject, replaced = subject } = change
+  const { kind, subject } = change
   if (isOvertaken) return 'overtaken'
   if (draft.moving?.subject !== subject) return 'queued'
   const shrinks = kind === 'leave' || (kind === 'remove' && deathIn(self, subject.uid)?.order !== 'force')
   if (shrinks && isOwner(subject, members) && futureOf(change, members).length < draft.hostsNeeded) return 'impossible'
   if (paceOf(change, members)?.isPaused === true || unready(change, members).length > 0) return 'collecting'
-  const ousted = kind === 'join' ? namesakesOf(self, members) : self.removing === replaced.uid ? [replaced] : []
-  return ousted.every(({ state }) => state === 'down') && !isToBeRefilled(draft.rows, input.dc) ? 'ready' : 'collecting'
+  const oustsLiveHost = oustedBy(change, members).some(({ state }) => state !== 'down')
+  return oustsLiveHost || isToBeRefilled(draft.rows, input.dc) ? 'collecting' : 'ready'
+}
+
+/** The hosts that lose their places without their own word: a newcomer's former selves, or the host that is taken for dead. */
+function oustedBy({ kind, by, subject, replaced = subject }: Change, members: readonly Member[]): readonly Member[] {
+  if (kind === 'join') return namesakesOf(by, members)
+  return by.removing === replaced.uid ? [replaced] : []
 }
 
 /**
@@ -315,7 +345,7 @@ function assertMayEnd(draft: Draft, change: Change): void {
   assert(
     future.every(
       owner =>
-        owner.arrived === arrival ||
+        hasPromised(owner, arrival) ||
         owner.uid === change.standsInFor?.uid ||
         removed.has(owner.uid) ||
         hasLostDisk(owner, members)
@@ -326,20 +356,53 @@ function assertMayEnd(draft: Draft, change: Change): void {
 
 /** After the end, rows keep the proof of it until all hosts use the new ring. A host that heard of less could compute a third ring. */
 function forgetEnded(draft: Draft): void {
-  const { self, members } = draft
+  const { self } = draft
   if (self.standing === 'joining') return
-  const [removed, replaced] = [draft.row(self.removing), draft.row(self.replaces)]
-  const isOut = (row: Member | undefined): boolean => row === undefined || isGone(row.state)
-  const usesRing = ({ seen }: Member): boolean => seen === membershipEpoch(members)
-  // A host that came back too late stays barred until it uses the new ring.
-  const isBack = (row: Member): boolean => row.state !== 'down' && (!displacedOf(members).has(row.uid) || usesRing(row))
-  if (self.removing !== undefined && (isOut(removed) ? haveAllSeen(members) : isBack(removed!))) draft.write(withoutRemoval(self))
-  else if (removed === replaced && replaced?.state === 'down' && unseen(members).every(each => each === replaced))
-    draft.write(removedRow(replaced, draft.rows))
-  else if (self.replaces !== undefined && isOut(replaced) && haveAllSeen(members)) draft.write(without(self, 'replaces'))
-  else if (self.standing !== 'drained' && displacedOf(members).has(self.uid) && haveAllSeen(members))
+  if (isRemovalOver(draft)) draft.write(withoutRemoval(self))
+  else if (mayRemoveReplaced(draft)) draft.write(removedRow(draft.row(self.replaces)!, draft.rows))
+  else if (isReplacementOver(draft)) draft.write(without(self, 'replaces'))
+  else if (isReplacedEverywhere(draft))
     drain(draft, 'another host has replaced this one, which is now handing over the data that it keeps for others')
-  // Earlier releases drop the list of a group from a row, and so never agree on its digest.
-  else if (joinedGroupOf(self) !== undefined && !draft.support.groups && members.every(each => isOut(each) || usesRing(each)))
-    draft.write(without(self, 'joinsWith'))
+  else if (mustForgetGroup(draft)) draft.write(without(self, 'joinsWith'))
+}
+
+/** Whether the host that this one took for dead is out of the ring that all use, or is back. */
+function isRemovalOver(draft: Draft): boolean {
+  const { self, members } = draft
+  if (self.removing === undefined) return false
+  const removed = draft.row(self.removing)
+  if (removed === undefined || isGone(removed.state)) return haveAllSeen(members)
+  // A host that came back too late stays barred until it uses the new ring.
+  const staysBarred = displacedOf(members).has(removed.uid) && !usesRing(removed, members)
+  return removed.state !== 'down' && !staysBarred
+}
+
+/** Whether this host has replaced a dead one, and all others know it. */
+function mayRemoveReplaced(draft: Draft): boolean {
+  const { self, members } = draft
+  const replaced = draft.row(self.replaces)
+  return self.removing === self.replaces && replaced?.state === 'down' && unseen(members).every(each => each === replaced)
+}
+
+/** Whether the host that this one has replaced is gone, and all use the ring without it. */
+function isReplacementOver(draft: Draft): boolean {
+  const { self, members } = draft
+  const replaced = draft.row(self.replaces)
+  return self.replaces !== undefined && (replaced === undefined || isGone(replaced.state)) && haveAllSeen(members)
+}
+
+/** Whether all use a ring in which another host has this one's place, while its own row does not say so yet. */
+function isReplacedEverywhere({ self, members }: Draft): boolean {
+  return self.standing !== 'drained' && displacedOf(members).has(self.uid) && haveAllSeen(members)
+}
+
+/** Earlier releases drop the list of a group from a row, and so never agree on its digest. */
+function mustForgetGroup(draft: Draft): boolean {
+  const { self, members } = draft
+  if (joinedGroupOf(self) === undefined || draft.support.groups) return false
+  return members.every(each => isGone(each.state) || usesRing(each, members))
+}
+
+function usesRing(host: Member, members: readonly Member[]): boolean {
+  return decodeSeen(host, membershipEpoch(members)) === 'current'
 }
