@@ -30,6 +30,8 @@ type Holders = readonly number[]
  * - I16: no host that was gone is a member again.
  */
 export class RingWatch {
+  /** A further check of each view that a host gets. @returns how it breaks I10, if it does */
+  checkReads: ((self: HostView, view: RingView) => string | undefined) | undefined
   readonly #cluster: SimulatedCluster
   readonly #report: (invariant: string, text: string) => void
   readonly #voters = new Map<string, Voter>()
@@ -94,6 +96,8 @@ export class RingWatch {
     // An old copy of a disk that serves unnoticed breaks these promises, as the manual says.
     if (this.#cluster.hasServedOutdated) this.end()
     if (this.#isOver) return
+    const staleRead = this.checkReads?.(self, view)
+    if (staleRead !== undefined) this.#report('I10', staleRead)
     if (isSame && before.terms === voter.terms) return
     if (before?.self.uid === self.uid) this.#checkMembers(before, voter)
     this.#checkPrepared(voter)
@@ -170,7 +174,7 @@ export class RingWatch {
   }
 }
 
-function uidsOf({ hosts }: RingView, indices: readonly number[] = []): Holders {
+export function uidsOf({ hosts }: RingView, indices: readonly number[] = []): Holders {
   return indices.map(index => hosts[index]!.uid)
 }
 
@@ -178,7 +182,7 @@ function ringText(view: RingView, ring: RingView['owners']): string {
   return ring.map(indices => uidsOf(view, indices).join()).join(' ')
 }
 
-function namesOf(hosts: readonly HostView[]): string {
+export function namesOf(hosts: readonly HostView[]): string {
   return hosts
     .map(({ name }) => name)
     .sort()
@@ -186,7 +190,7 @@ function namesOf(hosts: readonly HostView[]): string {
 }
 
 /** True also if there are no owners, as in the future ring while nothing changes. */
-function isMajority(voters: Holders, owners: Holders): boolean {
+export function isMajority(voters: Holders, owners: Holders): boolean {
   return owners.length === 0 || owners.filter(uid => voters.includes(uid)).length >= quorumOf(owners.length)
 }
 

@@ -7,12 +7,17 @@ import { runFaultCase } from '../../simulation/ring-changes/fault-run.ts'
 const small = [...faultCasesOf('small')]
 
 for (const kind of Object.keys(changeKinds))
-  t.test(`I16, I18, I38, I46: ${kind}, each split at its end and each blow to its leader → no violation`, async t => {
+  t.test(`I10, I16, I18, I38, I46: ${kind}, each split at its end and each blow to its leader → no violation`, async t => {
     const cases = small.filter(each => each.kind === kind)
     t.ok(cases.some(({ cut }) => cut.length > 0))
     const failures = cases.flatMap(each => runFaultCase(each).map(({ text }) => `${nameOf(each)}: ${text}`))
     t.same(failures, [], 'replay with: carillon simulate --ring-changes NAME --trace run.txt')
   })
+
+t.test('known limit: the successor of a cut-off host loses its disk → the check finds a read that misses a write', async t => {
+  const cases = small.filter(({ kind, blow, back }) => kind === 'heal-replace' && blow?.kind === 'wipe' && back === 'rest')
+  t.ok(cases.some(each => runFaultCase({ ...each, excusesNone: true })[0]?.invariant === 'I10'))
+})
 
 for (const [fault, scope] of [
   ['a host that was taken for dead votes with one that keeps an overtaken promise', 'remove/7/h3/wipe-h1-cut'],
