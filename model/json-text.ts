@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { fault, isFault, type Fault } from '../model/fault.ts'
+import { fault, isFault, type Fault } from './fault.ts'
 
 /** Most levels of nesting in one body or value. Parsers in some languages overflow their stack beyond this. */
 export const jsonDepthMax = 500
@@ -15,14 +15,20 @@ export type JsonMembers = ReadonlyMap<string, string>
 
 /** @returns the text of the body; a fault if it is not JSON, or nested too deeply */
 export function jsonTextOf(body: Uint8Array): string | Fault {
+  const json = jsonOfBody(body)
+  return isFault(json) ? json : json.text
+}
+
+/** As `jsonTextOf`, together with the result of `JSON.parse`. */
+export function jsonOfBody(body: Uint8Array): { readonly text: string; readonly value: unknown } | Fault {
   if (!isUtf8(body)) return fault('bad_request', 'the body is not UTF-8: send JSON as UTF-8 text')
   const text = Buffer.from(body.buffer, body.byteOffset, body.length).toString()
   try {
-    JSON.parse(text)
+    const value: unknown = JSON.parse(text)
+    return depthFault(text) ?? { text, value }
   } catch (error) {
     return fault('bad_request', `the body is not valid JSON: ${printable((error as Error).message)}`)
   }
-  return depthFault(text) ?? text
 }
 
 /** @param text valid JSON */
@@ -33,7 +39,8 @@ export function membersOf(text: string, what: string): JsonMembers | Fault {
   at = skipSpace(text, at + 1)
   while (text[at] !== '}') {
     const nameEnd = endOfString(text, at)
-    const name = JSON.parse(text.slice(at, nameEnd)) as string
+    const written = text.slice(at + 1, nameEnd - 1)
+    const name = written.includes('\\') ? (JSON.parse(`"${written}"`) as string) : written
     if (members.has(name)) return fault('bad_request', `${what} has the member ${shown(name)} twice: remove one`)
     const start = skipSpace(text, skipSpace(text, nameEnd) + 1)
     const end = endOfValue(text, start)
@@ -101,6 +108,7 @@ function depthFault(text: string): Fault | undefined {
  * @param text valid JSON
  */
 export function isTooDeep(text: string): boolean {
+  if (text.length <= jsonDepthMax) return false
   let depth = 0
   for (let at = 0; at < text.length; at++) {
     const code = text.charCodeAt(at)

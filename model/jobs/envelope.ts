@@ -4,7 +4,7 @@ import type { JobRecord, Lease, StoredJob } from './job-record.ts'
 import { keyFault } from '../key.ts'
 import { limits } from '../limits.ts'
 import { isObject } from '../value-checks.ts'
-import { jsonTextOf, membersOf } from '../json-text.ts'
+import { jsonOfBody, jsonTextOf, membersOf } from '../json-text.ts'
 import type { Sibling } from '../versions/siblings.ts'
 import { MalformedValue, plainVersion } from '../versions/value-coding.ts'
 
@@ -36,11 +36,11 @@ export function largestBytesOf({ value = '', jobs }: JobRecord): number {
 
 /** The value stays text, so that workers write it back unchanged. @returns undefined if the bytes are something else */
 export function recordIn(bytes: Uint8Array): JobRecord | undefined {
-  const text = jsonTextOf(bytes)
-  const members = isFault(text) ? text : membersOf(text, 'the record')
+  const json = jsonOfBody(bytes)
+  if (isFault(json)) return undefined
+  const members = membersOf(json.text, 'the record')
   if (isFault(members) || members.get('envelope') !== '1') return undefined
-  const jobs = parsed(members.get('jobs'))
-  const lease = parsed(members.get('lease'))
+  const { jobs, lease } = json.value as Readonly<Record<string, unknown>>
   if (!Array.isArray(jobs) || !jobs.every(isJob) || (lease !== undefined && !isLease(lease))) return undefined
   return { value: members.get('value'), jobs, lease }
 }
@@ -90,9 +90,9 @@ function isLease(lease: unknown): lease is Lease {
   return isObject(lease) && isJobName(lease.job) && isPointer(lease.pointer) && Number.isFinite(lease.untilMs)
 }
 
-function parsed(json: string | undefined): unknown {
+function parsed(json: string): unknown {
   try {
-    return json === undefined ? undefined : JSON.parse(json)
+    return JSON.parse(json)
   } catch {
     return undefined
   }
