@@ -61,7 +61,10 @@ export function removalCommandOf(name: string, members: readonly Member[], hosts
  * Such a host may still run. What it wrote by its old ring would miss the copy to the new owners.
  */
 export function barredOf(members: readonly Member[], epoch: string): readonly string[] {
-  const going = new Set(members.flatMap(({ state, removing }) => (isGone(state) ? [] : (removing ?? []))))
+  const displaced = displacedOf(members)
+  // A removal ends with the host that carries it out, unless that host has taken the place already.
+  const removers = members.filter(({ state, removing }) => removing !== undefined && (!isGone(state) || displaced.has(removing)))
+  const going = new Set(removers.map(({ removing }) => removing))
   const isBarred = ({ uid, state, seen }: Member): boolean =>
     state === 'removed' || (going.has(uid) && decodeSeen({ seen }, epoch) !== 'current')
   const names = new Set(members.filter(isBarred).map(({ name }) => name))

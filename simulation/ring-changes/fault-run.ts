@@ -26,8 +26,6 @@ export interface FaultCase {
   readonly blow: { readonly kind: (typeof blowKinds)[number]; readonly host: string; readonly side: Side } | undefined
   /** Where the absent host shows up at last; undefined if it never does. */
   readonly back: Side | undefined
-  /** Whether the known limit of `unbarredIn` counts as a violation too. */
-  readonly excusesNone?: true
 }
 
 export interface SavedStep {
@@ -89,7 +87,7 @@ export function savedAfterSplit(faults: FaultCase): string {
 export function runFaultCase(faults: FaultCase, onLine?: (line: string) => void): readonly Violation[] {
   const kind = changeKinds[faults.kind]!
   const cluster = new RingCluster(seed, kind.owners, onLine)
-  const reads = new ReadWatch(cluster, faults.excusesNone ? undefined : unbarredIn(faults, kind))
+  const reads = new ReadWatch(cluster)
   cluster.watch.checkReads = (self, view) => reads.check(self, view)
   try {
     new FaultRun(cluster, kind, faults).play()
@@ -99,14 +97,6 @@ export function runFaultCase(faults: FaultCase, onLine?: (line: string) => void)
   }
   for (const { actor, error } of cluster.hosts.crashes) cluster.violate('no actor crashes', `${actor}: ${error}`)
   return cluster.violations
-}
-
-/**
- * A known limit, see decision 55. If the successor of a host that was taken for dead loses its disk, the bar ends with the
- * successor's row. @returns the host that may then coordinate by its old ring
- */
-function unbarredIn({ blow }: FaultCase, { absent, leader, hasSpare }: ChangeKind): string | undefined {
-  return hasSpare && blow?.kind === 'wipe' && blow.host === leader ? absent : undefined
 }
 
 class FaultRun {

@@ -19,15 +19,12 @@ interface Server {
  */
 export class ReadWatch {
   readonly #cluster: RingCluster
-  readonly #excused: string | undefined
   /** Uids of the hosts that have stopped answering reads while they were owners, or were taken for dead and so not asked to. */
   readonly #mayGo = new Set<number>()
   /** For each host, all that its part in quorums depended on at the last check. */
   readonly #terms = new Map<number, string>()
 
-  /** @param excused a host whose own requests are not checked */
-  constructor(cluster: RingCluster, excused: string | undefined) {
-    this.#excused = excused
+  constructor(cluster: RingCluster) {
     this.#cluster = cluster
   }
 
@@ -51,20 +48,19 @@ export class ReadWatch {
       const used = this.#cluster.watch.viewAt(name)
       return used === undefined ? [] : { self: hostNamed(used, name)!, view: used }
     })
-    const coordinators = servers.filter(each => each.self.name !== this.#excused)
     for (let partition = 0; partition < view.partitions; partition++) {
-      const missed = missedWriteIn(partition, coordinators, servers)
+      const missed = missedWriteIn(partition, servers)
       if (missed !== undefined) return missed
     }
     return undefined
   }
 }
 
-function missedWriteIn(partition: number, coordinators: readonly Server[], servers: readonly Server[]): string | undefined {
+function missedWriteIn(partition: number, servers: readonly Server[]): string | undefined {
   // Majorities of the same owners always meet.
-  if (new Set(coordinators.map(({ view }) => uidsOf(view, view.owners[partition]).join())).size === 1) return undefined
-  const writes = coordinators.flatMap(writer => quorumsOf(writer, 'write', partition, servers))
-  for (const reader of coordinators)
+  if (new Set(servers.map(({ view }) => uidsOf(view, view.owners[partition]).join())).size === 1) return undefined
+  const writes = servers.flatMap(writer => quorumsOf(writer, 'write', partition, servers))
+  for (const reader of servers)
     for (const read of quorumsOf(reader, 'read', partition, servers)) {
       const missed = writes.find(write => !write.some(host => read.includes(host)))
       if (missed !== undefined)

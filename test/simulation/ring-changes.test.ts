@@ -14,16 +14,12 @@ for (const kind of Object.keys(changeKinds))
     t.same(failures, [], 'replay with: carillon simulate --ring-changes NAME --trace run.txt')
   })
 
-t.test('known limit: the successor of a cut-off host loses its disk → the check finds a read that misses a write', async t => {
-  const cases = small.filter(({ kind, blow, back }) => kind === 'heal-replace' && blow?.kind === 'wipe' && back === 'rest')
-  t.ok(cases.some(each => runFaultCase({ ...each, excusesNone: true })[0]?.invariant === 'I10'))
-})
-
 for (const [fault, scope] of [
   ['a host that was taken for dead votes with one that keeps an overtaken promise', 'remove/7/h3/wipe-h1-cut'],
   ['a successor copies while other hosts are still bound to its former self', 'replace/12/h2,h3/wipe-h4-rest'],
   ['a spare without its disk removes its former self, which has got a place', 'replace-dead/16/h4/wipe-h4-cut'],
   ['a newcomer takes a reply to its former self for the list of members', 'heal-replace/6/h3/wipe-h1-rest'],
+  ['a replaced host is no longer barred once its successor has lost its disk', 'heal-replace/13/whole/wipe-h4-rest/back-rest'],
   ['a removed host spreads its own row alone', 'replace-dead/23/h3,h4/wipe-h1-rest'],
   ['a host is healed just as it has left', 'replace/20/whole/heal-h2-rest']
 ] as const)
