@@ -61,10 +61,9 @@ export function removalCommandOf(name: string, members: readonly Member[], hosts
  * Such a host may still run. What it wrote by its old ring would miss the copy to the new owners.
  */
 export function barredOf(members: readonly Member[], epoch: string): readonly string[] {
-  const displaced = displacedOf(members)
-  // A removal ends with the host that carries it out, unless that host has taken the place already.
-  const removers = members.filter(({ state, removing }) => removing !== undefined && (!isGone(state) || displaced.has(removing)))
-  const going = new Set(removers.map(({ removing }) => removing))
+  // A successor counts even when it is gone: it may have taken the place, or come back without its disk and joined without the host.
+  const removers = members.filter(({ state, removing, replaces }) => !isGone(state) || replaces === removing)
+  const going = new Set(removers.flatMap(({ removing }) => removing ?? []))
   const isBarred = ({ uid, state, seen }: Member): boolean =>
     state === 'removed' || (going.has(uid) && decodeSeen({ seen }, epoch) !== 'current')
   const names = new Set(members.filter(isBarred).map(({ name }) => name))
