@@ -19,7 +19,7 @@ class RecordedAudit implements Audit {
   }
 }
 
-const dataPath = /^\/api\/v1\/(?:store|buckets\/\{bucket\}\/(?:keys|batch))/
+const dataPath = /^\/api\/v1\/(?:store|buckets\/\{bucket\}\/(?:keys|batch|jobs))/
 
 t.test('audit: every documented route that changes something but data → noted, whether it succeeds or not', async t => {
   const audit = new RecordedAudit()
