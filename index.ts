@@ -34,7 +34,7 @@ export async function openStore(options: OpenOptions): Promise<Store> {
 }
 
 export type { OpenOptions } from './deploy/embedded/open-options.ts'
-export type { Backup, BackupOptions } from './api/client/backup.ts'
+export type { Backup, BackupOptions } from './api/client/admin/backup.ts'
 export type { Host, HostOptions } from './deploy/host.ts'
 export type { HostLogger } from './deploy/configuration/host-logger.ts'
 export { HostStartError, type HostStartCode } from './deploy/host-start-error.ts'

@@ -1,4 +1,4 @@
-import type { Stored } from '../api/client/found.ts'
+import type { Stored } from '../api/client/values/found.ts'
 import { connect } from '../api/client/client.ts'
 import { median } from './peers/figures.ts'
 import { drive } from './peers/load.ts'

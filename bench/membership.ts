@@ -6,7 +6,7 @@
  * --parts: what to measure. For large clusters, run one part at a time.
  * --quick: fewer parts, and only one death
  */
-import { MembershipCluster } from '../simulation/membership-cluster.ts'
+import { MembershipCluster } from '../simulation/cluster/membership-cluster.ts'
 import { flagValue } from './flag-value.ts'
 
 const sizes = (flagValue('--hosts') ?? '10,100,1000').split(',').map(Number)

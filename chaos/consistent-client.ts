@@ -1,7 +1,7 @@
 import { StoreError } from '../api/client/errors.ts'
 import { keyOfText } from '../model/key.ts'
-import { KeyHistories } from '../simulation/key-histories.ts'
-import type { KeyOperation } from '../simulation/linearizability.ts'
+import { KeyHistories } from '../simulation/checks/key-histories.ts'
+import type { KeyOperation } from '../simulation/checks/linearizability.ts'
 import type { ChaosHost } from './chaos-host.ts'
 import { type Client, forever, nextId, workloadBucket } from './load-client.ts'
 

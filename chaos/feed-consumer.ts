@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { Store } from '../api/client/store.ts'
-import type { StoreChange } from '../api/client/change-feed.ts'
+import type { StoreChange } from '../api/client/feeds/change-feed.ts'
 
 const writers = 4
 const writePauseMs = 5

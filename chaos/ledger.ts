@@ -1,7 +1,7 @@
 import { closeSync, openSync, writeSync } from 'node:fs'
 import { type Key, keyOfText, keyText } from '../model/key.ts'
-import { ReadCheck } from '../simulation/read-check.ts'
-import { bitOf, type Fate, indicesOf, type WriteEvent, WriteHistory } from '../simulation/write-history.ts'
+import { ReadCheck } from '../simulation/checks/read-check.ts'
+import { bitOf, type Fate, indicesOf, type WriteEvent, WriteHistory } from '../simulation/checks/write-history.ts'
 
 /**
  * The history of all writes, kept outside the cluster and on another disk. Each write has an id, which is its value. Keys are

@@ -5,7 +5,7 @@ import { runConsumers } from '../simulation/consumers/consumer-run.ts'
 import { consumerScenarioText, drawConsumerScenario } from '../simulation/consumers/consumer-scenario.ts'
 import { runJobs } from '../simulation/jobs/job-run.ts'
 import { drawJobScenario, jobScenarioText } from '../simulation/jobs/job-scenario.ts'
-import type { Violation } from '../simulation/violation.ts'
+import type { Violation } from '../simulation/checks/violation.ts'
 import { CommandFailure, type Terminal } from './terminal.ts'
 
 export interface ProgramFlags {

@@ -1,7 +1,7 @@
 import type { HostConnection } from '../bus/nats/host-connection.ts'
 import { dataTree } from '../actors/tree.ts'
 import { type ThreadResources, storeResources, type HostRoom } from '../actors/vnode/shared/store-resources.ts'
-import { eventRelaySpec, relayAt } from '../api/client/local-watches.ts'
+import { eventRelaySpec, relayAt } from '../api/client/watches/local-watches.ts'
 import { ClientLimits } from '../api/client-limits.ts'
 import type { DoorTraces } from '../api/door-traces.ts'
 import { ClientDoor } from '../api/nats/client-door.ts'

@@ -62,7 +62,7 @@ export { ActorSystem, type ActorSystemOptions, type Gateway } from './actor-syst
 export { Shutdown } from './supervision/child.ts'
 export type { Cancellable, Clock } from './time/clock.ts'
 export type { CrashReport } from './supervision/crash.ts'
-export { type JobOptions, JobPool, type JobPoolOptions, type JobResult } from './threads/jobs.ts'
+export { type JobOptions, JobPool, type JobPoolOptions, type JobResult } from './threads/job-pool.ts'
 export { consoleLog, type Log, type LogFields, silentLog } from './log.ts'
 export {
   type Counter,

@@ -78,7 +78,7 @@ export const adapters = [
   'runtime/threads/worker-thread.ts',
   'runtime/threads/thread-life.ts',
   'runtime/threads/exit-guard.ts',
-  'runtime/threads/jobs.ts',
+  'runtime/threads/job-pool.ts',
   'runtime/metrics/garbage-collection.ts',
   'runtime/threads/port-bus.ts',
   'runtime/metrics/prometheus.ts'

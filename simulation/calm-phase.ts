@@ -1,10 +1,10 @@
 import { type Key, keyText } from '../model/key.ts'
-import { startCrew } from './client-crew.ts'
-import type { ReadCheck } from './read-check.ts'
+import { startCrew } from './clients/client-crew.ts'
+import type { ReadCheck } from './checks/read-check.ts'
 import type { Scenario } from './scenario.ts'
-import type { SimulatedCluster } from './simulated-cluster.ts'
-import { type WorkloadName, workloads } from './workload.ts'
-import type { WriteHistory } from './write-history.ts'
+import type { SimulatedCluster } from './cluster/simulated-cluster.ts'
+import { type WorkloadName, workloads } from './clients/workload.ts'
+import type { WriteHistory } from './checks/write-history.ts'
 
 const calmMs = 3_000
 const pauseMs = 50

@@ -1,9 +1,9 @@
 import type { LinkWeather } from '../bus/memory/memory-bus.ts'
 import { type Random, SeededRandom } from '../runtime/random.ts'
-import { drawFaults, type FaultKind, type PlanBounds, type PlannedFault, survivable } from './fault-plan.ts'
+import { drawFaults, type FaultKind, type PlanBounds, type PlannedFault, survivable } from './faults/fault-plan.ts'
 import { type Act, type ActKind, drawActs } from './operator/act.ts'
-import { drawResize, faultsBeside, newcomersOfResize, type ResizeCourse } from './resize-course.ts'
-import { type WorkloadName, workloadNames } from './workload.ts'
+import { drawResize, faultsBeside, newcomersOfResize, type ResizeCourse } from './faults/resize-course.ts'
+import { type WorkloadName, workloadNames } from './clients/workload.ts'
 
 /** Everything that a run depends on. Plain data, so it can be printed, saved, replayed and shrunk. */
 export interface Scenario {

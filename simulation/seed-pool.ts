@@ -1,4 +1,4 @@
-import { JobPool } from '../runtime/threads/jobs.ts'
+import { JobPool } from '../runtime/threads/job-pool.ts'
 import type { Outcome } from './run.ts'
 import type { ScenarioOptions } from './scenario.ts'
 

@@ -1,6 +1,6 @@
 import type { Outcome } from './run.ts'
 import type { Scenario } from './scenario.ts'
-import type { Violation } from './violation.ts'
+import type { Violation } from './checks/violation.ts'
 
 export interface Shrunk {
   readonly scenario: Scenario

@@ -3,10 +3,10 @@ import { type LinkWeather, MemoryNetwork } from '../bus/memory/memory-bus.ts'
 import type { CrashReport } from '../runtime/supervision/crash.ts'
 import { SeededRandom } from '../runtime/random.ts'
 import { VirtualClock } from '../runtime/time/virtual-clock.ts'
-import { watchCrashes } from './crash-watch.ts'
-import { SimulatedHost } from './simulated-host.ts'
+import { watchCrashes } from './checks/crash-watch.ts'
+import { SimulatedHost } from './cluster/simulated-host.ts'
 import { TraceHash } from './trace-hash.ts'
-import type { SeenMessage, Watcher } from './watched-system.ts'
+import type { SeenMessage, Watcher } from './cluster/watched-system.ts'
 
 export interface WorldOptions {
   /** A whole number, 0 ≤ seed < 2^53. */

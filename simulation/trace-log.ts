@@ -5,8 +5,8 @@ import { type Key, keyText } from '../model/key.ts'
 import type { Siblings } from '../model/versions/siblings.ts'
 import { decodeSiblings } from '../model/versions/siblings-codec.ts'
 import type { RunObserver } from './run.ts'
-import { contextText, siblingsText } from './store-check.ts'
-import type { SeenMessage } from './watched-system.ts'
+import { contextText, siblingsText } from './checks/store-check.ts'
+import type { SeenMessage } from './cluster/watched-system.ts'
 
 /** Maximum number of requests that are remembered to recognise their replies. At the limit, all are forgotten. */
 const openMax = 100_000

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto'
 import { limits } from '../../model/limits.ts'
-import type { KeyOutcome } from '../client/batch.ts'
+import type { KeyOutcome } from '../client/calls/batch.ts'
 import type { Bucket } from '../client/bucket.ts'
 import { badRequest } from '../client/errors.ts'
 import { bad, checkNames } from '../client/operation-options.ts'
 import type { Store } from '../client/store.ts'
-import type { ValueCodec } from '../client/value-codec.ts'
+import type { ValueCodec } from '../client/values/value-codec.ts'
 
 /** What an adapter needs of a store from `connect`, `openStore` or `testStore`. */
 export type AdaptedStore = Pick<Store, 'bucket' | 'wallMs'>

@@ -3,7 +3,7 @@ import session, { type SessionData } from 'express-session'
 import { queueMicrotask } from '../../bus/real-time.ts'
 import type { Bucket } from '../client/bucket.ts'
 import { bad } from '../client/operation-options.ts'
-import { anyValue } from '../client/value-codec.ts'
+import { anyValue } from '../client/values/value-codec.ts'
 import { type AdaptedStore, bucketOf, deleteValues, secondsOf, withDefaults } from './adapted-bucket.ts'
 
 export interface CarillonStoreOptions {

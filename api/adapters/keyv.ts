@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events'
 import { Keyv } from 'keyv'
-import type { Operation } from '../client/batch.ts'
+import type { Operation } from '../client/calls/batch.ts'
 import type { Bucket } from '../client/bucket.ts'
 import { bad, checkNames } from '../client/operation-options.ts'
-import { anyValue, type ValueCodec } from '../client/value-codec.ts'
+import { anyValue, type ValueCodec } from '../client/values/value-codec.ts'
 import { type AdaptedStore, bucketOf, deleteValues, fitsKey, hashOf, secondsOf, valueIn } from './adapted-bucket.ts'
 
 export interface KeyvCarillonOptions {

@@ -11,21 +11,29 @@ import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { wireOfAll, wireOfSetsAndLocks } from '../../model/wire-version.ts'
 import type { AdminReply } from '../../ops/operations.ts'
 import { bytesType } from '../json-value.ts'
-import { abortable, type AbortOptions, type CallOptions, checkAbort, signalOf } from './abort.ts'
-import { abortableWrite } from './abortable-write.ts'
-import { type AppliedValue, applyOperation, type ApplyOptions, type ValueOperation } from './apply-operation.ts'
-import { BatchWindow } from './batch-window.ts'
-import { type BatchOptions, carryOut, checkBatch, type KeyOutcome, type Operation, type Outcome, together } from './batch.ts'
+import { abortable, type AbortOptions, type CallOptions, checkAbort, signalOf } from './calls/abort.ts'
+import { abortableWrite } from './calls/abortable-write.ts'
+import { type AppliedValue, applyOperation, type ApplyOptions, type ValueOperation } from './calls/apply-operation.ts'
+import { BatchWindow } from './calls/batch-window.ts'
+import {
+  type BatchOptions,
+  carryOut,
+  checkBatch,
+  type KeyOutcome,
+  type Operation,
+  type Outcome,
+  together
+} from './calls/batch.ts'
 import type { BucketPorts, KeysOptions } from './bucket-ports.ts'
-import { ChangeFeed, type ChangesOptions } from './change-feed.ts'
-import type { Cleared, ClearOptions } from './clear.ts'
+import { ChangeFeed, type ChangesOptions } from './feeds/change-feed.ts'
+import type { Cleared, ClearOptions } from './calls/clear.ts'
 import { badRequest, errorOf, type StoreError } from './errors.ts'
-import { foundOf, readingOf, storedOf, valueOf, type Found, type Reading, type Stored } from './found.ts'
-import type { CallKind, KeyLine } from './key-line.ts'
-import { checkedListing, type Entry, listedEntries, listedKeys } from './listed-keys.ts'
-import { checkSource, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './merge-function.ts'
-import { type MergeTrial, pagesOf, type TrialOptions, trialOf, trialPageKeys } from './merge-trial.ts'
-import { mergedTtl } from './merged-expiry.ts'
+import { foundOf, readingOf, storedOf, valueOf, type Found, type Reading, type Stored } from './values/found.ts'
+import type { CallKind, KeyLine } from './calls/key-line.ts'
+import { checkedListing, type Entry, listedEntries, listedKeys } from './calls/listed-keys.ts'
+import { checkSource, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './values/merge-function.ts'
+import { type MergeTrial, pagesOf, type TrialOptions, trialOf, trialPageKeys } from './values/merge-trial.ts'
+import { mergedTtl } from './values/merged-expiry.ts'
 import {
   bad,
   checkNames,
@@ -46,9 +54,9 @@ import {
   type TouchOptions,
   type WriteOptions
 } from './operation-options.ts'
-import type { SessionMemory } from './session-memory.ts'
+import type { SessionMemory } from './calls/session-memory.ts'
 import { StoreCore, touchOf } from './store-core.ts'
-import { copyOfKey, keyIn, type StoreKey } from './store-key.ts'
+import { copyOfKey, keyIn, type StoreKey } from './values/store-key.ts'
 import {
   update,
   updateAttemptsDefault,
@@ -57,9 +65,9 @@ import {
   type Updated,
   type UpdatedKey,
   type UpdateOptions
-} from './update.ts'
-import { JsonCodec, ownBytesOf, type EncodedValue, type ValueCodec } from './value-codec.ts'
-import type { StoreWatch, WatchOptions } from './watch.ts'
+} from './calls/update.ts'
+import { JsonCodec, ownBytesOf, type EncodedValue, type ValueCodec } from './values/value-codec.ts'
+import type { StoreWatch, WatchOptions } from './watches/watch.ts'
 
 /** A host waits up to this long for the others to learn of a new type or n, before it answers. */
 const spreadMs = 4_000

@@ -4,7 +4,7 @@ import type { TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import { defaultCluster } from '../../bus/subjects/subject.ts'
 import { limits } from '../../model/limits.ts'
 import { serversIn, shownServer } from '../server-list.ts'
-import { clientLogin } from './client-login.ts'
+import { clientLogin } from './connection/client-login.ts'
 import { badRequest } from './errors.ts'
 import { bad, checkNames, flag, wholeNumber } from './operation-options.ts'
 

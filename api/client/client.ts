@@ -13,14 +13,14 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { type Cancellable, pause } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
-import { abortable } from './abort.ts'
-import { importsText, missingAccess, missingRing } from './access-check.ts'
-import { timeoutAfter } from './blocked-time.ts'
+import { abortable } from './calls/abort.ts'
+import { importsText, missingAccess, missingRing } from './connection/access-check.ts'
+import { timeoutAfter } from './requests/blocked-time.ts'
 import { clientSettings, type ClientSettings, type ConnectOptions } from './client-options.ts'
 import { errorOf } from './errors.ts'
-import { connectError, ClusterConnection, isSilence, isUnreached } from './cluster-connection.ts'
-import { HostsTime, RingSource } from './ring-source.ts'
-import { nearServerOf, reachable } from './near-server.ts'
+import { connectError, ClusterConnection, isSilence, isUnreached } from './connection/cluster-connection.ts'
+import { HostsTime, RingSource } from './connection/ring-source.ts'
+import { nearServerOf, reachable } from './connection/near-server.ts'
 import { StoreCore } from './store-core.ts'
 import { Store, type StorePorts } from './store.ts'
 
@@ -48,7 +48,7 @@ export async function connect(options: ConnectOptions): Promise<Store> {
  */
 export async function loggedIn(settings: ClientSettings): Promise<ClientSettings> {
   if (settings.tls?.cert === undefined || (settings.user ?? settings.authenticator) !== undefined) return settings
-  const { withCertificate } = await import('./certificate-login.ts')
+  const { withCertificate } = await import('./connection/certificate-login.ts')
   return withCertificate(settings)
 }
 
@@ -141,7 +141,7 @@ async function reach<Connection>(opening: Opening, connect: () => Promise<Connec
 
 async function open(settings: ClientSettings, opening: Opening, place: StorePlace): Promise<Store> {
   const { opened } = opening
-  const spans = settings.traces ? await import('./client-spans.ts') : undefined
+  const spans = settings.traces ? await import('./requests/client-spans.ts') : undefined
   const { servers, tls, cluster, name } = settings
   let view: RingView | undefined
   let openCore: StoreCore | undefined = undefined

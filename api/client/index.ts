@@ -1,6 +1,6 @@
 /// <reference types="node" preserve="true" />
 // This import has to come first.
-import { withdrawRequire } from './bundled-require.ts'
+import { withdrawRequire } from './connection/bundled-require.ts'
 
 /*
  * What applications import from 'carillon/client'. It loads nothing of a host.
@@ -19,23 +19,23 @@ export {
   type StoreFigures
 } from './store.ts'
 export { Bucket, type Properties } from './bucket.ts'
-export type { AbortOptions, CallOptions } from './abort.ts'
-export type { BatchOptions, KeyOutcome, Operation, Outcome } from './batch.ts'
+export type { AbortOptions, CallOptions } from './calls/abort.ts'
+export type { BatchOptions, KeyOutcome, Operation, Outcome } from './calls/batch.ts'
 export type { PropertyChanges } from '../../model/bucket-properties.ts'
-export type { Entry } from './listed-keys.ts'
+export type { Entry } from './calls/listed-keys.ts'
 export type { KeysOptions } from './bucket-ports.ts'
-export type { Cleared, ClearOptions, DropOptions } from './clear.ts'
-export { ChangeFeed, type ChangesGap, type ChangesOptions, type StoreChange } from './change-feed.ts'
-export type { ApplyOptions, ValueOperation } from './apply-operation.ts'
+export type { Cleared, ClearOptions, DropOptions } from './calls/clear.ts'
+export { ChangeFeed, type ChangesGap, type ChangesOptions, type StoreChange } from './feeds/change-feed.ts'
+export type { ApplyOptions, ValueOperation } from './calls/apply-operation.ts'
 export { JobBucket, type JobDeleteOptions, type JobStatus, type JobUpdateOptions } from '../jobs/job-bucket.ts'
 export { PermanentFailure } from '../jobs/job-failure.ts'
 export type { Job, JobChanges, JobHandlers, JobTime, WorkOptions } from '../jobs/job-options.ts'
 export type { JobState } from '../../model/jobs/job-record.ts'
-export type { Lock, LockOptions } from './lock.ts'
-export type { MergeFunction, MergeSource } from './merge-function.ts'
-export type { MergeTrial, TrialOptions } from './merge-trial.ts'
-export type { MergeFailure, ResolverOptions } from './resolvers.ts'
-export type { Found, Stored, Version } from './found.ts'
+export type { Lock, LockOptions } from './locks/lock.ts'
+export type { MergeFunction, MergeSource } from './values/merge-function.ts'
+export type { MergeTrial, TrialOptions } from './values/merge-trial.ts'
+export type { MergeFailure, ResolverOptions } from './values/resolvers.ts'
+export type { Found, Stored, Version } from './values/found.ts'
 export type {
   PutBytesOptions,
   PutOptions,
@@ -46,10 +46,10 @@ export type {
   Ttl,
   WriteOptions
 } from './operation-options.ts'
-export type { StoreKey } from './store-key.ts'
-export type { Updated, UpdateOptions } from './update.ts'
-export type { EncodedValue, ValueCodec } from './value-codec.ts'
-export type { GapReason, StoreEvent, StoreWatch, WatchGap, WatchOptions } from './watch.ts'
+export type { StoreKey } from './values/store-key.ts'
+export type { Updated, UpdateOptions } from './calls/update.ts'
+export type { EncodedValue, ValueCodec } from './values/value-codec.ts'
+export type { GapReason, StoreEvent, StoreWatch, WatchGap, WatchOptions } from './watches/watch.ts'
 export {
   AbortError,
   AlreadyRunning,

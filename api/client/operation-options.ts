@@ -13,7 +13,7 @@ import {
   ttlSecondsFrom
 } from '../../actors/coordinator/option-table.ts'
 import { parseTraceparent } from '../../runtime/tracing/trace-context.ts'
-import type { CallOptions } from './abort.ts'
+import type { CallOptions } from './calls/abort.ts'
 import { badRequest } from './errors.ts'
 
 interface CommonOptions extends CallOptions {

@@ -3,7 +3,7 @@ import { abandoned, claimed, failed, givenBack, isFree, renewed, type StoredJob,
 import { limits } from '../../model/limits.ts'
 import type { Cancellable } from '../../runtime/time/clock.ts'
 import { LeaseTerm } from '../../runtime/time/lease-term.ts'
-import { onAbort } from '../client/abort.ts'
+import { onAbort } from '../client/calls/abort.ts'
 import { errorOf, StoreError } from '../client/errors.ts'
 import { isPermanent, textOf } from './job-failure.ts'
 import type { Job, WorkTerms } from './job-options.ts'

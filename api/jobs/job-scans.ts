@@ -3,7 +3,7 @@ import { parkedPrefix, pointersFrom, timeOf } from '../../model/jobs/job-pointer
 import { limits } from '../../model/limits.ts'
 import { pause, untilNextMs } from '../../runtime/time/clock.ts'
 import { Bucket, rawBytes } from '../client/bucket.ts'
-import type { StoreKey } from '../client/store-key.ts'
+import type { StoreKey } from '../client/values/store-key.ts'
 import { targetOf } from '../../model/jobs/envelope.ts'
 import { type AttemptHost, isLasting } from './job-attempt.ts'
 import type { Lead } from './job-visit.ts'

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { isEmpty, type JobRecord } from '../../model/jobs/job-record.ts'
-import type { ChangeFilter, StoreChange } from '../client/change-feed.ts'
+import type { ChangeFilter, StoreChange } from '../client/feeds/change-feed.ts'
 
 /** Most keys whose last value a feed remembers. For others, a worker's write repeats the value. */
 const rememberedKeysMax = 10_000

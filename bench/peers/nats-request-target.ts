@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
-import { tokenUser } from '../../api/client/client-login.ts'
+import { tokenUser } from '../../api/client/connection/client-login.ts'
 import { terminateThread } from '../../runtime/threads/exit-guard.ts'
 import type { NatsEcho } from './nats-echo-thread.ts'
 import { NatsRequester } from './nats-requester.ts'

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from '../../api/client/client.ts'
-import type { Found } from '../../api/client/found.ts'
+import type { Found } from '../../api/client/values/found.ts'
 import { TargetCluster } from '../targets/target-cluster.ts'
 import { attemptMs, type ReplicatedSystem } from './system.ts'
 

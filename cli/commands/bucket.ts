@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { dropBucket, stepMsDefault } from '../../api/client/clear.ts'
+import { dropBucket, stepMsDefault } from '../../api/client/calls/clear.ts'
 import { hintOf, propertyNames, propertyRows } from '../../model/bucket-properties.ts'
 import { confirm } from '../confirmation.ts'
 import {

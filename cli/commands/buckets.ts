@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { wholeList } from '../../api/client/whole-list.ts'
+import { wholeList } from '../../api/client/admin/whole-list.ts'
 import type { AdminReply } from '../../ops/operations.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'

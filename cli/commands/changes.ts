@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { ChangesGap, StoreChange } from '../../api/client/change-feed.ts'
+import type { ChangesGap, StoreChange } from '../../api/client/feeds/change-feed.ts'
 import { valueMembers, textOfBytes } from '../../api/json-value.ts'
 import { printable } from '../../api/wording.ts'
 import { interruptible } from '../interruption.ts'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type Cleared, clearKeys, type DropOptions, stepMsDefault } from '../../api/client/clear.ts'
+import { type Cleared, clearKeys, type DropOptions, stepMsDefault } from '../../api/client/calls/clear.ts'
 import { counted } from '../../api/wording.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { interruptible } from '../interruption.ts'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { wholeList } from '../../api/client/whole-list.ts'
+import { wholeList } from '../../api/client/admin/whole-list.ts'
 import { keyLine } from '../../api/key-text.ts'
 import { counted, printable, durationText } from '../../api/wording.ts'
 import { effectOfRemoval, effectOfReset, effectOfSkip, groupText, stateOfGroup } from '../../ops/groups/group-words.ts'

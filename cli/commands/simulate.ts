@@ -7,7 +7,7 @@ import { startProgress } from '../text/progress.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { textOfFileBytes } from '../../api/file-text.ts'
 import { systemRandom } from '../../runtime/random.ts'
-import { type FaultKind, faultKinds } from '../../simulation/fault-plan.ts'
+import { type FaultKind, faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { type ActKind, actKinds } from '../../simulation/operator/act.ts'
 import { type Outcome, runWithOperator } from '../../simulation/run.ts'
 import { courseNames, type CourseName, drawScenario, type Scenario, type ScenarioOptions } from '../../simulation/scenario.ts'
@@ -19,7 +19,7 @@ import {
   type WorkloadChoice,
   workloadChoices,
   type WorkloadName
-} from '../../simulation/workload.ts'
+} from '../../simulation/clients/workload.ts'
 import { describe, printShrunk, reportOf, undecidedText } from '../text/simulation-report.ts'
 
 interface Flags {

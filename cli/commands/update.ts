@@ -1,5 +1,5 @@
 import { Option, type Command } from 'commander'
-import type { ValueOperation } from '../../api/client/apply-operation.ts'
+import type { ValueOperation } from '../../api/client/calls/apply-operation.ts'
 import type { Ttl } from '../../api/client/operation-options.ts'
 import { parseWithBigints } from '../../api/json-numbers.ts'
 import { loggedMax } from '../../model/mergeable/mutation-log.ts'

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { wholeList } from '../../api/client/whole-list.ts'
+import { wholeList } from '../../api/client/admin/whole-list.ts'
 import { printable } from '../../api/wording.ts'
 import { grantText } from '../../model/access/grant.ts'
 import { type Role, roles } from '../../model/access/role.ts'

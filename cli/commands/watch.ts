@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { GapReason, WatchGap } from '../../api/client/watch.ts'
+import type { GapReason, WatchGap } from '../../api/client/watches/watch.ts'
 import { textOfBytes } from '../../api/json-value.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, bucketOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'

@@ -1,6 +1,6 @@
 import { counted } from '../../api/wording.ts'
 import { keyText } from '../../model/key.ts'
-import { faultText } from '../../simulation/fault-plan.ts'
+import { faultText } from '../../simulation/faults/fault-plan.ts'
 import { type Outcome, runWithOperator } from '../../simulation/run.ts'
 import type { Scenario } from '../../simulation/scenario.ts'
 import { shrink } from '../../simulation/shrink.ts'

@@ -1,4 +1,4 @@
-import { CachedReads } from '../../api/client/cached-reads.ts'
+import { CachedReads } from '../../api/client/calls/cached-reads.ts'
 import { clientDefaults } from '../../api/client/client-options.ts'
 import { errorOf, Unavailable } from '../../api/client/errors.ts'
 import { StoreCore } from '../../api/client/store-core.ts'

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
-import { checkAbort, onAbort, signalOf } from '../../api/client/abort.ts'
-import type { Backup, BackupOptions } from '../../api/client/backup.ts'
+import { checkAbort, onAbort, signalOf } from '../../api/client/calls/abort.ts'
+import type { Backup, BackupOptions } from '../../api/client/admin/backup.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import { bad, checkNames, flag } from '../../api/client/operation-options.ts'
 import type { StorePorts } from '../../api/client/store.ts'

@@ -1,4 +1,4 @@
-import { tokenUser } from '../../api/client/client-login.ts'
+import { tokenUser } from '../../api/client/connection/client-login.ts'
 import { findNatsServer, isStoppable } from '../../bus/server/nats-binary.ts'
 import { type NatsExit, NatsServer } from '../../bus/server/nats-server.ts'
 import type { User } from '../../model/access/user-table.ts'

@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { ownLaunch } from '../../model/node-launch.ts'
-import { JobPool } from '../../runtime/threads/jobs.ts'
+import { JobPool } from '../../runtime/threads/job-pool.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { BadManifest, type Manifest } from './manifest.ts'

@@ -1,4 +1,4 @@
-import { together } from '../../api/client/batch.ts'
+import { together } from '../../api/client/calls/batch.ts'
 import type { JobRecords } from '../../api/jobs/job-records.ts'
 import { type Access, mayUse } from '../../model/access/access.ts'
 import { isParked, timeOf } from '../../model/jobs/job-pointer.ts'

@@ -1,5 +1,5 @@
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
-import { together } from '../../api/client/batch.ts'
+import { together } from '../../api/client/calls/batch.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { recordIn, targetOf } from '../../model/jobs/envelope.ts'
 import type { JobRecords, Seen } from '../../api/jobs/job-records.ts'

@@ -21,7 +21,7 @@ const summaryMsMax = 60_000
  */
 export async function summaryOf(file: Uint8Array): Promise<ThreadProfile> {
   // Loaded on demand, because most hosts are never profiled.
-  const { JobPool } = await import('../../runtime/threads/jobs.ts')
+  const { JobPool } = await import('../../runtime/threads/job-pool.ts')
   const pool = new JobPool({ threadsMax: 1, queueMax: 0, launch: ownLaunch(process) })
   try {
     const job = new URL('./profile-job.js', import.meta.url)

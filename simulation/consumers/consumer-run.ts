@@ -1,6 +1,6 @@
 import { answered } from '../../ops/host-questions.ts'
 import { DeadEnd } from '../operator/way-back.ts'
-import type { Violation } from '../violation.ts'
+import type { Violation } from '../checks/violation.ts'
 import { CallCheck } from './call-check.ts'
 import { ClientProcess } from '../programs/client-process.ts'
 import { ClusterActs } from './cluster-acts.ts'

@@ -1,4 +1,4 @@
-import type { ChangeFeed, ChangesOptions } from '../../api/client/change-feed.ts'
+import type { ChangeFeed, ChangesOptions } from '../../api/client/feeds/change-feed.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { Random } from '../../runtime/random.ts'
 import { type CallCheck, callText } from './call-check.ts'

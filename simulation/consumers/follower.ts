@@ -1,4 +1,4 @@
-import type { StoreChange } from '../../api/client/change-feed.ts'
+import type { StoreChange } from '../../api/client/feeds/change-feed.ts'
 import type { ClientProcess } from '../programs/client-process.ts'
 import type { FollowerPlan } from './consumer-scenario.ts'
 import type { Value } from './write-ledger.ts'

@@ -1,5 +1,5 @@
 import { StoreError } from '../../api/client/errors.ts'
-import { readingOf } from '../../api/client/found.ts'
+import { readingOf } from '../../api/client/values/found.ts'
 import { recordOrValueIn } from '../../model/jobs/envelope.ts'
 import type { JobBucket } from '../../api/jobs/job-bucket.ts'
 import type { Job } from '../../api/jobs/job-options.ts'

@@ -1,10 +1,10 @@
 import { participantsOf, takesPart } from '../../actors/ring/participants.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import { answered } from '../../ops/host-questions.ts'
-import { hintsOnDisk } from '../hint-check.ts'
-import { disagreements, resizingBuckets } from '../replica-check.ts'
-import { checkRings } from '../ring-check.ts'
-import type { RingViews } from '../ring-observer.ts'
+import { hintsOnDisk } from '../checks/hint-check.ts'
+import { disagreements, resizingBuckets } from '../checks/replica-check.ts'
+import { checkRings } from '../checks/ring-check.ts'
+import type { RingViews } from '../cluster/ring-observer.ts'
 import type { Site } from './site.ts'
 
 /** The operator has done all that the manual and the cluster's answers say, and the cluster still does not serve. */

@@ -3,7 +3,7 @@ import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { clientDefaults } from '../../api/client/client-options.ts'
 import { errorOf } from '../../api/client/errors.ts'
-import { RingSource } from '../../api/client/ring-source.ts'
+import { RingSource } from '../../api/client/connection/ring-source.ts'
 import { Store } from '../../api/client/store.ts'
 import { StoreCore, type StoreCoreOptions } from '../../api/client/store-core.ts'
 import { type Envelope, type Message, type Ref, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'

@@ -4,10 +4,10 @@ import { BrokenInvariant } from '../../model/assertion.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { DeadEnd } from '../operator/way-back.ts'
-import { SimulatedCluster, type SimulationOptions } from '../simulated-cluster.ts'
+import { SimulatedCluster, type SimulationOptions } from '../cluster/simulated-cluster.ts'
 import { NeverRests } from '../simulation.ts'
 import { TraceLog } from '../trace-log.ts'
-import { type Violation, violationsMax } from '../violation.ts'
+import { type Violation, violationsMax } from '../checks/violation.ts'
 
 /** Far more than a run takes. */
 const eventsMax = 20_000_000

@@ -1,9 +1,9 @@
 import { answered } from '../../ops/host-questions.ts'
-import { hintsOnDisk } from '../hint-check.ts'
+import { hintsOnDisk } from '../checks/hint-check.ts'
 import { DeadEnd } from '../operator/way-back.ts'
-import { resizingBuckets } from '../replica-check.ts'
-import { checkRings } from '../ring-check.ts'
-import type { RingViews } from '../ring-observer.ts'
+import { resizingBuckets } from '../checks/replica-check.ts'
+import { checkRings } from '../checks/ring-check.ts'
+import type { RingViews } from '../cluster/ring-observer.ts'
 import type { ClientProcess } from './client-process.ts'
 import { patienceMs, type ProgramWorld } from './program-world.ts'
 

@@ -1,7 +1,7 @@
 import { type Key, keyText, systemKeysEnd } from '../../model/key.ts'
 import { relation, type Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import { siblingsText } from '../store-check.ts'
+import { siblingsText } from '../checks/store-check.ts'
 
 /**
  * Checks the writes of a replayed vnode: a record may only be replaced by one that has seen all of it. Each write is compared

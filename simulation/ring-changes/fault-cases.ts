@@ -1,4 +1,4 @@
-import { subsetsOf } from '../ring-watch.ts'
+import { subsetsOf } from '../checks/ring-watch.ts'
 import { changeKinds } from './change-kinds.ts'
 import { blowKinds, type FaultCase, savedAfterSplit, type Side, stepsOf } from './fault-run.ts'
 

@@ -1,7 +1,7 @@
 import { isLost } from '../../actors/ring/gained-partitions.ts'
 import { hostNamed, type HostView, type RingView } from '../../actors/ring/ring-view.ts'
 import { hasAllData } from '../../actors/vnode/shared/replica-reader.ts'
-import { isMajority, namesOf, subsetsOf, uidsOf } from '../ring-watch.ts'
+import { isMajority, namesOf, subsetsOf, uidsOf } from '../checks/ring-watch.ts'
 import type { RingCluster } from './ring-cluster.ts'
 
 /** A running host with the ring that it uses. */

@@ -17,11 +17,11 @@ import { freeSeat } from '../../model/ring/seat.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import type { ActorSystem } from '../../runtime/actor-system.ts'
-import { treeOf } from '../client-crew.ts'
-import { memoryMembership } from '../memory-host.ts'
-import { RingWatch } from '../ring-watch.ts'
-import { type Machine, SimulatedCluster } from '../simulated-cluster.ts'
-import type { Violation } from '../violation.ts'
+import { treeOf } from '../clients/client-crew.ts'
+import { memoryMembership } from '../cluster/memory-host.ts'
+import { RingWatch } from '../checks/ring-watch.ts'
+import { type Machine, SimulatedCluster } from '../cluster/simulated-cluster.ts'
+import type { Violation } from '../checks/violation.ts'
 
 /** The cluster did not get where it has to. */
 export class Stuck extends Error {

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
-import { tokenAt } from '../../api/client/certificate-login.ts'
+import { tokenAt } from '../../api/client/connection/certificate-login.ts'
 import { issue } from '../deploy/certificate-files.ts'
 import { rejectsWith } from '../patterns.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { PauseWatch, timeoutAfter } from '../../api/client/blocked-time.ts'
+import { PauseWatch, timeoutAfter } from '../../api/client/requests/blocked-time.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { keyOfText } from '../../model/key.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { keepTtl } from '../../actors/coordinator/option-table.ts'
-import { Routes } from '../../api/client/routes.ts'
+import { Routes } from '../../api/client/requests/routes.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { versionWithRange } from '../../model/wire-version.ts'

@@ -1,6 +1,6 @@
-import { EventQueue } from '../../api/client/event-queue.ts'
+import { EventQueue } from '../../api/client/watches/event-queue.ts'
 import { Store, type StorePorts } from '../../api/client/store.ts'
-import type { StoreEvent } from '../../api/client/watch.ts'
+import type { StoreEvent } from '../../api/client/watches/watch.ts'
 import { Coordinators, rejection, type RequestHandler, ringOf } from './client-coordinators.ts'
 import { OneReplica } from './client-one-replica.ts'
 

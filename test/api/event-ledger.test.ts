@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Counted, EventLedger } from '../../api/client/event-ledger.ts'
+import { type Counted, EventLedger } from '../../api/client/watches/event-ledger.ts'
 import { fits } from '../patterns.ts'
 
 const secondMs = 1_000

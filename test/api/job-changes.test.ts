@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import type { ChangeFeed } from '../../api/client/change-feed.ts'
+import type { ChangeFeed } from '../../api/client/feeds/change-feed.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 
 async function feedRig(t: Test) {

@@ -1,12 +1,12 @@
 // test: own process
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
-import { ClusterConnection } from '../../api/client/cluster-connection.ts'
-import { EventLedger } from '../../api/client/event-ledger.ts'
-import { EventQueue } from '../../api/client/event-queue.ts'
-import { ServerConnection } from '../../api/client/server-connection.ts'
+import { ClusterConnection } from '../../api/client/connection/cluster-connection.ts'
+import { EventLedger } from '../../api/client/watches/event-ledger.ts'
+import { EventQueue } from '../../api/client/watches/event-queue.ts'
+import { ServerConnection } from '../../api/client/connection/server-connection.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
-import type { StoreWatch, WatchOptions } from '../../api/client/watch.ts'
+import type { StoreWatch, WatchOptions } from '../../api/client/watches/watch.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { natsRig } from './nats-rig.ts'
 

@@ -1,4 +1,4 @@
-import type { ValueOperation } from '../../api/client/apply-operation.ts'
+import type { ValueOperation } from '../../api/client/calls/apply-operation.ts'
 import type { Ttl } from '../../api/client/operation-options.ts'
 import type { PropertyChanges } from '../../model/bucket-properties.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { anyValue } from '../../api/client/value-codec.ts'
+import { anyValue } from '../../api/client/values/value-codec.ts'
 import { guessedType, shownVersion } from '../../cli/text/pair-text.ts'
 import { valueMembers } from '../../api/json-value.ts'
 

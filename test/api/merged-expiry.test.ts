@@ -1,5 +1,5 @@
 import t from 'tap'
-import { apartMax, mergedTtl } from '../../api/client/merged-expiry.ts'
+import { apartMax, mergedTtl } from '../../api/client/values/merged-expiry.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 
 t.test('merge function: values with a time to live → a read leaves each expiry as it is, until the key is crowded', async t => {

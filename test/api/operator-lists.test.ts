@@ -1,6 +1,6 @@
 import t from 'tap'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
-import { wholeList } from '../../api/client/whole-list.ts'
+import { wholeList } from '../../api/client/admin/whole-list.ts'
 import { tableOf } from '../../cli/text/table.ts'
 import type { TextSink } from '../../cli/terminal.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'

@@ -1,7 +1,7 @@
 import { get } from 'node:http'
 import type { Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
-import type { StoreChange } from '../../api/client/change-feed.ts'
+import type { StoreChange } from '../../api/client/feeds/change-feed.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import type { DoorRig } from './door-rig.ts'
 

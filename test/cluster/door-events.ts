@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
-import type { StoreEvent } from '../../api/client/watch.ts'
+import type { StoreEvent } from '../../api/client/watches/watch.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import type { DoorRig } from './door-rig.ts'
 

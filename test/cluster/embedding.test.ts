@@ -151,7 +151,7 @@ t.test('carillon/client: bundled as ESM and CommonJS → no warning, nothing of 
     })
     t.same(warnings, [])
     const ofHosts = /lmdb|fastify|^build\/(?:deploy|ops|storage|simulation|api\/(?:http|nats))\/|^build\/actors\//
-    const ofMessages = /(?:wire|-protocol|option-table|ring-view|request-id|reply-times|lock-claim|parcel)\.js$/
+    const ofMessages = /(?:wire|-protocol|option-table|ring-view|request-id|reply-times|parcel)\.js$/
     t.same(
       Object.keys(metafile.inputs).filter(path => ofHosts.test(path) && !ofMessages.test(path)),
       []

@@ -2,7 +2,7 @@ import type { Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { connect } from '../../api/client/client.ts'
-import type { WatchGap } from '../../api/client/watch.ts'
+import type { WatchGap } from '../../api/client/watches/watch.ts'
 import { fits } from '../patterns.ts'
 import { pauseLoad, inject } from './cluster-rig.ts'
 

@@ -8,7 +8,7 @@ import { ReturningHost } from '../../deploy/returning-host.ts'
 import type { RunningHost } from '../../deploy/running-host.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { memoryMembership } from '../../simulation/memory-host.ts'
+import { memoryMembership } from '../../simulation/cluster/memory-host.ts'
 import { identityIn, openIdentity } from '../../storage/directory/host-identity.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 

@@ -14,7 +14,7 @@ import { type Phases, type RingEvent, ringStep } from '../../model/moves/step/ri
 import { assertTransition } from '../../model/moves/step/transitions.ts'
 import { membersIn } from '../../model/ring/datacenter.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
-import { memoryMembership } from '../../simulation/memory-host.ts'
+import { memoryMembership } from '../../simulation/cluster/memory-host.ts'
 
 /** Fields of rows, by uid. */
 export type Rows = Readonly<Record<number, Partial<Member>>>

@@ -6,7 +6,7 @@ import { ownStateAtStart, type StepInput } from '../../model/moves/step/draft.ts
 import { type RingEvent, ringStep } from '../../model/moves/step/ring-step.ts'
 import { assertTransition } from '../../model/moves/step/transitions.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
-import { memoryMembership } from '../../simulation/memory-host.ts'
+import { memoryMembership } from '../../simulation/cluster/memory-host.ts'
 import { fits } from '../patterns.ts'
 
 const rows = [1, 2, 3, 4].map(

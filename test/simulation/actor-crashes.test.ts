@@ -6,7 +6,7 @@ import { type Address, addressOf, hostOf, type Message, refTo, threadAddressOf }
 import type { AnyBehaviour } from '../../runtime/actor.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
-import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import type { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { actorsIn } from '../../runtime/supervision/supervision.ts'
 
 /*

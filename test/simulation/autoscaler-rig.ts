@@ -3,7 +3,7 @@ import type { ScaleOrder, ScaleSettings } from '../../actors/moves/autoscaler-pr
 import type { LoadSample } from '../../model/autoscale/load.ts'
 import { fault } from '../../model/fault.ts'
 import type { Behaviour, SupervisorSpec } from '../../runtime/actor.ts'
-import { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 
 export const settings: ScaleSettings = {
   hostsMin: 3,

@@ -8,7 +8,7 @@ import { awayDuring, type Manifest } from '../../ops/backup/manifest.ts'
 import { recordsOfPart } from '../../ops/backup/part-records.ts'
 import { RestoreRun } from '../../ops/backup/restore-run.ts'
 import { Site } from '../../simulation/operator/site.ts'
-import { SimulatedCluster, type SimulationOptions } from '../../simulation/simulated-cluster.ts'
+import { SimulatedCluster, type SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { backupDirectory } from './backup-rig.ts'
 
 const { signal } = new AbortController()

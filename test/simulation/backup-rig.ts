@@ -13,7 +13,7 @@ import { type RestoreFigures, type RestoreOptions, RestoreRun } from '../../ops/
 import { StoreCore } from '../../api/client/store-core.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
-import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import type { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { fileWorkDone } from '../file-work.ts'
 
 const stepMs = 5

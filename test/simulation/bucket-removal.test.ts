@@ -4,7 +4,7 @@ import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-
 import type { Ref } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { limits } from '../../model/limits.ts'
-import { MembershipCluster } from '../../simulation/membership-cluster.ts'
+import { MembershipCluster } from '../../simulation/cluster/membership-cluster.ts'
 import { fits } from '../patterns.ts'
 
 type Cleared = Extract<GossipMessage, { kind: 'set-bucket' }>['cleared']

@@ -19,7 +19,7 @@ import { MemoryStore } from '../../storage/simulated/memory-store.ts'
 import type { Completion, Durability } from '../../storage/record-store.ts'
 import { VirtualDisk } from '../../storage/simulated/virtual-disk.ts'
 import { BusyClock } from './busy-clock.ts'
-import { plainPut } from '../../simulation/plain-put.ts'
+import { plainPut } from '../../simulation/clients/plain-put.ts'
 
 /** Time that the thread needs for each kind of work, in milliseconds. */
 export interface Costs {

@@ -2,10 +2,10 @@
 import t from 'tap'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { Store } from '../../api/client/store.ts'
-import { EventQueue } from '../../api/client/event-queue.ts'
+import { EventQueue } from '../../api/client/watches/event-queue.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { add, type Cart, cartOf } from '../../examples/cart/cart.ts'
-import { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { crashesOf, startAll, watchRing } from './exchange-cluster.ts'
 
 t.test(

@@ -4,7 +4,7 @@ import { positionsOf } from '../../actors/feed/feed-protocol.ts'
 import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
-import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import type { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { FollowedCluster, notesOn, pull, shown } from './feed-rig.ts'
 
 const seeds = Number(process.env['CARILLON_FEED_SEEDS'] ?? 1)

@@ -5,7 +5,7 @@ import { clocksShown } from '../../ops/cluster/clock-offsets.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { clockOffsetMsMax, isClockApart } from '../../model/membership/clock-offset.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { MembershipCluster } from '../../simulation/membership-cluster.ts'
+import { MembershipCluster } from '../../simulation/cluster/membership-cluster.ts'
 
 const weather = { delayMinMs: 1, delayMaxMs: 30, reordering: 0.2 }
 const hourMs = 3_600_000

@@ -3,8 +3,8 @@ import t from 'tap'
 import { limits } from '../../model/limits.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
-import type { SeenMessage } from '../../simulation/watched-system.ts'
-import type { WorkloadName } from '../../simulation/workload.ts'
+import type { SeenMessage } from '../../simulation/cluster/watched-system.ts'
+import type { WorkloadName } from '../../simulation/clients/workload.ts'
 
 function scenario(seed: number, workloads: readonly WorkloadName[]): Scenario {
   return drawScenario({ seed, hosts: 3, minutes: 0.05, clients: workloads.length, faults: [], workloads })

@@ -2,7 +2,7 @@ import { type Key, keyOfText, systemKeysEnd } from '../../model/key.ts'
 import { membersIn } from '../../model/ring/datacenter.ts'
 import { keyOfOwed, owedEnd, owedStart } from '../../model/repair/owed.ts'
 import { membershipEpoch } from '../../model/moves/ring-change.ts'
-import type { SimulatedCluster, SimulationOptions } from '../../simulation/simulated-cluster.ts'
+import type { SimulatedCluster, SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { type SimulatedClient, servingCluster } from './serving-cluster.ts'
 
 export const partitions = 16

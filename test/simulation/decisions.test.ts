@@ -1,9 +1,9 @@
 // test: seconds 300
 import t from 'tap'
-import { type FaultKind, faultKinds, type PlannedFault } from '../../simulation/fault-plan.ts'
+import { type FaultKind, faultKinds, type PlannedFault } from '../../simulation/faults/fault-plan.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
-import { workloadNames, workloads } from '../../simulation/workload.ts'
+import { workloadNames, workloads } from '../../simulation/clients/workload.ts'
 
 const hourMs = 3_600_000
 

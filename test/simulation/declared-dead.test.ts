@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
-import { checkHints, hintsOnDisk } from '../../simulation/hint-check.ts'
+import { checkHints, hintsOnDisk } from '../../simulation/checks/hint-check.ts'
 import { fits } from '../patterns.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { operator } from './operator.ts'

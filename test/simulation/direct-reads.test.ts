@@ -4,7 +4,7 @@ import { StoreCore } from '../../api/client/store-core.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { crashesOf, startAll, watchRing } from './exchange-cluster.ts'
 
 const keys = Array.from({ length: 5 }, (_, index) => keyOfText('b', `key-${index}`))

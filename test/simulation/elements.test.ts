@@ -1,8 +1,8 @@
 import t from 'tap'
-import { checkElements } from '../../simulation/elements.ts'
-import { ReadCheck } from '../../simulation/read-check.ts'
-import { keyOfWorkload } from '../../simulation/workload.ts'
-import { WriteHistory } from '../../simulation/write-history.ts'
+import { checkElements } from '../../simulation/clients/elements.ts'
+import { ReadCheck } from '../../simulation/checks/read-check.ts'
+import { keyOfWorkload } from '../../simulation/clients/workload.ts'
+import { WriteHistory } from '../../simulation/checks/write-history.ts'
 import { fits } from '../patterns.ts'
 
 const key = keyOfWorkload('increment', 0)

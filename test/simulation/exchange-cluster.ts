@@ -7,8 +7,8 @@ import { keyOfText, type Key, partitionOf, positionOf, systemKeysEnd } from '../
 import { digestOf, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { vnodeIdOf } from '../../model/versions/version-vector.ts'
-import { type ObserverArguments, ringObserver, type RingViews } from '../../simulation/ring-observer.ts'
-import { type Machine, type SimulationOptions, SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { type ObserverArguments, ringObserver, type RingViews } from '../../simulation/cluster/ring-observer.ts'
+import { type Machine, type SimulationOptions, SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { rootTree } from './root-tree.ts'
 
 /** A record with one write by the vnode of `uid` in epoch 900. */

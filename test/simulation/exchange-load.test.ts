@@ -5,7 +5,7 @@ import { partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { areEqual, contentsOf, crashesOf, keyAt, place, recordOf, startAll, stoppedCluster, sumOf } from './exchange-cluster.ts'
 import { rootTree } from './root-tree.ts'
-import { plainPut } from '../../simulation/plain-put.ts'
+import { plainPut } from '../../simulation/clients/plain-put.ts'
 
 interface WriterArguments {
   readonly hosts: readonly string[]

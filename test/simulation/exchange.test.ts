@@ -3,7 +3,7 @@ import { preferenceOf } from '../../actors/ring/ring-view.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
-import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import type { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import {
   areEqual,
   contentsOf,

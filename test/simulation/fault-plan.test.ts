@@ -1,5 +1,5 @@
 import t from 'tap'
-import { drawFaults, type FaultKind, faultKinds } from '../../simulation/fault-plan.ts'
+import { drawFaults, type FaultKind, faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { SeededRandom } from '../../runtime/random.ts'
 import fc from '../properties.ts'
 

@@ -4,7 +4,7 @@ import type { GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
 import { refTo, threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { treeOf } from '../../simulation/client-crew.ts'
+import { treeOf } from '../../simulation/clients/client-crew.ts'
 import { fits } from '../patterns.ts'
 import { servingCluster } from './serving-cluster.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { PlannedFault } from '../../simulation/fault-plan.ts'
+import type { PlannedFault } from '../../simulation/faults/fault-plan.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
 

@@ -5,7 +5,7 @@ import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import { live } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import type { SimulatedCluster, SimulationOptions } from '../../simulation/simulated-cluster.ts'
+import type { SimulatedCluster, SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { type SimulatedClient, servingCluster } from './serving-cluster.ts'
 import { sumOf } from './exchange-cluster.ts'
 

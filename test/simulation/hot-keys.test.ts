@@ -6,7 +6,7 @@ import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts
 import { live } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
-import { plainPut } from '../../simulation/plain-put.ts'
+import { plainPut } from '../../simulation/clients/plain-put.ts'
 import type { LinkWeather } from '../../bus/memory/memory-bus.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { crashesOf, sumOf } from './exchange-cluster.ts'

@@ -4,7 +4,7 @@ import { decodeParcel, encodeParcel } from '../../actors/vnode/moves/parcel.ts'
 import type { VnodeMessage } from '../../actors/vnode/vnode-protocol.ts'
 import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
-import type { Machine, SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import type { Machine, SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { contentsOf, crashesOf, keyAt, place, recordOf, rowOf, stoppedCluster } from './exchange-cluster.ts'
 
 const partitions = 8

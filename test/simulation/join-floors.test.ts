@@ -2,7 +2,7 @@ import t from 'tap'
 import { decodeFloor, encodeFloor, floorKeysOf } from '../../actors/ring/floor-codec.ts'
 import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { vnodeIdOf } from '../../model/versions/version-vector.ts'
-import type { Machine } from '../../simulation/simulated-cluster.ts'
+import type { Machine } from '../../simulation/cluster/simulated-cluster.ts'
 import { SimulatedClient } from './serving-cluster.ts'
 import { contentsOf, crashesOf, keyAt, place, recordOf, rowOf, stoppedCluster } from './exchange-cluster.ts'
 

@@ -5,7 +5,7 @@ import { limits } from '../../model/limits.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { merge, type Siblings } from '../../model/versions/siblings.ts'
 import { vnodeIdOf } from '../../model/versions/version-vector.ts'
-import type { Machine } from '../../simulation/simulated-cluster.ts'
+import type { Machine } from '../../simulation/cluster/simulated-cluster.ts'
 import { areEqual, contentsOf, crashesOf, keyAt, place, rowOf, startAll, stoppedCluster } from './exchange-cluster.ts'
 
 const partitions = 8

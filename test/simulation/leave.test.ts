@@ -1,7 +1,7 @@
 // test: quick
 import t from 'tap'
 import { ringOf } from '../../model/ring/ring.ts'
-import { hintsOnDisk } from '../../simulation/hint-check.ts'
+import { hintsOnDisk } from '../../simulation/checks/hint-check.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { keys, partitions, PlansRig } from './plans-cluster.ts'
 

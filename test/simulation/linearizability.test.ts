@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type KeyOperation, linearizability } from '../../simulation/linearizability.ts'
+import { type KeyOperation, linearizability } from '../../simulation/checks/linearizability.ts'
 import fc from '../properties.ts'
 
 const unknown = Number.POSITIVE_INFINITY

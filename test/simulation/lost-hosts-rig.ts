@@ -4,7 +4,7 @@ import { handoffAgent } from '../../actors/repair/handoff-agent.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
 import { changesOf } from '../../model/moves/ring-change.ts'
-import type { MachineSnapshot, SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import type { MachineSnapshot, SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { Operator } from './operator.ts'
 import { servingCluster, type SimulatedClient } from './serving-cluster.ts'
 

@@ -2,7 +2,7 @@ import t from 'tap'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { isGone } from '../../model/membership/membership.ts'
 import { membershipEpoch } from '../../model/moves/ring-change.ts'
-import { MembershipCluster } from '../../simulation/membership-cluster.ts'
+import { MembershipCluster } from '../../simulation/cluster/membership-cluster.ts'
 
 const seeds = [1, 2, 3]
 const weather = { delayMinMs: 0.2, delayMaxMs: 5, reordering: 0.2 }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { MembershipCluster } from '../../simulation/membership-cluster.ts'
+import { MembershipCluster } from '../../simulation/cluster/membership-cluster.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { PlansRig } from './plans-cluster.ts'
 

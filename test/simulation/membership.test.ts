@@ -4,7 +4,7 @@ import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import type { LinkWeather } from '../../bus/memory/memory-bus.ts'
 import { membershipEpoch } from '../../model/moves/ring-change.ts'
 import type { Log, LogFields } from '../../runtime/log.ts'
-import { MembershipCluster, type MembershipOptions, type Opinion } from '../../simulation/membership-cluster.ts'
+import { MembershipCluster, type MembershipOptions, type Opinion } from '../../simulation/cluster/membership-cluster.ts'
 
 const seeds = [1, 2, 3]
 const weather: Partial<LinkWeather> = { delayMinMs: 0.2, delayMaxMs: 5, reordering: 0.2 }

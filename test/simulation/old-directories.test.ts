@@ -3,7 +3,7 @@ import { entriesOf } from '../../model/causal-context.ts'
 import { keyOfText } from '../../model/key.ts'
 import { isGone } from '../../model/membership/membership.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import type { MachineSnapshot } from '../../simulation/simulated-cluster.ts'
+import type { MachineSnapshot } from '../../simulation/cluster/simulated-cluster.ts'
 import { servingCluster, type SimulatedClient } from './serving-cluster.ts'
 
 const keys = Array.from({ length: 6 }, (_, index) => keyOfText('b', `k${index}`))

@@ -11,7 +11,7 @@ import { adminAnswer } from '../../ops/admin-requests.ts'
 import { backupDefaults, BackupRun } from '../../ops/backup/backup-run.ts'
 import { type RestoreOptions, RestoreRun } from '../../ops/backup/restore-run.ts'
 import { Site } from '../../simulation/operator/site.ts'
-import { SimulatedCluster, type SimulationOptions } from '../../simulation/simulated-cluster.ts'
+import { SimulatedCluster, type SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { chunksOf, run, TestTerminal } from '../cli/test-terminal.ts'
 import { backupDirectory } from './backup-rig.ts'
 

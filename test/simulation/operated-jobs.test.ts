@@ -1,5 +1,5 @@
 import t from 'tap'
-import { together } from '../../api/client/batch.ts'
+import { together } from '../../api/client/calls/batch.ts'
 import { askAdmin } from '../../cli/connection/cluster-shapes.ts'
 import { accessOf } from '../../model/access/access.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'

@@ -5,7 +5,7 @@ import { type ActKind, actKinds } from '../../simulation/operator/act.ts'
 import { Expected } from '../../simulation/operator/expected.ts'
 import { runWithOperator } from '../../simulation/run.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
-import type { MachineSnapshot, SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import type { MachineSnapshot, SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { fits } from '../patterns.ts'
 
 function scenarioOf(seed: number, kinds: readonly ActKind[]): Scenario {

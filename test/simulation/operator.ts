@@ -1,7 +1,7 @@
 import type { ChangeReply, DatacenterReply, GossipMessage, PlanReply } from '../../actors/membership/gossip-protocol.ts'
 import { addressOf, type Message, type Ref, threadAddressOf } from '../../bus/bus.ts'
-import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
-import type { SeenMessage } from '../../simulation/watched-system.ts'
+import type { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
+import type { SeenMessage } from '../../simulation/cluster/watched-system.ts'
 
 type OperatorReply = PlanReply | ChangeReply | DatacenterReply
 export type OperatorRef = Ref<PlanReply> & Ref<ChangeReply> & Ref<DatacenterReply>

@@ -2,7 +2,7 @@ import t from 'tap'
 import type { DescribeReach, ReachReply } from '../../actors/membership/reach-protocol.ts'
 import { StoreCore, type WithoutReplyTo } from '../../api/client/store-core.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
-import { MembershipCluster } from '../../simulation/membership-cluster.ts'
+import { MembershipCluster } from '../../simulation/cluster/membership-cluster.ts'
 import { fits } from '../patterns.ts'
 
 const weather = { delayMinMs: 1, delayMaxMs: 30, reordering: 0.2 }

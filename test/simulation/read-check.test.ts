@@ -1,7 +1,7 @@
 import t from 'tap'
-import { ReadCheck } from '../../simulation/read-check.ts'
-import { keyOfWorkload } from '../../simulation/workload.ts'
-import { WriteHistory } from '../../simulation/write-history.ts'
+import { ReadCheck } from '../../simulation/checks/read-check.ts'
+import { keyOfWorkload } from '../../simulation/clients/workload.ts'
+import { WriteHistory } from '../../simulation/checks/write-history.ts'
 
 const key = keyOfWorkload('set', 0)
 

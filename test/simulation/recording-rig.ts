@@ -3,7 +3,7 @@ import { runScenario } from '../../simulation/run.ts'
 import { recordingParts } from '../../simulation/recording/recording-file.ts'
 import { storeProgram } from '../../simulation/recording/store-program.ts'
 import { ThreadRecording } from '../../simulation/recording/thread-recording.ts'
-import { workloadNames } from '../../simulation/workload.ts'
+import { workloadNames } from '../../simulation/clients/workload.ts'
 
 const fromMs = 11_000
 const untilMs = 22_000

@@ -10,7 +10,7 @@ import { type Difference, Replay, type ReplayedProgram } from '../../simulation/
 import { readSteps } from '../../simulation/recording/step-reader.ts'
 import { storeProgram } from '../../simulation/recording/store-program.ts'
 import { NameReader, NameWriter, opaque, readValue, writeValue } from '../../simulation/recording/value-codec.ts'
-import { faultKinds } from '../../simulation/fault-plan.ts'
+import { faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { rig, root } from '../runtime/rig.ts'

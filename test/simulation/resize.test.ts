@@ -1,6 +1,6 @@
 // test: seconds 200
 import t from 'tap'
-import { faultKinds } from '../../simulation/fault-plan.ts'
+import { faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { type Outcome, runScenario } from '../../simulation/run.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
 

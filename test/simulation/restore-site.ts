@@ -3,7 +3,7 @@ import { shownVersions } from '../../model/mergeable/folded.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isDeleted, type Sibling } from '../../model/versions/siblings.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
-import type { SimulatedCluster, StoreWrite } from '../../simulation/simulated-cluster.ts'
+import type { SimulatedCluster, StoreWrite } from '../../simulation/cluster/simulated-cluster.ts'
 import { BackupOperator } from './backup-rig.ts'
 import { servingCluster, type SimulatedClient } from './serving-cluster.ts'
 

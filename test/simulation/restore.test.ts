@@ -5,7 +5,7 @@ import { type Key, keyOfText, partitionOf, positionOf, systemKeysEnd } from '../
 import { shownVersions } from '../../model/mergeable/folded.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isDeleted, newestFirst } from '../../model/versions/siblings.ts'
-import type { SimulatedCluster, StoreWrite } from '../../simulation/simulated-cluster.ts'
+import type { SimulatedCluster, StoreWrite } from '../../simulation/cluster/simulated-cluster.ts'
 import { fits } from '../patterns.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { backupDirectory, BackupOperator, keepsTombstones } from './backup-rig.ts'

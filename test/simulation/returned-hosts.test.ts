@@ -1,5 +1,5 @@
 import t from 'tap'
-import { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { crashesOf, startAll, watchRing } from './exchange-cluster.ts'
 
 t.test(

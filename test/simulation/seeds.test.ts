@@ -1,7 +1,7 @@
 // test: own process, seconds 700
 import { availableParallelism } from 'node:os'
 import t from 'tap'
-import { faultKinds } from '../../simulation/fault-plan.ts'
+import { faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { actKinds } from '../../simulation/operator/act.ts'
 import type { Outcome } from '../../simulation/run.ts'
 import type { ScenarioOptions } from '../../simulation/scenario.ts'

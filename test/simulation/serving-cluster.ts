@@ -9,8 +9,8 @@ import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts
 import { live } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
-import { plainPut } from '../../simulation/plain-put.ts'
-import { SimulatedCluster, type SimulationOptions } from '../../simulation/simulated-cluster.ts'
+import { plainPut } from '../../simulation/clients/plain-put.ts'
+import { SimulatedCluster, type SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { rootTree } from './root-tree.ts'
 
 interface PendingRequest {

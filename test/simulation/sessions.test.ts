@@ -9,7 +9,7 @@ import { type Key, keyOfText } from '../../model/key.ts'
 import type { Session } from '../../model/session/session.ts'
 import { sessionOf, tokenOf } from '../../model/session/session-token.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { crashesOf, startAll, watchRing } from './exchange-cluster.ts'
 
 const hosts = 5

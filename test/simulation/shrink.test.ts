@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Outcome } from '../../simulation/run.ts'
-import { faultKinds } from '../../simulation/fault-plan.ts'
+import { faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
 import { shrink } from '../../simulation/shrink.ts'
 

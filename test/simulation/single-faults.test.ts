@@ -1,10 +1,10 @@
 import t from 'tap'
-import { ringObserver, type RingViews } from '../../simulation/ring-observer.ts'
+import { ringObserver, type RingViews } from '../../simulation/cluster/ring-observer.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
-import type { PlannedFault } from '../../simulation/fault-plan.ts'
-import { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
-import type { WorkloadName } from '../../simulation/workload.ts'
+import type { PlannedFault } from '../../simulation/faults/fault-plan.ts'
+import { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
+import type { WorkloadName } from '../../simulation/clients/workload.ts'
 import { rootTree } from './root-tree.ts'
 
 const fromMs = 8_000

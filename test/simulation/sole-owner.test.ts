@@ -4,9 +4,9 @@ import { heldIn } from '../../model/consistent/held.ts'
 import { stampIn, timeOfStamp } from '../../model/consistent/shown-value.ts'
 import { type Key, keyOfText, lockBucket, partitionOf, positionOf } from '../../model/key.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import { ConsistentCrew } from '../../simulation/consistent-crew.ts'
-import { LockCrew } from '../../simulation/lock-crew.ts'
-import type { SimulationOptions } from '../../simulation/simulated-cluster.ts'
+import { ConsistentCrew } from '../../simulation/clients/consistent-crew.ts'
+import { LockCrew } from '../../simulation/clients/lock-crew.ts'
+import type { SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 import { servingCluster } from './serving-cluster.ts'
 
 const partitions = 8

@@ -2,11 +2,11 @@ import t from 'tap'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { isDeflated } from '../../model/versions/value-coding.ts'
-import { faultKinds } from '../../simulation/fault-plan.ts'
+import { faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
-import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
-import { workloadNames, workloads } from '../../simulation/workload.ts'
+import type { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
+import { workloadNames, workloads } from '../../simulation/clients/workload.ts'
 
 /** Whether the versions of each key are compressed, over all machines; both values if the forms differ. */
 function formsOf({ machines }: SimulatedCluster): Map<Key, Set<boolean>> {

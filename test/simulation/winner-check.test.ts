@@ -1,11 +1,11 @@
 import t from 'tap'
 import type { RingView } from '../../actors/ring/ring-view.ts'
-import type { PlannedFault } from '../../simulation/fault-plan.ts'
-import { ReadCheck } from '../../simulation/read-check.ts'
-import { SteadyTimes } from '../../simulation/steady-times.ts'
-import { checkWinners } from '../../simulation/winner-check.ts'
-import { keyOfWorkload } from '../../simulation/workload.ts'
-import { type WriteEvent, WriteHistory } from '../../simulation/write-history.ts'
+import type { PlannedFault } from '../../simulation/faults/fault-plan.ts'
+import { ReadCheck } from '../../simulation/checks/read-check.ts'
+import { SteadyTimes } from '../../simulation/checks/steady-times.ts'
+import { checkWinners } from '../../simulation/checks/winner-check.ts'
+import { keyOfWorkload } from '../../simulation/clients/workload.ts'
+import { type WriteEvent, WriteHistory } from '../../simulation/checks/write-history.ts'
 import { fits } from '../patterns.ts'
 
 const key = keyOfWorkload('conditional', 0)

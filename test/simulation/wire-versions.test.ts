@@ -2,7 +2,7 @@ import t from 'tap'
 import { versionWithRange, wireSpoken } from '../../model/wire-version.ts'
 import type { Log } from '../../runtime/log.ts'
 import { silentLog } from '../../runtime/log.ts'
-import { MembershipCluster } from '../../simulation/membership-cluster.ts'
+import { MembershipCluster } from '../../simulation/cluster/membership-cluster.ts'
 import { fits } from '../patterns.ts'
 
 const weather = { delayMinMs: 0.2, delayMaxMs: 5, reordering: 0.2 }

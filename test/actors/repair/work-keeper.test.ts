@@ -3,7 +3,7 @@ import type { WorkBehaviours } from '../../../actors/repair/work-keeper.ts'
 import type { WorkKind } from '../../../actors/repair/work-protocol.ts'
 import { addressOf, refTo } from '../../../bus/bus.ts'
 import type { ActorDescription } from '../../../runtime/actor.ts'
-import { SimulatedCluster } from '../../../simulation/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../simulation/cluster/simulated-cluster.ts'
 import { fits } from '../../patterns.ts'
 import { type Conduct, overlaps, type Run, testWorker, workOf } from './work-rig.ts'
 

@@ -9,7 +9,7 @@ import {
 } from '../../../actors/repair/work-protocol.ts'
 import { addressOf, refTo, threadAddressOf } from '../../../bus/bus.ts'
 import type { Behaviour, SupervisorSpec } from '../../../runtime/actor.ts'
-import type { SimulatedCluster } from '../../../simulation/simulated-cluster.ts'
+import type { SimulatedCluster } from '../../../simulation/cluster/simulated-cluster.ts'
 
 /** How a test worker behaves in one run. */
 export type Conduct =

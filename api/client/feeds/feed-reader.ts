@@ -1,0 +1,206 @@
+import type { ChangesPulled, FeedShare, PullChanges } from '../../../actors/feed/feed-protocol.ts'
+import { type HostView, isReachable } from '../../../actors/ring/ring-view.ts'
+import { fault } from '../../../model/fault.ts'
+import { limits } from '../../../model/limits.ts'
+import { wireOfAll, wireOfSkippedNumbers } from '../../../model/wire-version.ts'
+import { pause } from '../../../runtime/time/clock.ts'
+import { cannotStartFirst, feedServerAt, knowsLeaving, knowsLoans, meetingPlace } from '../../feed-place.ts'
+import { errorOf, StoreError } from '../errors.ts'
+import { type Moment, momentOf, noProgress, type Progress, workMs } from './member-loan.ts'
+import type { StoreCore } from '../store-core.ts'
+
+/** The part of a client's cluster connection that a feed reader needs. */
+export type FeedCore = Pick<StoreCore, 'ask' | 'clock' | 'isClosed' | 'view'>
+
+export interface FeedTerms {
+  readonly bucket: string
+  /** Prefix of the keys, one character per byte. */
+  readonly prefix: string
+  /** '' to begin now, `first` for a snapshot and then its changes, or a position. */
+  readonly since: string
+  /** Host that is asked first. */
+  readonly preferredHost?: string | undefined
+  /** The group with which this consumer shares the changes. */
+  readonly group?: string | undefined
+  readonly startsFirst?: boolean | undefined
+}
+
+/**
+ * Extra time allowed for an answer. The first answer takes longer if the host waits for other hosts before it starts the feed.
+ */
+const graceMs = 2_000
+const firstGraceMs = 6_000
+const retryMsMin = 50
+const retryMsMax = 1_000
+const avoidHostMs = 5_000
+/** Errors that another host would answer, too. */
+const finalCodes: readonly string[] = ['bad_request', 'unauthorized', 'forbidden']
+
+/** Follows the changes of a bucket. If a host does not answer, the reader continues from the same position on another host. */
+export class FeedReader {
+  readonly #core: FeedCore
+  readonly #random: () => number
+  readonly #options: FeedTerms
+  /** Tells this consumer from all others. */
+  readonly #name: string
+  #since: string
+  /** The host to stay with. In a group, it is set only if another host than the meeting place serves the group. */
+  #host: string | undefined
+  /** Requests that failed since the last answer. */
+  #failures = 0
+  /** Whether the host has begun the feed. */
+  #isFollowing = false
+  /** The host that got the last request for changes, and when that was sent. */
+  #asked: { readonly host: HostView; readonly moment: Moment } | undefined = undefined
+  /** Hosts that did not answer, each with the time until which a group avoids it. */
+  readonly #avoided = new Map<string, number>()
+
+  constructor(core: FeedCore, random: () => number, options: FeedTerms) {
+    this.#core = core
+    this.#random = random
+    this.#options = options
+    this.#name = Array.from({ length: 3 }, () => Math.floor(random() * 2 ** 32).toString(36)).join('-')
+    this.#since = options.since
+    this.#host = options.preferredHost
+  }
+
+  /** After `next` has returned: when its request was sent, and whether its host knows renewals. */
+  get lease(): { readonly asked: Moment; readonly isRenewable: boolean } {
+    return { asked: this.#asked!.moment, isRenewable: knowsLoans(this.#asked!.host) }
+  }
+
+  /** Whether the numbers of a group's replies show the work of other members: see `ChangesPulled.number`. */
+  get showsOthers(): boolean {
+    const { view } = this.#core
+    return view !== undefined && wireOfAll(view.hosts) >= wireOfSkippedNumbers
+  }
+
+  /**
+   * Returns the next changes, or an empty list if none arrive within `waitMs`. Returns undefined once the signal is aborted or
+   * the core is closed.
+   * @param failuresMax number of consecutive host failures after which the call throws, unless a feed server may yet restart
+   * @param progress what a member of a group has done with its last reply
+   * @throws {StoreError} `bad_request` for an invalid position; `unauthorized` or `forbidden` if access has ended; otherwise the error of the last failure
+   */
+  async next(
+    waitMs: number,
+    failuresMax: number,
+    signal?: AbortSignal,
+    progress = noProgress
+  ): Promise<ChangesPulled | undefined> {
+    const { clock } = this.#core
+    const isOver = (): boolean => signal?.aborted === true || this.#core.isClosed
+    const restartedMs = clock.now() + limits.serviceRestartMsMax
+    while (!isOver()) {
+      const host = this.#chooseHost()
+      const mayRestart = host !== undefined && clock.now() <= restartedMs
+      const mayBeNew = this.#options.startsFirst === true && this.#since === ''
+      if (mayBeNew && host !== undefined && !knowsLoans(host)) throw errorOf(cannotStartFirst)
+      try {
+        if (host === undefined) throw errorOf(fault('unavailable', 'no host of the ring can be reached: try again in a moment'))
+        this.#asked = { host, moment: momentOf(clock) }
+        const pulled = await this.#ask(host, waitMs, this.#isFollowing ? graceMs : firstGraceMs, progress)
+        this.#since = pulled.position
+        this.#failures = 0
+        this.#isFollowing = true
+        return pulled
+      } catch (error) {
+        if (!(error instanceof StoreError) || finalCodes.includes(error.code)) throw error
+        if (++this.#failures >= failuresMax && !(mayRestart && error.code === 'unavailable')) throw error
+        if (host !== undefined) this.#avoid(host)
+        await pause(clock, Math.min(retryMsMax, retryMsMin * 2 ** this.#failures), signal)
+      }
+    }
+    return undefined
+  }
+
+  /** See `LoanPorts.renew`. */
+  async renew(progress: Progress): Promise<boolean | undefined> {
+    if (this.#core.isClosed) return false
+    const host = this.#chooseHost()
+    if (host === undefined || !knowsLoans(host)) return undefined
+    try {
+      return (await this.#ask(host, 0, graceMs, progress)).isHeld
+    } catch (error) {
+      if (error instanceof StoreError && finalCodes.includes(error.code)) return false
+      this.#avoid(host)
+      return undefined
+    }
+  }
+
+  /**
+   * Ends the feed at its host, or leaves the group. It never fails: a host that does not get the message does the same a little
+   * later.
+   */
+  async end(progress = noProgress): Promise<void> {
+    const asked = this.#asked?.host
+    if (asked === undefined) return
+    if (this.#options.group === undefined) {
+      const { bucket, prefix } = this.#options
+      const message = { kind: 'pull-changes', bucket, prefix, since: this.#since, waitMs: 0, reader: this.#name, ends: true }
+      if (knowsLoans(asked)) await this.#core.ask(feedServerAt(asked, message), message, graceMs).catch(() => {})
+      return
+    }
+    // Only the host that has sent a reply can confirm it, unless it passes the request on.
+    const host = knowsLoans(asked) ? this.#chooseHost() : asked
+    if (host === undefined || !knowsLeaving(host)) return
+    try {
+      await this.#ask(host, 0, graceMs, progress)
+    } catch (error) {
+      // If the host has just stopped, the next one would wait for this member.
+      if (!(error instanceof StoreError) || error.code !== 'unavailable') return
+      this.#avoid(host)
+      const next = this.#chooseHost()
+      if (next !== undefined && next.name !== host.name && knowsLoans(next))
+        await this.#ask(next, 0, graceMs, progress).catch(() => {})
+    }
+  }
+
+  /** Leaves out what the host would misread. */
+  async #ask(host: HostView, waitMs: number, extraMs: number, { seen, report, leavesAfter }: Progress): Promise<ChangesPulled> {
+    const { bucket, prefix, group, startsFirst } = this.#options
+    const member = this.#name
+    const isNewHost = knowsLoans(host)
+    let share: FeedShare | undefined
+    if (group !== undefined)
+      share = isNewHost ? { group, member, seen, leavesAfter, startsFirst, report, workMs } : { group, member, seen, leavesAfter }
+    const reader = isNewHost && group === undefined ? member : undefined
+    const message: Omit<PullChanges, 'replyTo'> = {
+      kind: 'pull-changes',
+      bucket,
+      prefix,
+      since: this.#since,
+      waitMs,
+      share,
+      reader
+    }
+    const pulled = await this.#core.ask<ChangesPulled>(feedServerAt(host, message), message, waitMs + extraMs)
+    this.#host = pulled.servedBy ?? this.#host
+    return pulled
+  }
+
+  #avoid({ name }: HostView): void {
+    this.#host = undefined
+    this.#isFollowing = false
+    this.#avoided.set(name, this.#core.clock.now() + avoidHostMs)
+  }
+
+  /** Stays with a host as long as it answers, because that host remembers what it has delivered. */
+  #chooseHost(): HostView | undefined {
+    const reachable = (this.#core.view?.hosts ?? []).filter(isReachable)
+    const same = reachable.find(({ name }) => name === this.#host)
+    if (this.#options.group !== undefined) return this.#meetingPlace(reachable, this.#options.group, same)
+    const host = same ?? reachable[Math.floor(this.#random() * reachable.length)]
+    this.#host = host?.name
+    return host
+  }
+
+  /** All members of a group choose the same host, provided that they see the same hosts. */
+  #meetingPlace(reachable: readonly HostView[], group: string, serving: HostView | undefined): HostView | undefined {
+    const nowMs = this.#core.clock.now()
+    const answering = reachable.filter(({ name }) => (this.#avoided.get(name) ?? 0) < nowMs)
+    // A host of an earlier release would not pass requests on, so its members would be served beside the others.
+    if (serving !== undefined && answering.includes(serving) && reachable.every(knowsLoans)) return serving
+    return meetingPlace(answering.length > 0 ? answering : reachable, group)
+  }
+}

@@ -1,0 +1,726 @@
+import type { GetRequest, Got, Refused, StoreRequest, Written } from '../../../actors/coordinator/coordinator-protocol.ts'
+import type { RingView } from '../../../actors/ring/ring-view.ts'
+import type { Peeked, PeekedList } from '../../../actors/vnode/peek-protocol.ts'
+import type { Bus, Message, Ref, ThreadAddress, UndeliveredReason } from '../../../bus/bus.ts'
+import { stampsId } from '../../../model/consistent/shown-value.ts'
+import { type Fault, fault } from '../../../model/fault.ts'
+import { bucketOf } from '../../../model/key.ts'
+import { limits } from '../../../model/limits.ts'
+import type { Clock } from '../../../runtime/time/clock.ts'
+import { IdTable } from '../../../runtime/id-table.ts'
+import { undeliveredKind, undeliveredReasonOf } from '../../../runtime/scheduling/signal.ts'
+import { abortError } from '../calls/abort.ts'
+import { AttemptBudget } from './attempt-budget.ts'
+import type { PauseWatch } from './blocked-time.ts'
+import { type DirectRead, DirectReads, PeekList } from './direct-reads.ts'
+import { errorOf } from '../errors.ts'
+import {
+  type Answer,
+  identifyFailure,
+  noRoom,
+  notTaken,
+  ownDoubt,
+  type Request,
+  unanswered,
+  whereOf,
+  withoutEffect
+} from './request.ts'
+import { RequestWindow } from './request-window.ts'
+import {
+  backOffMs,
+  goneMs,
+  HedgeDelay,
+  hedgesMax,
+  hostFailed,
+  isLost,
+  nextLookMs,
+  noRoute,
+  pauseMsAfter,
+  type RetryCause,
+  causeOfRefusal,
+  causeOfUndelivered
+} from './retry-policy.ts'
+import { type CoordinatorHandle, isConditional, Routes } from './routes.ts'
+import { TimeoutWheel } from './timeout-wheel.ts'
+
+/** Once a list of peeks is this long, it is sent without waiting for the end of the turn, so that its owner can start. */
+const earlySendSize = 64
+/** Most lists of peeks that are remembered until their owner replies. */
+const sentListsMax = 1024
+/** Late answers to peeks are dropped unseen. They are taken to need this many times as long as they were waited for. */
+const overdueFactor = 8
+/** Most buckets that are remembered as consistent. */
+const votedBucketsMax = 1024
+/** Interval between two requests for the ring. It doubles for as long as the ring does not change. */
+const staleMsMin = 200
+const staleMsMax = 5_000
+/** A timer that is this late shows that the program was blocked. A request gets that time back, a limited number of times. */
+const blockedMsMin = 100
+const extensionsMax = 3
+/** While the bus is reconnecting, a request is retried until its deadline. */
+const reconnecting: RetryCause = { ...noRoute, retriesMax: Number.POSITIVE_INFINITY }
+
+export interface AttemptsOptions {
+  /** A bus that is not listening yet. The core owns it from now on, and closes it. */
+  readonly bus: Bus
+  readonly clock: Clock
+  /** 0 ≤ x < 1. */
+  random(): number
+  /** The ring may be outdated: fetch it and call `setView`. Called at most every 200 ms. */
+  onStale?(): void
+  /** Set if the other end drops the connection of a program that is blocked for long. */
+  readonly pauses?: PauseWatch | undefined
+  /** Host whose coordinators are asked first for the keys that it owns: the one on which this door runs. */
+  readonly preferredHost?: string | undefined
+  /** Whether gets go directly to the owners of a key when that is sufficient; default false. */
+  readonly asksOwners?: boolean | undefined
+  /** Whether requests wait for `resume` while the bus has no connection, instead of trying at intervals; default false. */
+  readonly awaitsResume?: boolean | undefined
+}
+
+/** Counts since the client was created. */
+export interface AttemptFigures {
+  retries: number
+  /** Gets that owners answered without a coordinator. */
+  direct: number
+  /** Times that a get was sent to another host because one was slow. */
+  hedges: number
+  timeouts: number
+  refused: number
+  /** Writes given up because their host or the connection was lost before the reply. */
+  lost: number
+}
+
+/**
+ * The state machine of requests in flight. `RequestState` names the states; `routes.ts` and `retry-policy.ts` make the choices.
+ *
+ * ```text
+ * get, write:  queued ← backing-off      only a program's calls: if its window is full, or after a refusal for overload
+ *                 ↓
+ * get:         peeking → peeking-more    the owners; on any doubt, a coordinator
+ *                 ↓
+ * get, write:  sent ⇄ paused             a slow get is sent again, and the first answer wins
+ *                 ↓
+ * write:       checked → overdue         a slow write only waits
+ * ```
+ */
+export class Attempts {
+  /** By correlation. */
+  readonly inFlight = new IdTable<Request>()
+  readonly figures: AttemptFigures = { retries: 0, direct: 0, hedges: 0, timeouts: 0, refused: 0, lost: 0 }
+  /** Reads have a window of their own, so that they go on while hosts are slow to write. */
+  readonly reads = new RequestWindow<Request>()
+  readonly writes = new RequestWindow<Request>()
+  routes: Routes | undefined = undefined
+  /** The latest number that was given to a message. */
+  correlation = 0
+  resumedMs = Number.NEGATIVE_INFINITY
+  readonly #bus: Bus
+  readonly #clock: Clock
+  readonly #options: AttemptsOptions
+  readonly #wheel: TimeoutWheel<Request>
+  readonly #hedgeDelay = new HedgeDelay()
+  readonly #budget = new AttemptBudget()
+  readonly #directReads: DirectReads
+  /** Lists of peeks that are not sent yet. There are few, because the requests of a turn share owners. */
+  #openLists: PeekList<Request>[] = []
+  readonly #sentLists = new IdTable<readonly Request[]>()
+  /** Buckets that replies have shown to be consistent. There the first owner of a key decides, so requests go directly to it. */
+  readonly #voted = new Set<string>()
+  /** Number of the next flush. */
+  #flush = 1
+  #isFlushDue = false
+  /** When the connection was last lost, along with the answers on their way. */
+  #cutMs = Number.NEGATIVE_INFINITY
+  /** When the ring was last asked for, and how long to wait before asking again. */
+  #staleAtMs = Number.NEGATIVE_INFINITY
+  #staleMs = 0
+
+  constructor(options: AttemptsOptions) {
+    this.#bus = options.bus
+    this.#clock = options.clock
+    this.#options = options
+    this.#directReads = new DirectReads(() => options.random())
+    this.#wheel = new TimeoutWheel<Request>(
+      options.clock,
+      request => this.#due(request),
+      lateMs => this.#resumed(lateMs)
+    )
+  }
+
+  nextCorrelation(): number {
+    return ++this.correlation
+  }
+
+  setView(view: RingView): void {
+    this.routes = new Routes(view, this.routes, this.#options.preferredHost)
+    this.#staleMs = Math.min(this.#staleMs, staleMsMin)
+  }
+
+  // ---- events
+
+  /** @param request a request to the store, or to the actor in its `to` */
+  begin(request: Request, nowMs: number): void {
+    this.inFlight.set(request.correlation, request)
+    if (request.window === undefined || request.window.add(request)) this.#start(request, nowMs)
+    else this.#enter(request, 'queued', request.deadlineMs)
+  }
+
+  /** The request's signal has aborted. If it is at a host, it is left to complete. */
+  aborted(request: Request): void {
+    if (request.isUnsent) this.#giveUp(request, abortError(request.signal!, 'refused'))
+  }
+
+  #start(request: Request, nowMs: number): void {
+    request.begunMs = nowMs
+    const holdMs = this.#options.pauses?.holdMs(nowMs) ?? 0
+    request.deadlineMs += holdMs
+    if (request.to !== undefined) this.#send(request, request.to, nowMs)
+    else if (holdMs > 0) this.#enter(request, 'paused', nowMs + holdMs)
+    else if (request.isWrite || request.backOffs > 0 || this.#options.asksOwners !== true) this.#askCoordinator(request, nowMs)
+    else this.#read(request, nowMs)
+  }
+
+  /** @returns false if no request has this correlation */
+  receive(correlation: number, message: Message): boolean {
+    const request = this.inFlight.get(correlation)
+    if (request === undefined) {
+      if (message.kind === 'peeked-list') this.#listAnswered(correlation, message as PeekedList)
+      else if (message.kind === 'refused' || message.kind === undeliveredKind) this.#listLost(correlation)
+      return false
+    }
+    const nowMs = this.#clock.now()
+    request.coordinator?.answered()
+    if (message.kind === 'refused') this.#refused(request, message as Refused, nowMs)
+    else if (message.kind === undeliveredKind) this.#undelivered(request, undeliveredReasonOf(message) ?? 'no-such-actor', nowMs)
+    else if (request.to !== undefined) this.#answer(request, message)
+    else if (message.kind === 'peeked') this.#peeked(request, message as Peeked, nowMs)
+    else if (message.kind === 'got' || message.kind === 'written') this.#replied(request, message as Got | Written, nowMs)
+    else {
+      const kind = JSON.stringify(message.kind.slice(0, 40))
+      this.#fail(request, errorOf(fault('internal', `a coordinator answered with ${kind}, which is not a reply`)))
+    }
+    return true
+  }
+
+  /** The thread will soon stop accepting requests. */
+  endsSoon(thread: ThreadAddress): void {
+    const nowMs = this.#clock.now()
+    this.routes?.coordinator(thread)?.endsSoon(nowMs)
+    this.#doubtRing(nowMs)
+  }
+
+  /** The broker reported that nothing listens at `thread`, for the batch of that flush. */
+  unreachable(thread: ThreadAddress, flush: number | undefined): void {
+    const nowMs = this.#clock.now()
+    const why = `nothing listens at ${thread}, whose host may be down`
+    for (const request of this.inFlight.values())
+      if (request.to?.address.startsWith(`${thread}.`) === true) this.#fail(request, unanswered(request, 'unavailable', why))
+    const gone = this.routes?.coordinator(thread)
+    if (gone === undefined) return
+    gone.penalise(nowMs)
+    gone.goneMs = nowMs
+    this.#doubtRing(nowMs)
+    const affected = this.inFlight.values().filter(each => each.coordinator === gone || each.directRead?.owners.includes(gone))
+    for (const request of affected) {
+      if (request.directRead !== undefined) this.#askCoordinator(request, nowMs)
+      // A write that left in another batch may have arrived.
+      else if (request.isWrite && request.flush !== flush) this.#enter(request, request.state, nowMs + goneMs)
+      else {
+        request.isResent = request.isWrite
+        this.#retry(request, hostFailed, why, nowMs)
+      }
+    }
+  }
+
+  /** The connection is lost: answers on their way will not arrive. */
+  disconnected(): void {
+    this.#cutMs = this.#clock.now()
+  }
+
+  /**
+   * The only connection has ended, so no further reply will arrive. Requests that are safe to repeat wait for `resume`.
+   * @param lastFlush number of the last flush that the host may have received
+   */
+  suspend(lastFlush: number, why: string): void {
+    for (const request of this.inFlight.values()) {
+      if (request.isUnsent) continue
+      if (request.flush > lastFlush || request.message.kind === 'get') this.#awaitResume(request)
+      else {
+        if (request.isWrite) this.figures.lost += 1
+        this.#fail(request, unanswered(request, 'unavailable', why))
+      }
+    }
+  }
+
+  /** The bus has a connection again. Sends the waiting requests, oldest first. */
+  resume(): void {
+    const nowMs = this.#clock.now()
+    const waiting = this.inFlight.values().filter(({ state, deadlineMs }) => state === 'paused' && deadlineMs > nowMs)
+    for (const request of waiting.sort((one, other) => one.correlation - other.correlation)) {
+      if (request.to === undefined) this.#askCoordinator(request, nowMs)
+      else this.#send(request, request.to, nowMs)
+    }
+  }
+
+  #awaitResume(request: Request): void {
+    request.coordinator = undefined
+    this.#enter(request, 'paused', request.deadlineMs)
+  }
+
+  failAll(code: 'unauthorized' | 'unavailable', why: string): void {
+    for (const request of this.inFlight.values()) this.#fail(request, unanswered(request, code, why))
+  }
+
+  close(): void {
+    this.#wheel.close()
+    this.failAll('unavailable', 'the client was closed before the answer came')
+  }
+
+  /** While the program was blocked, its requests could neither leave nor take their next step. */
+  #resumed(lateMs: number): void {
+    this.#admitSoon()
+    if (lateMs < blockedMsMin) return
+    this.resumedMs = this.#clock.now()
+    for (const request of this.inFlight.values()) {
+      if (request.extensions++ >= extensionsMax) continue
+      const awaitsDeadline = request.dueMs >= request.deadlineMs
+      request.deadlineMs = Math.min(request.deadlineMs + lateMs, this.resumedMs + request.timeoutMs)
+      this.#enter(
+        request,
+        request.state,
+        awaitsDeadline ? request.deadlineMs : Math.max(request.dueMs, this.resumedMs + blockedMsMin)
+      )
+    }
+  }
+
+  /** The time of the request's state is up. */
+  #due(request: Request): void {
+    if (request.state === 'ended') return
+    const nowMs = this.#clock.now()
+    if (request.state === 'queued') return this.#foundNoRoom(request)
+    if (request.state === 'backing-off') return this.#requeue(request)
+    if (request.deadlineMs <= nowMs) {
+      request.coordinator?.penalise(nowMs)
+      this.figures.timeouts += 1
+      return this.#fail(request, unanswered(request, 'timeout', `no answer within ${request.timeoutMs} ms${whereOf(request)}`))
+    }
+    switch (request.state) {
+      case 'peeking':
+      case 'peeking-more':
+        return this.#ownersAreSlow(request, request.directRead!, nowMs)
+      case 'paused':
+        return this.#askCoordinator(request, nowMs)
+      case 'sent':
+        return request.isWrite ? this.#checkHost(request, request.coordinator!, nowMs) : this.#hedge(request, nowMs)
+      case 'checked':
+        this.#foundSlow(request, nowMs)
+        return this.#awaitOverdue(request, request.coordinator!, nowMs)
+      case 'overdue':
+        return this.#awaitOverdue(request, request.coordinator!, nowMs)
+    }
+  }
+
+  // ---- waiting for room
+
+  /** Places are handed on at the end of the turn, so that no request starts in the middle of another's transition. */
+  #admitSoon(): void {
+    if (this.reads.next !== undefined || this.writes.next !== undefined) this.flushSoon()
+  }
+
+  /** @returns false if that has to wait: the program was blocked, and `#resumed` is about to give the time back */
+  #admit(window: RequestWindow<Request>): boolean {
+    if (window.next === undefined) return true
+    const nowMs = this.#clock.now()
+    if (nowMs - this.#wheel.wakeMs >= blockedMsMin) return false
+    for (let request: Request | undefined = window.next; request !== undefined; request = window.next) {
+      window.admit(request)
+      if (request.deadlineMs - nowMs < window.reserveMs(request.timeoutMs)) this.#foundNoRoom(request)
+      else this.#start(request, nowMs)
+    }
+    return true
+  }
+
+  #backOff(request: Request, window: RequestWindow<Request>, why: Fault, nowMs: number): void {
+    const retryAfterMs = why.retryAfterMs || limits.overloadRetryMs
+    window.refused(request.begunMs, nowMs)
+    // A refusal comes quickly, but must not make its host look quicker than the other owners.
+    request.coordinator?.took(nowMs - request.begunMs + retryAfterMs, nowMs)
+    request.coordinator = undefined
+    const dueMs = nowMs + backOffMs(retryAfterMs, request.backOffs, this.#options.random())
+    const isLate = request.deadlineMs - dueMs < window.reserveMs(request.timeoutMs)
+    if (isLate || request.signal?.aborted === true) return this.#fail(request, errorOf(why))
+    request.backOffs += 1
+    this.figures.retries += 1
+    if (request.isWrite) this.#renumber(request)
+    this.#enter(request, 'backing-off', dueMs)
+  }
+
+  #requeue(request: Request): void {
+    request.window!.requeue(request)
+    this.#enter(request, 'queued', request.deadlineMs)
+    this.#admitSoon()
+  }
+
+  /** The request goes on without its place, since what it waits for must not hold up the program's other calls. */
+  #stepAside(request: Request): void {
+    request.window?.release(request)
+    this.#admitSoon()
+  }
+
+  #foundNoRoom(request: Request): void {
+    this.figures.refused += 1
+    if (this.#bus.connected) return this.#giveUp(request, noRoom(request))
+    // It fails like the requests ahead of it, which wait for the connection.
+    const code = this.#options.awaitsResume === true ? 'timeout' : 'unavailable'
+    this.#giveUp(request, withoutEffect(request, code, 'there is no connection to the cluster'))
+  }
+
+  // ---- gets that ask the owners
+
+  /** Asks the owners if that is sufficient, otherwise a coordinator. */
+  #read(request: Request, nowMs: number): void {
+    const get = request.message as GetRequest
+    const read = this.#isVoted(request) ? undefined : this.#directReads.begin(get, this.routes!, request.position, nowMs)
+    if (read === undefined) return this.#askCoordinator(request, nowMs)
+    request.directRead = read
+    this.#enter(request, 'peeking', nowMs + this.#directReads.hedgeMs)
+    for (let slot = 0; slot < read.owners.length; slot++)
+      if (!this.#peek(request, read, slot, slot > 0)) return this.#askCoordinator(request, nowMs)
+    this.#flushIfFull()
+  }
+
+  /** @returns false if the bus refused the message */
+  #peek(request: Request, { owners, epoch }: DirectRead, slot: number, isDigest: boolean): boolean {
+    const get = request.message as GetRequest
+    const { key, options, replyTo } = get
+    const { traceparent, timeoutMs } = request
+    const owner = owners[slot]!
+    owner.leaves(this.#flush)
+    this.flushSoon()
+    if (!owner.takesLists || traceparent !== undefined) {
+      const message = { kind: 'peek', key, options, slot, isDigest, epoch, replyTo }
+      return this.#bus.send({ to: owner.to, lane: 'data', budgetMs: timeoutMs, traceparent, message })
+    }
+    let list = this.#openLists.find(each => each.takes(owner, get, epoch))
+    if (list === undefined) this.#openLists.push((list = new PeekList(owner, get, epoch)))
+    list.add(request, { key, slot, isDigest, number: request.correlation }, timeoutMs)
+    return true
+  }
+
+  #peeked(request: Request, answer: Peeked, nowMs: number): void {
+    const { directRead: read } = request
+    if (read === undefined) return
+    const owner = read.owners[answer.slot]
+    if (owner === undefined) return
+    if (answer.takesLists === true) owner.takesLists = true
+    this.#budget.heard(owner, read.startedMs, nowMs)
+    const outcome = read.answered(answer)
+    if (outcome === 'waiting') return
+    if (outcome === 'too-few') this.#directReads.learn(request.message as GetRequest, answer)
+    if (outcome !== 'agreed') return this.#askCoordinator(request, nowMs)
+    this.figures.direct += 1
+    // A slow read was already timed when it was found slow.
+    if (request.state === 'peeking') this.#directReads.ended(read, nowMs)
+    this.#succeed(request, read.got(), nowMs)
+  }
+
+  #listAnswered(list: number, { answers }: PeekedList): void {
+    this.#sentLists.delete(list)
+    const nowMs = this.#clock.now()
+    for (const { number, peeked } of answers) {
+      const request = this.inFlight.get(number)
+      if (request !== undefined) this.#peeked(request, peeked, nowMs)
+    }
+  }
+
+  /** An owner did not receive the list, or refused it as a whole. @param list ignored if it is not the number of a list */
+  #listLost(list: number): void {
+    const requests = this.#sentLists.get(list) ?? []
+    this.#sentLists.delete(list)
+    for (const request of requests) if (request.directRead !== undefined) this.#askCoordinator(request, this.#clock.now())
+  }
+
+  /** Asks one more owner, and after a while a coordinator. */
+  #ownersAreSlow(request: Request, read: DirectRead, nowMs: number): void {
+    if (request.state === 'peeking') {
+      this.#directReads.ended(read, nowMs)
+      for (const owner of read.awaited) owner.took(overdueFactor * (nowMs - read.startedMs), nowMs)
+    }
+    const slowMs = read.startedMs + this.#hedgeDelay.msFor(request.timeoutMs, 0)
+    const another = nowMs < slowMs ? this.routes?.anotherOwner(request.position, read.owners) : undefined
+    if (nowMs < slowMs && another === undefined) return this.#enter(request, 'peeking-more', slowMs)
+    if (!this.#budget.allowsHedge(read.awaited, read.startedMs, nowMs))
+      return this.#enter(request, 'peeking-more', nextLookMs(read.startedMs, nowMs))
+    if (another === undefined) return this.#askCoordinator(request, nowMs)
+    this.#enter(request, 'peeking-more', slowMs)
+    this.figures.hedges += 1
+    this.#peek(request, read, read.owners.push(another) - 1, false)
+    this.#flushIfFull()
+  }
+
+  /** Late answers of the owners are dropped. */
+  #stopPeeking(request: Request): void {
+    if (request.directRead === undefined) return
+    request.directRead = undefined
+    this.#renumber(request)
+  }
+
+  // ---- requests to a coordinator
+
+  /** @param failed a coordinator that is asked only if there is no other */
+  #askCoordinator(request: Request, nowMs: number, failed?: CoordinatorHandle): void {
+    this.#stopPeeking(request)
+    const isForFirst = request.isInSeries || isConditional(request.message as StoreRequest) || this.#isVoted(request)
+    const coordinator = this.routes?.pick(request.position, nowMs, isForFirst, failed, this.#flush)
+    if (coordinator === undefined) {
+      this.#doubtRing(nowMs)
+      return this.#retry(request, noRoute, 'no host of the ring can be reached', nowMs)
+    }
+    request.coordinator = coordinator
+    this.#send(request, coordinator.to, nowMs)
+  }
+
+  #send(request: Request, to: Ref, nowMs: number): void {
+    const { deadlineMs, traceparent, message, timeoutMs, hedges } = request
+    if (!this.#bus.send({ to, lane: 'data', budgetMs: deadlineMs - nowMs, traceparent, message })) {
+      if (!this.#bus.connected && this.#options.awaitsResume === true) return this.#awaitResume(request)
+      if (!this.#bus.connected) return this.#retry(request, noRoute, 'there is no connection to the cluster', nowMs)
+      const error = notTaken(request)
+      request.coordinator = undefined
+      if (request.window !== undefined && error.code === 'overloaded')
+        return this.#backOff(request, request.window, error.fault, nowMs)
+      this.figures.refused += 1
+      return this.#fail(request, error)
+    }
+    // It may have to wait for credit, and leave with a later flush.
+    request.flush = this.#bus.isShort === true ? 0 : this.#flush
+    request.sentMs = nowMs
+    request.coordinator?.leaves(this.#flush)
+    request.coordinator?.asked(nowMs)
+    this.flushSoon()
+    const delay = this.#hedgeDelay
+    let dueMs = deadlineMs
+    // A request to a particular actor cannot go elsewhere.
+    if (request.to === undefined && request.isWrite) dueMs = nowMs + Math.min(delay.msFor(timeoutMs, 0), delay.lookMs)
+    else if (request.to === undefined && hedges < hedgesMax) dueMs = nowMs + delay.msFor(timeoutMs, hedges)
+    this.#enter(request, 'sent', dueMs)
+  }
+
+  #replied(request: Request, reply: Got | Written, nowMs: number): void {
+    if (reply.epoch !== this.routes?.view.epoch) this.#doubtRing(nowMs)
+    // Only the contexts of consistent buckets have this vnode id.
+    if (reply.kind === 'written' && reply.context.vector[0] === stampsId) this.#learnVoted(request)
+    const { coordinator, sentMs } = request
+    if (coordinator !== undefined) {
+      coordinator.took(nowMs - sentMs, nowMs)
+      this.#hedgeDelay.answered(request.tookMs(nowMs))
+      // The reply to a hedged get may come from any coordinator that was asked.
+      this.#budget.heard(request.hedges === 0 ? coordinator : undefined, sentMs, nowMs)
+    }
+    this.#succeed(request, reply, nowMs)
+  }
+
+  #refused(request: Request, refusal: Refused, nowMs: number): void {
+    const why = refusal.fault
+    if (request.to !== undefined) return this.#fail(request, errorOf(why))
+    if (refusal.epoch !== this.routes?.view.epoch) this.#doubtRing(nowMs)
+    if (why.takesVotes === true) this.#learnVoted(request)
+    if (request.directRead !== undefined && why.code === 'unavailable') return this.#askCoordinator(request, nowMs)
+    this.#stopPeeking(request)
+    const cause = causeOfRefusal(refusal)
+    if (cause === undefined) this.#fail(request, errorOf(ownDoubt(request, why)))
+    else this.#retry(request, cause, why, nowMs)
+  }
+
+  #undelivered(request: Request, reason: UndeliveredReason, nowMs: number): void {
+    if (request.directRead !== undefined) return this.#askCoordinator(request, nowMs)
+    const cause = causeOfUndelivered(reason)
+    const where = whereOf(request)
+    if (cause === undefined) {
+      this.figures.timeouts += 1
+      this.#fail(request, withoutEffect(request, 'timeout', `it arrived after its timeout of ${request.timeoutMs} ms${where}`))
+    } else if (reason === 'overloaded') this.#retry(request, cause, `too many requests are waiting there${where}`, nowMs)
+    else this.#retry(request, cause, `there is no such actor${where} (${reason})`, nowMs)
+  }
+
+  /** An attempt had no effect. @param why the refusal or a description, for the error if there is no further attempt */
+  #retry(request: Request, cause: RetryCause, why: Fault | string, nowMs: number): void {
+    const { coordinator: failed, retries, window } = request
+    const error = () =>
+      typeof why === 'string'
+        ? withoutEffect(request, cause.code, `${why}: tried ${retries + request.backOffs + 1} times`)
+        : errorOf(why)
+    const code = typeof why === 'string' ? cause.code : why.code
+    if (code === 'overloaded' && window !== undefined)
+      return this.#backOff(request, window, typeof why === 'string' ? error().fault : why, nowMs)
+    if (code === 'rate_limited') this.#stepAside(request)
+    if (cause.isOfHost === true) failed?.penalise(nowMs)
+    request.coordinator = undefined
+    const terms = this.#bus.connected ? cause : reconnecting
+    const pauseMs = pauseMsAfter(terms, retries, request.deadlineMs - nowMs, this.#options.random())
+    const isFinal = pauseMs === undefined || request.to !== undefined || request.signal?.aborted === true
+    if (isFinal || (code === 'overloaded' && !this.#budget.spend(nowMs))) return this.#fail(request, error())
+    request.retries += 1
+    this.figures.retries += 1
+    if (request.isWrite) this.#renumber(request)
+    // The hosts asked for less load, so no further ones are asked if one is slow.
+    if (cause.retryAfterMs !== undefined) request.hedges = hedgesMax
+    if (pauseMs === 0) this.#askCoordinator(request, nowMs, failed)
+    else this.#enter(request, 'paused', nowMs + pauseMs)
+  }
+
+  /** Sends a slow get to another coordinator as well. */
+  #hedge(request: Request, nowMs: number): void {
+    this.#foundSlow(request, nowMs)
+    if (!this.#budget.allowsHedge([request.coordinator!], request.sentMs, nowMs))
+      return this.#enter(request, 'sent', nextLookMs(request.sentMs, nowMs))
+    request.hedges += 1
+    this.figures.hedges += 1
+    this.#askCoordinator(request, nowMs, request.coordinator)
+  }
+
+  #foundSlow(request: Request, nowMs: number): void {
+    const { coordinator, hedges, sentMs } = request
+    if (this.#budget.isBusy(coordinator!, sentMs, nowMs)) return
+    this.#stepAside(request)
+    if (hedges >= hedgesMax) return
+    coordinator!.penalise(nowMs)
+    this.#doubtRing(nowMs)
+  }
+
+  /**
+   * Checks whether the host of a slow write is still up. The broker reports a missing host only in reply to a message sent to it,
+   * and none is sent while all writes wait for that host. So the write sends a `host-check`, which a coordinator ignores.
+   */
+  #checkHost(request: Request, coordinator: CoordinatorHandle, nowMs: number): void {
+    const { sentMs, deadlineMs, timeoutMs } = request
+    this.#enter(request, 'checked', Math.max(nowMs + 1, sentMs + this.#hedgeDelay.msFor(timeoutMs, 0)))
+    // Another write has checked since then, or the broker has already reported it.
+    if (Math.max(coordinator.lookedMs, coordinator.goneMs) >= sentMs) return
+    coordinator.lookedMs = nowMs
+    // It has a number of its own, so that its refusal is not taken for that of the write.
+    const replyTo = { ...(request.message as StoreRequest).replyTo, correlation: this.nextCorrelation() }
+    const message = { kind: 'host-check', put: request.correlation, replyTo }
+    // Keep new requests away from a host that may be down.
+    coordinator.leaves(this.#flush, Number.POSITIVE_INFINITY)
+    this.flushSoon()
+    this.#bus.send({ to: coordinator.to, lane: 'data', budgetMs: deadlineMs - nowMs, traceparent: undefined, message })
+  }
+
+  /** A write is not sent to another coordinator, since the first may have stored it. Once that host is gone, it fails. */
+  #awaitOverdue(request: Request, coordinator: CoordinatorHandle, nowMs: number): void {
+    const { sentMs } = request
+    if (coordinator.hasLost(sentMs, nowMs) || isLost(this.#cutMs, sentMs, nowMs)) {
+      this.figures.lost += 1
+      return this.#fail(request, unanswered(request, 'unavailable', `the path of its reply was lost${whereOf(request)}`))
+    }
+    if (!this.#budget.isBusy(coordinator, sentMs, nowMs)) this.#stepAside(request)
+    const goneAtMs = Math.max(coordinator.goneMs, this.#cutMs)
+    const isGone = goneAtMs >= sentMs && goneAtMs + goneMs > nowMs
+    this.#enter(request, 'overdue', (isGone ? goneAtMs : nowMs) + goneMs)
+  }
+
+  // ---- transitions
+
+  /** @param dueMs when the state's time is up, unless the deadline comes first */
+  #enter(request: Request, state: Request['state'], dueMs: number): void {
+    request.state = state
+    this.#wheel.remove(request)
+    this.#wheel.add(request, Math.min(dueMs, request.deadlineMs))
+  }
+
+  #succeed(request: Request, reply: Got | Written, nowMs: number): void {
+    this.#budget.succeeded()
+    // A wait for the connection says nothing about the hosts.
+    request.window?.answered(Math.min(request.tookMs(nowMs), nowMs - request.sentMs))
+    this.#answer(request, reply)
+  }
+
+  #answer(request: Request, answer: Answer): void {
+    this.#end(request)
+    request.resolve(answer)
+  }
+
+  #fail(request: Request, error: Error): void {
+    this.#giveUp(request, identifyFailure(request, error))
+  }
+
+  /** Fails a request that no host knows, and that therefore has no id to look up. */
+  #giveUp(request: Request, error: Error): void {
+    this.#end(request)
+    request.reject(error)
+  }
+
+  #end(request: Request): void {
+    request.state = 'ended'
+    request.directRead = undefined
+    this.inFlight.delete(request.correlation)
+    this.#wheel.remove(request)
+    request.window?.remove(request)
+    request.window = undefined
+    this.#admitSoon()
+  }
+
+  #renumber(request: Request): void {
+    this.inFlight.delete(request.correlation)
+    request.renumber(this.nextCorrelation())
+    this.inFlight.set(request.correlation, request)
+  }
+
+  // ---- what replies teach
+
+  #isVoted({ message }: Request): boolean {
+    return this.#voted.size > 0 && this.#voted.has(bucketOf((message as StoreRequest).key))
+  }
+
+  #learnVoted(request: Request): void {
+    if (this.#isVoted(request)) return
+    if (this.#voted.size >= votedBucketsMax) this.#voted.clear()
+    this.#voted.add(bucketOf((request.message as StoreRequest).key))
+  }
+
+  #doubtRing(nowMs: number): void {
+    if (nowMs - this.#staleAtMs < this.#staleMs) return
+    this.#staleAtMs = nowMs
+    this.#staleMs = Math.min(Math.max(this.#staleMs * 2, staleMsMin), staleMsMax)
+    this.#options.onStale?.()
+  }
+
+  // ---- batches
+
+  /** Everything that is queued in one turn of the event loop leaves together at its end. */
+  flushSoon(): void {
+    if (this.#isFlushDue) return
+    this.#isFlushDue = true
+    this.#clock.defer(this.#endTurn)
+  }
+
+  readonly #endTurn = (): void => {
+    const isAdmitted = this.#admit(this.reads) && this.#admit(this.writes)
+    this.#flushNow()
+    this.#isFlushDue = false
+    if (isAdmitted) this.#admitSoon()
+  }
+
+  #flushIfFull(): void {
+    for (const { requests } of this.#openLists) if (requests.length >= earlySendSize) return this.#flushNow()
+  }
+
+  #flushNow(): void {
+    const lists = this.#openLists
+    if (lists.length > 0) this.#openLists = []
+    for (const list of lists) {
+      const number = this.nextCorrelation()
+      // Some lists are never answered. Their gets were sent elsewhere long ago.
+      if (this.#sentLists.size >= sentListsMax) this.#sentLists.clear()
+      this.#sentLists.set(number, list.requests)
+      const message = list.message(number)
+      if (!this.#bus.send({ to: list.owner.to, lane: 'data', budgetMs: list.timeoutMs, traceparent: undefined, message }))
+        this.#listLost(number)
+    }
+    this.#flush += 1
+    if (this.#options.asksOwners === true) this.#directReads.flushed(this.#flush, this.inFlight.size)
+    this.#bus.flush(this.#flush - 1)
+  }
+}

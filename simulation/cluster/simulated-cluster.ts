@@ -1,0 +1,488 @@
+import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
+import { autoscaler } from '../../actors/moves/autoscaler.ts'
+import type { ScaleSettings } from '../../actors/moves/autoscaler-protocol.ts'
+import type { WorkBehaviours } from '../../actors/repair/work-keeper.ts'
+import type { FloorSettings, RunPort, SystemResources } from '../../actors/ring/system-resources.ts'
+import { dataTree, systemTree, workBehaviours } from '../../actors/tree.ts'
+import { type ThreadResources, storeResources, type HostRoom } from '../../actors/vnode/shared/store-resources.ts'
+import { wireCodecs } from '../../actors/wire.ts'
+import { codecRegistry } from '../../bus/codec.ts'
+import type { LinkWeather, MemoryNetwork } from '../../bus/memory/memory-bus.ts'
+import { bucketDefaults, type BucketProperties } from '../../model/bucket-properties.ts'
+import { type HostRun, type RunHistory, withRun, withTick } from '../../model/membership/host-run.ts'
+import type { Key } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { isGone } from '../../model/membership/membership.ts'
+import { versionWithRange } from '../../model/wire-version.ts'
+import type { SupervisorSpec } from '../../runtime/actor.ts'
+import type { ActorSystem } from '../../runtime/actor-system.ts'
+import type { CrashReport } from '../../runtime/supervision/crash.ts'
+import type { SeededRandom } from '../../runtime/random.ts'
+import type { HostClock, VirtualClock } from '../../runtime/time/virtual-clock.ts'
+import { CountingDotClock, type Epoch } from '../../storage/dot-clock.ts'
+import { HostIdentity, type IdentityFile } from '../../storage/directory/host-identity.ts'
+import { MemoryStore } from '../../storage/simulated/memory-store.ts'
+import { type DiskSnapshot, VirtualDisk } from '../../storage/simulated/virtual-disk.ts'
+import { memoryMembership, memorySettings } from './memory-host.ts'
+import type { SimulatedHost } from './simulated-host.ts'
+import { Simulation } from '../simulation.ts'
+import { storedForm } from '../clients/stored-forms.ts'
+
+export interface SimulationOptions {
+  readonly seed: number
+  /** Number of hosts in each datacenter. */
+  readonly hosts: number
+  /** Default 1. */
+  readonly datacenters?: number
+  readonly threads?: number
+  readonly partitions?: number
+  /** Number of owners of each key; default 3. */
+  readonly replicas?: number
+  readonly weather?: Partial<LinkWeather>
+  /** Whether messages are encoded and decoded; default true. */
+  readonly encode?: boolean
+  readonly defaults?: Partial<BucketProperties>
+  /** Size limit of a key and its value in bytes; default 10,240, as in the product. */
+  readonly pairBytesMax?: number
+  /** Whether machines store the same versions in different forms, as real ones do; default false. */
+  readonly mixesForms?: boolean
+  /** Whether records have to be prefetched; default false. */
+  readonly isCold?: boolean
+  /** Called for each record written to a store, with the host, the previous record and the new one. */
+  readonly onWrite?: (write: StoreWrite) => void
+  /** Behaviours for the kinds of repair work; default: the product's own. */
+  readonly workBehaviours?: WorkBehaviours
+  /** Default: the product's own. */
+  readonly floors?: FloorSettings
+  /**
+   * Uid of the first host; the others follow. Clusters that exchange data, such as by a backup, need different uids. Default
+   * 1,000.
+   */
+  readonly uidFirst?: number
+  /** Omitted: the cluster is not scaled. New hosts are started by an actor `HOST.main.host` of the simulation. */
+  readonly autoscale?: ScaleSettings
+  /** Default 0: the cluster does not heal. */
+  readonly healAfterMs?: number
+  /** The actors of each system thread; default: the product's own. */
+  readonly systemTree?: SupervisorSpec
+  /** Called whenever a host has saved its members. */
+  readonly onSave?: (machine: Machine) => void
+}
+
+export interface StoreWrite {
+  readonly machine: Machine
+  readonly partition: number
+  readonly key: Key
+  /** Undefined if there was no record, or it cannot be read. */
+  readonly before: Uint8Array | undefined
+  /** Undefined if the record was deleted. */
+  readonly record: Uint8Array | undefined
+}
+
+/** State of a host that outlives its process. */
+export interface Machine {
+  readonly name: string
+  readonly dc: string
+  /** Whether it is the first of its datacenter, which creates the ring there. */
+  readonly founds: boolean
+  /** Changes with each empty disk that the machine gets, and whenever its disk turns out to be an old copy. */
+  uid: number
+  readonly disk: VirtualDisk
+  /** What the host's data threads know of its disk's high-water mark. */
+  readonly room: HostRoom
+  saved: ClusterState | undefined
+  identity: IdentityFile | undefined
+  runs: RunHistory
+  witnessed: readonly HostRun[]
+  /** Number of epochs that its threads have taken. */
+  epochs: number
+  isRunning: boolean
+  /** Whether its host has left the cluster for good. */
+  hasLeft: boolean
+  /** False if the machine arrives later: see `arrive`. */
+  hasCome: boolean
+  /** Whether its host waits until a plan that includes it is committed. */
+  readonly asksFirst: boolean
+  /** Release and wire versions that its host announces when it starts; default: those of this build. */
+  version?: string | undefined
+  /** Its host's setting; default: that of the cluster. */
+  healAfterMs?: number
+}
+
+export interface MachineOptions {
+  readonly asksFirst?: boolean
+  readonly dc?: string
+  readonly hasCome?: boolean
+}
+
+/** A copy of a machine's whole state, as in a backup. */
+export interface MachineSnapshot {
+  readonly disk: DiskSnapshot
+  readonly saved: ClusterState | undefined
+  readonly uid: number
+  readonly identity: IdentityFile | undefined
+  readonly runs: RunHistory
+  readonly witnessed: readonly HostRun[]
+}
+
+/** The process of a running host. */
+interface Process {
+  readonly identity: HostIdentity
+  /** The current life of each data thread. */
+  readonly threads: Map<number, { readonly resources: ThreadResources; readonly dots: CountingDotClock }>
+}
+
+const uidFirstDefault = 1000
+/** Higher than all uids of initial disks. */
+const uidAfterWipe = 100_000
+
+/** Hosts with the real actors, on virtual time, network and disks. The same seed gives the same history. */
+export class SimulatedCluster {
+  readonly simulation: Simulation
+  readonly machines: Machine[] = []
+  readonly #options: SimulationOptions
+  readonly #processes = new Map<Machine, Process>()
+  /** The highest uid that each machine has had, since a disk that is put back brings an earlier one. */
+  readonly #lastUids = new Map<Machine, number>()
+  /** Machines whose disks were put back, until their hosts take a new identity. */
+  readonly #outdated = new Set<Machine>()
+  #hasServedOutdated = false
+  #starts = 0
+
+  constructor(options: SimulationOptions) {
+    this.#options = options
+    const { seed, weather = {}, encode = true } = options
+    this.simulation = new Simulation({ seed, codec: codecRegistry(wireCodecs), encode, weather })
+    for (let index = 0; index < options.hosts * (options.datacenters ?? 1); index++)
+      this.add({ dc: `dc${1 + Math.floor(index / options.hosts)}` })
+  }
+
+  get clock(): VirtualClock {
+    return this.simulation.clock
+  }
+
+  get network(): MemoryNetwork {
+    return this.simulation.network
+  }
+
+  get random(): SeededRandom {
+    return this.simulation.random
+  }
+
+  get crashes(): readonly CrashReport[] {
+    return this.simulation.crashes
+  }
+
+  /** A hash of every message ever sent, and its time. */
+  get traceHash(): string {
+    return this.simulation.traceHash
+  }
+
+  get threads(): number {
+    return this.#options.threads ?? 2
+  }
+
+  get pairBytesMax(): number {
+    return this.#options.pairBytesMax ?? limits.pairBytesDefault
+  }
+
+  /** Adds an empty machine that is not running. Its host joins the others when it is started. */
+  add({ asksFirst = false, dc = 'dc1', hasCome = true }: MachineOptions = {}): Machine {
+    const index = this.machines.length
+    const machine: Machine = {
+      name: `h${index + 1}`,
+      dc,
+      founds: this.machines.every(other => other.dc !== dc),
+      uid: (this.#options.uidFirst ?? uidFirstDefault) + index,
+      disk: this.#options.mixesForms === true ? new VirtualDisk(storedForm(index)) : new VirtualDisk(),
+      saved: undefined,
+      identity: undefined,
+      runs: [],
+      witnessed: [],
+      epochs: 0,
+      isRunning: false,
+      hasLeft: false,
+      room: { fullShare: 0 },
+      hasCome,
+      asksFirst
+    }
+    this.machines.push(machine)
+    return machine
+  }
+
+  /** @throws {RangeError} no machine has that name */
+  machine(name: string): Machine {
+    const machine = this.machines.find(candidate => candidate.name === name)
+    if (machine === undefined) throw new RangeError(`there is no machine ${name}`)
+    return machine
+  }
+
+  host(name: string): SimulatedHost {
+    return this.simulation.host(this.machine(name).name)
+  }
+
+  start(name: string): void {
+    if (this.machine(name).hasCome && !this.isGone(name)) this.startAnyway(name)
+  }
+
+  /** Starts a host even if it was removed. */
+  startAnyway(name: string): void {
+    const machine = this.machine(name)
+    if (machine.isRunning) return
+    machine.isRunning = true
+    const dice = this.random.fork(`identity/${++this.#starts}`)
+    const identity = new HostIdentity(machine.identity, file => (machine.identity = file), {
+      cluster: 'simulated',
+      name,
+      randomUint32: () => dice.below(2 ** 32),
+      newUid: () => machine.uid,
+      wallMs: () => this.host(name).wallMs
+    })
+    this.#processes.set(machine, { identity, threads: new Map() })
+    machine.runs = withRun(machine.runs, `run-${this.#starts}`)
+    this.#startThreads(machine)
+  }
+
+  #startThreads(machine: Machine): void {
+    this.#startSystem(machine)
+    for (let thread = 0; thread < this.threads; thread++) this.#startData(machine, thread)
+  }
+
+  /** Stops the host cleanly, like SIGTERM. A thread with writes in flight ends as if it were killed. */
+  stop(name: string): void {
+    const machine = this.machine(name)
+    const process = this.#processes.get(machine)
+    if (process === undefined) return
+    const lasts = new Map<number, Epoch>()
+    for (const [thread, { resources, dots }] of process.threads) {
+      if (dots.last === undefined || resources.store.figures().memoryTablePairs > 0) continue
+      lasts.set(thread, dots.last)
+    }
+    machine.disk.flush()
+    this.kill(name, false)
+    process.identity.close(lasts)
+  }
+
+  /** Starts the host of a machine that was to arrive later. */
+  arrive(name: string): void {
+    this.machine(name).hasCome = true
+    this.start(name)
+  }
+
+  /** Whether its host has left or was removed. Such a host is not restarted, unless healing took it out. */
+  isGone(name: string): boolean {
+    const machine = this.machine(name)
+    const { hasLeft } = machine
+    const uid = this.#lastUidOf(machine)
+    return (
+      hasLeft ||
+      this.machines.some(({ saved }) =>
+        saved?.members.some(member => member.uid === uid && isGone(member.state) && !member.isHealed)
+      )
+    )
+  }
+
+  /** Machines whose hosts belong to the cluster. */
+  get present(): readonly Machine[] {
+    return this.machines.filter(({ name, hasCome }) => hasCome && !this.isGone(name))
+  }
+
+  /** Kills the host, like SIGKILL. Written data stays, unless the power fails as well. */
+  kill(name: string, losesPower: boolean): void {
+    const machine = this.machine(name)
+    if (!machine.isRunning) return
+    machine.isRunning = false
+    this.#hasServedOutdated = this.hasServedOutdated
+    this.#processes.delete(machine)
+    this.host(name).kill()
+    if (losesPower) machine.disk.losePower()
+    else machine.disk.killProcess()
+  }
+
+  /** A worker thread crashes, and its host restarts it at once. Uncommitted data is lost, and the thread takes a new epoch. */
+  restartThread(name: string, thread: string): void {
+    const machine = this.machine(name)
+    if (!machine.isRunning) return
+    this.host(name).endThread(thread)
+    if (thread === 'system') this.#startSystem(machine)
+    else this.#startData(machine, Number(thread.slice('data-'.length)))
+  }
+
+  backUp(name: string): MachineSnapshot {
+    const { disk, saved, uid, identity, runs, witnessed } = this.machine(name)
+    return { disk: disk.snapshot(), saved, uid, identity, runs, witnessed }
+  }
+
+  /** Puts the whole disk back, with the host's identity. The host must not be running, and is not told. */
+  restore(name: string, snapshot: MachineSnapshot): void {
+    const machine = this.machine(name)
+    if (machine.isRunning) throw new Error(`${name} runs: kill it before its disk is restored`)
+    machine.disk.restore(snapshot.disk)
+    const { saved, uid, identity, runs, witnessed } = snapshot
+    Object.assign(machine, { saved, uid, identity, runs, witnessed })
+    this.#outdated.add(machine)
+  }
+
+  /** Whether a host has ever answered as an owner with a disk that was put back, because no other host told it in time. */
+  get hasServedOutdated(): boolean {
+    const threads = [...this.#outdated].flatMap(machine => [...(this.#processes.get(machine)?.threads.values() ?? [])])
+    return this.#hasServedOutdated || threads.some(({ resources }) => resources.shared.ring.epoch !== '')
+  }
+
+  /** Replaces the disk by an empty one, which makes the host of this name a new host. It must not be running. */
+  wipe(name: string): void {
+    const machine = this.machine(name)
+    if (machine.isRunning) throw new Error(`${name} runs: kill it before its disk is taken away`)
+    machine.disk.wipe()
+    machine.saved = undefined
+    machine.identity = undefined
+    machine.runs = []
+    machine.witnessed = []
+    this.#takeUid(machine)
+  }
+
+  #lastUidOf(machine: Machine): number {
+    return this.#lastUids.get(machine) ?? machine.uid
+  }
+
+  #takeUid(machine: Machine): void {
+    this.#hasServedOutdated = this.hasServedOutdated
+    this.#outdated.delete(machine)
+    machine.uid = this.#lastUidOf(machine) + uidAfterWipe
+    this.#lastUids.set(machine, machine.uid)
+  }
+
+  #runPortOf(machine: Machine): RunPort {
+    const process = this.#processes.get(machine)
+    return {
+      history: () => machine.runs,
+      witnessed: machine.witnessed,
+      tick(witnessed) {
+        if (!machine.disk.full && !machine.disk.failing) Object.assign(machine, { runs: withTick(machine.runs), witnessed })
+      },
+      outdated: () =>
+        this.simulation.at(this.clock.now(), () => {
+          if (process === undefined || this.#processes.get(machine) !== process) return
+          this.#takeUid(machine)
+          process.identity.renew()
+          this.host(machine.name).kill()
+          machine.disk.killProcess()
+          this.#startThreads(machine)
+        }),
+      // No simulated machine has a copy running beside it, or belongs to another cluster. So this counts as a crash.
+      refused(why) {
+        throw new Error(`${machine.name} was refused: ${why}`)
+      }
+    }
+  }
+
+  client<R>(name: string, resources: R): ActorSystem<R> {
+    return this.simulation.host(name).thread('client', { resources: () => resources })
+  }
+
+  #defaults(): BucketProperties {
+    return { ...bucketDefaults, ...this.#options.defaults }
+  }
+
+  #startSystem(machine: Machine): void {
+    const { name, dc } = machine
+    const resources = (): SystemResources => ({
+      clusterName: 'simulated',
+      ...memoryMembership(
+        { name, uid: machine.uid, dc, threads: this.threads, version: machine.version ?? versionWithRange('0') },
+        this.#options.partitions ?? 16,
+        this.#options.replicas
+      ),
+      joins: machine.name !== 'h1' || machine.uid > uidAfterWipe,
+      // Once the host is a member, it does not need a plan any more.
+      ...(machine.asksFirst && machine.saved === undefined && machine.uid < uidAfterWipe ? { asksFirst: true } : {}),
+      foundsDatacenter: machine.founds,
+      defaults: this.#defaults(),
+      clusterFile: {
+        load: () => machine.saved,
+        save: state => {
+          machine.saved = state
+          this.#options.onSave?.(machine)
+        }
+      },
+      run: this.#runPortOf(machine),
+      epochs: this.#processes.get(machine)!.identity,
+      healAfterMs: machine.healAfterMs ?? this.#options.healAfterMs ?? 0,
+      left: isHealed => {
+        if (isHealed) return this.#joinAgain(machine)
+        if (machine.hasLeft) return
+        machine.hasLeft = true
+        this.simulation.at(this.clock.now(), () => {
+          // The process ends cleanly, and flushes what it has written.
+          machine.disk.flush()
+          this.kill(machine.name, false)
+        })
+      },
+      ...(this.#options.floors === undefined ? {} : { floors: this.#options.floors }),
+      ...(this.#options.autoscale === undefined ? {} : { autoscale: this.#options.autoscale })
+    })
+    this.host(machine.name).thread('system', { resources, tree: this.#options.systemTree ?? systemTree(this.#behaviours()) })
+  }
+
+  /** A host that healing took out starts over with an empty disk. */
+  #joinAgain(machine: Machine): void {
+    const process = this.#processes.get(machine)
+    this.simulation.at(this.clock.now(), () => {
+      if (this.#processes.get(machine) !== process) return
+      this.kill(machine.name, false)
+      this.wipe(machine.name)
+      this.start(machine.name)
+    })
+  }
+
+  #behaviours(): WorkBehaviours {
+    const { workBehaviours: given = workBehaviours, autoscale } = this.#options
+    return autoscale === undefined ? given : { ...given, scale: autoscaler }
+  }
+
+  #startData(machine: Machine, thread: number): void {
+    const resources = (clock: HostClock): ThreadResources => {
+      const store = this.#store(machine, clock)
+      const { identity, threads } = this.#processes.get(machine)!
+      const take = (): Epoch => {
+        machine.epochs++
+        return identity.takeEpoch(thread)
+      }
+      const dots = dotClockOf(take, store, clock)
+      const settings = memorySettings(this.#defaults(), this.pairBytesMax, false)
+      const resources = storeResources(store, dots, settings, { partition: thread, era: identity.listEra })
+      threads.set(thread, { resources, dots })
+      return { ...resources, shared: { ...resources.shared, room: machine.room } }
+    }
+    this.host(machine.name).thread(`data-${thread}`, { resources, tree: dataTree(undefined), turnMsMax: limits.dataTurnMsMax })
+  }
+
+  #store(machine: Machine, clock: HostClock): MemoryStore {
+    const { onWrite, isCold } = this.#options
+    const dice = isCold === true ? this.random.fork(`prefetch/${machine.name}/${this.#starts}`) : undefined
+    return new MemoryStore({
+      disk: machine.disk,
+      schedule: (delayMs, work) => void clock.after(delayMs, work),
+      commitMs: 0.2,
+      flushMs: 1,
+      prefetchMs: dice && (() => prefetchMsMax * dice.next() ** 4),
+      ...(onWrite === undefined
+        ? {}
+        : { onWrite: (partition, key, before, record) => onWrite({ machine, partition, key, before, record }) })
+    })
+  }
+}
+
+/** Most prefetches are much quicker. */
+const prefetchMsMax = 20
+
+/** Delay until an epoch is on disk, as with a real host's identity file. */
+const epochMs = 2
+
+function dotClockOf(take: () => Epoch, store: MemoryStore, clock: HostClock): CountingDotClock {
+  return new CountingDotClock(take(), {
+    failures: () => store.failures,
+    now: () => clock.now(),
+    renew: given => void clock.after(epochMs, () => given(take()))
+  })
+}
