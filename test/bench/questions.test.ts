@@ -2,6 +2,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { answerOf } from '../../bench/targets/answer.ts'
+import { mediansInTurns } from '../../bench/turns.ts'
 import { read, root } from '../project/checkout.ts'
 
 t.test('bench: a benchmark with --json → its question, and rows with figures', async t => {
@@ -9,6 +10,19 @@ t.test('bench: a benchmark with --json → its question, and rows with figures',
   t.match(question, /^What .*\?$/)
   t.equal(rows.length, 2)
   for (const { what, cpu_ns: ns, operations } of rows) t.ok(ns! >= 0 && operations! > 0, what)
+})
+
+t.test('turns: two subjects, three rounds → they alternate, and each figure has its own median without the warm-up', async t => {
+  const turns: number[] = []
+  const medians = await mediansInTurns([1, 10], 3, async (factor, round) => {
+    turns.push(factor)
+    return { rate: factor * [99, 3, 1, 2][round]!, ms: [99, 5, 4, 6][round]! }
+  })
+  t.same(turns, [1, 10, 1, 10, 1, 10, 1, 10])
+  t.same(medians, [
+    { rate: 2, ms: 5 },
+    { rate: 20, ms: 5 }
+  ])
 })
 
 t.test('docs/performance.md → names exactly the existing benchmarks', async t => {
