@@ -1,4 +1,4 @@
-import type { GetRequest, Got, Refused, StoreRequest, Written } from '../../../actors/coordinator/coordinator-protocol.ts'
+import type { Got, Refused, StoreRequest, Written } from '../../../actors/coordinator/coordinator-protocol.ts'
 import type { RingView } from '../../../actors/ring/ring-view.ts'
 import type { Peeked, PeekedList } from '../../../actors/vnode/peek-protocol.ts'
 import type { Bus, Message, Ref, ThreadAddress, UndeliveredReason } from '../../../bus/bus.ts'
@@ -12,7 +12,7 @@ import { undeliveredKind, undeliveredReasonOf } from '../../../runtime/schedulin
 import { abortError } from '../calls/abort.ts'
 import { AttemptBudget } from './attempt-budget.ts'
 import type { PauseWatch } from './blocked-time.ts'
-import { type DirectRead, DirectReads, PeekList } from './direct-reads.ts'
+import { DirectReads } from './direct-reads.ts'
 import { errorOf } from '../errors.ts'
 import {
   type Answer,
@@ -43,12 +43,6 @@ import {
 import { type CoordinatorHandle, isConditional, Routes } from './routes.ts'
 import { TimeoutWheel } from './timeout-wheel.ts'
 
-/** Once a list of peeks is this long, it is sent without waiting for the end of the turn, so that its owner can start. */
-const earlySendSize = 64
-/** Most lists of peeks that are remembered until their owner replies. */
-const sentListsMax = 1024
-/** Late answers to peeks are dropped unseen. They are taken to need this many times as long as they were waited for. */
-const overdueFactor = 8
 /** Most buckets that are remembered as consistent. */
 const votedBucketsMax = 1024
 /** Interval between two requests for the ring. It doubles for as long as the ring does not change. */
@@ -97,7 +91,7 @@ export interface AttemptFigures {
  * ```text
  * get, write:  queued ← backing-off      only a program's calls: if its window is full, or after a refusal for overload
  *                 ↓
- * get:         peeking → peeking-more    the owners; on any doubt, a coordinator
+ * get:         peeking → peeking-more    the owners (`direct-reads.ts`); on any doubt, a coordinator
  *                 ↓
  * get, write:  sent ⇄ paused             a slow get is sent again, and the first answer wins
  *                 ↓
@@ -121,10 +115,8 @@ export class Attempts {
   readonly #wheel: TimeoutWheel<Request>
   readonly #hedgeDelay = new HedgeDelay()
   readonly #budget = new AttemptBudget()
-  readonly #directReads: DirectReads
-  /** Lists of peeks that are not sent yet. There are few, because the requests of a turn share owners. */
-  #openLists: PeekList<Request>[] = []
-  readonly #sentLists = new IdTable<readonly Request[]>()
+  /** Undefined if all gets go to a coordinator. */
+  readonly #directReads: DirectReads | undefined
   /** Buckets that replies have shown to be consistent. There the first owner of a key decides, so requests go directly to it. */
   readonly #voted = new Set<string>()
   /** Number of the next flush. */
@@ -140,7 +132,19 @@ export class Attempts {
     this.#bus = options.bus
     this.#clock = options.clock
     this.#options = options
-    this.#directReads = new DirectReads(() => options.random())
+    if (options.asksOwners === true)
+      this.#directReads = new DirectReads({
+        bus: this.#bus,
+        budget: this.#budget,
+        hedgeDelay: this.#hedgeDelay,
+        inFlight: this.inFlight,
+        figures: this.figures,
+        random: () => options.random(),
+        nextCorrelation: () => this.nextCorrelation(),
+        wait: (request, state, dueMs) => this.#enter(request, state, dueMs),
+        succeed: (request, got, nowMs) => this.#succeed(request, got, nowMs),
+        askCoordinator: request => this.#askCoordinator(request, this.#clock.now())
+      })
     this.#wheel = new TimeoutWheel<Request>(
       options.clock,
       request => this.#due(request),
@@ -177,16 +181,17 @@ export class Attempts {
     request.deadlineMs += holdMs
     if (request.to !== undefined) this.#send(request, request.to, nowMs)
     else if (holdMs > 0) this.#enter(request, 'paused', nowMs + holdMs)
-    else if (request.isWrite || request.backOffs > 0 || this.#options.asksOwners !== true) this.#askCoordinator(request, nowMs)
-    else this.#read(request, nowMs)
+    else if (request.isWrite || request.backOffs > 0 || this.#isVoted(request)) this.#askCoordinator(request, nowMs)
+    else if (this.#directReads?.begin(request, this.routes!, nowMs) === true) this.#flushPeeks()
+    else this.#askCoordinator(request, nowMs)
   }
 
   /** @returns false if no request has this correlation */
   receive(correlation: number, message: Message): boolean {
     const request = this.inFlight.get(correlation)
     if (request === undefined) {
-      if (message.kind === 'peeked-list') this.#listAnswered(correlation, message as PeekedList)
-      else if (message.kind === 'refused' || message.kind === undeliveredKind) this.#listLost(correlation)
+      if (message.kind === 'peeked-list') this.#directReads?.listAnswered(correlation, message as PeekedList, this.#clock.now())
+      else if (message.kind === 'refused' || message.kind === undeliveredKind) this.#directReads?.listLost(correlation)
       return false
     }
     const nowMs = this.#clock.now()
@@ -194,7 +199,7 @@ export class Attempts {
     if (message.kind === 'refused') this.#refused(request, message as Refused, nowMs)
     else if (message.kind === undeliveredKind) this.#undelivered(request, undeliveredReasonOf(message) ?? 'no-such-actor', nowMs)
     else if (request.to !== undefined) this.#answer(request, message)
-    else if (message.kind === 'peeked') this.#peeked(request, message as Peeked, nowMs)
+    else if (message.kind === 'peeked') this.#directReads?.answered(request, message as Peeked, nowMs)
     else if (message.kind === 'got' || message.kind === 'written') this.#replied(request, message as Got | Written, nowMs)
     else {
       const kind = JSON.stringify(message.kind.slice(0, 40))
@@ -308,7 +313,8 @@ export class Attempts {
     switch (request.state) {
       case 'peeking':
       case 'peeking-more':
-        return this.#ownersAreSlow(request, request.directRead!, nowMs)
+        if (this.#directReads!.hedge(request, this.routes!, nowMs)) this.#flushPeeks()
+        return
       case 'paused':
         return this.#askCoordinator(request, nowMs)
       case 'sent':
@@ -376,88 +382,7 @@ export class Attempts {
     this.#giveUp(request, withoutEffect(request, code, 'there is no connection to the cluster'))
   }
 
-  // ---- gets that ask the owners
-
-  /** Asks the owners if that is sufficient, otherwise a coordinator. */
-  #read(request: Request, nowMs: number): void {
-    const get = request.message as GetRequest
-    const read = this.#isVoted(request) ? undefined : this.#directReads.begin(get, this.routes!, request.position, nowMs)
-    if (read === undefined) return this.#askCoordinator(request, nowMs)
-    request.directRead = read
-    this.#enter(request, 'peeking', nowMs + this.#directReads.hedgeMs)
-    for (let slot = 0; slot < read.owners.length; slot++)
-      if (!this.#peek(request, read, slot, slot > 0)) return this.#askCoordinator(request, nowMs)
-    this.#flushIfFull()
-  }
-
-  /** @returns false if the bus refused the message */
-  #peek(request: Request, { owners, epoch }: DirectRead, slot: number, isDigest: boolean): boolean {
-    const get = request.message as GetRequest
-    const { key, options, replyTo } = get
-    const { traceparent, timeoutMs } = request
-    const owner = owners[slot]!
-    owner.leaves(this.#flush)
-    this.flushSoon()
-    if (!owner.takesLists || traceparent !== undefined) {
-      const message = { kind: 'peek', key, options, slot, isDigest, epoch, replyTo }
-      return this.#bus.send({ to: owner.to, lane: 'data', budgetMs: timeoutMs, traceparent, message })
-    }
-    let list = this.#openLists.find(each => each.takes(owner, get, epoch))
-    if (list === undefined) this.#openLists.push((list = new PeekList(owner, get, epoch)))
-    list.add(request, { key, slot, isDigest, number: request.correlation }, timeoutMs)
-    return true
-  }
-
-  #peeked(request: Request, answer: Peeked, nowMs: number): void {
-    const { directRead: read } = request
-    if (read === undefined) return
-    const owner = read.owners[answer.slot]
-    if (owner === undefined) return
-    if (answer.takesLists === true) owner.takesLists = true
-    this.#budget.heard(owner, read.startedMs, nowMs)
-    const outcome = read.answered(answer)
-    if (outcome === 'waiting') return
-    if (outcome === 'too-few') this.#directReads.learn(request.message as GetRequest, answer)
-    if (outcome !== 'agreed') return this.#askCoordinator(request, nowMs)
-    this.figures.direct += 1
-    // A slow read was already timed when it was found slow.
-    if (request.state === 'peeking') this.#directReads.ended(read, nowMs)
-    this.#succeed(request, read.got(), nowMs)
-  }
-
-  #listAnswered(list: number, { answers }: PeekedList): void {
-    this.#sentLists.delete(list)
-    const nowMs = this.#clock.now()
-    for (const { number, peeked } of answers) {
-      const request = this.inFlight.get(number)
-      if (request !== undefined) this.#peeked(request, peeked, nowMs)
-    }
-  }
-
-  /** An owner did not receive the list, or refused it as a whole. @param list ignored if it is not the number of a list */
-  #listLost(list: number): void {
-    const requests = this.#sentLists.get(list) ?? []
-    this.#sentLists.delete(list)
-    for (const request of requests) if (request.directRead !== undefined) this.#askCoordinator(request, this.#clock.now())
-  }
-
-  /** Asks one more owner, and after a while a coordinator. */
-  #ownersAreSlow(request: Request, read: DirectRead, nowMs: number): void {
-    if (request.state === 'peeking') {
-      this.#directReads.ended(read, nowMs)
-      for (const owner of read.awaited) owner.took(overdueFactor * (nowMs - read.startedMs), nowMs)
-    }
-    const slowMs = read.startedMs + this.#hedgeDelay.msFor(request.timeoutMs, 0)
-    const another = nowMs < slowMs ? this.routes?.anotherOwner(request.position, read.owners) : undefined
-    if (nowMs < slowMs && another === undefined) return this.#enter(request, 'peeking-more', slowMs)
-    if (!this.#budget.allowsHedge(read.awaited, read.startedMs, nowMs))
-      return this.#enter(request, 'peeking-more', nextLookMs(read.startedMs, nowMs))
-    if (another === undefined) return this.#askCoordinator(request, nowMs)
-    this.#enter(request, 'peeking-more', slowMs)
-    this.figures.hedges += 1
-    this.#peek(request, read, read.owners.push(another) - 1, false)
-    this.#flushIfFull()
-  }
+  // ---- requests to a coordinator
 
   /** Late answers of the owners are dropped. */
   #stopPeeking(request: Request): void {
@@ -465,8 +390,6 @@ export class Attempts {
     request.directRead = undefined
     this.#renumber(request)
   }
-
-  // ---- requests to a coordinator
 
   /** @param failed a coordinator that is asked only if there is no other */
   #askCoordinator(request: Request, nowMs: number, failed?: CoordinatorHandle): void {
@@ -703,24 +626,13 @@ export class Attempts {
     if (isAdmitted) this.#admitSoon()
   }
 
-  #flushIfFull(): void {
-    for (const { requests } of this.#openLists) if (requests.length >= earlySendSize) return this.#flushNow()
+  #flushPeeks(): void {
+    this.flushSoon()
+    if (this.#directReads!.hasFullList) this.#flushNow()
   }
 
   #flushNow(): void {
-    const lists = this.#openLists
-    if (lists.length > 0) this.#openLists = []
-    for (const list of lists) {
-      const number = this.nextCorrelation()
-      // Some lists are never answered. Their gets were sent elsewhere long ago.
-      if (this.#sentLists.size >= sentListsMax) this.#sentLists.clear()
-      this.#sentLists.set(number, list.requests)
-      const message = list.message(number)
-      if (!this.#bus.send({ to: list.owner.to, lane: 'data', budgetMs: list.timeoutMs, traceparent: undefined, message }))
-        this.#listLost(number)
-    }
-    this.#flush += 1
-    if (this.#options.asksOwners === true) this.#directReads.flushed(this.#flush, this.inFlight.size)
-    this.#bus.flush(this.#flush - 1)
+    this.#directReads?.sendLists(this.#flush + 1)
+    this.#bus.flush(this.#flush++)
   }
 }
