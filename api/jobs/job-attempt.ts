@@ -7,7 +7,7 @@ import { onAbort } from '../client/calls/abort.ts'
 import { errorOf, StoreError } from '../client/errors.ts'
 import { isPermanent, textOf } from './job-failure.ts'
 import type { Job, WorkTerms } from './job-options.ts'
-import type { Edit, Seen } from './job-records.ts'
+import type { Edit, KnownRecord } from './job-records.ts'
 import type { JobSite } from './job-site.ts'
 
 const renewalShare = 1 / 4
@@ -49,7 +49,7 @@ export class JobAttempt {
   readonly #token: string
   readonly #abort = new AbortController()
   /** Undefined if the last write has failed. */
-  #seen: Seen | undefined
+  #known: KnownRecord | undefined
   /** That of the last claim or renewal that has succeeded. */
   #term!: LeaseTerm
   /** The next renewal, or the end of the term during a renewal. Undefined unless the handler is waited for. */
@@ -57,16 +57,16 @@ export class JobAttempt {
   /** A handler that has its signal may return because it gives up. After its time limit or a close, that proves no success. */
   #isSignalRead = false
 
-  constructor(host: AttemptHost, key: string, job: StoredJob, seen: Seen) {
+  constructor(host: AttemptHost, key: string, job: StoredJob, known: KnownRecord) {
     this.#host = host
     this.#key = key
     this.#job = job
-    this.#seen = seen
+    this.#known = known
     this.#token = host.site.ports.newId()
   }
 
   /** @returns the record afterwards; undefined if the job has changed, or another worker has the key @throws {StoreError} */
-  async run(onHandled: () => void): Promise<Seen | undefined> {
+  async run(onHandled: () => void): Promise<KnownRecord | undefined> {
     const { site, terms } = this.#host
     const { records } = site
     const { name, pointer } = this.#job
@@ -104,7 +104,7 @@ export class JobAttempt {
     }
   }
 
-  #store(outcome: Outcome): Promise<Seen> {
+  #store(outcome: Outcome): Promise<KnownRecord> {
     const { site, terms } = this.#host
     return this.#persist(record => {
       if (outcome.kind === 'done') return succeeded(record, this.#job, this.#token)
@@ -209,13 +209,13 @@ export class JobAttempt {
   }
 
   /** Commits an edit that is safe to repeat, and tries for as long as a lease lasts. */
-  async #persist(edit: Edit): Promise<Seen> {
+  async #persist(edit: Edit): Promise<KnownRecord> {
     const { records, ports } = this.#host.site
     for (const untilMs = ports.clock.now() + limits.jobLeaseMs; ; await ports.pause(retryMs * (1 + ports.random()))) {
       try {
-        return (this.#seen = await records.commit(this.#key, edit, { seen: this.#seen, ownPointer: this.#job.pointer }))
+        return (this.#known = await records.commit(this.#key, edit, { known: this.#known, ownPointer: this.#job.pointer }))
       } catch (error) {
-        this.#seen = undefined
+        this.#known = undefined
         if (isLasting(error) || ports.closed.aborted || ports.clock.now() >= untilMs) throw error
       }
     }

@@ -1,27 +1,27 @@
 import { assert } from '../../model/assertion.ts'
 
 /** The jobs of one name in a worker. */
-interface Line<Plan> {
+interface Line<PlannedVisit> {
   /** Number of places that they have. */
   taken: number
   /** When one last got a place, as a count of all places given. */
   served: number
   /** Scans that wait for a place. They come first, since their jobs are usually older. */
   readonly scans: (() => void)[]
-  /** Plans whose time has come, oldest first. */
-  readonly ready: Set<Plan>
+  /** Visits whose time has come, oldest first. */
+  readonly ready: Set<PlannedVisit>
 }
 
 /** Shares a worker's places among the names of its jobs. A free place goes to the waiting name that has the fewest. */
-export class JobPlaces<Plan> {
-  readonly #lines = new Map<string, Line<Plan>>()
-  readonly #begin: (plan: Plan) => void
+export class JobPlaces<PlannedVisit> {
+  readonly #lines = new Map<string, Line<PlannedVisit>>()
+  readonly #begin: (planned: PlannedVisit) => void
   /** Negative for the moment in which a place passes from a visit to its overdue handler. */
   #free: number
   #given = 0
 
-  /** @param begin removes the plan from `ready` */
-  constructor(count: number, names: Iterable<string>, begin: (plan: Plan) => void) {
+  /** @param begin removes the visit from `ready` */
+  constructor(count: number, names: Iterable<string>, begin: (planned: PlannedVisit) => void) {
     this.#free = count
     this.#begin = begin
     for (const name of names) this.#lines.set(name, { taken: 0, served: 0, scans: [], ready: new Set() })
@@ -31,7 +31,7 @@ export class JobPlaces<Plan> {
     return this.#free > 0
   }
 
-  lineOf(name: string): Pick<Line<Plan>, 'scans' | 'ready'> {
+  lineOf(name: string): Pick<Line<PlannedVisit>, 'scans' | 'ready'> {
     return this.#lines.get(name)!
   }
 
@@ -53,8 +53,8 @@ export class JobPlaces<Plan> {
     }
   }
 
-  #next(): Line<Plan> | undefined {
-    let next: Line<Plan> | undefined
+  #next(): Line<PlannedVisit> | undefined {
+    let next: Line<PlannedVisit> | undefined
     for (const line of this.#lines.values()) {
       if (line.scans.length + line.ready.size === 0) continue
       if (next === undefined || (line.taken - next.taken || line.served - next.served) < 0) next = line

@@ -25,7 +25,7 @@ export interface RecordPorts extends Pick<BucketPorts, 'core' | 'wallMs' | 'nowM
 }
 
 /** A record as it was read or written. */
-export interface Seen {
+export interface KnownRecord {
   readonly record: JobRecord
   /** '' if the key has no record. */
   readonly etag: string
@@ -40,7 +40,7 @@ export type Edit = (record: JobRecord, etag: string) => JobRecord | undefined | 
 
 export interface CommitTerms {
   /** Saves the first read. */
-  readonly seen?: Seen | undefined
+  readonly known?: KnownRecord | undefined
   /** A pointer that the caller deletes by itself, if the commit displaces it. */
   readonly ownPointer?: string
   readonly attemptsMax?: number
@@ -49,7 +49,7 @@ export interface CommitTerms {
   readonly onSend?: () => void
 }
 
-export interface Committed extends Seen {
+export interface Committed extends KnownRecord {
   /** Undefined if the edit wrote nothing. */
   readonly written: Written | undefined
   readonly attempts: number
@@ -70,7 +70,7 @@ export function idSource(unique: string): () => string {
 /** The bucket is not consistent, although it had been set up. */
 export class NotSetUp extends Unavailable {}
 
-export function misfitError(bucket: string, key: string, misfit: NonNullable<Seen['misfit']>): StoreError {
+export function misfitError(bucket: string, key: string, misfit: NonNullable<KnownRecord['misfit']>): StoreError {
   const remedy = `read or delete it through store.bucket('${bucket}')`
   if (misfit === 'value')
     return badRequest(`the key ${JSON.stringify(key)} has a value that is not JSON, so it cannot have jobs: ${remedy}`)
@@ -87,7 +87,7 @@ export class JobRecords {
   readonly bucket: string
   readonly pointerBucket: string
   /** Called after each acknowledged commit. */
-  onCommit: (key: string, after: Seen, displaced: readonly string[]) => void = () => {}
+  onCommit: (key: string, after: KnownRecord, displaced: readonly string[]) => void = () => {}
   readonly #ports: RecordPorts
   readonly #isBookkeeping: boolean
   /** Number of updates in a row that created a key with jobs. */
@@ -106,7 +106,7 @@ export class JobRecords {
     return { wallMs: Math.floor(wallMs()), newId, random }
   }
 
-  async read(key: string, timeoutMs = this.#ports.timeoutMs): Promise<Seen> {
+  async read(key: string, timeoutMs = this.#ports.timeoutMs): Promise<KnownRecord> {
     const got = await this.#ports.core.get(
       keyOfText(this.bucket, key),
       noOptions,
@@ -131,32 +131,32 @@ export class JobRecords {
       return hasChanged(error) || error instanceof StorageFull ? '' : asRefusal(error)
     }
     const etag = this.#newKeys < newKeysMin ? '' : await this.reserve(key, terms.timeoutMs).catch(unlessTaken)
-    const seen = etag === '' ? await this.read(key, terms.timeoutMs).catch(asRefusal) : { record: emptyRecord, etag }
+    const known = etag === '' ? await this.read(key, terms.timeoutMs).catch(asRefusal) : { record: emptyRecord, etag }
     let committed: Committed | undefined
     try {
-      return (committed = await this.commit(key, edit, { seen, ...terms }))
+      return (committed = await this.commit(key, edit, { known, ...terms }))
     } finally {
-      this.#newKeys = isEmpty(seen.record) && (committed?.record.jobs.length ?? 0) > 0 ? this.#newKeys + 1 : 0
-      if (etag !== '' && committed?.written === undefined) await this.fence(key, seen).catch(() => {})
+      this.#newKeys = isEmpty(known.record) && (committed?.record.jobs.length ?? 0) > 0 ? this.#newKeys + 1 : 0
+      if (etag !== '' && committed?.written === undefined) await this.fence(key, known).catch(() => {})
     }
   }
 
   /** Changes a record, and starts over if another writer came first. Only a failure of the last write can be `indeterminate`. */
   async commit(key: string, edit: Edit, terms: CommitTerms = {}): Promise<Committed> {
     const { attemptsMax = updateAttemptsDefault, timeoutMs = this.#ports.timeoutMs } = terms
-    let seen = terms.seen ?? (await this.read(key, timeoutMs).catch(asRefusal))
+    let known = terms.known ?? (await this.read(key, timeoutMs).catch(asRefusal))
     for (let attempts = 1; ; attempts++) {
-      if (seen.misfit !== undefined) asRefusal(misfitError(this.bucket, key, seen.misfit))
-      const record = await edit(seen.record, seen.etag)
-      if (record === undefined) return { ...seen, written: undefined, attempts }
+      if (known.misfit !== undefined) asRefusal(misfitError(this.bucket, key, known.misfit))
+      const record = await edit(known.record, known.etag)
+      if (record === undefined) return { ...known, written: undefined, attempts }
       const startedMs = this.#ports.nowMs()
-      const [before, after] = [pointersOf(seen.record), pointersOf(record)]
+      const [before, after] = [pointersOf(known.record), pointersOf(record)]
       const added = [...after].filter(([pointer]) => !before.has(pointer))
-      let { etag } = seen
+      let { etag } = known
       try {
-        if (added.length > 0) etag = await this.#prepare(key, seen, record, added, timeoutMs)
+        if (added.length > 0) etag = await this.#prepare(key, known, record, added, timeoutMs)
         terms.onSend?.()
-        const written = await this.#swap(key, seen.record, record, etag, timeoutMs)
+        const written = await this.#swap(key, known.record, record, etag, timeoutMs)
         const committed = { record, etag: isEmpty(record) ? '' : hexOf(written.digest!), written, attempts }
         const displaced = [...before.keys()].filter(pointer => !after.has(pointer))
         this.onCommit(key, committed, displaced)
@@ -167,9 +167,9 @@ export class JobRecords {
         if (!hasChanged(error) || attempts >= attemptsMax) throw error
       }
       if (attempts > 1) await this.#ports.pause(this.#ports.random() * pauseMsOf(attempts, this.#ports.nowMs() - startedMs))
-      seen = await this.read(key, timeoutMs).catch(asRefusal)
+      known = await this.read(key, timeoutMs).catch(asRefusal)
       // The next try should follow its read at once.
-      void this.#dropAll(added.map(([pointer]) => pointer).filter(pointer => this.judge(pointer, etag, seen) === 'obsolete'))
+      void this.#dropAll(added.map(([pointer]) => pointer).filter(pointer => this.judge(pointer, etag, known) === 'obsolete'))
     }
   }
 
@@ -177,13 +177,13 @@ export class JobRecords {
    * What a read says about a pointer that existed before it. `pending`: its writer may still commit.
    * @param etag that of the pointer
    */
-  judge(pointer: string, etag: string, seen: Seen): 'named' | 'pending' | 'obsolete' {
-    if (pointersOf(seen.record).has(pointer)) return 'named'
-    return seen.misfit === 'bucket' || (etag !== '' && seen.etag === etag) ? 'pending' : 'obsolete'
+  judge(pointer: string, etag: string, known: KnownRecord): 'named' | 'pending' | 'obsolete' {
+    if (pointersOf(known.record).has(pointer)) return 'named'
+    return known.misfit === 'bucket' || (etag !== '' && known.etag === etag) ? 'pending' : 'obsolete'
   }
 
   /** Makes every commit on this ETag fail. An empty record is deleted. A value without jobs keeps its form and expiry. */
-  async fence(key: string, { record, etag, misfit, stored }: Seen): Promise<void> {
+  async fence(key: string, { record, etag, misfit, stored }: KnownRecord): Promise<void> {
     if (misfit !== undefined || etag === '') return
     await this.#swap(key, record, record, etag, this.#ports.timeoutMs, stored).catch((error: unknown) => {
       if (!hasChanged(error)) throw error
@@ -217,19 +217,19 @@ export class JobRecords {
   /** Writes the new pointers of a commit. @returns the ETag to commit on */
   async #prepare(
     key: string,
-    seen: Seen,
+    known: KnownRecord,
     record: JobRecord,
     added: readonly [string, string][],
     timeoutMs: number
   ): Promise<string> {
-    let { etag } = seen
+    let { etag } = known
     try {
       if (etag === '') etag = await this.reserve(key, timeoutMs)
       await Promise.all(added.map(([pointer]) => this.writePointer(pointer, targetIn(record, pointer, key, etag), timeoutMs)))
       return etag
     } catch (error) {
       // If this fails too, the empty record stays until the key is written or repaired.
-      if (isEmpty(seen.record)) await this.fence(key, { record: emptyRecord, etag }).catch(() => {})
+      if (isEmpty(known.record)) await this.fence(key, { record: emptyRecord, etag }).catch(() => {})
       return asRefusal(error)
     }
   }

@@ -66,9 +66,9 @@ export class JobScans {
   /** The first page of the last poll. */
   #polled: readonly Lead[] = []
   #idlePolls = 0
-  #visitedSeen = 0
+  #visitedBefore = 0
   #nextParked: StoreKey | undefined
-  #collisionsSeen = 0
+  #collisionsBefore = 0
 
   constructor(host: ScanHost) {
     const { records, ports } = host.site
@@ -123,8 +123,8 @@ export class JobScans {
       },
       onDone: name => this.#bordersMs.set(name, atMs - lagMs)
     })
-    const isIdle = found + behind.size === 0 && this.#visitedSeen === this.#host.visited && silence?.untilMs === undefined
-    this.#visitedSeen = this.#host.visited
+    const isIdle = found + behind.size === 0 && this.#visitedBefore === this.#host.visited && silence?.untilMs === undefined
+    this.#visitedBefore = this.#host.visited
     this.#idlePolls = isIdle ? this.#idlePolls + 1 : 0
     if (this.#idlePolls < idlePollsMin) this.#watch.end()
     else if (silence === undefined) this.#watch.listen()
@@ -186,8 +186,8 @@ export class JobScans {
   /** Takes the leads of all names side by side. A name that is slow at it leaves `names`. @returns where the others go on */
   async #takePage(leads: Lead[], next: StoreKey | undefined, names: Set<string>, scan: Scan): Promise<StoreKey | undefined> {
     const { collisions, terms, site } = this.#host
-    const hasCollided = collisions > this.#collisionsSeen
-    this.#collisionsSeen = collisions
+    const hasCollided = collisions > this.#collisionsBefore
+    this.#collisionsBefore = collisions
     const take = async (name: string): Promise<StoreKey | undefined> => {
       const own = leads.filter(lead => lead.name === name)
       return (await this.#takeAll(own, hasCollided)) ? next : leads[0]!.pointer

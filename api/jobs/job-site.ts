@@ -4,7 +4,7 @@ import type { Clock } from '../../runtime/time/clock.ts'
 import { Bucket, rawBytes } from '../client/bucket.ts'
 import type { BucketPorts } from '../client/bucket-ports.ts'
 import { badRequest, errorOf, Forbidden } from '../client/errors.ts'
-import { asRefusal, JobRecords, NotSetUp, type RecordPorts, type Seen } from './job-records.ts'
+import { asRefusal, JobRecords, NotSetUp, type RecordPorts, type KnownRecord } from './job-records.ts'
 import type { JobTurns } from './job-turns.ts'
 import { OvertakenJobs } from './overtaken-jobs.ts'
 
@@ -25,7 +25,7 @@ export interface JobPorts extends BucketPorts, RecordPorts {
 export interface NearWorker {
   readonly hasRoom: boolean
   handles(job: string): boolean
-  offer(pointer: string, key: string, name: string, seen: Seen): void
+  offer(pointer: string, key: string, name: string, known: KnownRecord): void
   forget(pointer: string): void
 }
 
@@ -92,7 +92,7 @@ export class JobSite {
     return errorOf({ ...error.fault, detail })
   }
 
-  #tellWorkers(key: string, after: Seen, displaced: readonly string[]): void {
+  #tellWorkers(key: string, after: KnownRecord, displaced: readonly string[]): void {
     if (this.workers.size === 0) return
     for (const worker of this.workers) for (const pointer of displaced) worker.forget(pointer)
     for (const { name, pointer } of after.record.jobs) {

@@ -2,7 +2,7 @@ import type { CausalContext } from '../../model/causal-context.ts'
 import { isParked, timeOf } from '../../model/jobs/job-pointer.ts'
 import { abandoned, isFree, jobAt, mustRunAlone } from '../../model/jobs/job-record.ts'
 import { type AttemptHost, JobAttempt } from './job-attempt.ts'
-import { misfitError, type Seen } from './job-records.ts'
+import { misfitError, type KnownRecord } from './job-records.ts'
 import { lookMsMax } from './overtaken-jobs.ts'
 
 /** A pointer that a worker has listed, or has heard of from its own store. */
@@ -41,45 +41,45 @@ export function laterMs(lead: Lead, wallMs: number): number {
 
 /**
  * Reads the record behind a pointer, and takes the next step for it.
- * @param known a record that has just been committed
+ * @param committed a record that has just been committed
  * @throws {StoreError}
  */
-export async function visit(host: VisitHost, lead: Lead, known?: Seen): Promise<Visit> {
+export async function visit(host: VisitHost, lead: Lead, committed?: KnownRecord): Promise<Visit> {
   const { site, terms } = host
   const { records, ports } = site
   const { pointer, key } = lead
-  const seen = known ?? (await records.read(key))
+  const known = committed ?? (await records.read(key))
   const wallMs = ports.wallMs()
   const untilMs = laterMs(lead, wallMs)
-  if (seen.misfit !== undefined) host.report(misfitError(records.bucket, key, seen.misfit))
-  if (seen.misfit === 'bucket') return { kind: 'done' }
-  const verdict = records.judge(pointer, lead.etag, seen)
+  if (known.misfit !== undefined) host.report(misfitError(records.bucket, key, known.misfit))
+  if (known.misfit === 'bucket') return { kind: 'done' }
+  const verdict = records.judge(pointer, lead.etag, known)
   if (verdict === 'obsolete') return { kind: 'obsolete' }
   if (verdict === 'pending') {
-    if (wallMs - lead.sinceMs! >= graceMs) await records.fence(key, seen)
+    if (wallMs - lead.sinceMs! >= graceMs) await records.fence(key, known)
     return { kind: 'waits', untilMs }
   }
   if (isParked(pointer)) return { kind: 'done' }
   if (timeOf(pointer) > wallMs) return { kind: 'waits', untilMs: timeOf(pointer) }
-  const { lease } = seen.record
+  const { lease } = known.record
   if (lease === undefined) {
-    const job = jobAt(seen.record, pointer)!
+    const job = jobAt(known.record, pointer)!
     if (!terms.handlers.has(job.name)) return { kind: 'done' }
-    const yieldsUntilMs = site.overtaken.yieldsUntilMs(seen.record, job, lead.context !== undefined, wallMs)
+    const yieldsUntilMs = site.overtaken.yieldsUntilMs(known.record, job, lead.context !== undefined, wallMs)
     if (yieldsUntilMs > wallMs) return { kind: 'waits', untilMs: yieldsUntilMs }
-    const run = async () => (host.isStopped ? undefined : new JobAttempt(host, key, job, seen).run(() => host.handled(lead)))
+    const run = async () => (host.isStopped ? undefined : new JobAttempt(host, key, job, known).run(() => host.handled(lead)))
     const isAlone = mustRunAlone(job, terms.attempts)
     // A job that waits to run alone holds up all others, so it must not go on waiting once it is taken or gone.
     const isWanted = async () =>
-      !host.isStopped && (!isAlone || isFree((await records.read(key).catch(() => seen)).record, pointer))
+      !host.isStopped && (!isAlone || isFree((await records.read(key).catch(() => known)).record, pointer))
     const after = await ports.turns.run(isAlone, run, isWanted)
-    if (after !== undefined) site.overtaken.ran(seen.record, job, wallMs, ports.wallMs())
+    if (after !== undefined) site.overtaken.ran(known.record, job, wallMs, ports.wallMs())
     return after !== undefined && records.judge(pointer, '', after) === 'obsolete' ? { kind: 'ran' } : { kind: 'taken', untilMs }
   }
   if (lease.untilMs > wallMs)
     return lease.pointer === pointer ? { kind: 'taken', untilMs: lease.untilMs } : { kind: 'waits', untilMs }
   await records.commit(key, record => (record.lease?.untilMs === lease.untilMs ? abandoned(record, records.now()) : undefined), {
-    seen
+    known
   })
   return { kind: 'waits', untilMs: wallMs }
 }

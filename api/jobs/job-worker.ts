@@ -7,7 +7,7 @@ import { Forbidden, StoreError } from '../client/errors.ts'
 import { textOf } from './job-failure.ts'
 import type { Job, WorkTerms } from './job-options.ts'
 import { JobPlaces } from './job-places.ts'
-import type { Seen } from './job-records.ts'
+import type { KnownRecord } from './job-records.ts'
 import { JobScans, type ScanHost } from './job-scans.ts'
 import type { JobSite, NearWorker } from './job-site.ts'
 import { laterMs, type Lead, visit } from './job-visit.ts'
@@ -33,7 +33,7 @@ const rivalryMs = 60_000
 const timerMsMax = 86_400_000
 
 /** A lead that a worker remembers. */
-interface Plan {
+interface PlannedVisit {
   readonly lead: Lead
   /** `active`: it is being visited, or waits for its key. */
   stage: 'waiting' | 'active'
@@ -52,8 +52,8 @@ export class JobWorker implements NearWorker, ScanHost {
   readonly stopped: AbortSignal = this.#stop.signal
   collisions = 0
   visited = 0
-  readonly #plans = new Map<string, Plan>()
-  readonly #places: JobPlaces<Plan>
+  readonly #planned = new Map<string, PlannedVisit>()
+  readonly #places: JobPlaces<PlannedVisit>
   /** Pointers that were obsolete at a visit. Their writer usually deletes them, so this worker does only at the next one. */
   readonly #obsolete = new Set<string>()
   readonly #visits = new Set<Promise<void>>()
@@ -70,7 +70,7 @@ export class JobWorker implements NearWorker, ScanHost {
   constructor(site: JobSite, terms: WorkTerms) {
     this.site = site
     this.terms = terms
-    this.#places = new JobPlaces(terms.concurrency, terms.handlers.keys(), plan => this.#begin(plan))
+    this.#places = new JobPlaces(terms.concurrency, terms.handlers.keys(), planned => this.#begin(planned))
   }
 
   get isStopped(): boolean {
@@ -97,32 +97,32 @@ export class JobWorker implements NearWorker, ScanHost {
     return this.terms.handlers.has(job)
   }
 
-  offer(pointer: string, key: string, name: string, seen: Seen): void {
-    if (isParked(pointer) || this.#plans.get(pointer)?.stage === 'active') return
+  offer(pointer: string, key: string, name: string, known: KnownRecord): void {
+    if (isParked(pointer) || this.#planned.get(pointer)?.stage === 'active') return
     const atMs = timeOf(pointer)
     const waitMs = atMs - this.site.ports.wallMs()
     const begins = this.hasRoom && waitMs <= 0
-    if (!begins && this.#plans.size >= (waitMs > soonMs ? offeredMax / 2 : offeredMax)) return
-    const plan = this.#planFor({ pointer, key, name, etag: '', context: undefined })
-    this.#context.runInAsyncScope(() => (begins ? this.#begin(plan, seen) : this.#schedule(plan, atMs)))
+    if (!begins && this.#planned.size >= (waitMs > soonMs ? offeredMax / 2 : offeredMax)) return
+    const planned = this.#visitFor({ pointer, key, name, etag: '', context: undefined })
+    this.#context.runInAsyncScope(() => (begins ? this.#begin(planned, known) : this.#schedule(planned, atMs)))
   }
 
   async take(lead: Lead): Promise<void> {
     if (this.isStopped) return
-    const plan = this.#planFor(lead)
-    if (plan.stage === 'active') return
-    if (plan.atMs > this.site.ports.wallMs()) return this.#schedule(plan, plan.atMs)
-    if (this.hasRoom) return this.#begin(plan)
-    await new Promise<void>(resolve => this.#places.lineOf(lead.name).scans.push(() => resolve(this.#begin(plan))))
+    const planned = this.#visitFor(lead)
+    if (planned.stage === 'active') return
+    if (planned.atMs > this.site.ports.wallMs()) return this.#schedule(planned, planned.atMs)
+    if (this.hasRoom) return this.#begin(planned)
+    await new Promise<void>(resolve => this.#places.lineOf(lead.name).scans.push(() => resolve(this.#begin(planned))))
   }
 
   forget(pointer: string): void {
-    const plan = this.#plans.get(pointer)
-    if (plan?.stage === 'waiting') this.#remove(plan)
+    const planned = this.#planned.get(pointer)
+    if (planned?.stage === 'waiting') this.#remove(planned)
   }
 
   unlisted(pointer: string): void {
-    if (this.#plans.get(pointer)?.lead.context !== undefined) this.forget(pointer)
+    if (this.#planned.get(pointer)?.lead.context !== undefined) this.forget(pointer)
   }
 
   call(job: Job): Promise<unknown> {
@@ -171,71 +171,71 @@ export class JobWorker implements NearWorker, ScanHost {
     })
   }
 
-  #planFor(lead: Lead): Plan {
-    const known = this.#plans.get(lead.pointer)
-    if (known !== undefined) return known
+  #visitFor(lead: Lead): PlannedVisit {
+    const existing = this.#planned.get(lead.pointer)
+    if (existing !== undefined) return existing
     const { wallMs, random } = this.site.ports
     const dueMs = timeOf(lead.pointer)
     const isDelayed = lead.context !== undefined && dueMs > wallMs()
     const atMs = isDelayed && dueMs < this.#hasRivalsUntilMs ? dueMs + random() * this.#spreadMs : dueMs
-    const plan: Plan = { lead, stage: 'waiting', atMs, timer: undefined, isDelayed }
-    this.#plans.set(lead.pointer, plan)
-    return plan
+    const planned: PlannedVisit = { lead, stage: 'waiting', atMs, timer: undefined, isDelayed }
+    this.#planned.set(lead.pointer, planned)
+    return planned
   }
 
-  #schedule(plan: Plan, atMs: number): void {
-    if (this.isStopped || this.#plans.size > leadsMax) return this.#remove(plan)
+  #schedule(planned: PlannedVisit, atMs: number): void {
+    if (this.isStopped || this.#planned.size > leadsMax) return this.#remove(planned)
     const { dueClock, wallMs } = this.site.ports
-    this.#unschedule(plan)
-    plan.stage = 'waiting'
-    plan.atMs = atMs
+    this.#unschedule(planned)
+    planned.stage = 'waiting'
+    planned.atMs = atMs
     const waitMs = Math.ceil(atMs - wallMs())
-    if (waitMs > 0) plan.timer = dueClock.after(Math.min(waitMs, timerMsMax), () => this.#schedule(plan, atMs))
-    else if (this.hasRoom) this.#begin(plan)
-    else this.#places.lineOf(plan.lead.name).ready.add(plan)
+    if (waitMs > 0) planned.timer = dueClock.after(Math.min(waitMs, timerMsMax), () => this.#schedule(planned, atMs))
+    else if (this.hasRoom) this.#begin(planned)
+    else this.#places.lineOf(planned.lead.name).ready.add(planned)
   }
 
-  #unschedule(plan: Plan): void {
-    plan.timer?.cancel()
-    this.#places.lineOf(plan.lead.name).ready.delete(plan)
+  #unschedule(planned: PlannedVisit): void {
+    planned.timer?.cancel()
+    this.#places.lineOf(planned.lead.name).ready.delete(planned)
   }
 
-  #remove(plan: Plan): void {
-    this.#unschedule(plan)
-    this.#plans.delete(plan.lead.pointer)
+  #remove(planned: PlannedVisit): void {
+    this.#unschedule(planned)
+    this.#planned.delete(planned.lead.pointer)
   }
 
-  /** A plan whose key is busy waits without a place, so that it delays no other key. */
-  #begin(plan: Plan, seen?: Seen): void {
-    const { pointer, key, name } = plan.lead
-    this.#unschedule(plan)
-    if (plan.stage === 'active' || this.#plans.get(pointer) !== plan) return
+  /** A visit whose key is busy waits without a place, so that it delays no other key. */
+  #begin(planned: PlannedVisit, known?: KnownRecord): void {
+    const { pointer, key, name } = planned.lead
+    this.#unschedule(planned)
+    if (planned.stage === 'active' || this.#planned.get(pointer) !== planned) return
     assert(this.hasRoom, 'each visit has a place')
-    plan.stage = 'active'
+    planned.stage = 'active'
     const { busyKeys } = this.site
     const waiting = busyKeys.get(key)
-    if (waiting !== undefined) return void waiting.push(() => this.#schedule(plan, 0))
+    if (waiting !== undefined) return void waiting.push(() => this.#schedule(planned, 0))
     const followers: (() => void)[] = []
     busyKeys.set(key, followers)
     this.#places.take(name)
     if (!isParked(pointer)) this.visited++
-    const visiting = this.#visit(plan, seen).then(againMs => {
+    const visiting = this.#visit(planned, known).then(againMs => {
       this.#visits.delete(visiting)
       busyKeys.delete(key)
       // Those that have waited for a place come before the key's next job, which might set another for ever.
-      if (!this.#trailing.delete(plan.lead)) this.#places.release(name)
-      if (againMs === undefined) this.#remove(plan)
-      else this.#schedule(plan, againMs)
+      if (!this.#trailing.delete(planned.lead)) this.#places.release(name)
+      if (againMs === undefined) this.#remove(planned)
+      else this.#schedule(planned, againMs)
       for (const follow of followers) follow()
     })
     this.#visits.add(visiting)
   }
 
   /** @returns when to visit it again; undefined if there is no need */
-  async #visit({ lead, isDelayed }: Plan, seen: Seen | undefined): Promise<number | undefined> {
+  async #visit({ lead, isDelayed }: PlannedVisit, known: KnownRecord | undefined): Promise<number | undefined> {
     try {
       const isFirst = lead.sinceMs === undefined && lead.context !== undefined
-      const result = await visit(this, lead, seen)
+      const result = await visit(this, lead, known)
       if (result.kind === 'ran') await this.site.records.dropPointer(lead.pointer, lead.context)
       const isDropped = result.kind === 'obsolete' && (await this.#dropIfLeft(lead))
       if (isFirst && !isDropped && (result.kind === 'taken' || result.kind === 'obsolete')) this.collisions++
@@ -256,9 +256,9 @@ export class JobWorker implements NearWorker, ScanHost {
     this.#hasRivalsUntilMs = wallMs() + rivalryMs
     this.#spreadMs = spreadMsMax
     if (wallMs() < spreadUntilMs) return
-    for (const plan of this.#plans.values())
-      if (plan.isDelayed && plan.stage === 'waiting' && plan.atMs === timeOf(plan.lead.pointer))
-        this.#schedule(plan, plan.atMs + random() * this.#spreadMs)
+    for (const planned of this.#planned.values())
+      if (planned.isDelayed && planned.stage === 'waiting' && planned.atMs === timeOf(planned.lead.pointer))
+        this.#schedule(planned, planned.atMs + random() * this.#spreadMs)
   }
 
   async #dropIfLeft({ pointer, context }: Lead): Promise<boolean> {
@@ -275,7 +275,7 @@ export class JobWorker implements NearWorker, ScanHost {
     this.#failure ??= failure
     this.#stop.abort()
     this.site.workers.delete(this)
-    for (const plan of this.#plans.values()) this.#remove(plan)
+    for (const planned of this.#planned.values()) this.#remove(planned)
     for (const name of this.terms.handlers.keys()) for (const resume of this.#places.lineOf(name).scans.splice(0)) resume()
   }
 }

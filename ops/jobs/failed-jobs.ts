@@ -38,17 +38,17 @@ export async function changeFailed(
     // A job that was set again with a delay must not run before its time.
     return state === 'running' || (state === 'waiting' && job.attempt === 0) ? undefined : retried(record, job, now)
   }
-  await together(rows, inFlightMax, async ({ key, job: name, pointer, seen }) => {
+  await together(rows, inFlightMax, async ({ key, job: name, pointer, known }) => {
     const stored = keyOfText(records.bucket, key)
-    if (edit(seen.record, name) === undefined) return
+    if (edit(known.record, name) === undefined) return
     if (mayUse(order.access, 'write', stored)) {
-      const { written } = await records.commit(key, record => edit(record, name), { seen })
+      const { written } = await records.commit(key, record => edit(record, name), { known })
       if (written !== undefined) sums.changed++
       return
     }
     // A count by name or error would give away what the grants hide.
     const mayCount = (order.name ?? order.error) === undefined || mayUse(order.access, 'read', stored)
-    if (mayCount && jobAt(seen.record, pointer) !== undefined) sums.forbidden++
+    if (mayCount && jobAt(known.record, pointer) !== undefined) sums.forbidden++
   })
   return sums
 }

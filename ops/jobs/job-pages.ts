@@ -2,7 +2,7 @@ import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protoc
 import { together } from '../../api/client/calls/batch.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { recordIn, targetOf } from '../../model/jobs/envelope.ts'
-import type { JobRecords, Seen } from '../../api/jobs/job-records.ts'
+import type { JobRecords, KnownRecord } from '../../api/jobs/job-records.ts'
 import { textOfKey } from '../../api/key-text.ts'
 import { listPage } from '../../api/listing/listing-page.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
@@ -48,7 +48,7 @@ interface Listed {
 export interface FollowedPointer extends PointerTarget {
   readonly pointer: string
   readonly context: CausalContext
-  readonly seen: Seen
+  readonly known: KnownRecord
 }
 
 export const jobRequestMs = 5_000
@@ -74,7 +74,7 @@ export class JobPages {
     const rows = await together(page.rows, inFlightMax, async ({ name, value, context }) => {
       const target = targetOf(name, value)
       if (target === undefined || (onlyFailing && !target.failing)) return []
-      return [{ pointer: name, context, seen: await this.#records.read(target.key), ...target }]
+      return [{ pointer: name, context, known: await this.#records.read(target.key), ...target }]
     })
     return { rows: rows.flat(), cursor: page.cursor }
   }
@@ -83,7 +83,7 @@ export class JobPages {
   async dropStale(range: PointerRange, cursor: string): Promise<{ stale: number; cursor: string | undefined }> {
     const records = this.#records
     const page = await this.follow(range, cursor)
-    const stale = page.rows.filter(({ pointer, etag, seen }) => records.judge(pointer, etag, seen) === 'obsolete')
+    const stale = page.rows.filter(({ pointer, etag, known }) => records.judge(pointer, etag, known) === 'obsolete')
     await together(stale, inFlightMax, ({ pointer, context }) => records.dropPointer(pointer, context))
     return { stale: stale.length, cursor: page.cursor }
   }
@@ -106,8 +106,8 @@ export class JobPages {
     const empty = found.filter(({ record }) => isEmpty(record))
     // A writer that is still at work starts over.
     await together(empty, inFlightMax, async ({ key }) => {
-      const seen = await records.read(key)
-      if (isEmpty(seen.record)) await records.fence(key, seen)
+      const known = await records.read(key)
+      if (isEmpty(known.record)) await records.fence(key, known)
     })
     return { pointers: named.length, empty: empty.length, cursor: page.cursor }
   }

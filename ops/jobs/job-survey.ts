@@ -65,11 +65,11 @@ export async function surveyJobs(core: StoreCore, pages: JobPages, bucket: strin
 }
 
 /** @returns undefined if the pointer is stale */
-function jobShown(bucket: string, { pointer, key, job: named, seen }: FollowedPointer, wallMs: number): JobShown | undefined {
+function jobShown(bucket: string, { pointer, key, job: named, known }: FollowedPointer, wallMs: number): JobShown | undefined {
   // A failing job may have got its next pointer since the listing.
-  const job = jobAt(seen.record, pointer) ?? seen.record.jobs.find(each => each.name === named && each.failedMs !== undefined)
+  const job = jobAt(known.record, pointer) ?? known.record.jobs.find(each => each.name === named && each.failedMs !== undefined)
   if (job === undefined) return undefined
-  const state = stateOf(job, seen.record, wallMs)
+  const state = stateOf(job, known.record, wallMs)
   const { name, id, attempt, error = null, failedMs } = job
   const failingMs = failedMs === undefined || state === 'parked' ? null : Math.max(0, wallMs - failedMs)
   const shown = { bucket, key, name, id, attempts: attempt, error, failing_ms: failingMs }

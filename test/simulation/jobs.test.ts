@@ -73,11 +73,11 @@ t.test('I52: without the reservation, a writer commits on "no record" → a dele
   // The fence stays whole: "no record" counts as an ETag, and is fenced by creating one.
   override(t, records, {
     reserve: async () => '',
-    judge(pointer, etag, seen) {
-      return etag === '' && seen.etag === '' ? 'pending' : judge.value!.call(this, pointer, etag, seen)
+    judge(pointer, etag, known) {
+      return etag === '' && known.etag === '' ? 'pending' : judge.value!.call(this, pointer, etag, known)
     },
-    async fence(key, seen) {
-      await (seen.etag === '' ? reserve.value!.call(this, key, 2_000) : fence.value!.call(this, key, seen))
+    async fence(key, known) {
+      await (known.etag === '' ? reserve.value!.call(this, key, 2_000) : fence.value!.call(this, key, known))
     }
   })
   await breaks(t, 'I52')

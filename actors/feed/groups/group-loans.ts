@@ -169,11 +169,11 @@ export class GroupLoans {
 
   /** Extends a member's lease. @returns whether it still holds the changes that it keeps */
   renews(share: FeedShare, report: MemberReport): boolean {
-    const { member: name, seen, handlerTimeoutMs = Number.POSITIVE_INFINITY } = share
+    const { member: name, seen: lastReply, handlerTimeoutMs = Number.POSITIVE_INFINITY } = share
     const member = this.#hear(name)
-    if (member.number === undefined) this.#adopt(name, member, seen, report)
+    if (member.number === undefined) this.#adopt(name, member, lastReply, report)
     // A later request has overtaken this one.
-    if (seen !== member.number) return false
+    if (lastReply !== member.number) return false
     const { loan } = member
     if (loan.state !== 'held') this.#noteWork(member)
     this.#takeHandled(loan, report.handled)
@@ -286,11 +286,15 @@ export class GroupLoans {
   }
 
   /** @param hasNoted whether the member has handled the notices of the reply */
-  #endLoan({ member: name, seen, workMs = workMsDefault }: FeedShare, report: MemberReport, hasNoted: boolean): boolean {
+  #endLoan(
+    { member: name, seen: lastReply, workMs = workMsDefault }: FeedShare,
+    report: MemberReport,
+    hasNoted: boolean
+  ): boolean {
     const member = this.#hear(name)
-    if (seen !== member.number) {
+    if (lastReply !== member.number) {
       this.#recall(member, report.keys === undefined)
-      if (seen !== member.confirmed) this.#adopt(name, member, seen, report)
+      if (lastReply !== member.confirmed) this.#adopt(name, member, lastReply, report)
     }
     this.#awaited.delete(name)
     const { loan } = member
@@ -305,7 +309,7 @@ export class GroupLoans {
     else if (failed !== undefined) this.#backlog.repair(failed.key)
     if (loan.size > 0) member.size = sizeAfter(member, workMs)
     member.loan = loanOf('held', [], 0, member.heardMs)
-    member.number = member.confirmed = seen
+    member.number = member.confirmed = lastReply
     this.#advance()
     return wasLate
   }
@@ -320,15 +324,15 @@ export class GroupLoans {
   }
 
   /** Takes over a loan from another host. It still holds only if nothing was lent here while the member had it. */
-  #adopt(name: string, member: Member, seen: number, { handled, keys }: MemberReport): void {
+  #adopt(name: string, member: Member, lastReply: number, { handled, keys }: MemberReport): void {
     const all = keys === undefined ? [] : [...keys.handled, ...keys.begun]
     const isHeld = this.#awaited.has(name)
     const open = all.map(key => (isHeld ? this.#backlog.hold(key) : lentByOtherHost(key)))
     if (this.#superseded.delete(name)) for (const delivery of open) delivery.isDone = true
     if (isHeld && keys?.isLate === true) for (const key of all) this.#backlog.repair(key)
     member.loan = loanOf(isHeld ? 'held' : 'void', open, handled - (keys?.handled.length ?? 0), member.heardMs)
-    member.number = seen
-    if (seen !== 0 && !isHeld) this.#repeatsUntilMs = member.heardMs + leaseMs
+    member.number = lastReply
+    if (lastReply !== 0 && !isHeld) this.#repeatsUntilMs = member.heardMs + leaseMs
   }
 
   #takeHandled(loan: Loan, handled: number): void {

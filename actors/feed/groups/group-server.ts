@@ -268,18 +268,18 @@ export class GroupServer {
 
   #admit(pull: MemberPull): void {
     const { share, replyTo } = pull
-    const { member, seen, report, leavesAfter } = share
+    const { member, seen: lastReply, report, leavesAfter } = share
     const { feeds, reply } = this.#ports
     const { group } = this.#run
     this.#state = 'serving'
     this.#askedMs = feeds.now()
-    if (seen !== 0 && !group.has(member)) this.#rollback.add(pull.since)
+    if (lastReply !== 0 && !group.has(member)) this.#rollback.add(pull.since)
     if (!group.isMember(member)) {
       this.#sync.recordFirst(member)
       if (isLocal(pull, this.#ports.records.thread)) this.#local.add(member)
     }
     if (leavesAfter === undefined && report?.keeps !== undefined)
-      return reply(replyTo, noChanges(this.#positionFor(pull), seen, group.renews(share, report)))
+      return reply(replyTo, noChanges(this.#positionFor(pull), lastReply, group.renews(share, report)))
     const earlier = this.#waiting.get(member)?.pull
     this.#waiting.delete(member)
     if (earlier !== undefined) reply(earlier.replyTo, noChanges(earlier.since, earlier.share.seen))
@@ -289,7 +289,7 @@ export class GroupServer {
       return
     }
     group.leaves(share, leavesAfter)
-    this.#sync.replyAfter(why => reply(replyTo, why ?? noChanges(this.#positionFor(pull), seen)))
+    this.#sync.replyAfter(why => reply(replyTo, why ?? noChanges(this.#positionFor(pull), lastReply)))
   }
 
   #positionFor({ since }: MemberPull): string {
