@@ -64,6 +64,28 @@ export function fault(code: FaultCode, detail: string, figures?: FaultFigures): 
   return figures === undefined ? { code, detail } : { code, detail, ...figures }
 }
 
+const temporaryCodes: ReadonlySet<FaultCode> = new Set<FaultCode>([
+  'rate_limited',
+  'overloaded',
+  'unavailable',
+  'quorum_unavailable',
+  'timeout'
+])
+const finalCodes: ReadonlySet<FaultCode> = new Set<FaultCode>(['bad_request', 'unauthorized', 'forbidden', 'too_large'])
+
+/** Whether the failure usually ends by itself. Work that has an end, such as a listing or a backup, retries only these. */
+export function isTemporary(code: FaultCode): boolean {
+  return temporaryCodes.has(code)
+}
+
+/**
+ * Whether every host would refuse the request, however often it is sent. Work that goes on, such as a feed, a lock or a worker,
+ * retries all other failures: it outlasts a full disk, too.
+ */
+export function isFinal(code: FaultCode): boolean {
+  return finalCodes.has(code)
+}
+
 /** Failures of the cluster, which an operator may have to look into. Refusals for overload are left out: there are too many. */
 const troubles: ReadonlySet<FaultCode> = new Set<FaultCode>([
   'timeout',

@@ -1,3 +1,5 @@
+import { backoffMs } from './backoff.ts'
+
 export type RestartVerdict = 'restart' | 'escalate'
 
 /**
@@ -36,6 +38,11 @@ export class RestartWindow {
     return this.#restartsMs.length
   }
 
+  /** How long the restart that was just recorded has to wait. */
+  delayMs(backoff: { readonly baseMs: number; readonly maxMs: number } | undefined): number {
+    return backoff === undefined ? 0 : backoffMs(this.#restartsMs.length - 1, backoff.baseMs, backoff.maxMs)
+  }
+
   #forget(nowMs: number): void {
     const since = nowMs - this.periodMs
     let old = 0
@@ -46,17 +53,4 @@ export class RestartWindow {
 
 export function restartWindow(intensity: number, periodMs: number): RestartWindow {
   return new RestartWindow(intensity, periodMs)
-}
-
-/**
- * Delay before the next restart: none for the first, then doubling from `baseMs` up to `maxMs`.
- * @param restartsInWindow restarts in the window, including the next one
- */
-export function backoffMs(
-  restartsInWindow: number,
-  { baseMs, maxMs }: { readonly baseMs: number; readonly maxMs: number }
-): number {
-  if (restartsInWindow <= 1) return 0
-  // Beyond 2^52 further doubling makes no difference, and must not become Infinity × 0.
-  return Math.min(maxMs, baseMs * 2 ** Math.min(restartsInWindow - 2, 52))
 }

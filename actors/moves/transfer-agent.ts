@@ -1,4 +1,5 @@
 import { type Ref, refTo, threadOf, type ThreadAddress } from '../../bus/bus.ts'
+import { backoffMs } from '../../model/backoff.ts'
 import { assert } from '../../model/assertion.ts'
 import type { Fault } from '../../model/fault.ts'
 import { mix32 } from '../../model/hash.ts'
@@ -490,7 +491,7 @@ function watch(run: Run, context: TransferContext): void {
 /** Retries after a pause. */
 function later(run: Run, context: TransferContext): void {
   run.step = undefined
-  wake(run, Math.min(200 * 2 ** run.attempt, pullMs), context)
+  wake(run, backoffMs(run.attempt, 200, pullMs), context)
 }
 
 /** Stops waiting for a reply. */

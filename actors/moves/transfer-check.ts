@@ -1,4 +1,5 @@
 import { addressOf, type Ref, refTo } from '../../bus/bus.ts'
+import { backoffMs } from '../../model/backoff.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Behaviour, Context, AnyBehaviour } from '../../runtime/actor.ts'
 import { ExchangeMessenger, type MessengerMessage } from '../repair/exchange-messenger.ts'
@@ -101,7 +102,7 @@ function nameOf(id: string): string {
 }
 
 function later(check: SourceCheck, context: ChecksContext): void {
-  const restMs = Math.min(againMinMs * 2 ** Math.min(++check.attempt, 16), againMaxMs)
+  const restMs = backoffMs(++check.attempt, againMinMs, againMaxMs)
   // Half of it is enough for `look`, so a timer that fires a little early still counts.
   check.dueMs = context.now() + restMs / 2
   context.after(restMs, { kind: 'check' })

@@ -1,4 +1,5 @@
 import { type Ref, refTo, type ThreadAddress, threadOf } from '../../bus/bus.ts'
+import { backoffMs } from '../../model/backoff.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Context } from '../../runtime/actor.ts'
@@ -147,7 +148,7 @@ export class Deliveries<D extends Addressed> {
     if (!isOverloaded || attempt.count >= attemptsMax) return this.#fail(id)
     this.#inFlight.delete(id)
     this.#waiting.unshift(attempt)
-    const restMs = Math.min(pauseMsMax, 50 * 2 ** Math.min(this.#pauses++, 10)) * (0.5 + context.random() / 2)
+    const restMs = backoffMs(this.#pauses++, 50, pauseMsMax, context.random()) / 2
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, context.now() + restMs)
   }
 

@@ -1,4 +1,5 @@
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { backoffMs } from '../../model/backoff.ts'
 import { fault, type Fault } from '../../model/fault.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics/metrics.ts'
@@ -154,7 +155,7 @@ export class ExchangeMessenger {
     this.bytes += size
     this.#bytesOut.add(size)
     this.#context.send(this.#peer, message, question.timeoutMs)
-    const waitMs = Math.min(question.timeoutMs, firstReplyMs * 2 ** (question.attempt - 1))
+    const waitMs = backoffMs(question.attempt - 1, firstReplyMs, question.timeoutMs)
     this.#context.after(waitMs, { kind: 'ask-again', question: question.id })
   }
 }

@@ -1,4 +1,4 @@
-import { fault, type Fault, type FaultCode } from '../../model/fault.ts'
+import { fault, type Fault, type FaultCode, isTemporary } from '../../model/fault.ts'
 
 /**
  * An operation that failed. It carries the same code and figures as the problem details of the HTTP door.
@@ -117,4 +117,8 @@ export function identify(error: StoreError, requestId: string): void {
 /** @param detail what is wrong with the argument, and what was expected */
 export function badRequest(detail: string): BadRequest {
   return new BadRequest(fault('bad_request', detail))
+}
+
+export function isTemporaryError(error: unknown): error is StoreError {
+  return error instanceof StoreError && isTemporary(error.code)
 }

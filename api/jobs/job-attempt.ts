@@ -1,4 +1,4 @@
-import { fault } from '../../model/fault.ts'
+import { fault, isFinal } from '../../model/fault.ts'
 import { abandoned, claimed, failed, givenBack, isFree, renewed, type StoredJob, succeeded } from '../../model/jobs/job-record.ts'
 import { limits } from '../../model/limits.ts'
 import type { Cancellable } from '../../runtime/time/clock.ts'
@@ -20,7 +20,7 @@ const leaseLost = fault('unavailable', 'the lease of the job could not be renewe
 
 /** Whether a failure stays, however often the request is repeated. */
 export function isLasting(error: unknown): boolean {
-  return !(error instanceof StoreError) || ['bad_request', 'forbidden', 'unauthorized'].includes(error.code)
+  return !(error instanceof StoreError) || isFinal(error.code)
 }
 
 /** What an attempt needs of its worker. */

@@ -1,5 +1,6 @@
 import type { Got, QuorumOptions, Receipt, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
+import { backoffMs } from '../../model/backoff.ts'
 import { covers } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { hash32 } from '../../model/hash.ts'
@@ -95,7 +96,7 @@ export class SessionRead {
   next(leftMs: number): number | undefined {
     this.#reads++
     if (this.#reads >= readsMax || this.#isOutOfReach) return undefined
-    const pauseMs = this.#reads > 2 && this.#reads % 2 === 1 ? pauseMsMin * 2 ** ((this.#reads - 3) / 2) : 0
+    const pauseMs = this.#reads > 2 && this.#reads % 2 === 1 ? backoffMs((this.#reads - 3) / 2, pauseMsMin) : 0
     return pauseMs < leftMs ? pauseMs : undefined
   }
 

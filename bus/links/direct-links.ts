@@ -1,6 +1,7 @@
 import { hostOf, type ThreadAddress } from '../bus.ts'
 import { isRefusal } from '../nats/nats-connect.ts'
 import { NatsLink } from '../nats/nats-link.ts'
+import { backoffMs } from '../../model/backoff.ts'
 import type { PeerConnection } from '../../model/membership/peer-connection.ts'
 import { clearInterval, performance, setInterval } from '../real-time.ts'
 import { lingering } from '../nats/server-waits.ts'
@@ -206,7 +207,7 @@ export class DirectLinks {
     if (link === undefined || this.#isClosed || this.#slots.get(slot.thread) !== slot) {
       this.#open--
       slot.refusals = isRefused ? slot.refusals + 1 : 0
-      const pauseMs = Math.min(retryMsMin * 2 ** slot.failures, retryMsMax)
+      const pauseMs = backoffMs(slot.failures, retryMsMin, retryMsMax)
       slot.retryAtMs = nowMs + (slot.refusals < failuresMin ? pauseMs : refusedRetryMs)
       if (slot.failures === 0) slot.failingSinceMs = nowMs
       slot.failures = Math.min(slot.failures + 1, 16)

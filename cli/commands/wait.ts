@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { WorkItem } from '../../actors/repair/work-protocol.ts'
-import { StoreError } from '../../api/client/errors.ts'
+import { isTemporaryError } from '../../api/client/errors.ts'
 import { counted, listed, printable } from '../../api/wording.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { BucketNeeds, CheckupShown } from '../../ops/cluster/checkup.ts'
@@ -66,8 +66,7 @@ interface Verdict {
 }
 
 function unanswered(error: unknown): Verdict {
-  if (error instanceof StoreError && ['unavailable', 'timeout', 'overloaded'].includes(error.code))
-    return { waitsFor: [error.message] }
+  if (isTemporaryError(error)) return { waitsFor: [error.message] }
   throw error
 }
 

@@ -63,6 +63,7 @@ export class HostRequests {
       if ('reply' in outcome) return outcome.reply
       inFlight.delete(each)
       last = outcome.error
+      // Other temporary faults show that the host is there, so asking another one does not help.
       if (last.code !== 'timeout' && last.code !== 'unavailable') throw last
       // Any other host would forward the request to the same named host, with the same result.
       if ('host' in request) throw last.code === 'timeout' ? errorOf(fault('timeout', unanswered(from, name, request))) : last

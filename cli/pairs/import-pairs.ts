@@ -1,4 +1,5 @@
-import { faultStatus, type Fault } from '../../model/fault.ts'
+import { backoffMs } from '../../model/backoff.ts'
+import { isTemporary, type Fault } from '../../model/fault.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import type { Cluster, RequestOptions } from '../connection/cluster.ts'
 import { until } from '../interruption.ts'
@@ -120,7 +121,7 @@ export class PairImport {
           this.#refuse({ line, key: keyText(pair.key), why: faultSentence(fault), code: fault.code, isIndeterminate })
           return
         }
-        await pause(this.#clock, Math.min(pauseMsMin * 2 ** (attempt - 1), pauseMsMax))
+        await pause(this.#clock, backoffMs(attempt - 1, pauseMsMin, pauseMsMax, Math.random()))
       }
     }
   }
@@ -175,9 +176,7 @@ export class PairImport {
    * sibling.
    */
   #mayRetry(fault: Fault): boolean {
-    const status = faultStatus[fault.code]
-    const isTemporary = status === 429 || status === 503 || status === 504
-    return isTemporary && (this.#options.mode === 'replace' || fault.outcome === 'refused')
+    return isTemporary(fault.code) && (this.#options.mode === 'replace' || fault.outcome === 'refused')
   }
 
   #refuse(refusal: Refusal): void {

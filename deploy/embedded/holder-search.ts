@@ -1,4 +1,5 @@
 import { closeSync } from 'node:fs'
+import { backoffMs } from '../../model/backoff.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import { backgroundClock, systemClock } from '../../runtime/time/system-clock.ts'
 import { thisProcess } from '../../storage/directory/directory-lock.ts'
@@ -59,7 +60,7 @@ export class HolderSearch {
       }
       if (refusal !== undefined) throw refusal
       const isDue = systemClock.now() >= electionMs
-      if (isDue) electionMs = systemClock.now() + Math.min(electionPauseMsMin * 2 ** elections++, electionPauseMsMax)
+      if (isDue) electionMs = systemClock.now() + backoffMs(elections++, electionPauseMsMin, electionPauseMsMax)
       try {
         if (isDue && (await this.#tryToHold())) deadlineMs = systemClock.now() + searchMsMax
         else await this.pause(connectPauseMs)

@@ -5,6 +5,7 @@ import { StoreCore } from '../../api/client/store-core.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { codecRegistry } from '../../bus/codec.ts'
 import { EncodedBus } from '../../bus/delivery/encoded-bus.ts'
+import { backoffMs } from '../../model/backoff.ts'
 import { fault } from '../../model/fault.ts'
 import { type LocalAct, localPorts } from '../../ops/local-store.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
@@ -166,7 +167,7 @@ class SharedStore implements StoreParts {
       } catch (error) {
         if (signal.aborted) break
         if (failures === 0) onFailure(error as Error)
-        await this.#search.pause(Math.min(retryMsMin * 2 ** failures, retryMsMax), signal)
+        await this.#search.pause(backoffMs(failures, retryMsMin, retryMsMax), signal)
       }
     }
     return undefined

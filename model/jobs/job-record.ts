@@ -1,6 +1,7 @@
 import { assert } from '../assertion.ts'
 import { limits } from '../limits.ts'
 import { isParked, parkedPrefix, pointerAt, type PointerTarget, timeOf } from './job-pointer.ts'
+import { backoffMs } from '../backoff.ts'
 
 /*
  * A key's value with its jobs, and every change that is made to it. See docs/decisions/0057-jobs.md.
@@ -207,7 +208,7 @@ function released(record: JobRecord, change: (job: StoredJob) => StoredJob): Job
 
 function postponed(job: StoredJob, parks: boolean, now: Moment): StoredJob {
   if (parks) return { ...job, pointer: parkedPrefix + pointerAt(now.wallMs, now.newId()) }
-  const pauseMs = Math.min(limits.jobPauseMsMax, limits.jobPauseMsFirst * 2 ** (job.attempt - 1)) * (1 - now.random() / 4)
+  const pauseMs = backoffMs(job.attempt - 1, limits.jobPauseMsFirst, limits.jobPauseMsMax) * (1 - now.random() / 4)
   return { ...job, pointer: pointerAt(now.wallMs + pauseMs, now.newId()) }
 }
 

@@ -1,3 +1,5 @@
+import { backoffMs } from '../backoff.ts'
+
 /** Terms on which a work keeper grants leases. */
 export interface LeaseTerms {
   /** How long a lease is valid after it is granted and after each renewal. */
@@ -109,8 +111,7 @@ export function lose(item: Leasable, nowMs: number, chance: number, { backoff }:
   item.untilMs = undefined
   item.misses++
   item.isWantedAgain = false
-  const most = Math.min(backoff.maxMs, backoff.baseMs * 2 ** Math.min(item.misses - 1, 30))
-  item.dueMs = nowMs + most * (0.5 + chance / 2)
+  item.dueMs = nowMs + backoffMs(item.misses - 1, backoff.baseMs, backoff.maxMs, chance) / 2
 }
 
 /** There is no point in continuing; the work starts again when it is ready. This does not count as a failure. */

@@ -1,13 +1,14 @@
 import type { GroupName } from '../../actors/feed/groups/group-protocol.ts'
 import { classesHash } from '../../actors/ring/key-classes.ts'
 import { printable } from '../../api/wording.ts'
+import { isTemporaryError } from '../../api/client/errors.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import type { CutBegun } from './backup.ts'
 import { WorkFailure } from '../work-failure.ts'
 import { BackupJournal } from './backup-journal.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { nextCutId } from './cut-choice.ts'
-import { type CutRequests, isPassing, pauseBetween } from './cut-requests.ts'
+import { type CutRequests, pauseBetween } from './cut-requests.ts'
 import { awayDuring, type Manifest, type PartCut } from './manifest.ts'
 import { backUpPart, Interrupted, type PartTerms } from './part-backup.ts'
 import { classesOfCut } from './record-trees.ts'
@@ -150,7 +151,7 @@ export class BackupRun {
       try {
         return await ask()
       } catch (error) {
-        if (!isPassing(error) || attempt === attemptsMax || this.#clock.now() >= endMs) throw error
+        if (!isTemporaryError(error) || attempt === attemptsMax || this.#clock.now() >= endMs) throw error
       }
       if (signal.aborted) throw new Interrupted()
       await pauseBetween(this.#clock, attempt)
@@ -163,7 +164,7 @@ export class BackupRun {
       const groups = await this.#retried(() => this.#requests.groups(), signal)
       return groups.filter(({ bucket }) => bucket === (this.#options.bucket ?? bucket))
     } catch (error) {
-      if (!isPassing(error)) throw error
+      if (!isTemporaryError(error)) throw error
       this.#say(`warning: the backup will have no consumer groups: ${error.message}`)
       return []
     }

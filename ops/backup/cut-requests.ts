@@ -1,7 +1,8 @@
 import type { GroupName } from '../../actors/feed/groups/group-protocol.ts'
-import { errorOf, StoreError } from '../../api/client/errors.ts'
+import { errorOf, StoreError, isTemporaryError } from '../../api/client/errors.ts'
+import { backoffMs } from '../../model/backoff.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
-import { fault, faultStatus } from '../../model/fault.ts'
+import { fault } from '../../model/fault.ts'
 import { type Key, keyBase64Of } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { encodeWords } from '../../model/repair/tree-codec.ts'
@@ -243,28 +244,24 @@ function unlessUnknown(error: unknown): undefined {
   throw error
 }
 
-/** Whether the error may be temporary. */
-export function isPassing(error: unknown): error is StoreError {
-  if (!(error instanceof StoreError)) return false
-  const status = faultStatus[error.code]
-  return status === 429 || status === 503 || status === 504
-}
-
 /** See `Retried`. */
 export async function withRetries<T>(clock: Clock, ask: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await ask()
     } catch (error) {
-      if (!isPassing(error) || attempt === attemptsMax) throw error
+      if (!isTemporaryError(error) || attempt === attemptsMax) throw error
       await pauseBetween(clock, attempt)
     }
   }
 }
 
-/** @param attempt number of the attempt, from 1 */
+/**
+ * It needs no chance, since a backup or restore has only a few requests in flight.
+ * @param attempt number of the attempt, from 1
+ */
 export function pauseBetween(clock: Clock, attempt: number): Promise<void> {
-  return pause(clock, Math.min(pauseMsMin * 2 ** (attempt - 1), pauseMsMax))
+  return pause(clock, backoffMs(attempt - 1, pauseMsMin, pauseMsMax))
 }
 
 function keyOf(text: string): Key {

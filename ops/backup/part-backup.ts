@@ -1,5 +1,5 @@
 import { type KeyClasses, classesHash, classesIn } from '../../actors/ring/key-classes.ts'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf, isTemporaryError } from '../../api/client/errors.ts'
 import { printable } from '../../api/wording.ts'
 import { fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
@@ -10,7 +10,7 @@ import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { CutBegun, PartitionOpened, TreeShown } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
-import { type CutRequests, isPassing, type PageWanted, pauseBetween } from './cut-requests.ts'
+import { type CutRequests, type PageWanted, pauseBetween } from './cut-requests.ts'
 import type { Manifest, PartCut } from './manifest.ts'
 import { recordsOfPart } from './part-records.ts'
 import { type PartBase, PartWriter } from './part-writer.ts'
@@ -112,7 +112,7 @@ export async function backUpPart(terms: PartTerms, partition: number): Promise<P
       }
       why = `${unread.join(', ')} cannot be read, and may have the only copy of a write: start them, or use --partial`
     } catch (error) {
-      if (!isPassing(error)) throw error
+      if (!isTemporaryError(error)) throw error
       why = error.message
     }
     if (terms.signal.aborted) throw new Interrupted()

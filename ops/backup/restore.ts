@@ -7,7 +7,7 @@ import { type HostView, hostsOfAll, type RingView } from '../../actors/ring/ring
 import { encodeParcel } from '../../actors/vnode/moves/parcel.ts'
 import type { OfferOutcome } from '../../actors/vnode/vnode-protocol.ts'
 import { closedFault } from '../../actors/ring/handover.ts'
-import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
+import { badRequest, errorOf, StoreError, isTemporaryError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { hasKeys } from '../../api/listing/listing-page.ts'
 import { isOfLaterEra, withoutEra } from '../../model/versions/era.ts'
@@ -20,7 +20,6 @@ import { uidOf } from '../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfParcels, wireOfRecovery } from '../../model/wire-version.ts'
 import { answered } from '../host-questions.ts'
 import { askVnode, changingHosts, tryVnode } from './backup.ts'
-import { isPassing } from './cut-requests.ts'
 import { askMs, isQuorum, KeyOwners, storeOwing, tooFew } from './key-owners.ts'
 import { heldBuckets } from './receipts.ts'
 import { mergeRecord } from './record-merge.ts'
@@ -115,7 +114,7 @@ function checkTerms({ view, table, defaults }: RingKeeperReply, terms: RestoreTe
 
 function failureOf(error: unknown): RestoredRecord {
   if (!(error instanceof StoreError)) throw error
-  return { outcome: 'failed', why: error.message, mayRetry: error.code === 'precondition_failed' || isPassing(error) }
+  return { outcome: 'failed', why: error.message, mayRetry: error.code === 'precondition_failed' || isTemporaryError(error) }
 }
 
 /** @param buckets those that have properties in the cut */

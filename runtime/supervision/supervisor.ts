@@ -1,5 +1,5 @@
 import type { ThreadAddress } from '../../bus/bus.ts'
-import { backoffMs, type RestartWindow, restartWindow } from '../../model/restart-window.ts'
+import { type RestartWindow, restartWindow } from '../../model/restart-window.ts'
 import type { ActorDescription, ActorSpec, ChildSpec, SupervisorSpec } from '../actor.ts'
 import { ActorCell } from '../scheduling/actor-cell.ts'
 import type { HostOfCells } from '../scheduling/cell-host.ts'
@@ -227,9 +227,7 @@ export class Supervisor implements Child, Parent {
       this.#giveUp(error)
       return
     }
-    // Adds 1, so that the first restart is delayed too.
-    const delayMs = this.spec.backoff === undefined ? 0 : backoffMs(window.restartsWithin(now) + 1, this.spec.backoff)
-    this.#schedule(child, delayMs)
+    this.#schedule(child, window.delayMs(this.spec.backoff))
   }
 
   #schedule(child: Child, delayMs: number): void {

@@ -1,4 +1,4 @@
-import { backoffMs, type RestartWindow, restartWindow } from '../../model/restart-window.ts'
+import { type RestartWindow, restartWindow } from '../../model/restart-window.ts'
 import type { ActorDescription, SupervisorSpec } from '../actor.ts'
 import { errorOf, errorText } from '../supervision/crash.ts'
 import type { MetricSnapshot } from '../metrics/metrics.ts'
@@ -120,7 +120,7 @@ export class ThreadGroup {
     }
     thread.awaitRestart()
     const { backoff, strategy } = this.spec
-    const delayMs = backoff === undefined ? 0 : backoffMs(this.#window.restartsWithin(now) + 1, backoff)
+    const delayMs = this.#window.delayMs(backoff)
     const key = strategy === 'one-for-one' ? end.name : ''
     const chained = (this.#chains.get(key) ?? Promise.resolve()).then(() => this.#restart(thread, end, delayMs))
     this.#chains.set(key, chained)

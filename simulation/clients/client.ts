@@ -1,5 +1,6 @@
 import type { CoordinatorMessage, QuorumOptions, StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import { refTo, addressOf, type Ref, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
+import { backoffMs } from '../../model/backoff.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import type { Fault, FaultCode } from '../../model/fault.ts'
 import { type Key, keyLengthOf, keyText } from '../../model/key.ts'
@@ -318,7 +319,7 @@ function refused(state: ClientState, fault: Fault, context: ClientContext): void
 /** Retries after a pause, as real clients do. @returns false if retries are off or used up */
 function scheduleRetry(state: ClientState, context: ClientContext): boolean {
   if (state.args.onFailure === undefined || ++state.setbacks > setbacksMax) return false
-  context.after(retryBaseMs * 2 ** state.setbacks, { kind: 'again', request: state.request })
+  context.after(backoffMs(state.setbacks, retryBaseMs), { kind: 'again', request: state.request })
   return true
 }
 
@@ -361,6 +362,6 @@ function endOperation(
   state.phase = 'idle'
   state.event = undefined
   if (isExpectedRefusal && workload.retriesConditions && conditionCodes.includes(code) && ++state.defeats < defeatsMax)
-    context.after(context.random() * Math.min(2 ** state.defeats, defeatPauseMsMax), { kind: 'reread' })
+    context.after(context.random() * backoffMs(state.defeats, 1, defeatPauseMsMax), { kind: 'reread' })
   else context.after(pauseBefore(args, context.now(), context.random()), { kind: 'next' })
 }

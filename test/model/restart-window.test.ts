@@ -1,5 +1,5 @@
 import t from 'tap'
-import { backoffMs, restartWindow } from '../../model/restart-window.ts'
+import { restartWindow } from '../../model/restart-window.ts'
 import fc from '../properties.ts'
 
 t.test('I21 restart window: intensity 3 in 5 s → the fourth restart within 5 s escalates, as in OTP', async t => {
@@ -57,10 +57,11 @@ t.test('restart window: an invalid intensity or period → RangeError', async t 
   t.throws(() => restartWindow(1, Infinity), RangeError)
 })
 
-t.test('backoff: more and more restarts → the first at once, then doubling from baseMs up to maxMs', async t => {
-  const options = { baseMs: 100, maxMs: 1000 }
-  t.same(
-    [0, 1, 2, 3, 4, 5, 6, 7, 5000].map(restarts => backoffMs(restarts, options)),
-    [0, 0, 100, 200, 400, 800, 1000, 1000, 1000]
-  )
+t.test('backoff: restarts within the period, then a late one → the delay doubles up to maxMs, then starts over', async t => {
+  const window = restartWindow(10, 1000)
+  const delaysMs = [0, 1, 2, 3, 5000].map(nowMs => {
+    window.record(nowMs)
+    return window.delayMs({ baseMs: 100, maxMs: 500 })
+  })
+  t.same(delaysMs, [100, 200, 400, 500, 100])
 })

@@ -1,4 +1,5 @@
 import type { Ref } from '../../../bus/bus.ts'
+import { backoffMs } from '../../../model/backoff.ts'
 import { type Held, heldIn, mergeHeld, withIntent, withValue } from '../../../model/consistent/held.ts'
 import { neverWritten, stampOf, timeOfStamp } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
@@ -405,7 +406,7 @@ export class Decision {
 
   #onVoteLost({ result, heardOf, hasAbstained, slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
     this.#round = Math.max(this.#round, heardOf)
-    const untilMs = context.now() + context.random() * Math.min(pauseMsFirst * 2 ** this.#attempts++, pauseMsMax)
+    const untilMs = context.now() + context.random() * backoffMs(this.#attempts++, pauseMsFirst, pauseMsMax)
     if (result === 'outvoted') this.#timeoutFault = hasAbstained ? ringChangeTimeout : contentionTimeout
     const why = result === 'outvoted' ? this.#timeoutFault : tooFewVotes(slots, this.#route.set)
     this.#refuse(({ deadlineMs }) => result === 'too-few' || deadlineMs <= untilMs, why, state, context)

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../model/backoff.ts'
 import { assert } from '../../../model/assertion.ts'
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
@@ -386,7 +387,7 @@ export class GroupBacklog {
     const latest = line.waiting[0]!
     // A new value may well be the fix, so it waits only if the values before it have failed, too.
     const failures = failure.replaced + (isOf(failure, latest.change!) ? failure.attempts : 1)
-    line.dueMs = failures < 2 ? 0 : failure.lastMs + Math.min(pauseMsMax, pauseMsMin * 2 ** (failures - 2))
+    line.dueMs = failures < 2 ? 0 : failure.lastMs + backoffMs(failures - 2, pauseMsMin, pauseMsMax)
     // A single failure is often only a `break`. The position and the end of a snapshot wait for its repetition.
     if (failuresOf(line) > 1 && this.#store(line, failingBytesMax) && this.#ports.keepsPending()) this.#detach(latest)
   }

@@ -1,5 +1,7 @@
 import { clearStepMsMax } from '../../../actors/repair/clearer-protocol.ts'
 import { wait } from '../../../bus/real-time.ts'
+import { isTemporary } from '../../../model/fault.ts'
+import { backoffMs } from '../../../model/backoff.ts'
 import { keyOf } from '../../../model/key.ts'
 import { abortable, checkAbort, signalOf } from './abort.ts'
 import { badRequest, StoreError } from '../errors.ts'
@@ -33,7 +35,6 @@ export const stepMsDefault = clearStepMsMax + 2_000
 /** Most requests for one step, which is idempotent. The pause doubles after each. */
 const attemptsMax = 5
 const retryPauseMs = 100
-const passingCodes: readonly string[] = ['timeout', 'unavailable', 'overloaded']
 const dropNames = ['onProgress', 'timeoutMs', 'signal']
 
 /** Deletes the keys of a bucket that have a prefix. @throws {StoreError} */
@@ -75,8 +76,8 @@ async function stepwise(
       if (!(error instanceof StoreError)) throw error
       if (error.code === 'not_found') throw badRequest('some hosts run a release that cannot clear keys: upgrade all hosts first')
       // A fault with an outcome comes from a host that has already tried again.
-      if (!passingCodes.includes(error.code) || error.fault.outcome !== undefined || attempt === attemptsMax) throw error
-      await wait(retryPauseMs * 2 ** attempt++)
+      if (!isTemporary(error.code) || error.fault.outcome !== undefined || attempt === attemptsMax) throw error
+      await wait(backoffMs(attempt++, retryPauseMs, stepMs, Math.random()))
       continue
     }
     const soFar = { deleted: reply.deleted }

@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import type { Got } from '../../../actors/coordinator/coordinator-protocol.ts'
 import { hostsOfAll } from '../../../actors/ring/ring-view.ts'
 import { decodeParcel, type ParcelPair } from '../../../actors/vnode/moves/parcel.ts'
+import { backoffMs } from '../../../model/backoff.ts'
 import { fault } from '../../../model/fault.ts'
 import { type Key, keyBytesOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
@@ -12,10 +13,10 @@ import { checkDirection, listingLevels } from '../../listing/listing-query.ts'
 import { abortable, checkAbort, signalOf } from './abort.ts'
 import { together } from './batch.ts'
 import type { BucketPorts, KeysOptions } from '../bucket-ports.ts'
-import { badRequest, errorOf, StoreError } from '../errors.ts'
+import { badRequest, errorOf, StoreError, isTemporaryError } from '../errors.ts'
 import { type Found, type Reading, readingOf } from '../values/found.ts'
 import { bad, checkNames, flag, type ReadOptions, timeoutOf, wholeNumber } from '../operation-options.ts'
-import { backOffMs } from '../requests/retry-policy.ts'
+import { overloadPauseMs } from '../requests/retry-policy.ts'
 import { copyOfKey, keyIn, type StoreKey } from '../values/store-key.ts'
 
 /** Listing a page takes longer on a large cluster. */
@@ -28,8 +29,6 @@ const readsInFlightMax = 64
 const quickPageMsMax = 100
 
 const retryPauseMs = 100
-/** Failures that may pass. A page is only read, so it is safe to ask for it again. */
-const passingCodes: readonly string[] = ['timeout', 'unavailable', 'overloaded', 'quorum_unavailable']
 /** Most requests for one page; the pause doubles after each. Refusals for overload do not count, and are retried until the timeout. */
 const attemptsMax = 5
 
@@ -228,10 +227,12 @@ async function pageOf(
     try {
       return (await abortable({ signal }, () => askForPage(ports, request, leftMs))) ?? {}
     } catch (error) {
-      const isRefused = error instanceof StoreError && error.code === 'overloaded'
-      const pauseMs = isRefused ? backOffMs(retryPauseMs, refusals++, ports.random()) : retryPauseMs * 2 ** failures++
-      const mayPass = error instanceof StoreError && passingCodes.includes(error.code)
-      if (!mayPass || failures === attemptsMax || clock.now() + 2 * pauseMs >= untilMs) throw error
+      if (!isTemporaryError(error)) throw error
+      const isRefused = error.code === 'overloaded'
+      const pauseMs = isRefused
+        ? overloadPauseMs(retryPauseMs, refusals++, ports.random())
+        : Math.max(backoffMs(failures++, retryPauseMs), error.fault.retryAfterMs ?? 0)
+      if (failures === attemptsMax || clock.now() + 2 * pauseMs >= untilMs) throw error
       await pause(clock, pauseMs, signal)
     }
   }

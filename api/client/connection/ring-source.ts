@@ -1,5 +1,6 @@
 import { isServing, type RingView } from '../../../actors/ring/ring-view.ts'
 import { isToken } from '../../../bus/bus.ts'
+import { backoffMs } from '../../../model/backoff.ts'
 import { betterReading, type ClockReading, clockReading } from '../../../model/membership/clock-offset.ts'
 import { fault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
@@ -137,7 +138,7 @@ export class RingSource {
   }
 
   #intervalMs(): number {
-    if (this.#failures > 0) return Math.min(retryMsMin * 2 ** (this.#failures - 1), retryMsMax)
+    if (this.#failures > 0) return backoffMs(this.#failures - 1, retryMsMin, retryMsMax)
     return this.#view?.hosts.every(isServing) === true ? routineIntervalMs : degradedIntervalMs
   }
 }

@@ -1,12 +1,14 @@
-import type { ChangesPulled, FeedShare, PullChanges } from '../../../actors/feed/feed-protocol.ts'
+import { type ChangesPulled, type FeedShare, type PullChanges, leaseMs } from '../../../actors/feed/feed-protocol.ts'
 import { type HostView, isReachable } from '../../../actors/ring/ring-view.ts'
-import { fault } from '../../../model/fault.ts'
+import { LeaseTerm } from '../../../runtime/time/lease-term.ts'
+import { backoffMs } from '../../../model/backoff.ts'
+import { fault, isFinal } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import { wireOfAll, wireOfSkippedNumbers } from '../../../model/wire-version.ts'
 import { pause } from '../../../runtime/time/clock.ts'
 import { cannotStartFirst, feedServerAt, knowsLeaving, knowsLoans, meetingPlace } from '../../feed-place.ts'
 import { errorOf, StoreError } from '../errors.ts'
-import { type Moment, momentOf, noProgress, type Progress, workMs } from './member-loan.ts'
+import { noProgress, type Progress, workMs } from './member-loan.ts'
 import type { StoreCore } from '../store-core.ts'
 
 /** The part of a client's cluster connection that a feed reader needs. */
@@ -33,8 +35,6 @@ const firstGraceMs = 6_000
 const retryMsMin = 50
 const retryMsMax = 1_000
 const avoidHostMs = 5_000
-/** Errors that another host would answer, too. */
-const finalCodes: readonly string[] = ['bad_request', 'unauthorized', 'forbidden']
 
 /** Follows the changes of a bucket. If a host does not answer, the reader continues from the same position on another host. */
 export class FeedReader {
@@ -50,8 +50,8 @@ export class FeedReader {
   #failures = 0
   /** Whether the host has begun the feed. */
   #isFollowing = false
-  /** The host that got the last request for changes, and when that was sent. */
-  #asked: { readonly host: HostView; readonly moment: Moment } | undefined = undefined
+  /** The host that got the last request for changes, and the lease that began when it was sent. */
+  #asked: { readonly host: HostView; readonly term: LeaseTerm } | undefined = undefined
   /** Hosts that did not answer, each with the time until which a group avoids it. */
   readonly #avoided = new Map<string, number>()
 
@@ -64,9 +64,9 @@ export class FeedReader {
     this.#host = options.preferredHost
   }
 
-  /** After `next` has returned: when its request was sent, and whether its host knows renewals. */
-  get lease(): { readonly asked: Moment; readonly isRenewable: boolean } {
-    return { asked: this.#asked!.moment, isRenewable: knowsLoans(this.#asked!.host) }
+  /** After `next` has returned: the lease that its request began, and whether its host knows renewals. */
+  get lease(): { readonly asked: LeaseTerm; readonly isRenewable: boolean } {
+    return { asked: this.#asked!.term, isRenewable: knowsLoans(this.#asked!.host) }
   }
 
   /** Whether the numbers of a group's replies show the work of other members: see `ChangesPulled.number`. */
@@ -98,17 +98,17 @@ export class FeedReader {
       if (mayBeNew && host !== undefined && !knowsLoans(host)) throw errorOf(cannotStartFirst)
       try {
         if (host === undefined) throw errorOf(fault('unavailable', 'no host of the ring can be reached: try again in a moment'))
-        this.#asked = { host, moment: momentOf(clock) }
+        this.#asked = { host, term: new LeaseTerm(clock, leaseMs) }
         const pulled = await this.#ask(host, waitMs, this.#isFollowing ? graceMs : firstGraceMs, progress)
         this.#since = pulled.position
         this.#failures = 0
         this.#isFollowing = true
         return pulled
       } catch (error) {
-        if (!(error instanceof StoreError) || finalCodes.includes(error.code)) throw error
+        if (!(error instanceof StoreError) || isFinal(error.code)) throw error
         if (++this.#failures >= failuresMax && !(mayRestart && error.code === 'unavailable')) throw error
         if (host !== undefined) this.#avoid(host)
-        await pause(clock, Math.min(retryMsMax, retryMsMin * 2 ** this.#failures), signal)
+        await pause(clock, backoffMs(this.#failures, retryMsMin, retryMsMax / 2, this.#random()), signal)
       }
     }
     return undefined
@@ -122,7 +122,7 @@ export class FeedReader {
     try {
       return (await this.#ask(host, 0, graceMs, progress)).isHeld
     } catch (error) {
-      if (error instanceof StoreError && finalCodes.includes(error.code)) return false
+      if (error instanceof StoreError && isFinal(error.code)) return false
       this.#avoid(host)
       return undefined
     }

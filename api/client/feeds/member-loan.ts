@@ -1,4 +1,5 @@
 import { type ChangesPulled, type FeedShare, leaseMs, wholeReply } from '../../../actors/feed/feed-protocol.ts'
+import { LeaseTerm } from '../../../runtime/time/lease-term.ts'
 import type { Cancellable, Clock } from '../../../runtime/time/clock.ts'
 
 /** How much work a member asks for in one reply. */
@@ -27,16 +28,6 @@ export interface LoanPorts {
   renew(progress: Progress): Promise<boolean | undefined>
 }
 
-/** A moment on a clock, which may stand still while the machine sleeps. */
-export interface Moment {
-  readonly nowMs: number
-  readonly sleptMs: number
-}
-
-export function momentOf(clock: Clock): Moment {
-  return { nowMs: clock.now(), sleptMs: clock.sleptMs?.() ?? 0 }
-}
-
 /** One reply to a member of a group, while its loop works through it. It renews the member's lease until it is ended. */
 export class MemberLoan {
   readonly #changes: ChangesPulled['changes']
@@ -48,8 +39,8 @@ export class MemberLoan {
   #begun = 0
   #kept: number
   #begunMs: number
-  /** When the last request was sent that a host has answered. The lease counts from then. */
-  #leased: Moment
+  /** The lease counts from when the last request was sent that a host has answered. */
+  #leased: LeaseTerm
   #isLate = false
   /** Set if the change in hand could not be given to the loop. */
   #isUnread = false
@@ -59,7 +50,7 @@ export class MemberLoan {
   #hasEnded = false
 
   /** @param ports undefined if the host has an earlier release. It confirms only whole replies, and knows no renewals. */
-  constructor({ changes, number = 0, gap, isCurrent }: ChangesPulled, asked: Moment, ports: LoanPorts | undefined) {
+  constructor({ changes, number = 0, gap, isCurrent }: ChangesPulled, asked: LeaseTerm, ports: LoanPorts | undefined) {
     this.#changes = changes
     this.#number = number
     this.#ports = ports
@@ -115,9 +106,7 @@ export class MemberLoan {
   }
 
   #hasLapsed(): boolean {
-    if (this.#ports === undefined) return false
-    const { nowMs, sleptMs } = momentOf(this.#ports.clock)
-    return nowMs - this.#leased.nowMs + Math.max(0, sleptMs - this.#leased.sleptMs) >= leaseMs
+    return this.#ports !== undefined && this.#leased.leftMs(1) === 0
   }
 
   #report(hasFailed: boolean, keeps: number | undefined): Progress {
@@ -142,7 +131,7 @@ export class MemberLoan {
     this.#isLate ||= hasFailed
     const handled = this.#handled
     const keeps = this.#begun - handled
-    const asked = momentOf(ports.clock)
+    const asked = new LeaseTerm(ports.clock, leaseMs)
     const isHeld = await ports.renew(this.#report(hasFailed, keeps))
     if (this.#hasEnded) return
     if (isHeld === undefined) return this.#renewAfter(ports, retryMs)

@@ -1,6 +1,7 @@
+import { backoffMs } from '../../../model/backoff.ts'
 import { holderType } from '../../../model/consistent/lock-holder.ts'
 import { stampIn } from '../../../model/consistent/shown-value.ts'
-import { type Fault, fault, type FaultCode } from '../../../model/fault.ts'
+import { type Fault, fault, type FaultCode, isFinal } from '../../../model/fault.ts'
 import { hexOf } from '../../../model/hex-word.ts'
 import { type Key, keyBytesOf } from '../../../model/key.ts'
 import { decodeSiblingsOrEmpty, digestOf } from '../../../model/versions/siblings-codec.ts'
@@ -46,7 +47,6 @@ const requestMsMin = 250
 /** Longest pause after a first failure. It doubles with each further one, up to `pauseMsMax`. */
 const pauseMsFirst = 20
 const pauseMsMax = 1_000
-const finalCodes: readonly FaultCode[] = ['bad_request', 'unauthorized', 'forbidden', 'too_large']
 
 /**
  * A client's side of one lock: it takes, renews and releases it, with one request at a time. It uses no promises, so that the
@@ -173,11 +173,11 @@ export class LockClaim {
       if (etag !== undefined && this.#mayOwn) return this.#ask({ kind: 'get', key: request.key }, retryAfterMs)
       return this.#notOwned(retryAfterMs)
     }
-    if (finalCodes.includes(code)) return this.#state === 'releasing' ? this.#finish() : this.end(why)
+    if (isFinal(code)) return this.#state === 'releasing' ? this.#finish() : this.end(why)
     if (request.kind === 'put' && outcome !== 'refused') this.#mayOwn = true
     const renewalMs = this.#state === 'held' ? (this.#terms.ttlSeconds * 1000 * requestShare) / 2 : pauseMsMax
-    const pauseMs = Math.min(pauseMsFirst * 2 ** this.#failures++, renewalMs, pauseMsMax)
-    this.#retry(Math.max(retryAfterMs, (pauseMs * (1 + this.#ports.random())) / 2), why)
+    const pauseMs = backoffMs(this.#failures++, pauseMsFirst, Math.min(renewalMs, pauseMsMax), this.#ports.random()) / 2
+    this.#retry(Math.max(retryAfterMs, pauseMs), why)
   }
 
   /** @param leftMs time until the lock expires, unless its holder renews it */

@@ -27,7 +27,7 @@ import {
 } from './request.ts'
 import { RequestWindow } from './request-window.ts'
 import {
-  backOffMs,
+  overloadPauseMs,
   goneMs,
   HedgeDelay,
   hedgesMax,
@@ -353,7 +353,7 @@ export class Attempts {
     // A refusal comes quickly, but must not make its host look quicker than the other owners.
     request.coordinator?.took(nowMs - request.begunMs + retryAfterMs, nowMs)
     request.coordinator = undefined
-    const dueMs = nowMs + backOffMs(retryAfterMs, request.backOffs, this.#options.random())
+    const dueMs = nowMs + overloadPauseMs(retryAfterMs, request.backOffs, this.#options.random())
     const isLate = request.deadlineMs - dueMs < window.reserveMs(request.timeoutMs)
     if (isLate || request.signal?.aborted === true) return this.#fail(request, errorOf(why))
     request.backOffs += 1

@@ -1,11 +1,12 @@
 import type { Refused } from '../../../actors/coordinator/coordinator-protocol.ts'
 import { ReplyTimes } from '../../../actors/coordinator/reply-times.ts'
 import type { UndeliveredReason } from '../../../bus/bus.ts'
+import { backoffMs } from '../../../model/backoff.ts'
 import type { FaultCode } from '../../../model/fault.ts'
 
 /*
  * Whether and when a request is sent again, at every door. An attempt is repeated only if it certainly had no effect, so a write
- * with an unknown outcome is never sent twice.
+ * with an unknown outcome is never sent twice. That is why `isTemporary` does not decide here.
  */
 
 /** Most retries of a request. */
@@ -13,8 +14,8 @@ const retriesMax = 4
 /** Most retries if hosts are overloaded or disagree about the ring: more requests do not help them. */
 const refusalsMax = 2
 const troublesOfOneHost: readonly FaultCode[] = ['storage_full', 'storage_failed', 'corrupt_record']
-/** Base of the pause before a retry. It doubles each time, and is randomised between half and all of it. */
-const retryPauseMs = 8
+const retryPauseMsFirst = 8
+const retryPauseMsMax = 256
 
 /** Why an attempt had no effect, as far as the next one depends on it. */
 export interface RetryCause {
@@ -60,18 +61,18 @@ export function causeOfUndelivered(reason: UndeliveredReason): RetryCause | unde
  */
 export function pauseMsAfter(cause: RetryCause, retries: number, leftMs: number, chance: number): number | undefined {
   if (retries >= cause.retriesMax) return undefined
-  let pauseMs = retryPauseMs * 2 ** Math.min(retries, 5) * (1 + chance)
-  if (cause.retryAfterMs !== undefined) pauseMs = cause.retryAfterMs * 2 ** retries * (1 + chance)
+  let pauseMs = backoffMs(retries, retryPauseMsFirst, retryPauseMsMax, chance)
+  if (cause.retryAfterMs !== undefined) pauseMs = overloadPauseMs(cause.retryAfterMs, retries, chance)
   else if (cause.isUrgent === true && retries === 0) pauseMs = 0
   return pauseMs < leftMs ? pauseMs : undefined
 }
 
-/** How often the pause of a request that waits for room doubles. */
-const doublingsMax = 3
+/** The pause after a refusal grows to this many times what the host asked for. */
+const growthMax = 8
 
-/** The pause after a refusal for overload, for a request that is retried until its deadline. @param chance 0 ≤ x < 1 */
-export function backOffMs(retryAfterMs: number, retries: number, chance: number): number {
-  return retryAfterMs * 2 ** Math.min(retries, doublingsMax) * (1 + chance)
+/** The pause after a refusal for overload. @param chance 0 ≤ x < 1 */
+export function overloadPauseMs(retryAfterMs: number, retries: number, chance: number): number {
+  return backoffMs(retries, retryAfterMs, growthMax * retryAfterMs, chance)
 }
 
 /** When a slow get that the budget has held back is looked at again: once it has waited for an eighth longer. */
@@ -119,6 +120,6 @@ export class HedgeDelay {
   /** @param waits how many hosts the request has already found slow; each wait is twice as long as the last */
   msFor(timeoutMs: number, waits: number): number {
     const usualMs = Math.min(Math.max(slowFactor * this.#times.usualMs, slowMsMin), slowMsMax)
-    return Math.min(timeoutMs * shareMax, usualMs * 2 ** waits)
+    return backoffMs(waits, usualMs, timeoutMs * shareMax)
   }
 }
