@@ -2,7 +2,7 @@
  * Versions of the protocol between hosts. Each host supports a range of versions and announces it in its row. The cluster uses
  * the highest version that all members support.
  *
- * The range is appended to the release as build metadata, which semantic versioning ignores in comparisons: `0.2.0+wire.1-2`.
+ * The range is appended to the release as build metadata, which semantic versioning ignores in comparisons: `0.2.0+wire.1-11`.
  * Hosts that do not know about ranges pass it on unchanged, so rows have the same digest everywhere.
  */
 export interface WireRange {
@@ -11,8 +11,7 @@ export interface WireRange {
 }
 
 /**
- * Versions that this build supports. 1: before ranges were announced. 2: rows announce ranges and joining hosts are checked; ring
- * changes are planned, and data taken over is compared with its source. 3: a seat may have several rows. 4: a joining
+ * Versions that this build supports; docs/deployment.md#releases has those of each release. 3: the first release. 4: a joining
  * host that was suspected starts its join over. 5: buckets have types. 6: owners vote on the keys of consistent buckets. 7: there
  * are users. 8: listings over NATS are in key order. 9: a bucket's n changes in steps, expired values are erased, operations
  * take any id, and requests travel in lists. 10: set, touch, clear and locks. 11: partitions move as they are stored.
@@ -22,13 +21,7 @@ export interface WireRange {
  * 15: lists of changes are stored and move with their partitions, groups lend keys, and datacenters hand over.
  * 16: buckets have jobs. 17: hosts know the envelope of jobs.
  */
-export const wireRange: WireRange = Object.freeze({ least: 1, most: 17 })
-
-/** First version in which a cluster can plan changes and compare data that was taken over. */
-export const wireOfPlans = 2
-
-/** First version in which heavy hosts take several rows. */
-export const wireOfSeatBlocks = 3
+export const wireRange: WireRange = Object.freeze({ least: 3, most: 17 })
 
 /** First version in which a joining host that was suspected begins a new epoch. */
 export const wireOfAttempts = 4

@@ -9,7 +9,6 @@ import { beingRemoved, changesOf, ticketOf } from '../../model/moves/ring-change
 import type { Plan, StagedChange } from '../../model/moves/staged-plan.ts'
 import { whyNotLeave } from '../../model/moves/readiness.ts'
 import { without } from '../../model/moves/step/transitions.ts'
-import { wireOfPlans, wireSpoken } from '../../model/wire-version.ts'
 import { hostsNeeded, takeRingEvent } from './gossip-changes.ts'
 import { healingStatusOf, postponeAfterAbort, postponeHealing } from './gossip-healing.ts'
 import { waitFor, waitsOfChange } from './gossip-orders.ts'
@@ -75,11 +74,6 @@ function keeperIsDown(state: GossipState, { name }: Member): Fault {
   )
 }
 
-function tooOldForPlans(spoken: number): Fault {
-  const detail = `plans need wire version ${wireOfPlans}, but the hosts use ${spoken}: upgrade all hosts first`
-  return fault('bad_request', detail, { needed: wireOfPlans })
-}
-
 /** @returns why the request is refused; undefined if it was carried out */
 function carryOut(
   state: GossipState,
@@ -89,13 +83,8 @@ function carryOut(
   context: GossipContext
 ): Fault | undefined {
   if (order.what === 'postpone') return postponeHealing(state, order.ms, context)
-  if (order.what === 'stage' || order.what === 'submit') {
-    const spoken = wireSpoken(state.members.members.filter(member => !isGone(member.state)).map(({ version }) => version)) ?? 1
-    if (spoken < wireOfPlans) return tooOldForPlans(spoken)
-    return order.what === 'stage'
-      ? stage(state, self, plan, order.change, context)
-      : submit(state, self, plan, order.changes, context)
-  }
+  if (order.what === 'stage') return stage(state, self, plan, order.change, context)
+  if (order.what === 'submit') return submit(state, self, plan, order.changes, context)
   if (plan === undefined && order.what !== 'commit' && healingStatusOf(state, context)?.stands === 'waiting')
     return fault('not_found', 'healing has not begun, so there is no plan yet: hold it back with carillon postpone TIME')
   if (plan === undefined)

@@ -6,7 +6,6 @@ import { mix32 } from '../../model/hash.ts'
 import { groupBucket, type Key, pointerBucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { arrivalOf } from '../../model/moves/ring-change.ts'
-import { wireOfAll, wireOfPlans } from '../../model/wire-version.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import type { ListsAdopted } from '../feed/list-protocol.ts'
@@ -268,7 +267,7 @@ function proceed(state: TransferState, context: TransferContext): void {
   if (state.active.size > 0 || state.hasArrived || state.isChecking || state.lists.left > 0 || view === undefined) return
   // Data from another datacenter is compared by the exchange with that datacenter.
   const checked = [...state.sources].filter(uid => view.hosts.some(host => host.uid === uid))
-  if (checked.length === 0 || !canBeCompared(view)) return moveLists(state, context)
+  if (checked.length === 0) return moveLists(state, context)
   state.isChecking = true
   state.checks.begin(checked, state.arrival, context)
   runChecks(state, context)
@@ -276,11 +275,6 @@ function proceed(state: TransferState, context: TransferContext): void {
 
 function runChecks(state: TransferState, context: TransferContext): void {
   if (state.budget.waitMs(context.now()) !== Number.POSITIVE_INFINITY) state.checks.look(state.view, state.table, context)
-}
-
-/** Hosts of earlier releases only compare trees with owners. */
-function canBeCompared({ hosts }: RingView): boolean {
-  return wireOfAll(hosts) >= wireOfPlans
 }
 
 function checked(state: TransferState, message: TransferCheckReply, context: TransferContext): void {

@@ -1,6 +1,5 @@
 import type { Member } from '../membership/membership.ts'
 import { seatsMax } from './seat-rows.ts'
-import { wireOfAll, wireOfSeatBlocks } from '../wire-version.ts'
 
 /** Most rows that one host can have. */
 const rowsMax = 16
@@ -9,7 +8,7 @@ const rowsUsual = 4
 /** A seat is sent and stored as one number: its first row, plus this step for each further row. */
 const furtherRowStep = 4096
 
-type Seating = Pick<Member, 'dc' | 'zone' | 'weight' | 'version'>
+type Seating = Pick<Member, 'dc' | 'zone' | 'weight'>
 
 /** A host's seat: consecutive rows out of those that the hosts of its zone share (`seat-rows.ts`). */
 export interface SeatRows {
@@ -34,16 +33,13 @@ export function seatsOverlap(one: number, other: number): boolean {
  * The seat for a joining host: the first consecutive rows that are free in its datacenter and zone. Rows of hosts that have left
  * or been removed are free again. The number of rows is proportional to the weight, so that all rows are alike. Two hosts that
  * join at the same time may take the same rows. Their partitions then overlap more than necessary, which does no other harm.
- * @returns undefined if no rows are left. Also undefined if the seated hosts have other weights while some host runs a release
- * that supports only seats of one row
+ * @returns undefined if no rows are left
  */
 export function freeSeat(members: readonly Member[], host: Seating): number | undefined {
   const present = members.filter(({ state }) => state !== 'left' && state !== 'removed')
   const seated = present.filter(({ dc, seat }) => dc === host.dc && seat !== undefined)
   const near = seated.filter(({ zone }) => zone === host.zone)
-  const hasBlocks = wireOfAll([...present, host]) >= wireOfSeatBlocks
-  if (!hasBlocks && near.some(({ weight }) => weight !== host.weight)) return undefined
-  const count = hasBlocks ? rowsFor(host.weight, seated) : 1
+  const count = rowsFor(host.weight, seated)
   const taken = new Set<number>()
   for (const { seat } of near) {
     const rows = rowsOfSeat(seat!)

@@ -14,7 +14,6 @@ import {
 } from '../../model/wire-version.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { fits } from '../patterns.ts'
-import { CarillonProcess } from './carillon-process.ts'
 import { pauseLoad, temporaryDirectory } from './cluster-rig.ts'
 import { buildOf, lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
 import { followTogether, pauseConsumers } from './mixed-feeds.ts'
@@ -23,15 +22,14 @@ import { checkListings } from './mixed-listings.ts'
 
 interface Release {
   readonly commit: string
-  /** Latest version of the wire protocol that it supports. Hosts announce their range from version 2 on. */
+  /** Latest version of the wire protocol that it supports. */
   readonly wire: number
   /** Token of the cluster; missing: it needs none. */
   readonly token?: string
 }
 
 interface ClusterView {
-  readonly wire?: number
-  readonly hosts: readonly { readonly name: string; readonly state: string; readonly version: string }[]
+  readonly wire: number
 }
 
 interface Explanation {
@@ -46,7 +44,6 @@ const writesBetween = 30
 const filling = ' some words'.repeat(60)
 
 export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Release): Promise<void> {
-  const announcesWire = wire > 1
   await parent.test(
     `I30: 3 hosts of release ${commit} under load are upgraded one by one, one goes back in between → no upgraded host fails a request, no write is lost, no consumer gets a gap${token === '' ? '' : ', and its token goes on working as an admin’s'}`,
     { skip: await unlessInHistory(commit) },
@@ -74,7 +71,7 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
         const reply = await first.ask('/api/v1/users', { method: 'POST', headers, body: JSON.stringify(user) })
         return [reply.status, await reply.text()]
       }
-      t.ok(((await shown(first)).wire !== undefined) === announcesWire, 'the hosts run that release')
+      t.equal((await shown(first)).wire, wire, 'the hosts run that release')
 
       const access = { servers: cluster.servers, ...(token === '' ? {} : { token }) }
       const store = await connect(access)
@@ -157,15 +154,6 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
       await restartWith(first, before)
       await writeOnce('one-back')
       await restartWith(first, carillonPath)
-      if (!announcesWire) {
-        const command = new CarillonProcess(t, ['hosts', '--servers', first.nats])
-        t.equal((await command.ended).status, 0, command.err)
-        t.match(command.out, / WIRE /)
-        const both = new RegExp(
-          `host-1 .* 1 to ${wireRange.most} .*\\n[^]*host-3 .* 1 +\\d+ .*\\n[^]*The hosts use version 1 of the wire protocol`
-        )
-        fits(t, command.out, both)
-      }
       if (token !== '' && wire < wireOfUsers) fits(t, await addUser(), [400, /upgrade all hosts first/])
       const resize = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{"n":2}' }
       if (wire < wireOfResizes)
@@ -199,19 +187,6 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
           mismatches.push(`${key}: ${found}, not ${value}`)
       }
       t.same(mismatches, [], `all ${acknowledged.size} keys have their last acknowledged value on three hosts`)
-
-      if (announcesWire) return
-      const refused = await cluster.metric('gossip_refused_total')
-      cluster.join(before)
-      await until(
-        'they refuse a host of the earlier release',
-        async () => {
-          const figures = await Promise.all([first, second, third].map(host => host.metric('gossip_refused_total')))
-          return figures.reduce((sum, one) => sum + one, 0) > refused
-        },
-        60_000
-      )
-      for (const host of [first, second, third]) t.equal((await shown(host)).hosts.length, 3, `${host.name} has three members`)
     }
   )
 }

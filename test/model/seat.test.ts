@@ -53,13 +53,6 @@ t.test('freeSeat: a heavier host → adjacent rows in proportion to its weight',
   t.equal(freeSeat([seated(1, 0)], { ...some, weight: 900 }), seatOf({ first: 1, count: 16 }), 'at most 16 rows')
 })
 
-t.test('freeSeat: some hosts run a release without multi-row seats → none, or a single row, as in that release', async t => {
-  const before = versionWithRange('0.2.0', { least: 1, most: 2 })
-  t.equal(freeSeat([seated(1, 0, { version: before })], { ...some, weight: 2 }), undefined)
-  t.equal(freeSeat([seated(1, 0, { version: before, weight: 2 })], { ...some, weight: 2 }), 1)
-  t.equal(freeSeat([seated(1, 0, { version: before, state: 'left' })], { ...some, weight: 2 }), seatOf({ first: 0, count: 2 }))
-})
-
 t.test('freeSeat: any joins and leaves → no two hosts share a row', async () => {
   const step = fc.record({ weight: fc.integer({ min: 1, max: 8 }), leaver: fc.option(fc.nat(30)) })
   fc.assert(

@@ -70,7 +70,10 @@ t.test(
   }
 )
 
-t.test('wire versions: this build and the previous release → both support version 1', async t => {
-  t.equal(wireSpoken([versionWithRange('0.2.0'), '0.1.0']), 1)
+t.test('wire versions: this build among hosts of the first release → it is let in, and they use version 3', async t => {
+  const [first, own] = ['0.1.0+wire.1-3', versionWithRange('0.4.0')]
+  t.equal(wireRefusal(own, [first, first]), undefined)
+  t.equal(wireRefusal(first, [own, first]), undefined)
+  t.equal(wireSpoken([own, first]), 3)
   t.equal(wireSpoken([versionWithRange('0.2.0'), versionWithRange('0.2.1')]), wireRange.most)
 })
