@@ -4,12 +4,10 @@ import { NatsRequester } from './nats-requester.ts'
 import { createBucket, natsKvTarget, streamState } from './nats-kv-target.ts'
 import { type OpenTarget, PeerMissing } from './target.ts'
 import { findNatsServer } from '../../bus/server/nats-binary.ts'
-import { debianProgram, programVersion } from './program.ts'
+import { programVersion } from './program.ts'
 import { type PeerRecipe, replicaFolders, startPeer, type RunningPeer } from './replicas.ts'
 
 const servers = 3
-
-export const natsProgram = debianProgram('nats-server', 'nats-server')
 
 /** Start three servers with JetStream in files, and connect to the leader of the bucket's stream. */
 export const startNatsKv: OpenTarget = async ({ signal }) => {

@@ -62,13 +62,6 @@ export function ticksTo(max: number, wanted?: number): number[] {
   return Array.from({ length: Math.max(1, Math.ceil(max / step)) + 1 }, (_, index) => index * step)
 }
 
-/** Powers of ten that enclose both values. */
-export function decades(lowest: number, highest: number): number[] {
-  const ticks: number[] = []
-  for (let power = Math.floor(Math.log10(lowest)); power <= Math.ceil(Math.log10(highest)); power++) ticks.push(10 ** power)
-  return ticks
-}
-
 export function shortText(value: number, digits = 4): string {
   const text = (scaled: number): string => String(Number(scaled.toPrecision(digits)))
   if (value >= 1e6) return `${text(value / 1e6)}M`

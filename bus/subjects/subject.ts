@@ -46,11 +46,6 @@ export function isInboxSubject({ cluster, door }: SubjectScheme, subject: string
   return subject.startsWith(base) && /^[A-Za-z0-9_-]{1,64}\.[A-Za-z0-9_-]{1,64}\.~$/.test(subject.slice(base.length))
 }
 
-/** One actor's own subject, for senders that do not batch. */
-export function actorSubject(scheme: SubjectScheme, address: Address): string {
-  return isClient(address) ? clientSubject(address) : `${scheme.cluster}.${scheme.door}.${address}`
-}
-
 /** Subscriptions of a thread: its inbox, the subjects of its actors, and reports of undelivered batches. */
 export function threadSubscriptions(scheme: SubjectScheme, thread: ThreadAddress): readonly string[] {
   if (!isClient(thread)) return [`${scheme.cluster}.${scheme.door}.${thread}.>`]

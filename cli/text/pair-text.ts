@@ -2,7 +2,6 @@ import { isUtf8 } from 'node:buffer'
 import { markedText } from '../../api/file-text.ts'
 import { textOfBytes, jsonType, bytesType, bufferOf } from '../../api/json-value.ts'
 import { base64Mark, keyLine } from '../../api/key-text.ts'
-import type { Version } from '../connection/cluster.ts'
 
 /** The inverse of `keyLine`. Text that begins with `base64:` but is not an output of `keyLine` is the key itself. */
 export function keyOfLine(text: string): Uint8Array {
@@ -12,24 +11,10 @@ export function keyOfLine(text: string): Uint8Array {
 
 const textType = 'text/plain; charset=utf-8'
 
-/** A value in JSON output: unchanged if it is JSON or text, otherwise as base64. */
-export type ShownValue =
-  | { readonly value: unknown; readonly content_type?: string }
-  | { readonly value_base64: string; readonly content_type?: string }
-
 /** Content type for bytes that came without one: JSON, other text, or binary. */
 export function guessedType(value: Uint8Array): string {
   if (parsedJson(value) !== undefined) return jsonType
   return isUtf8(value) ? textType : bytesType
-}
-
-export function shownVersion({ value, contentType }: Version): ShownValue {
-  if (contentType === jsonType) {
-    const json = parsedJson(value)
-    if (json !== undefined) return { value: json.value }
-  }
-  if (contentType.startsWith('text/') && isUtf8(value)) return { value: textOfBytes(value), content_type: contentType }
-  return { value_base64: base64Of(value), content_type: contentType }
 }
 
 export function shownKey(key: Uint8Array): { key: string } | { key_base64: string } {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { anyValue } from '../../api/client/values/value-codec.ts'
-import { guessedType, shownVersion } from '../../cli/text/pair-text.ts'
+import { guessedType } from '../../cli/text/pair-text.ts'
 import { valueMembers } from '../../api/json-value.ts'
 
 const type = 'application/json'
@@ -12,7 +12,6 @@ t.test('stored JSON with a byte-order mark → read as JSON at every door, and i
     const before = Buffer.from(bytes)
     t.equal(guessedType(bytes), type)
     t.equal(valueMembers(bytes, type), `"value":${text}`)
-    t.strictSame(shownVersion({ value: bytes, contentType: type }), { value: { straße: [1, null] } })
     t.strictSame(anyValue.decode(bytes, type), { straße: [1, null] })
     t.ok(bytes.equals(before))
   }

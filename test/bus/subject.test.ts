@@ -1,7 +1,6 @@
 import t from 'tap'
-import { addressOf, threadAddressOf } from '../../bus/bus.ts'
+import { threadAddressOf } from '../../bus/bus.ts'
 import {
-  actorSubject,
   clientThread,
   eventSubject,
   inboxSubject,
@@ -18,10 +17,9 @@ import fc from '../properties.ts'
 const thread = threadAddressOf('a', 'data-0')
 const client = clientThread('k3VxYq8Z')
 
-t.test('subjects: a thread, its actors, undelivered batches → as documented, and within the thread’s subscription', async t => {
+t.test('subjects: a thread, undelivered batches → as documented, and within the thread’s subscription', async t => {
   const scheme = subjectScheme()
   t.equal(inboxSubject(scheme, thread), 'carillon.a.a.data-0.~')
-  t.equal(actorSubject(scheme, addressOf(thread, 'vnode-7')), 'carillon.a.a.data-0.vnode-7')
   t.strictSame(threadSubscriptions(scheme, thread), ['carillon.a.a.data-0.>'])
   const back = undeliveredSubject(scheme, thread, threadAddressOf('b', 'system'))
   t.equal(back, 'carillon.a.a.data-0.!.b.system')
@@ -34,7 +32,6 @@ t.test('subjects: an application client → its inbox', async t => {
   const door = subjectScheme('bells', 'c')
   t.equal(inboxSubject(door, thread), 'bells.c.a.data-0.~')
   t.equal(inboxSubject(door, client), '_INBOX.k3VxYq8Z')
-  t.equal(actorSubject(door, addressOf(client, 'requests')), '_INBOX.k3VxYq8Z')
   t.strictSame(threadSubscriptions(door, client), ['_INBOX.k3VxYq8Z', '_INBOX.k3VxYq8Z.!.>'])
   t.equal(undeliveredBatch(undeliveredSubject(door, client, thread))?.to, thread)
   t.equal(undeliveredBatch(undeliveredSubject(door, thread, client))?.to, client)

@@ -5,11 +5,10 @@ import { once } from 'node:events'
 import t from 'tap'
 import { readStat } from '../../../bench/peers/process-cpu.ts'
 import { PeerMissing } from '../../../bench/peers/target.ts'
-import { natsProgram } from '../../../bench/peers/nats-kv.ts'
 import { etcdProgram } from '../../../bench/peers/etcd.ts'
 import { peerNames, type PeerName } from '../../../bench/peers/peer-names.ts'
 import { peers } from '../../../bench/peers/all-peers.ts'
-import { programPath, type PeerProgram } from '../../../bench/peers/program.ts'
+import { debianProgram, programPath, type PeerProgram } from '../../../bench/peers/program.ts'
 import { dynomiteProgram, redisProgram } from '../../../bench/peers/redis.ts'
 import { startPeer } from '../../../bench/peers/replicas.ts'
 import { rejectsWith } from '../../patterns.ts'
@@ -19,7 +18,7 @@ t.jobs = 3
 const programs: Readonly<Record<PeerName, readonly PeerProgram[]>> = {
   redis: [redisProgram],
   etcd: [etcdProgram],
-  'nats-kv': [natsProgram],
+  'nats-kv': [debianProgram('nats-server', 'nats-server')],
   dynomite: [dynomiteProgram, redisProgram]
 }
 const processesOf: Readonly<Record<PeerName, number>> = { redis: 3, etcd: 3, 'nats-kv': 3, dynomite: 6 }
