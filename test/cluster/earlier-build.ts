@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import type * as Library from '../../index.ts'
 import { root } from '../project/checkout.ts'
 
-/** The latest release. Clusters, directories and backups of it have to work with this build. */
+/** The release before this build. Clusters, directories and backups of it have to work with this build. */
 export const lastRelease = '6355e64f'
 
 const run = promisify(execFile)

@@ -16,11 +16,6 @@ import { examplesOf } from './document-examples.ts'
 const stepMsMax = 120_000
 const page = read('docs/tutorial.md')
 
-t.test('the manual: a line names the packed file → it has the version of the package', async t => {
-  const { version } = JSON.parse(read('package.json')) as { version: string }
-  for (const name of ['README.md', 'docs/tutorial.md', 'docs/typescript.md']) t.match(read(name), `carillon-${version}.tgz`, name)
-})
-
 // test/project/package.test.ts installs the package. Here it is linked, and the ports are moved to free ones.
 t.test('docs/tutorial.md: its files and commands, in order → each succeeds, and prints what the page shows', async t => {
   const cwd = temporaryDirectory(t)

@@ -2,15 +2,13 @@ import t from 'tap'
 import type { Member } from '../../model/membership/membership.ts'
 import { freeSeat, rowsOfSeat, seatOf, seatsOverlap } from '../../model/ring/seat.ts'
 import { seatsMax } from '../../model/ring/seat-rows.ts'
-import { versionWithRange } from '../../model/wire-version.ts'
 import fc from '../properties.ts'
 import { newHost } from './members.ts'
 
-const version = versionWithRange('0.3.0')
-const some = newHost('h', 9, { version })
+const some = newHost('h', 9)
 
 function seated(uid: number, seat: number | undefined, more: Partial<Member> = {}): Member {
-  return newHost(`h${uid}`, uid, { version, ...(seat === undefined ? {} : { seat }), ...more })
+  return newHost(`h${uid}`, uid, { ...(seat === undefined ? {} : { seat }), ...more })
 }
 
 t.test('seat: any rows → encoded as one number that decodes to the same rows; a single row is its own number', async t => {
