@@ -119,7 +119,7 @@ export const bucketSchema = {
     type: oneOf('none', 'deflate'),
     default: 'none',
     about: 'Compression of new values, before they are sent to the replicas',
-    more: 'It applies from 512 bytes to 64 KB, if it saves at least an eighth, and clients never see it. It is worth the CPU time for text of a few KB, or with a slow network. With `none`, hosts compress values later, on their disks.'
+    more: 'It applies from 512 bytes to 64 KiB, if it saves at least an eighth, and clients never see it. It is worth the CPU time for text of a few KB, or with a slow network. With `none`, hosts compress values later, on their disks.'
   },
   type: {
     type: oneOf(...bucketTypes),

@@ -12,7 +12,7 @@ import { exampleMsMax, examplesOf, ofThisBuild, patternOf, run } from './documen
 /** HTTP port of the first host in the README. */
 const httpPortPrinted = 7071
 
-t.test('README.md, docs/http.md: their examples run in order on three hosts → they print what the pages show', async t => {
+t.test('README.md, nats.md, http.md: their examples run in order on three hosts → they print what the pages show', async t => {
   // The README names a partition, so the cluster has as many as that of `npm start`.
   const cluster = await startCluster(t, { settings: { partitions: 256 } })
   const [first] = cluster.hosts
@@ -24,11 +24,13 @@ t.test('README.md, docs/http.md: their examples run in order on three hosts → 
   const examples = examplesOf(readFileSync(join(root, 'README.md'), 'utf8')).filter(example => !example.code.startsWith('npm '))
   t.same(
     examples.map(example => example.language),
-    ['js', 'sh', 'sh', 'sh', 'sh', 'js', 'wire', 'js', 'js']
+    ['js', 'sh', 'sh', 'sh', 'sh', 'js', 'js', 'js']
   )
+  const overTelnet = examplesOf(readFileSync(join(root, 'docs', 'nats.md'), 'utf8')).filter(({ language }) => language === 'wire')
+  t.equal(overTelnet.length, 1)
   const overHttp = examplesOf(readFileSync(join(root, 'docs', 'http.md'), 'utf8')).filter(example => example.printed !== '')
   t.equal(overHttp.length, 4)
-  for (const [index, { language, code, printed }] of [...examples, ...overHttp].entries()) {
+  for (const [index, { language, code, printed }] of [...examples, ...overTelnet, ...overHttp].entries()) {
     const name = `example ${index + 1} (${language}), ${code.split('\n')[0]}`
     const runnable = moved(code)
     if (language === 'wire') {
