@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { ActorDescription } from '../../runtime/actor.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const quiet: Omit<ActorDescription, 'name' | 'kind' | 'summary' | 'children'> = {
@@ -13,7 +13,7 @@ const quiet: Omit<ActorDescription, 'name' | 'kind' | 'summary' | 'children'> = 
 }
 
 /** A cluster whose actor tree is one supervisor with one actor. */
-class OneActor extends MemoryCluster {
+class OneActor extends TestCluster {
   readonly #summary: Readonly<Record<string, unknown>>
 
   constructor(summary: Readonly<Record<string, unknown>>) {

@@ -3,15 +3,16 @@ import { adminAnswer } from '../../ops/admin-requests.ts'
 import type { ValueOperation } from '../../api/client/calls/apply-operation.ts'
 import type { ChangesOptions } from '../../api/client/feeds/change-feed.ts'
 import { errorOf } from '../../api/client/errors.ts'
+import type { Ttl } from '../../api/client/operation-options.ts'
 import type { WatchGap } from '../../api/client/watches/watch.ts'
 import { refusalOf } from '../../api/nats/request-keys.ts'
 import type { NewPair, RequestOptions } from '../../cli/connection/cluster.ts'
 import type { Access, KeyUse } from '../../model/access/access.ts'
 import { keyOf, keyOfText } from '../../model/key.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { TestCluster } from './test-cluster.ts'
 
-/** A cluster in memory as a user sees it: each request is checked as the doors check it. */
-export class AskedCluster extends MemoryCluster {
+/** A test cluster as a user sees it: each request is checked as the doors check it. Watches and feeds are stopped at once. */
+export class AskedCluster extends TestCluster {
   readonly #access: Access
   readonly #admin: Admin
 
@@ -31,14 +32,20 @@ export class AskedCluster extends MemoryCluster {
     return super.put(bucket, key, pair, options)
   }
 
-  override async touch(bucket: string, key: Uint8Array, seconds: number) {
+  override async touch(bucket: string, key: Uint8Array, seconds: number, options: RequestOptions) {
     this.#check('write', keyOf(bucket, key))
-    return super.touch(bucket, key, seconds)
+    return super.touch(bucket, key, seconds, options)
   }
 
-  override async apply(bucket: string, key: Uint8Array, operation: ValueOperation) {
+  override async apply(
+    bucket: string,
+    key: Uint8Array,
+    operation: ValueOperation,
+    ttl: Ttl | undefined,
+    options: RequestOptions
+  ) {
     this.#check('write', keyOf(bucket, key))
-    return super.apply(bucket, key, operation)
+    return super.apply(bucket, key, operation, ttl, options)
   }
 
   override async delete(bucket: string, key: Uint8Array, context: string | undefined, options: RequestOptions) {
@@ -51,14 +58,14 @@ export class AskedCluster extends MemoryCluster {
     yield* super.tryMerge(bucket, module, prefix, timeoutMs)
   }
 
-  override async *watch(bucket: string, stop: AbortSignal, onReady: () => void, onGap: (gap: WatchGap) => void) {
+  override async *watch(bucket: string, _stop: AbortSignal, onReady: () => void, onGap: (gap: WatchGap) => void) {
     this.#check('read', `${bucket}\0`)
-    yield* super.watch(bucket, stop, onReady, onGap)
+    yield* super.watch(bucket, AbortSignal.abort(), onReady, onGap)
   }
 
-  override async *changes(bucket: string, options: ChangesOptions, stop: AbortSignal) {
+  override async *changes(bucket: string, options: ChangesOptions) {
     this.#check('read', keyOfText(bucket, options.prefix ?? ''))
-    yield* super.changes(bucket, options, stop)
+    yield* super.changes(bucket, options, AbortSignal.abort())
   }
 
   override async admin(name: string, request: Readonly<Record<string, unknown>>): Promise<unknown> {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { AuditChecked, AuditEntryShown, AuditShown } from '../../ops/audit/audit.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const act: AuditEntryShown = {
@@ -29,7 +29,7 @@ const refusal: AuditEntryShown = {
   identity: 'none'
 }
 
-class AuditedCluster extends MemoryCluster {
+class AuditedCluster extends TestCluster {
   readonly asked: unknown[] = []
   faults: readonly string[] = []
 

@@ -2,22 +2,32 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { errorOf } from '../../api/client/errors.ts'
+import { until } from '../../bench/targets/waiting.ts'
 import { sinkOf } from '../../cli/process-terminal.ts'
 import { painted } from '../../cli/terminal.ts'
+import { fault } from '../../model/fault.ts'
 import { fits, including } from '../patterns.ts'
-import { MemoryCluster, putBlind, valuesOf } from './memory-cluster.ts'
+import { busyRepair, expiresMsOf, oneHostDown, putBlind, stopHosts, TestCluster, valuesOf, versionsOf } from './test-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
+
+t.afterEach(stopHosts)
 
 const text = 'text/plain; charset=utf-8'
 
-function typeOf(cluster: MemoryCluster, key: string): string | undefined {
-  return cluster.pairs.get(`default\0${key}`)?.versions[0]?.contentType
+/** Runs `carillon watch --json`, and writes the keys once it receives events. */
+async function watched(cluster: TestCluster, keys: readonly string[], ...flags: string[]) {
+  const terminal = new TestTerminal(cluster)
+  const running = run(terminal, 'watch', '--json', ...flags)
+  await until('the watch is ready', () => terminal.err.includes('watching bucket'))
+  for (const key of keys) await putBlind(cluster, key, '1')
+  return { status: await running, lines: terminal.out.trimEnd().split('\n'), err: terminal.err }
 }
 
 t.test(
   'carillon get and delete: several keys → one line or JSON object each; a missing one → exit 1, after the others',
   async t => {
-    const cluster = new MemoryCluster()
+    const cluster = new TestCluster()
     for (const [key, value] of Object.entries({ a: '1', b: '"two"' }))
       t.equal(await run(new TestTerminal(cluster), 'put', key, value), 0)
     const both = new TestTerminal(cluster)
@@ -26,7 +36,7 @@ t.test(
     const receipts = new TestTerminal(cluster)
     t.equal(await run(receipts, 'get', 'b', 'a', '--receipt'), 0)
     t.equal(receipts.out, both.out)
-    t.match(receipts.err, /^receipt of b: \{.*"coordinator":"h1".*\}\nreceipt of a: \{.*\}\n$/)
+    t.match(receipts.err, /^receipt of b: \{.*"coordinator":"test".*\}\nreceipt of a: \{.*\}\n$/)
     const json = new TestTerminal(cluster)
     t.equal(await run(json, 'get', 'a', 'never', 'b', '--json'), 1)
     fits(
@@ -52,7 +62,7 @@ t.test(
 t.test(
   'carillon resolvers try: a good function → its results; one that throws → exit 1 with the reason; nothing is written',
   async t => {
-    const cluster = new MemoryCluster()
+    const cluster = new TestCluster()
     for (const value of ['[1]', '[2]']) await run(new TestTerminal(cluster), 'put', 'cart', value)
     await run(new TestTerminal(cluster), 'put', 'single', '[3]')
     const directory = mkdtempSync(join(tmpdir(), 'carillon-resolvers-'))
@@ -69,7 +79,7 @@ t.test(
     fits(t, JSON.parse(bad.out), { key: 'cart', values: { length: 2 }, problem: /no idea/ })
     t.match(bad.err, /concurrent values: 1; the function is not ready for 1/)
     t.equal(await run(new TestTerminal(cluster), 'resolvers', 'try', join(directory, 'missing.mjs')), 2)
-    t.equal(cluster.pairs.get('default\0cart')?.versions.length, 2)
+    t.strictSame(await valuesOf(cluster, 'cart'), ['[2]', '[1]'])
   }
 )
 
@@ -109,11 +119,11 @@ t.test('carillon: an unknown command → a hint only for a slip of one letter, a
 
 t.test('carillon: del, ls, version, bucket list, bucket delete → the same as the commands that they stand for', async t => {
   const outcomeOf = async (line: string) => {
-    const cluster = new MemoryCluster()
+    const cluster = new TestCluster()
     await putBlind(cluster, 'ls', '"v"')
     const terminal = new TestTerminal(cluster)
     const status = await run(terminal, ...line.split(' '))
-    return { status, out: terminal.out, err: terminal.err, values: valuesOf(cluster, 'ls') }
+    return { status, out: terminal.out, err: terminal.err, values: await valuesOf(cluster, 'ls') }
   }
   for (const [alias, line, status] of [
     ['del ls', 'delete ls', 0],
@@ -127,9 +137,10 @@ t.test('carillon: del, ls, version, bucket list, bucket delete → the same as t
 })
 
 t.test('status: hosts that report their uptime and files → both for each host, and the sum of the sizes', async t => {
-  const cluster = new MemoryCluster()
   const host = { state: 'up', version: '0', data_bytes: 2 ** 30, data_free_bytes: 0 }
-  cluster.about = { hosts: [260_000, 45].map((seconds, at) => ({ name: 'ab'[at], uptime_seconds: seconds, ...host })) }
+  const cluster = new TestCluster(
+    oneHostDown({ hosts: [260_000, 45].map((seconds, at) => ({ name: 'ab'[at], uptime_seconds: seconds, ...host })) })
+  )
   const terminal = new TestTerminal(cluster)
   await run(terminal, 'status')
   t.match(terminal.out, /^data +2\.0 GiB on the disks of 2 hosts/m)
@@ -174,7 +185,7 @@ t.test('carillon: an invalid command line → the reason with a suggestion or th
     [['dev', '--base-port', '65000'], /whole number from 1 to 64621/]
   ]
   for (const [words, wanted] of cases) {
-    const terminal = new TestTerminal(new MemoryCluster())
+    const terminal = new TestTerminal(new TestCluster())
     t.equal(await run(terminal, ...words), 2, words.join(' ').slice(0, 60))
     fits(t, terminal.err, wanted)
     t.equal(terminal.out, '')
@@ -183,7 +194,7 @@ t.test('carillon: an invalid command line → the reason with a suggestion or th
 })
 
 t.test('put, get, delete, get → the first get prints the same bytes, the second fails with exit 1', async t => {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   t.equal(await run(new TestTerminal(cluster), 'put', 'a', '{"x": 1}'), 0)
   const got = new TestTerminal(cluster)
   t.equal(await run(got, 'get', 'a'), 0)
@@ -201,25 +212,27 @@ t.test('put, get, delete, get → the first get prints the same bytes, the secon
 t.test(
   'set twice, then touch → one value with the new expiry; touch of a missing key → exit 1; without seconds → exit 2',
   async t => {
-    const cluster = new MemoryCluster()
+    const cluster = new TestCluster()
     const status = (...words: string[]) => run(new TestTerminal(cluster), ...words)
     t.same([await status('set', 'a', '1'), await status('set', 'a', '2', '--ttl', '600.5')], [0, 0])
-    t.strictSame(valuesOf(cluster, 'a'), ['2'])
+    t.strictSame(await valuesOf(cluster, 'a'), ['2'])
     t.same([await status('touch', 'a', '0'), await status('touch', 'b', '--ttl', '5'), await status('touch', 'a')], [0, 1, 2])
-    t.equal([...cluster.pairs.values()][0]!.versions[0]!.expiresMs, 0)
+    t.equal(await expiresMsOf(cluster, 'a'), 0)
   }
 )
 
 t.test('put: JSON, other text and bytes → the content type fits the value, unless --content-type sets it', async t => {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   await run(new TestTerminal(cluster), 'put', 'a', '17')
   await run(new TestTerminal(cluster), 'put', 'b', 'hello')
   await run(new TestTerminal(cluster, chunksOf(Buffer.from([0xff]))), 'put', 'c', '-')
   await run(new TestTerminal(cluster), 'put', 'd', '17', '--content-type', 'text/x-number')
-  t.strictSame(
-    ['a', 'b', 'c', 'd'].map(key => typeOf(cluster, key)),
-    ['application/json', text, 'application/octet-stream', 'text/x-number']
-  )
+  t.strictSame(await Promise.all(['a', 'b', 'c', 'd'].map(async key => (await versionsOf(cluster, key))[0]?.contentType)), [
+    'application/json',
+    text,
+    'application/octet-stream',
+    'text/x-number'
+  ])
 })
 
 t.test('put --file → stores the bytes of the file; a value over 512 KB → refused before connecting', async t => {
@@ -227,9 +240,9 @@ t.test('put --file → stores the bytes of the file; a value over 512 KB → ref
   t.teardown(() => rmSync(folder, { recursive: true }))
   const file = join(folder, 'value.txt')
   writeFileSync(file, 'from a file\n')
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   t.equal(await run(new TestTerminal(cluster), 'put', 'a', '--file', file), 0)
-  t.strictSame(valuesOf(cluster, 'a'), ['from a file\n'])
+  t.strictSame(await valuesOf(cluster, 'a'), ['from a file\n'])
   const large = new TestTerminal(cluster, chunksOf(Buffer.alloc(300_000), Buffer.alloc(300_000)))
   t.equal(await run(large, 'put', 'a', '-'), 1)
   t.match(large.err, /standard input has more than 524288 bytes/)
@@ -239,7 +252,7 @@ t.test('put --file → stores the bytes of the file; a value over 512 KB → ref
 t.test(
   'get: two siblings → prints the newest and the context; --all and --json print both; a put with the context replaces both',
   async t => {
-    const cluster = new MemoryCluster()
+    const cluster = new TestCluster()
     await putBlind(cluster, 'a', '1')
     await putBlind(cluster, 'a', '2')
     const plain = new TestTerminal(cluster)
@@ -254,12 +267,12 @@ t.test(
     await run(json, 'get', 'a', '--json')
     fits(t, JSON.parse(json.out), { message: 'found', key: 'a', value: 2, siblings: [{ value: 2 }, { value: 1 }], context })
     t.equal(await run(new TestTerminal(cluster), 'put', 'a', '3', '--context', context), 0)
-    t.strictSame(valuesOf(cluster, 'a'), ['3'])
+    t.strictSame(await valuesOf(cluster, 'a'), ['3'])
   }
 )
 
 t.test('get --json: key and value that are not text → base64', async t => {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   await run(new TestTerminal(cluster, chunksOf(Buffer.from([0xff, 1]))), 'put', '_w', '-', '--key-base64')
   const terminal = new TestTerminal(cluster)
   t.equal(await run(terminal, 'get', '/w==', '--key-base64', '--json'), 0)
@@ -272,13 +285,16 @@ t.test('get --json: key and value that are not text → base64', async t => {
 })
 
 t.test('put: a pair over the limit → one sentence with the code and the figures, exit 1', async t => {
-  const terminal = new TestTerminal(new MemoryCluster(), chunksOf('x'.repeat(10_300)))
+  const terminal = new TestTerminal(new TestCluster(), chunksOf('x'.repeat(10_300)))
   t.equal(await run(terminal, 'put', 'a', '-'), 1)
-  t.equal(terminal.err, 'carillon: the pair has 10301 bytes, the limit is 10240 (too_large, limit 10240, size 10301)\n')
+  t.equal(
+    terminal.err,
+    'carillon: key and value are 10301 bytes, over the limit of 10240: split the value, or store it elsewhere and its address here (too_large, limit 10240, size 10301)\n'
+  )
 })
 
 t.test('keys: a prefix, a limit and a key that is not text → the right keys, with cursor and coverage in the JSON', async t => {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   for (const key of ['a1', 'a2', 'a3', 'b1']) await putBlind(cluster, key, '1')
   await run(new TestTerminal(cluster), 'put', '/w==', '1', '--key-base64')
   const all = new TestTerminal(cluster)
@@ -286,9 +302,10 @@ t.test('keys: a prefix, a limit and a key that is not text → the right keys, w
   t.equal(all.out, 'a1\na2\na3\nb1\nbase64:/w==\n')
   const some = new TestTerminal(cluster)
   t.equal(await run(some, 'keys', '--prefix', 'a', '--limit', '2', '--json'), 0)
-  t.strictSame(JSON.parse(some.out), { keys: ['a1', 'a2'], cursor: '2', coverage: 1 })
+  const { cursor, ...page } = JSON.parse(some.out) as { cursor: string }
+  t.strictSame(page, { keys: ['a1', 'a2'], coverage: 1 })
   const rest = new TestTerminal(cluster)
-  await run(rest, 'keys', '--prefix', 'a', '--cursor', '2')
+  await run(rest, 'keys', '--prefix', 'a', '--cursor', cursor)
   t.equal(rest.out, 'a3\n')
   const asked = t.capture(cluster, 'admin', cluster.admin.bind(cluster))
   await run(new TestTerminal(cluster), 'keys', '--reverse', '--consistency', 'quorum')
@@ -296,39 +313,37 @@ t.test('keys: a prefix, a limit and a key that is not text → the right keys, w
 })
 
 t.test('watch: a prefix and a limit of 2 → two events with this prefix, one a line', async t => {
-  const cluster = new MemoryCluster()
-  for (const key of ['a1', 'b1', 'a2', 'a3']) await putBlind(cluster, key, '1')
-  const terminal = new TestTerminal(cluster)
-  t.equal(await run(terminal, 'watch', '--prefix', 'a', '--limit', '2', '--json'), 0)
-  const events = terminal.out.trimEnd().split('\n')
+  const cluster = new TestCluster()
+  const { status, lines } = await watched(cluster, ['a1', 'b1', 'a2', 'a3'], '--prefix', 'a', '--limit', '2')
+  t.equal(status, 0)
   t.strictSame(
-    events.map(line => JSON.parse(line)),
-    [
-      { bucket: 'default', key: 'a1', operation: 'put' },
-      { bucket: 'default', key: 'a2', operation: 'put' }
-    ]
+    lines.map(line => JSON.parse(line, (name, value: unknown) => (name === 'context' ? typeof value : value))),
+    ['a1', 'a2'].map(key => ({ bucket: 'default', key, op: 'put', content_type: 'application/json', context: 'string' }))
   )
 })
 
 t.test(
   'watch: events may be missing → a warning with bucket, period and reason on standard error, only events on standard output',
   async t => {
-    const cluster = new MemoryCluster()
-    await putBlind(cluster, 'a1', '1')
+    const cluster = new TestCluster()
     const times = { from: new Date(Date.UTC(2026, 0, 1)), to: new Date(Date.UTC(2026, 0, 1, 0, 0, 7)) }
-    cluster.gaps.push({ bucket: 'default', ...times, why: 'connection-lost', hosts: [] })
-    cluster.gaps.push({ bucket: 'default', ...times, why: 'host-silent', hosts: ['b', 'c'] })
-    const terminal = new TestTerminal(cluster)
-    t.equal(await run(terminal, 'watch', '--json'), 0)
-    t.equal(terminal.out.trimEnd().split('\n').length, 1)
+    const watch = cluster.watch.bind(cluster)
+    cluster.watch = (bucket, stop, onReady, onGap) => {
+      onGap({ bucket, ...times, why: 'connection-lost', hosts: [] })
+      onGap({ bucket, ...times, why: 'host-silent', hosts: ['b', 'c'] })
+      return watch(bucket, stop, onReady, onGap)
+    }
+    const { status, lines, err } = await watched(cluster, ['a1'], '--limit', '1')
+    t.equal(status, 0)
+    t.equal(lines.length, 1)
     const span = 'events of bucket default from 2026-01-01T00:00:00.000Z to 2026-01-01T00:00:07.000Z may be missing'
-    t.match(terminal.err, `${span} (lost connection): read the keys again\n`)
-    t.match(terminal.err, `${span} (no answer: b, c): read the keys again\n`)
+    t.match(err, `${span} (lost connection): read the keys again\n`)
+    t.match(err, `${span} (no answer: b, c): read the keys again\n`)
   }
 )
 
 t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t => {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster({ ...oneHostDown(), ...busyRepair })
   const status = new TestTerminal(cluster)
   t.equal(await run(status, 'status'), 0)
   t.match(
@@ -356,15 +371,20 @@ t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t =
   const ring = new TestTerminal(cluster)
   await run(ring, 'ring')
   t.match(ring.out, /8 partitions, 1 replicas each[^]*a +8 +100.0 %/)
+  const asked = t.capture(cluster, 'admin', cluster.admin.bind(cluster))
+  const sent = () => asked().flatMap(({ args: [name, request] }) => (name === 'bucket-set' ? [request['properties']] : []))
   const bucket = new TestTerminal(cluster)
   t.equal(await run(bucket, 'bucket', 'set', 'users', 'n=3', 'resolver=last-write-wins', '--json'), 0)
-  t.strictSame(JSON.parse(bucket.out), { n: 3, resolver: 'last-write-wins' })
+  t.strictSame(sent(), [{ n: 3, resolver: 'last-write-wins' }])
+  fits(t, JSON.parse(bucket.out), { n: 3, resolver: 'last-write-wins' })
   const reset = new TestTerminal(cluster)
   t.equal(await run(reset, 'bucket', 'reset', 'users', 'ttl', '--json'), 0)
-  t.strictSame(JSON.parse(reset.out), { ttl: null }, 'the request that the cluster gets')
+  t.strictSame(sent(), [{ ttl: null }])
+  fits(t, JSON.parse(reset.out), { ttl: 0, resolver: 'last-write-wins' })
   const resetAll = new TestTerminal(cluster)
   t.equal(await run(resetAll, 'bucket', 'reset', 'users'), 0)
   t.match(resetAll.out, /resolver +siblings/)
+  cluster.replies['explain'] = () => Promise.reject(errorOf(fault('not_found', 'there is no admin request explain')))
   const absent = new TestTerminal(cluster)
   t.equal(await run(absent, 'explain', 'a'), 1)
   t.match(absent.err, /there is no admin request explain \(not_found\)/)
@@ -373,8 +393,7 @@ t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t =
 t.test('status: a healthy cluster and one with a reason → text and JSON show the cluster’s own verdict', async t => {
   const reason = { code: 'host_unready', host: 'a', detail: 'a: gets are not answered' }
   for (const reasons of [[], [reason]]) {
-    const cluster = new MemoryCluster()
-    cluster.about = { health: { healthy: reasons.length === 0, reasons } }
+    const cluster = new TestCluster(oneHostDown({ health: { healthy: reasons.length === 0, reasons } }))
     const text = new TestTerminal(cluster)
     await run(text, 'status')
     t.equal(/^carillon: healthy$/m.test(text.out), reasons.length === 0)
@@ -389,14 +408,13 @@ t.test(
   'status: a clock 75 s behind → its host and the difference; clocks 10 ms apart → the difference; unknown → no line',
   async t => {
     const outOf = async (...clocks: (readonly [number, number] | undefined)[]) => {
-      const cluster = new MemoryCluster()
       const hosts = clocks.map((clock, index) => ({
         name: `h${index}`,
         state: 'up',
         version: '0',
         ...(clock === undefined ? {} : { clock_offset_ms: clock[0], clock_error_ms: clock[1] })
       }))
-      cluster.about = { hosts }
+      const cluster = new TestCluster(oneHostDown({ hosts }))
       const terminal = new TestTerminal(cluster)
       await run(terminal, 'status')
       return terminal.out
@@ -409,14 +427,14 @@ t.test(
 
 t.test('a silent host → named on standard error, and as an additional member in the JSON of each command', async t => {
   const server = 'nats://10.0.0.9:7420'
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   await putBlind(cluster, 'k', '"v"')
   const silent = [{ server, why: 'it cannot be reached' }]
   for (const words of [['status'], ['hosts'], ['ring'], ['get', 'k'], ['put', 'k', '1'], ['delete', 'k'], ['keys']]) {
-    cluster.silent = []
+    cluster.silentHosts = []
     const before = new TestTerminal(cluster)
     await run(before, ...words, '--json')
-    cluster.silent = silent
+    cluster.silentHosts = silent
     const terminal = new TestTerminal(cluster)
     await run(terminal, ...words, '--json')
     const shown = JSON.parse(terminal.out) as Record<string, unknown>
@@ -434,7 +452,7 @@ t.test('a silent host → named on standard error, and as an additional member i
 })
 
 t.test('servers, token and cluster: flags, environment and defaults → flags take precedence, then the environment', async t => {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   const plain = new TestTerminal(cluster)
   await run(plain, 'hosts')
   fits(t, plain.connections, [
@@ -461,8 +479,7 @@ t.test('status: all owners joining → exit 0; the only owner down → partition
     ['joining', 0],
     ['down', 1]
   ] as const) {
-    const cluster = new MemoryCluster()
-    cluster.about = { hosts: [{ name: 'a', state, version: '0' }] }
+    const cluster = new TestCluster(oneHostDown({ hosts: [{ name: 'a', state, version: '0' }] }))
     const terminal = new TestTerminal(cluster)
     t.equal(await run(terminal, 'status'), status)
     t.equal(terminal.out.startsWith('carillon: 100 % of the keys cannot be read or written\n'), status === 1)
@@ -470,7 +487,7 @@ t.test('status: all owners joining → exit 0; the only owner down → partition
 })
 
 t.test('get: a value with control characters → escaped on a terminal, exact for a program', async t => {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   const value = 'one\r\n\u001b[32mtwo\u009b2J\r'
   await putBlind(cluster, 'a', value)
   const printed = async (columns: number, ...keys: string[]) => {
@@ -514,7 +531,7 @@ t.test('an option that would have no effect → exit 2 with its name, before any
     'update k {"increment":1,"id":"a"} --id b': '--id'
   }
   for (const [line, text] of Object.entries(lines)) {
-    const terminal = new TestTerminal(new MemoryCluster())
+    const terminal = new TestTerminal(new TestCluster())
     const status = await run(terminal, ...line.split(' '))
     fits(t, [status, terminal.err, terminal.connections.length], [2, including(`carillon: ${text}`), 0], line)
   }

@@ -3,10 +3,10 @@ import { errorOf } from '../../api/client/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { fits } from '../patterns.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
-/** A plan in which a host leaves. The cluster in memory has the host `a`. */
+/** A plan in which a host leaves. The cluster has the host `a`. */
 function leaveOf(host: string, state: string) {
   const changes = [{ change: 'leave', host, stands: 'waiting' }]
   return { id: 1, state, changes, waits_for: [], replicas_to_move: 4, bytes_to_move: 2048 }
@@ -14,16 +14,16 @@ function leaveOf(host: string, state: string) {
 
 /** Runs the command on virtual time. @param plans the host's replies in turn, then no plan @param reply a text is a refusal */
 async function commit(plans: object[], reply: object | string, ...flags: string[]) {
-  class PlanningCluster extends MemoryCluster {
-    override async admin(name: string, request: Readonly<Record<string, unknown>>): Promise<unknown> {
-      if (name === 'plan') return { plan: null, ...plans.shift() }
-      if (name !== 'plan.commit') return super.admin(name, request)
+  const cluster = new TestCluster({
+    cluster: () => ({ hosts: [{ name: 'a', state: 'up' }] }),
+    plan: () => ({ plan: null, ...plans.shift() }),
+    'plan.commit'() {
       if (typeof reply === 'string') throw errorOf(fault('not_found', reply))
       return { plan: reply }
     }
-  }
+  })
   const clock = new VirtualClock()
-  const terminal = Object.assign(new TestTerminal(new PlanningCluster()), { clock })
+  const terminal = Object.assign(new TestTerminal(cluster), { clock })
   const ticks = setInterval(() => clock.run(clock.now() + 1_000), 1)
   const status = await run(terminal, 'commit', ...flags).finally(() => clearInterval(ticks))
   return { status, out: terminal.out, err: terminal.err }

@@ -4,11 +4,13 @@ import { join, resolve } from 'node:path'
 import t from 'tap'
 import { wholeProgram } from '../../cli/command-line.ts'
 import { type Shell, shells, wordsOf } from '../../cli/completion-scripts.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { oneHostDown, stopHosts, TestCluster } from './test-cluster.ts'
 import { chunksOf, entries, run, TestTerminal } from './test-terminal.ts'
 
+t.afterEach(stopHosts)
+
 /** The values that are offered for a command line whose last word is incomplete. */
-async function offered(line: string, cluster?: MemoryCluster): Promise<string[]> {
+async function offered(line: string, cluster?: TestCluster): Promise<string[]> {
   const terminal = new TestTerminal(cluster, chunksOf(`${line.split(' ').join('\n')}\n`))
   const status = await run(terminal, 'completion', 'fish', '-')
   if (status !== 0 || terminal.err !== '') throw new Error(`status ${status}: ${terminal.err}`)
@@ -53,7 +55,9 @@ const cases: readonly (readonly [line: string, wanted: readonly string[], why: s
 
 for (const [line, wanted, why] of cases) {
   t.test(`completion: “${line}” → ${wanted.join(', ') || 'nothing'}: ${why}`, async t => {
-    t.same(await offered(line, new MemoryCluster()), wanted)
+    const cluster = new TestCluster(oneHostDown())
+    await cluster.admin('bucket-set', { bucket: 'orders', properties: { ttl: 60 } })
+    t.same(await offered(line, cluster), wanted)
   })
 }
 

@@ -1,5 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
+import { errorOf } from '../../api/client/errors.ts'
+import { fault } from '../../model/fault.ts'
 import { type DoctorFacts, findingsOf } from '../../cli/doctor/findings.ts'
 import type { LocalFacts } from '../../cli/doctor/local-findings.ts'
 import { localFacts } from '../../cli/doctor/local-machine.ts'
@@ -8,8 +10,10 @@ import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
 import type { HostShown } from '../../ops/cluster/cluster.ts'
 import type { ClusterFacts } from '../../ops/findings/cluster-findings.ts'
 import { fits } from '../patterns.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { oneHostDown, stopHosts, TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
+
+t.afterEach(stopHosts)
 
 const nowMs = Date.parse('2026-06-01T12:00:00Z')
 const gb = 2 ** 30
@@ -263,13 +267,15 @@ t.test(
   'carillon doctor: one of two hosts is down, release without a checkup → exit 1, wrapped at 80 columns, with remedies',
   async t => {
     useNatsServer(t, '2.15.0')
-    const terminal = new TestTerminal(new MemoryCluster())
+    const unknown = () => Promise.reject(errorOf(fault('not_found', 'there is no such request')))
+    const cluster = new TestCluster({ ...oneHostDown(), checkup: unknown, reach: unknown, jobs: unknown, groups: unknown })
+    const terminal = new TestTerminal(cluster)
     t.equal(await run(terminal, 'doctor'), 1)
     t.match(terminal.out, /^problem {2}b: down\n {9}→ start it again/)
     t.match(terminal.out, /^warning {2}this release of the hosts/m)
     t.ok(terminal.out.split('\n').every(line => line.length <= 80))
     t.match(terminal.err, /^carillon: \d problems?, \d warnings?\n$/)
-    const json = new TestTerminal(new MemoryCluster())
+    const json = new TestTerminal(cluster)
     t.equal(await run(json, 'doctor', '--json'), 1)
     fits(t, JSON.parse(json.out), {
       ok: false,

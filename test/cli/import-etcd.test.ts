@@ -1,8 +1,10 @@
 import t from 'tap'
 import fc from '../properties.ts'
 import { fits } from '../patterns.ts'
-import { MemoryCluster, valuesOf } from './memory-cluster.ts'
+import { allValuesOf, expiresMsOf, stopHosts, TestCluster, valuesOf } from './test-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
+
+t.afterEach(stopHosts)
 
 const base64 = (text: string) => Buffer.from(text).toString('base64')
 const header = '"header":{"cluster_id":14841639068965178418,"member_id":10276657743932975437,"revision":7,"raft_term":2}'
@@ -15,7 +17,7 @@ const leaseReply = (id: string, ttl: number) =>
   `{"cluster_id":14841639068965178418,"member_id":10276657743932975437,"revision":7,"raft_term":2,"id":${id},"ttl":${ttl},"granted-ttl":100,"keys":null}\n`
 
 async function imported(text: string | Iterable<Uint8Array>, ...flags: string[]) {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   const terminal = new TestTerminal(cluster, chunksOf(...(typeof text === 'string' ? [text] : text)))
   const status = await run(terminal, 'import', '-', ...flags)
   return { cluster, status, out: terminal.out, err: terminal.err }
@@ -38,12 +40,8 @@ t.test(
         )
         const { cluster, status, out, err } = await imported(chunks, '--from', 'etcd')
         t.strictSame([status, out, err], [0, '4 stored, 0 refused\n', ''])
-        t.strictSame(
-          ['/a', '/empty', '/é', '/leased'].flatMap(key => valuesOf(cluster, key)),
-          ['{"b":[1,"]}"]}', '', 'text', '1']
-        )
-        const { versions } = cluster.pairs.get('default\0/leased')!
-        t.ok(versions[0]!.expiresMs > 0)
+        t.strictSame(await allValuesOf(cluster, ['/a', '/empty', '/é', '/leased']), ['{"b":[1,"]}"]}', '', 'text', '1'])
+        t.ok((await expiresMsOf(cluster, '/leased')) > 0)
       }
     }
     t.equal((await imported(whole)).out, '4 stored, 0 refused\n', 'the format is recognised')
@@ -68,7 +66,7 @@ t.test('import from etcd: sorted by “jq -S”, leases with a decimal point or 
   const sorted = `{"count":2,${header},"kvs":[${pair('a', '1', `${lease}.0`)},${pair('b', '2', `"${lease}"`)}]}`
   const { cluster, status, out, err } = await imported(leaseReply(lease, 97) + sorted)
   t.strictSame([status, out], [0, '2 stored, 0 refused\n'], err)
-  for (const key of ['a', 'b']) t.ok(cluster.pairs.get(`default\0${key}`)!.versions[0]!.expiresMs > 0)
+  for (const key of ['a', 'b']) t.ok((await expiresMsOf(cluster, key)) > 0)
   fits(t, await imported(reply(pair('a', '1', 'true'))), { status: 1, err: /expires with the lease true/ })
   t.equal((await imported(sorted, '--lease-ttl', '9')).out, '2 stored, 0 refused\n')
 })
@@ -90,19 +88,22 @@ t.test('import from etcd: other output, a snapshot, a part of the keys → says 
 })
 
 t.test('import from etcd: any bytes changed → ends by itself, with an error or with all keys', async () => {
+  const cluster = new TestCluster()
   const bytes = Buffer.from(whole)
   await fc.assert(
     fc.asyncProperty(fc.array(fc.tuple(fc.nat(bytes.length - 1), fc.nat(255)), { minLength: 1, maxLength: 4 }), async changes => {
       const copy = Buffer.from(bytes)
       for (const [at, byte] of changes) copy[at] = byte
-      const { status, err } = await imported([copy], '--from', 'etcd')
-      return (status === 0 || status === 1) && !/\n {4}at /.test(err)
+      const terminal = new TestTerminal(cluster, chunksOf(copy))
+      const status = await run(terminal, 'import', '-', '--from', 'etcd')
+      return (status === 0 || status === 1) && !/\n {4}at /.test(terminal.err)
     }),
     { numRuns: 300 }
   )
 })
 
 t.test('import from etcd: members in any order, in chunks of any size → recognised without --from', async () => {
+  const cluster = new TestCluster()
   const inAnyOrder = (...members: string[]) =>
     fc.shuffledSubarray(members, { minLength: members.length }).map(each => `{${each.join(',')}}`)
   const leases = inAnyOrder(...leaseReply(lease, 97).trim().slice(1, -1).split(','))
@@ -112,8 +113,10 @@ t.test('import from etcd: members in any order, in chunks of any size → recogn
   await fc.assert(
     fc.asyncProperty(fc.option(leases, { freq: 2 }), replies, fc.integer({ min: 1, max: 200 }), async (first, second, size) => {
       const chunks = `${first ?? ''}${second}`.match(new RegExp(`.{1,${size}}`, 'g'))!
-      const { cluster, status, err } = await imported(chunks.map(chunk => Buffer.from(chunk)))
-      return status === 0 && err === '' && valuesOf(cluster, 'a').join() === '1'
+      await (await cluster.store()).bucket('default').delete('a')
+      const terminal = new TestTerminal(cluster, chunksOf(...chunks))
+      const status = await run(terminal, 'import', '-')
+      return status === 0 && terminal.err === '' && (await valuesOf(cluster, 'a')).join() === '1'
     })
   )
 })
@@ -122,5 +125,5 @@ t.test('import: a long list of etcd before its header → etcd; a pair with memb
   const pairs = Array.from({ length: 500 }, (_, at) => pair(`k${at}`, '1'))
   t.equal((await imported(`{"kvs":[${pairs.join(',')}],${header}}`)).out, '500 stored, 0 refused\n')
   for (const member of [header, '"kvs":[]', '"cluster_id":"}"'])
-    t.strictSame(valuesOf((await imported(`{${member},"key":"a","value":1}`)).cluster, 'a'), ['1'], member)
+    t.strictSame(await valuesOf((await imported(`{${member},"key":"a","value":1}`)).cluster, 'a'), ['1'], member)
 })

@@ -1,8 +1,10 @@
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { fits } from '../patterns.ts'
-import { MemoryCluster, valuesOf } from './memory-cluster.ts'
+import { stopHosts, TestCluster, valuesOf, versionsOf } from './test-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
+
+t.afterEach(stopHosts)
 
 const mark = '\ufeff'
 const pairs = [
@@ -17,7 +19,7 @@ const utf16 = (text: string, isBig = false) => {
 }
 
 async function imported(chunks: AsyncIterable<Uint8Array>, ...flags: string[]) {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   const terminal = new TestTerminal(cluster, chunks)
   const status = await run(terminal, 'import', '-', ...flags)
   // On a busy machine an import takes long enough to show its progress.
@@ -57,7 +59,7 @@ for (const [form, bytes] of Object.entries(forms)) {
       t.strictSame([status, out, err], [0, '3 stored, 0 refused\n', ''])
       for (const { key, value } of pairs)
         t.strictSame(
-          valuesOf(cluster, key).map(text => JSON.parse(text) as unknown),
+          (await valuesOf(cluster, key)).map(text => JSON.parse(text) as unknown),
           [value]
         )
     }
@@ -68,25 +70,28 @@ t.test('import: a value over many lines → stored on one line, its numbers and 
   const text =
     '[\r\n { "key": "a",\r\n "value": {\r\n "n": 1.50, "big": 12345678901234567890,\r\n "text": "two  \\\\\\" words" } } ]'
   const { cluster } = await imported(chunksOf(text))
-  t.strictSame(valuesOf(cluster, 'a'), ['{"n":1.50,"big":12345678901234567890,"text":"two  \\\\\\" words"}'])
+  t.strictSame(await valuesOf(cluster, 'a'), ['{"n":1.50,"big":12345678901234567890,"text":"two  \\\\\\" words"}'])
 })
 
 t.test('import: an array of 64 MB → never more than 40 pairs in memory', async t => {
-  const element = `  {"key": "same", "value": "${'x'.repeat(8_000)}"}`
+  const element = (key: string) => `  {"key": "${key}", "value": "${'x'.repeat(8_000)}"}`
   let sent = 0
   let mostAhead = 0
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   async function* large() {
     yield Buffer.from('[\n')
-    for (; sent < 8_000; sent++) {
+    for (let at = 0; at < 8_000; at++) {
+      // To save time, only the pairs at both ends have the prefix.
+      const isStored = at < 200 || at >= 7_800
       mostAhead = Math.max(mostAhead, sent - cluster.reads)
-      yield Buffer.from(`${sent === 0 ? '' : ',\n'}${element}`)
+      yield Buffer.from(`${at === 0 ? '' : ',\n'}${element(isStored ? 'same' : 'other')}`)
+      if (isStored) sent++
     }
     yield Buffer.from('\n]')
   }
   const terminal = new TestTerminal(cluster, large())
-  t.equal(await run(terminal, 'import', '-', '--in-flight', '4'), 0)
-  t.equal(terminal.out, '8000 stored, 0 refused\n')
+  t.equal(await run(terminal, 'import', '-', '--in-flight', '4', '--prefix', 'same'), 0)
+  t.equal(terminal.out, '400 stored, 0 refused\n')
   t.ok(mostAhead < 40, `${mostAhead} pairs ahead`)
 })
 
@@ -160,16 +165,15 @@ t.test('import: a file in Latin-1 → the reason once, then the numbers of the o
 t.test(
   'import: pairs with a "ttl" → it overrides --ttl, 0 and -1 never expire, null uses --ttl; invalid values are refused',
   async t => {
-    const text = [60, 0, -1, 1.5, null, '70'].map((ttl, at) => JSON.stringify({ key: `k${at}`, value: 1, ttl })).join('\n')
+    const text = [60, 0, -1, 80.25, null, '70'].map((ttl, at) => JSON.stringify({ key: `k${at}`, value: 1, ttl })).join('\n')
     const { cluster, status } = await imported(chunksOf(text), '--ttl', '500')
     t.equal(status, 0)
     const remaining: (number | undefined)[] = []
     for (const at of [0, 1, 2, 3, 4, 5]) {
-      const found = await cluster.get('default', Buffer.from(`k${at}`), { timeoutMs: 1 })
-      const expiresMs = found?.versions[0].expiresMs ?? 0
-      remaining.push(expiresMs === 0 ? 0 : Math.ceil((expiresMs - Date.now()) / 1_000))
+      const { expiresMs = 0, modifiedMs } = (await versionsOf(cluster, `k${at}`))[0]!
+      remaining.push(expiresMs === 0 ? 0 : Math.round((expiresMs - modifiedMs) / 1_000))
     }
-    t.strictSame(remaining, [60, 0, 0, 2, 500, 70])
+    t.strictSame(remaining, [60, 0, 0, 81, 500, 70])
     for (const ttl of ['"soon"', '-5', '-0.5', '-1.5', '1e12', 'true', '{}']) {
       const { err } = await imported(chunksOf(`{"key":"k","value":1,"ttl":${ttl}}`))
       t.match(err, /refused: line 1: key k: "ttl" is [^:]*: expected the seconds/)
@@ -178,16 +182,18 @@ t.test(
 )
 
 t.test('export: a pair that expires and one that does not → only the first has a "ttl", with the remaining seconds', async t => {
+  const startMs = performance.now()
   const { cluster } = await imported(chunksOf('{"key":"a","value":1,"ttl":90}\n{"key":"b","value":2}'))
   const terminal = new TestTerminal(cluster)
   t.equal(await run(terminal, 'export'), 0)
   const [a, b] = terminal.out.trimEnd().split('\n')
-  t.match(a, /^\{"key":"a","value":1,"ttl":(89|90)\}$/)
+  const ttl = Number(/^\{"key":"a","value":1,"ttl":(\d+)\}$/.exec(a!)?.[1])
+  t.ok(ttl <= 90 && ttl >= 89 - (performance.now() - startMs) / 1_000, a!)
   t.equal(b, '{"key":"b","value":2}')
 })
 
 t.test('import: a directory → one sentence', async t => {
-  const terminal = new TestTerminal(new MemoryCluster())
+  const terminal = new TestTerminal(new TestCluster())
   t.equal(await run(terminal, 'import', t.testdir()), 1)
   t.match(terminal.err, /^carillon: .* is a directory: name a file, or a backup of/)
 })

@@ -10,17 +10,23 @@ import { unpackedBlock } from '../../cli/dumps/nats/s2-block.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import fc from '../properties.ts'
 import { fits } from '../patterns.ts'
-import { MemoryCluster, valuesOf } from './memory-cluster.ts'
+import { expiresMsOf, keysOf, stopHosts, TestCluster, valuesOf } from './test-cluster.ts'
 import { archive, archived, index, message, s2, tar } from './nats-backup-file.ts'
 import { run, TestTerminal } from './test-terminal.ts'
+
+t.afterEach(stopHosts)
 
 const folder = mkdtempSync(join(tmpdir(), 'carillon-nats-backup-'))
 t.teardown(() => rmSync(folder, { recursive: true, force: true }))
 
-async function imported(stream: Uint8Array, notes: object = {}, ...flags: string[]) {
+function writeBackup(stream: Uint8Array, notes: object): void {
   writeFileSync(join(folder, 'stream.tar.s2'), stream)
   writeFileSync(join(folder, 'backup.json'), JSON.stringify(notes))
-  const cluster = new MemoryCluster()
+}
+
+async function imported(stream: Uint8Array, notes: object = {}, ...flags: string[]) {
+  writeBackup(stream, notes)
+  const cluster = new TestCluster()
   const terminal = new TestTerminal(cluster)
   const status = await run(terminal, 'import', folder, ...flags)
   return { cluster, status, out: terminal.out, err: terminal.err }
@@ -58,12 +64,12 @@ t.test('import from NATS: replaced, deleted, purged, erased and expired values �
   t.strictSame([status, out], [1, '2 stored, 1 refused\n'])
   t.match(err, /refused: key large: the value is larger than any pair/)
   t.match(err, /1 key had expired/)
-  t.strictSame([...cluster.pairs.keys()].toSorted(), ['users\0a', 'users\0own ttl'])
-  t.strictSame(valuesOf(cluster, 'a', 'users'), ['{"new":true}'])
-  const secondsLeft = (key: string) => (cluster.pairs.get(`users\0${key}`)!.versions[0]!.expiresMs - systemClock.wallMs()) / 1_000
-  t.ok(Math.abs(secondsLeft('a') - 100) < 5)
-  t.ok(Math.abs(secondsLeft('own ttl') - (5_400 - 101)) < 5)
-  t.strictSame(valuesOf((await imported(whole, notes, '-b', 'other')).cluster, 'a', 'other'), ['{"new":true}'])
+  t.strictSame(await keysOf(cluster), ['users/a', 'users/own ttl'])
+  t.strictSame(await valuesOf(cluster, 'a', 'users'), ['{"new":true}'])
+  const secondsLeft = async (key: string) => ((await expiresMsOf(cluster, key, 'users')) - systemClock.wallMs()) / 1_000
+  t.ok(Math.abs((await secondsLeft('a')) - 100) < 5)
+  t.ok(Math.abs((await secondsLeft('own ttl')) - (5_400 - 101)) < 5)
+  t.strictSame(await valuesOf((await imported(whole, notes, '-b', 'other')).cluster, 'a', 'other'), ['{"new":true}'])
 })
 
 t.test('import from NATS 2.10 to 2.14: a purge that only the index knows of → that key stays deleted', async t => {
@@ -73,7 +79,7 @@ t.test('import from NATS 2.10 to 2.14: a purge that only the index knows of → 
   }
   const keysWith = async (content: Buffer) => {
     const { cluster, status, err } = await imported(s2(tar({ ...blocks, 'msgs/index.db': content })))
-    return status === 0 ? [...cluster.pairs.keys()].map(key => key.slice('users\0'.length)).toSorted() : err
+    return status === 0 ? (await keysOf(cluster)).map(key => key.slice('users/'.length)) : err
   }
   for (const version of [1, 2, 3, 4])
     t.strictSame(
@@ -103,12 +109,12 @@ t.test(
     )
     const about = { config: JSON.parse(settings) as object }
     const { cluster, status, out } = await imported(s2(content), about)
-    t.strictSame([status, out, valuesOf(cluster, 'a', 'users')], [1, '2 stored, 1 refused\n', ['né']])
-    const leftMs = cluster.pairs.get('users\0a')!.versions[0]!.expiresMs - systemClock.wallMs()
+    t.strictSame([status, out, await valuesOf(cluster, 'a', 'users')], [1, '2 stored, 1 refused\n', ['né']])
+    const leftMs = (await expiresMsOf(cluster, 'a', 'users')) - systemClock.wallMs()
     t.ok(leftMs > 0 && leftMs <= 61_000)
 
     renameSync(join(folder, 'stream.tar.s2'), join(folder, 'stream.arc.s2'))
-    const renamed = new TestTerminal(new MemoryCluster())
+    const renamed = new TestTerminal(new TestCluster())
     await run(renamed, 'import', folder)
     rmSync(join(folder, 'stream.arc.s2'))
     t.equal(renamed.out, out, 'under the name that newer tools give it')
@@ -128,19 +134,20 @@ t.test('import from NATS: damaged, from standard input, a directory without a ba
     err: /nats-server could not back it up: disk gone/
   })
   const piped = new TestTerminal(
-    new MemoryCluster(),
+    new TestCluster(),
     (async function* () {
       yield whole
     })()
   )
   t.equal(await run(piped, 'import', '-'), 1)
   t.match(piped.err, /read twice, which works only for a file/)
-  const other = new TestTerminal(new MemoryCluster())
+  const other = new TestTerminal(new TestCluster())
   t.equal(await run(other, 'import', tmpdir()), 1)
   t.match(other.err, /is a directory: name a file, or a backup/)
 })
 
 t.test('import from NATS: any bytes of the archive changed → ends by itself, with an error or with all keys', async () => {
+  const cluster = new TestCluster()
   const archive = tar({ ...files, 'msgs/2.blk': Buffer.concat(records.slice(5, -1)) })
   await fc.assert(
     fc.asyncProperty(
@@ -148,8 +155,10 @@ t.test('import from NATS: any bytes of the archive changed → ends by itself, w
       async changes => {
         const copy = Buffer.from(archive)
         for (const [at, byte] of changes) copy[at] = byte
-        const { status, err } = await imported(s2(copy))
-        return (status === 0 || status === 1) && !/\n {4}at /.test(err)
+        writeBackup(s2(copy), {})
+        const terminal = new TestTerminal(cluster)
+        const status = await run(terminal, 'import', folder)
+        return (status === 0 || status === 1) && !/\n {4}at /.test(terminal.err)
       }
     ),
     { numRuns: 200 }

@@ -5,12 +5,14 @@ import { unpackedLzf } from '../../cli/dumps/redis/rdb-reader.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import fc from '../properties.ts'
 import { fits } from '../patterns.ts'
-import { MemoryCluster, valuesOf } from './memory-cluster.ts'
+import { expiresMsOf, stopHosts, TestCluster, valuesOf } from './test-cluster.ts'
 import { entry, length, listpack, rdbFile, string, ziplist } from './rdb-file.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
 
+t.afterEach(stopHosts)
+
 async function imported(dump: Uint8Array | readonly Uint8Array[], ...flags: string[]) {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   const terminal = new TestTerminal(cluster, chunksOf(...(dump instanceof Uint8Array ? [dump] : dump)))
   const status = await run(terminal, 'import', '-', ...flags)
   return { cluster, status, out: terminal.out, err: terminal.err }
@@ -97,7 +99,7 @@ t.test('import of a Redis dump: every encoding, in chunks of any size and gzippe
     t.strictSame([status, out], [0, `${Object.keys(encodings).length} stored, 0 refused\n`])
     for (const [name, [, json]] of Object.entries(encodings))
       t.strictSame(
-        valuesOf(cluster, name).map(text => JSON.parse(text) as unknown),
+        (await valuesOf(cluster, name)).map(text => JSON.parse(text) as unknown),
         [json],
         name
       )
@@ -124,10 +126,9 @@ t.test('import of a Redis dump: expiry → time left, expired keys left out; key
   const { cluster, status, err } = await imported(dump)
   t.equal(status, 0)
   t.match(err, /1 key had expired/)
-  t.strictSame(valuesOf(cluster, 'gone'), [])
-  const expiresMs = (key: string) => cluster.pairs.get(`default\0${key}`)!.versions[0]!.expiresMs
-  t.ok(Math.abs(expiresMs('soon') - systemClock.wallMs() - 100_000) < 5_000)
-  t.equal(expiresMs('stays'), 0)
+  t.strictSame(await valuesOf(cluster, 'gone'), [])
+  t.ok(Math.abs((await expiresMsOf(cluster, 'soon')) - systemClock.wallMs() - 100_000) < 5_000)
+  t.equal(await expiresMsOf(cluster, 'stays'), 0)
 })
 
 t.test(
@@ -156,11 +157,14 @@ t.test(
     )
     t.equal(status, 0, err)
     t.match(err, /1 list became JSON arrays/)
-    t.strictSame(valuesOf(cluster, 'visits', 'counts'), ['17'])
-    t.strictSame([...valuesOf(cluster, 'zip', 'rest'), ...valuesOf(cluster, 'huge', 'rest')], ['01234', '9007199254740993'])
-    t.strictSame(valuesOf(cluster, 'tags', 'sets'), ['["a",5]'])
-    t.strictSame(valuesOf(cluster, 'user', 'users'), ['{"name":"A","logins":3}'])
-    t.strictSame(valuesOf(cluster, 'queue', 'rest'), ['["job"]'])
+    t.strictSame(await valuesOf(cluster, 'visits', 'counts'), ['17'])
+    t.strictSame(
+      [...(await valuesOf(cluster, 'zip', 'rest')), ...(await valuesOf(cluster, 'huge', 'rest'))],
+      ['01234', '9007199254740993']
+    )
+    t.strictSame(await valuesOf(cluster, 'tags', 'sets'), ['["a",5]'])
+    t.strictSame(await valuesOf(cluster, 'user', 'users'), ['{"logins":3,"name":"A"}'])
+    t.strictSame(await valuesOf(cluster, 'queue', 'rest'), ['["job"]'])
   }
 )
 
@@ -178,9 +182,9 @@ t.test(
     const { cluster, status, err } = await imported(dump)
     t.equal(status, 1)
     t.match(err, /only database 2 was imported, but the dump also has 5 \(2 keys\)/)
-    t.strictSame(valuesOf(cluster, 'a'), ['2'])
+    t.strictSame(await valuesOf(cluster, 'a'), ['2'])
     const chosen = await imported(dump, '--database', '5', '--prefix', 'a')
-    t.strictSame([chosen.status, chosen.out, valuesOf(chosen.cluster, 'a')], [0, '1 stored, 0 refused\n', ['5']])
+    t.strictSame([chosen.status, chosen.out, await valuesOf(chosen.cluster, 'a')], [0, '1 stored, 0 refused\n', ['5']])
     t.match((await imported(dump, '--database', '1')).err, /database 1 has no keys/)
   }
 )
@@ -218,7 +222,7 @@ t.test('import of a Redis dump: what has no place here → refused with key and 
   const dump = rdbFile('REDIS0012', ...Object.values(refusals).map(([value]) => value), json)
   const { cluster, status, out, err } = await imported(dump)
   t.strictSame([status, out], [1, `1 stored, ${Object.keys(refusals).length} refused\n`])
-  t.strictSame(valuesOf(cluster, 'json'), ['{"a":1}'])
+  t.strictSame(await valuesOf(cluster, 'json'), ['{"a":1}'])
   const lines = err.split('\n')
   for (const [key, [, why]] of Object.entries(refusals))
     fits(
@@ -267,8 +271,8 @@ t.test(
     ]
     for (const [header, value, stored] of cases) {
       const { cluster, status, err } = await imported(rdbFile(header, value, entry(0, 'next', string('1'))))
-      t.strictSame(valuesOf(cluster, 'next'), ['1'])
-      if (typeof stored === 'string') t.strictSame([status, valuesOf(cluster, 'jobs')], [0, [stored]])
+      t.strictSame(await valuesOf(cluster, 'next'), ['1'])
+      if (typeof stored === 'string') t.strictSame([status, await valuesOf(cluster, 'jobs')], [0, [stored]])
       else fits(t, { status, err }, { status: 1, err: stored })
     }
   }
@@ -302,6 +306,7 @@ t.test('import of a Redis dump: damaged, cut short, or another file of Redis →
 })
 
 t.test('import of a Redis dump: any bytes changed or cut off → ends by itself, with an error or with all keys', async () => {
+  const cluster = new TestCluster()
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.tuple(fc.nat(wholeDump.length - 1), fc.nat(255)), { minLength: 1, maxLength: 4 }),
@@ -309,9 +314,10 @@ t.test('import of a Redis dump: any bytes changed or cut off → ends by itself,
       async (changes, end) => {
         const dump = Buffer.from(wholeDump)
         for (const [at, byte] of changes) dump[at] = byte
-        const { status, err } = await imported(dump.subarray(0, end === 0 ? undefined : -end), '--from', 'redis')
+        const terminal = new TestTerminal(cluster, chunksOf(dump.subarray(0, end === 0 ? undefined : -end)))
+        const status = await run(terminal, 'import', '-', '--from', 'redis')
         // Status 1 with a stack would be a crash.
-        return (status === 0 || status === 1) && !/\n {4}at /.test(err)
+        return (status === 0 || status === 1) && !/\n {4}at /.test(terminal.err)
       }
     ),
     { numRuns: 200 }

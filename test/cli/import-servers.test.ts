@@ -10,8 +10,10 @@ import { redisProgram } from '../../bench/peers/redis.ts'
 import { type RunningPeer, startPeer } from '../../bench/peers/replicas.ts'
 import { RespConnection } from '../../bench/peers/resp-connection.ts'
 import { fits } from '../patterns.ts'
-import { MemoryCluster, valuesOf } from './memory-cluster.ts'
+import { allValuesOf, expiresMsOf, stopHosts, TestCluster, valuesOf } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
+
+t.afterEach(stopHosts)
 
 // Files that the servers themselves write, so that the parsers are tested against more than this project's idea of the formats.
 
@@ -31,10 +33,11 @@ function folderFor(t: Test): string {
 }
 
 async function imported(path: string, ...flags: string[]) {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   const terminal = new TestTerminal(cluster)
   const status = await run(terminal, 'import', path, ...flags)
-  const json = (key: string, bucket?: string) => valuesOf(cluster, key, bucket).map(text => JSON.parse(text) as unknown)[0]
+  const json = async (key: string, bucket?: string) =>
+    (await valuesOf(cluster, key, bucket)).map(text => JSON.parse(text) as unknown)[0]
   return { cluster, json, status, out: terminal.out, err: terminal.err }
 }
 
@@ -139,13 +142,13 @@ t.test(
 
     const { cluster, json, status, out, err } = await imported(join(folder, 'dump.rdb'), '--in-flight', '8')
     t.strictSame([status, out], [0, `${values.length + 6} stored, 0 refused\n`], err)
-    for (const [[, key = ''], expected] of values) t.strictSame(json(key), expected, key)
-    t.strictSame(valuesOf(cluster, 'text'), [text])
-    t.ok(cluster.pairs.get('default\0session')!.versions[0]!.expiresMs > 0)
-    t.strictSame((json('integers') as string[]).toSorted(), numbers.toSorted())
-    t.strictSame((json('set') as string[]).toSorted(), many.toSorted())
-    t.strictSame(json('plain'), ['a', 'z'.repeat(2_000)])
-    const stream = json('stream') as { id: string; fields: Record<string, string> }[]
+    for (const [[, key = ''], expected] of values) t.strictSame(await json(key), expected, key)
+    t.strictSame(await valuesOf(cluster, 'text'), [text])
+    t.ok((await expiresMsOf(cluster, 'session')) > 0)
+    t.strictSame(((await json('integers')) as string[]).toSorted(), numbers.toSorted())
+    t.strictSame(((await json('set')) as string[]).toSorted(), many.toSorted())
+    t.strictSame(await json('plain'), ['a', 'z'.repeat(2_000)])
+    const stream = (await json('stream')) as { id: string; fields: Record<string, string> }[]
     t.equal(stream.length, 120)
     t.strictSame(stream[3], { id: '1004-1', fields: { field: 'element 4', second: '2' } })
     t.strictSame(stream.at(-1), { id: '5000-0', fields: { other: 'x' } })
@@ -189,11 +192,8 @@ t.test('import of what etcd answers over HTTP → all keys, without those of a l
   writeFileSync(file, (await ask(port, 'lease/timetolive', { ID: lease })) + (await ask(port, 'kv/range', all)))
   const { cluster, status, out, err } = await imported(file)
   t.strictSame([status, out], [0, '3 stored, 0 refused\n'], err)
-  t.strictSame(
-    ['/config/a', '/config/b', '/service/1'].flatMap(key => valuesOf(cluster, key)),
-    ['{"port":80}', 'plain', 'host']
-  )
-  t.ok(cluster.pairs.get('default\0/service/1')!.versions[0]!.expiresMs > 0)
+  t.strictSame(await allValuesOf(cluster, ['/config/a', '/config/b', '/service/1']), ['{"port":80}', 'plain', 'host'])
+  t.ok((await expiresMsOf(cluster, '/service/1')) > 0)
 })
 
 t.test('import of a stream backup of a NATS bucket → the last values, without deleted and expired keys', async t => {
@@ -266,11 +266,11 @@ t.test('import of a stream backup of a NATS bucket → the last values, without 
 
   const { cluster, json, status, out, err } = await imported(await backup('KV_users'))
   t.strictSame([status, out], [0, '501 stored, 0 refused\n'], err)
-  t.equal(json('a', 'users'), 3)
-  t.strictSame(valuesOf(cluster, 'back', 'users'), ['again'])
-  for (const key of ['deleted', 'purged', 'removed', 'many.0']) t.strictSame(valuesOf(cluster, key, 'users'), [], key)
-  fits(t, json('many.499', 'users'), { key: 'many.499' })
-  const expiresMs = cluster.pairs.get('users\0a')!.versions[0]!.expiresMs
+  t.equal(await json('a', 'users'), 3)
+  t.strictSame(await valuesOf(cluster, 'back', 'users'), ['again'])
+  for (const key of ['deleted', 'purged', 'removed', 'many.0']) t.strictSame(await valuesOf(cluster, key, 'users'), [], key)
+  fits(t, await json('many.499', 'users'), { key: 'many.499' })
+  const expiresMs = await expiresMsOf(cluster, 'a', 'users')
   t.ok(expiresMs > Date.now() + 3_000_000 && expiresMs < Date.now() + 3_700_000, 'the age limit of the bucket')
 
   await stream('ORDERS', 'orders.>', 1)

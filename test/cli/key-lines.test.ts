@@ -4,10 +4,10 @@ import { keyLine } from '../../api/key-text.ts'
 import { keyOfLine } from '../../cli/text/pair-text.ts'
 import { limits } from '../../model/limits.ts'
 import fc from '../properties.ts'
-import { MemoryCluster, putBlind } from './memory-cluster.ts'
+import { putBlind, stopHosts, TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
-const pair = { value: Buffer.from('1'), contentType: 'application/json', context: undefined, create: false, ttl: undefined }
+t.afterEach(stopHosts)
 
 t.test('key lines: a key of any bytes → one printable line, which reads back as the same key', async () => {
   const piece = fc.constantFrom('a', ' ', '\n', '\r', '\t', '\0', '\u0085', '\u2028', 'base64:', 'YQ==', 'é', '🗼', '\ufeff')
@@ -30,7 +30,7 @@ t.test('key lines: text that only resembles an encoded key → taken literally',
 })
 
 t.test('keys, then get and delete with each printed line → works for every key', async t => {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   const keys = [
     'plain',
     'with space',
@@ -41,7 +41,7 @@ t.test('keys, then get and delete with each printed line → works for every key
     '{"json":1}',
     Buffer.from([0xc3, 0x28, 0x0a])
   ]
-  for (const key of keys) await cluster.put('default', Buffer.from(key), pair, { timeoutMs: 1 })
+  for (const key of keys) await putBlind(cluster, key, '1')
   const terminal = new TestTerminal(cluster)
   t.equal(await run(terminal, 'keys'), 0)
   const lines = terminal.out.trimEnd().split('\n')
@@ -60,9 +60,9 @@ t.test('keys, then get and delete with each printed line → works for every key
 })
 
 t.test('keys: a limit that ends within the second page, then its cursor → every key once', async t => {
-  const cluster = new MemoryCluster()
+  const cluster = new TestCluster()
   const keys = Array.from({ length: limits.listPageMax + 300 }, (_, index) => `k${String(index).padStart(5, '0')}`)
-  for (const key of keys) await putBlind(cluster, key, '1')
+  await Promise.all(keys.map(key => putBlind(cluster, key, '1')))
   const listed = async (...flags: string[]): Promise<{ keys: string[]; cursor?: string }> => {
     const terminal = new TestTerminal(cluster)
     t.equal(await run(terminal, 'keys', '--json', ...flags), 0)

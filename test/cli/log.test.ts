@@ -2,10 +2,10 @@ import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { LogLineShown, LogShown } from '../../ops/log/log.ts'
 import { fits } from '../patterns.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
-class TalkingCluster extends MemoryCluster {
+class TalkingCluster extends TestCluster {
   readonly asked: Readonly<Record<string, unknown>>[] = []
   readonly lines: LogLineShown[] = []
   hung = false

@@ -2,7 +2,7 @@ import t from 'tap'
 import type { WorkItem } from '../../actors/repair/work-protocol.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { fits } from '../patterns.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const idle: WorkItem = {
@@ -19,7 +19,7 @@ const idle: WorkItem = {
 }
 
 /** Returns the given replies to admin requests in turn, and repeats the last one. */
-class RepairedCluster extends MemoryCluster {
+class RepairedCluster extends TestCluster {
   readonly requests: string[] = []
   readonly #replies: readonly WorkShown[]
 

@@ -2,7 +2,7 @@ import t from 'tap'
 import type { SlowRequestShown, SlowShown } from '../../ops/slow/slow.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { fits } from '../patterns.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const span = { role: 'primary', hedge: false, trouble: '' } as const
@@ -41,7 +41,7 @@ const failed: SlowRequestShown = {
   ]
 }
 
-class SlowCluster extends MemoryCluster {
+class SlowCluster extends TestCluster {
   readonly shown: SlowShown
   readonly asked: Readonly<Record<string, unknown>>[] = []
 

@@ -7,8 +7,10 @@ import type { ProfileShown } from '../../ops/profile/profile.ts'
 import type { ReplicationShown } from '../../ops/cluster/replication.ts'
 import { tableOf } from '../../cli/text/table.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { busyRepair, oneHostDown, type Replies, stopHosts, TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
+
+t.afterEach(stopHosts)
 
 const width = 80
 const names = ['kv-eu-central-1a-prod-01', 'kv-eu-central-1b-prod-02', 'kv-eu-central-1c-prod-03'] as const
@@ -185,12 +187,10 @@ const replies: Readonly<Record<string, unknown>> = {
   'profile-begin': profile
 }
 
-class LongNames extends MemoryCluster {
-  override about = { hosts, datacenters: ['eu-central-1'] }
-
-  override async admin(name: string, request: Readonly<Record<string, unknown>>): Promise<unknown> {
-    return replies[name] ?? (await super.admin(name, request))
-  }
+const longNames: Replies = {
+  ...oneHostDown({ hosts, datacenters: ['eu-central-1'] }),
+  ...busyRepair,
+  ...Object.fromEntries(Object.entries(replies).map(([name, reply]) => [name, () => reply]))
 }
 
 const load = [
@@ -243,7 +243,7 @@ function checkWidth(t: Test, out: string): void {
 
 for (const [words, kept] of cases) {
   t.test(`carillon ${words.slice(0, 2).join(' ')}: long names → at most ${width} columns, and nothing is missing`, async t => {
-    const terminal = new TestTerminal(new LongNames())
+    const terminal = new TestTerminal(new TestCluster(longNames))
     await run(terminal, ...words)
     t.not(terminal.out, '', terminal.err)
     checkWidth(t, terminal.out)

@@ -10,11 +10,11 @@ import type { Clock } from '../../runtime/time/clock.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { fits } from '../patterns.ts'
 import { fileWorkDone } from '../file-work.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 /** Hosts that report a load, and some that hang. Time is virtual. */
-class LoadedCluster extends MemoryCluster {
+class LoadedCluster extends TestCluster {
   readonly clock = new VirtualClock()
   readonly names: readonly string[]
   readonly hung = new Set<string>()

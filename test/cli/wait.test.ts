@@ -8,7 +8,7 @@ import type { Clock } from '../../runtime/time/clock.ts'
 import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { fits } from '../patterns.ts'
 import { fileWorkDone } from '../file-work.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 /** What three hosts report at one moment. Host a leads the only exchange. */
@@ -24,7 +24,7 @@ interface Moment {
 }
 
 /** Goes through its moments, one a second, and stays at the last. */
-class ChangingCluster extends MemoryCluster {
+class ChangingCluster extends TestCluster {
   readonly clock = new VirtualClock()
   readonly #startMs = this.clock.now()
   moments: readonly Moment[] = []
