@@ -8,9 +8,9 @@ import { type Answer, answerOf } from './targets/answer.ts'
 /*
  * `node build/bench/targets.js [--quick] [--json] [--only growth,cost] [--pairs 1000000] [--seconds 3] [--rounds 3]`
  * Checks all targets that `carillon bench --peers` does not check. Questions run one after the other, each in its own process,
- * and share the stored pairs. Prints a Markdown table. The exit status is 1 if a target could not be measured.
+ * and share stored pairs of the same size. Prints a Markdown table. Exits with 1 if a target could not be measured.
  */
-const questions = ['runtime', 'idle', 'growth', 'cost', 'repair', 'latency', 'join']
+const questions = ['runtime', 'idle', 'growth', 'cost', 'repair', 'much-data']
 const forwardedFlags = ['--pairs', '--seconds', '--rounds']
 
 const args = process.argv.slice(2)

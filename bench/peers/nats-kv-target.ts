@@ -2,8 +2,7 @@ import type { NatsRequester } from './nats-requester.ts'
 import { OperationFailure, type Target, type TargetProcess } from './target.ts'
 
 export const kvBucket = 'bench'
-const stream = `KV_${kvBucket}`
-const replicas = 3
+export const kvReplicas = 3
 const notFound = 404
 const errorPrefix = Buffer.from('{"error"')
 const noPayload = new Uint8Array(0)
@@ -27,12 +26,12 @@ export interface StreamState {
  * @throws {OperationFailure} the servers have not elected a leader yet
  * @see https://github.com/nats-io/nats-architecture-and-design/blob/main/adr/ADR-8.md
  */
-export async function createBucket(requester: NatsRequester): Promise<void> {
-  await administer(requester, 'CREATE', {
-    name: stream,
-    subjects: [`$KV.${kvBucket}.>`],
+export async function createBucket(requester: NatsRequester, bucket = kvBucket): Promise<void> {
+  await administer(requester, bucket, 'CREATE', {
+    name: `KV_${bucket}`,
+    subjects: [`$KV.${bucket}.>`],
     storage: 'file',
-    num_replicas: replicas,
+    num_replicas: kvReplicas,
     max_msgs_per_subject: 1,
     max_msgs: -1,
     max_bytes: -1,
@@ -47,19 +46,35 @@ export async function createBucket(requester: NatsRequester): Promise<void> {
 }
 
 /** @throws {OperationFailure} the stream has no leader that answers */
-export async function streamState(requester: NatsRequester): Promise<StreamState> {
-  const { cluster } = (await administer(requester, 'INFO', undefined)) as {
+export async function streamState(requester: NatsRequester, bucket = kvBucket): Promise<StreamState> {
+  const { cluster } = (await administer(requester, bucket, 'INFO', undefined)) as {
     cluster?: { leader?: string; replicas?: { current?: boolean }[] }
   }
   return { leader: cluster?.leader ?? '', followers: (cluster?.replicas ?? []).filter(each => each.current === true).length }
 }
 
+/** The put and the direct get of a bucket. Both throw an `OperationFailure` if they are refused. */
+export function kvOperations(requester: NatsRequester, bucket: string) {
+  const [putAt, getAt] = [`$KV.${bucket}.`, `$JS.API.DIRECT.GET.KV_${bucket}.$KV.${bucket}.`]
+  return {
+    async put(key: string, value: Uint8Array): Promise<void> {
+      const { data } = await requester.request(putAt + key, value)
+      if (isError(data)) throw errorOf(data)
+    },
+    async get(key: string): Promise<Uint8Array | undefined> {
+      const message = await requester.request(getAt + key, noPayload)
+      if (message.data.length > 0) return message.data
+      const status = Number(/^NATS\/1.0 (\d+)/.exec(message.head)?.[1] ?? 0)
+      if (status === notFound) return undefined
+      if (status !== 0) throw new OperationFailure(`jetstream_${status}`, message.head.trim())
+      return message.data
+    }
+  }
+}
+
 /** JetStream key-value: a majority acknowledges a put, one replica answers a get. */
 export function natsKvTarget(requester: NatsRequester, options: NatsKvOptions): Target {
-  const put = async (key: string, value: Uint8Array): Promise<void> => {
-    const { data } = await requester.request(`$KV.${kvBucket}.${key}`, value)
-    if (isError(data)) throw errorOf(data)
-  }
+  const { put, get } = kvOperations(requester, kvBucket)
   return {
     name: 'nats-kv',
     version: options.version,
@@ -69,14 +84,7 @@ export function natsKvTarget(requester: NatsRequester, options: NatsKvOptions): 
         name: '',
         promise: 'R3, file; put acknowledged by a majority before fsync, direct get of one replica',
         put,
-        async get(key) {
-          const message = await requester.request(`$JS.API.DIRECT.GET.${stream}.$KV.${kvBucket}.${key}`, noPayload)
-          if (message.data.length > 0) return message.data
-          const status = Number(/^NATS\/1.0 (\d+)/.exec(message.head)?.[1] ?? 0)
-          if (status === notFound) return undefined
-          if (status !== 0) throw new OperationFailure(`jetstream_${status}`, message.head.trim())
-          return message.data
-        }
+        get
       }
     ],
     prepare: put,
@@ -88,9 +96,14 @@ export function natsKvTarget(requester: NatsRequester, options: NatsKvOptions): 
   }
 }
 
-async function administer(requester: NatsRequester, verb: 'CREATE' | 'INFO', request: object | undefined): Promise<unknown> {
+async function administer(
+  requester: NatsRequester,
+  bucket: string,
+  verb: 'CREATE' | 'INFO',
+  request: object | undefined
+): Promise<unknown> {
   const payload = request === undefined ? noPayload : Buffer.from(JSON.stringify(request))
-  const { data } = await requester.request(`$JS.API.STREAM.${verb}.${stream}`, payload)
+  const { data } = await requester.request(`$JS.API.STREAM.${verb}.KV_${bucket}`, payload)
   const reply = JSON.parse(Buffer.from(data).toString('utf8')) as { error?: { code?: number; description?: string } }
   if (reply.error !== undefined)
     throw new OperationFailure(`jetstream_${reply.error.code ?? 0}`, reply.error.description ?? 'JetStream refused the request')

@@ -1,13 +1,11 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { NatsRequester } from './nats-requester.ts'
-import { createBucket, natsKvTarget, streamState } from './nats-kv-target.ts'
+import { createBucket, kvReplicas, natsKvTarget, streamState } from './nats-kv-target.ts'
 import { type OpenTarget, PeerMissing } from './target.ts'
 import { findNatsServer } from '../../bus/server/nats-binary.ts'
 import { programVersion } from './program.ts'
 import { type PeerRecipe, replicaFolders, startPeer, type RunningPeer } from './replicas.ts'
-
-const servers = 3
 
 /** Start three servers with JetStream in files, and connect to the leader of the bucket's stream. */
 export const startNatsKv: OpenTarget = async ({ signal }) => {
@@ -33,7 +31,7 @@ export async function natsServerPath(): Promise<string> {
 }
 
 /** @param open receives the ports: first those for clients, then those between servers */
-export function natsKvRecipe<T>(path: string, open: PeerRecipe<T>['open']): PeerRecipe<T> {
+export function natsKvRecipe<T>(path: string, open: PeerRecipe<T>['open'], servers = kvReplicas): PeerRecipe<T> {
   return {
     name: 'nats-kv',
     ports: servers * 2,
@@ -52,18 +50,22 @@ export function natsKvRecipe<T>(path: string, open: PeerRecipe<T>['open']): Peer
   }
 }
 
-/** Create the bucket, and wait until all servers have it. @returns the index of the server that leads its stream */
-export async function createBucketAndFindLeader(ports: readonly number[], running: RunningPeer): Promise<number> {
+/** Create the bucket, and wait until three servers have it. @returns the index of the server that leads its stream */
+export async function createBucketAndFindLeader(
+  ports: readonly number[],
+  running: RunningPeer,
+  bucket?: string
+): Promise<number> {
   const first = await running.wait('a NATS server', () => NatsRequester.connect({ servers: [urlOf(ports[0]!)] }))
   try {
     await running.wait('a JetStream bucket', async () => {
-      await createBucket(first)
+      await createBucket(first, bucket)
       return true
     })
     return await running.wait('replicas of the bucket on three servers', async () => {
-      const { leader, followers } = await streamState(first)
-      const index = Array.from({ length: servers }, (_, at) => nameOf(at)).indexOf(leader)
-      return index >= 0 && followers === servers - 1 ? index : undefined
+      const { leader, followers } = await streamState(first, bucket)
+      const index = ports.findIndex((_, at) => nameOf(at) === leader)
+      return index >= 0 && followers === kvReplicas - 1 ? index : undefined
     })
   } finally {
     await first.close()

@@ -26,16 +26,21 @@ export interface StoredPairs {
 }
 
 /** Total size of all keys and values, without any overhead. */
-export function rawBytes({ keys }: Pick<StoredPairs, 'keys'>): number {
-  return keys.reduce((sum, key) => sum + key.length + valueBytes, 0)
+export function rawBytes({ keys, value }: StoredPairs): number {
+  return keys.reduce((sum, key) => sum + key.length, 0) + keys.length * value().length
+}
+
+/** The folder with the data of all hosts that hold these pairs. */
+export function pairsFolder({ data }: TargetSetting, pairs: number, bytes: number): string {
+  return join(data, `pairs-${pairs}-of-${bytes}`)
 }
 
 /**
- * Starts three hosts with the given number of pairs, N=3 and values of 100 bytes. The pairs are stored first, unless the data
+ * Starts three hosts with the given number of pairs, N=3 and values of `bytes`. The pairs are stored first, unless the data
  * folder already has them. The bucket uses last write wins, so that a put can replace a value without reading it.
  */
-export async function storedPairs(setting: TargetSetting, pairs: number): Promise<StoredPairs> {
-  const folder = join(setting.data, `pairs-${pairs}`)
+export async function storedPairs(setting: TargetSetting, pairs: number, bytes = valueBytes): Promise<StoredPairs> {
+  const folder = pairsFolder(setting, pairs, bytes)
   const marker = join(folder, 'base-port')
   mkdirSync(folder, { recursive: true })
   const isStored = existsSync(marker)
@@ -50,7 +55,7 @@ export async function storedPairs(setting: TargetSetting, pairs: number): Promis
   }
   const bucket = store.bucket<Uint8Array>('bench')
   const keys = keysOf(pairs)
-  const value = valuesOf(valueBytes, Math.random)
+  const value = valuesOf(bytes, Math.random)
   if (!isStored) {
     await store.admin('bucket-set', { bucket: 'bench', properties: { resolver: 'last-write-wins' } })
     await fill(bucket, keys, value)

@@ -1,5 +1,7 @@
+import { execFile } from 'node:child_process'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { readStat } from '../peers/process-cpu.ts'
 
 const bytesPerBlock = 512
@@ -29,9 +31,24 @@ export function memoryMb(pids: readonly number[], field: 'Pss' | 'Pss_Anon'): nu
 
 /** Disk space that the files of a folder take, in bytes. Holes in sparse files do not count. */
 export function diskBytes(folder: string): number {
+  return filesIn(folder).reduce((sum, file) => sum + statSync(file).blocks * bytesPerBlock, 0)
+}
+
+/** What the processes have read from disks so far, in MB. Reads from the page cache do not count. Needs Linux. */
+export function diskReadMb(pids: readonly number[]): number {
+  const bytesOf = (pid: number): number => Number(/^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1])
+  return pids.reduce((sum, pid) => sum + bytesOf(pid), 0) / 2 ** 20
+}
+
+/** Drops the files of a folder from the page cache, and no others. They must be flushed and closed. Needs GNU dd. */
+export async function evictFiles(folder: string): Promise<void> {
+  for (const file of filesIn(folder)) await promisify(execFile)('dd', [`if=${file}`, 'iflag=nocache', 'count=0'])
+}
+
+function filesIn(folder: string): string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter(entry => entry.isFile())
-    .reduce((sum, entry) => sum + statSync(join(entry.parentPath, entry.name)).blocks * bytesPerBlock, 0)
+    .map(entry => join(entry.parentPath, entry.name))
 }
 
 /** The environment of this process without its settings for Carillon, which are not meant for the hosts that it starts. */

@@ -36,6 +36,7 @@ export class TargetCluster {
    * @param basePort first port of an earlier start with the same data; by default free ports are chosen
    * @param program `deploy/carillon.js` of another build; by default this build runs
    * @param token the cluster's token; by default it needs none
+   * @param environment more variables for the hosts; `CARILLON_THREADS` gives them more data threads
    */
   static async start(
     data: string,

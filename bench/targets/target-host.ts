@@ -8,7 +8,8 @@ import { until } from './waiting.ts'
 
 const readyMsMax = 120_000
 const stopMsMax = 30_000
-const askMsMax = 5_000
+/** A dozen hosts that start on two cores answer slowly. */
+const askMsMax = 20_000
 
 export interface ClusterShown {
   readonly hosts: readonly { readonly name: string; readonly state: string; readonly pid: number; readonly partitions: number }[]
@@ -50,7 +51,7 @@ export class TargetHost {
     this.#startedMs = performance.now()
     this.#child = launchHost(this.place, {
       join: this.#join,
-      flags: { threads: 1, 'log-level': 'error' },
+      flags: { threads: this.environment['CARILLON_THREADS'] ?? 1, 'log-level': 'error' },
       environment: {
         ...inheritedEnvironment(),
         ...this.environment,
@@ -66,17 +67,20 @@ export class TargetHost {
     await until(
       `${this.name} is ready`,
       async () => {
-        const child = this.#child
-        if (child === undefined || !isRunning(child))
-          throw new Error(
-            `${this.name} exited before it was ready (${child?.signalCode ?? child?.exitCode}): see its output above`
-          )
-        return (await this.#answers()) && (await this.cluster()).hosts.some(host => host.pid === child.pid)
+        this.assertRunning()
+        return (await this.#answers()) && (await this.cluster()).hosts.some(host => host.pid === this.#child?.pid)
       },
       readyMsMax
     )
     this.readyMs = performance.now() - this.#startedMs
     this.readyCpuUs = cpuUs(this.pids)
+  }
+
+  /** @throws {Error} if its process has exited */
+  assertRunning(): void {
+    const child = this.#child
+    if (!isRunning(child))
+      throw new Error(`${this.name} exited before it was ready (${child?.signalCode ?? child?.exitCode}): see its output above`)
   }
 
   async #answers(): Promise<boolean> {

@@ -1,0 +1,29 @@
+// test: soak, alone, seconds 300
+import t from 'tap'
+import { answerOf } from '../../bench/targets/answer.ts'
+
+const linuxOnly = { skip: process.platform !== 'linux' && 'needs Linux' }
+
+t.test('scale: more threads, and more servers of NATS KV → a cost for each, and the version of the peer', linuxOnly, async t => {
+  const { rows } = await answerOf('scale.js', ['--quick'])
+  t.same(
+    rows.map(({ what }) => what.replace(/2\.\d+\.\d+/, 'VERSION')),
+    ['Carillon, 3 hosts with 2 threads', 'NATS KV VERSION, 4 servers']
+  )
+  for (const { what, cost } of rows) t.ok(Number(cost) > 0, what)
+})
+
+t.test('overload: three hosts → a row for each multiple, with requests that were served and written', linuxOnly, async t => {
+  const { rows } = await answerOf('overload.js', ['--quick', '--clusters', '3'])
+  t.equal(rows.length, 2)
+  for (const row of rows) t.ok(Number(row['served_percent']) > 0 && Number(row['writes_to_disk']) > 0, JSON.stringify(row))
+})
+
+t.test('much data: restarts and a join → four latencies, and about three quarters of the pairs move', linuxOnly, async t => {
+  const { rows } = await answerOf('targets/much-data.js', ['--quick', '--pairs', '2000', '--rate', '100'])
+  t.equal(rows.filter(row => Number(row['p99_ms']) > 0).length, 4)
+  t.equal(rows.filter(row => Number(row['heaps_mb']) > 0).length, 1)
+  const join = rows.find(row => 'pairs_per_second' in row)!
+  const moved = Number(join['pairs_per_second']) * Number(join['seconds'])
+  t.ok(moved > 1_200 && moved < 1_800, `${moved} pairs`)
+})
