@@ -53,6 +53,8 @@ export interface BenchOptions {
   readonly rounds?: number | undefined
   /** Length of the warm-up before the first round of each row. Default: a fifth of `seconds`, or half with other doors; at most 2. */
   readonly warmUpSeconds?: number | undefined
+  /** Length of a further warm-up of this store at the first load, for each operation and mode. Default: 0. */
+  readonly warmHostsSeconds?: number | undefined
   /** Replicas that a get waits for. Default: the bucket's setting. */
   readonly r?: number | undefined
   /** Replicas that a put waits for. Default: the bucket's setting. */
@@ -60,8 +62,6 @@ export interface BenchOptions {
   readonly durability?: 'flushed' | 'committed' | undefined
   /** Whether gets go to the owners of a key or to a coordinator. Default: the client's. */
   readonly readsFrom?: Asked | undefined
-  /** Whether the owners acknowledge puts to the client itself, or a coordinator does. Default: the client's. */
-  readonly acksFrom?: Asked | undefined
   /** Version of this store, for the report. */
   readonly version?: string | undefined
   /** Default: `bench`. */

@@ -109,6 +109,10 @@ async function measure(
     const { rounds, seconds, warmUpSeconds } = plan
     const load = { inFlight: inFlight ?? 1, rate: rate ?? 0, seconds }
     const loadName = inFlight === null ? `${rate} per second` : `${inFlight} in flight`
+    if (loadIndex === 0) {
+      const own = contenders.filter(({ target }) => target.name === 'carillon')
+      await measureInTurns(own, { rounds: 0, warmUpSeconds: options.warmHostsSeconds ?? 0, load, loadName }, onProgress, stopped)
+    }
     const measured = isSustained
       ? await measureSustained(contenders, { load, loadName }, onProgress, stopped)
       : await measureInTurns(

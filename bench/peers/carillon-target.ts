@@ -21,7 +21,6 @@ export interface CarillonTargetOptions {
   readonly w?: number | undefined
   readonly durability?: 'flushed' | 'committed' | undefined
   readonly readsFrom?: Asked | undefined
-  readonly acksFrom?: Asked | undefined
   /** Also measure puts with the other durability, and gets with R=1. */
   readonly hasVariants: boolean
   /** The cluster has just been started, so no key has a value yet. */
@@ -34,10 +33,10 @@ const pairBytesMin = 10 * 1024
 
 /** Connect to this store as applications do. Each put replaces the previous value of its key. */
 export async function openCarillon(options: CarillonTargetOptions): Promise<Target> {
-  const { servers, token, tls, cluster, connectTimeoutMs, readsFrom, acksFrom, doors = ['client'] } = options
+  const { servers, token, tls, cluster, connectTimeoutMs, readsFrom, doors = ['client'] } = options
   // High enough to leave the decision to the cluster's own limit.
   const pairBytesMax = Math.max(pairBytesMin, options.valueBytes + pairOverheadBytes)
-  const store = await connect({ servers, token, tls, cluster, connectTimeoutMs, readsFrom, acksFrom, pairBytesMax })
+  const store = await connect({ servers, token, tls, cluster, connectTimeoutMs, readsFrom, pairBytesMax })
   const opened: OpenDoor[] = []
   const close = async (): Promise<void> => {
     for (const door of opened) await door.close()

@@ -42,7 +42,7 @@ export class OpenedTargets {
  * @throws {StoreError} the cluster does not start or does not answer
  */
 export async function openOwn(options: BenchOptions, plan: BenchPlan, opened: OpenedTargets): Promise<void> {
-  const { startCluster, token, tls, cluster, r, w, durability, readsFrom, acksFrom, bucket = 'bench', version = '' } = options
+  const { startCluster, token, tls, cluster, r, w, durability, readsFrom, bucket = 'bench', version = '' } = options
   const { keys, valueBytes } = plan
   let servers = options.servers ?? []
   if (servers.length === 0) {
@@ -58,7 +58,7 @@ export async function openOwn(options: BenchOptions, plan: BenchPlan, opened: Op
   // A sustained load takes minutes for each mode, and several doors are modes enough.
   const hasVariants = Object.keys(options.peers ?? {}).length > 0 && plan.run !== 'sustained' && doors.join() === 'client'
   const isEmpty = options.servers === undefined || options.servers.length === 0
-  const shared = { servers, token, tls, cluster, r, w, durability, readsFrom, acksFrom, bucket, keys, valueBytes, version }
+  const shared = { servers, token, tls, cluster, r, w, durability, readsFrom, bucket, keys, valueBytes, version }
   opened.add(await openCarillon({ ...shared, doors, hasVariants, isEmpty, connectTimeoutMs: options.connectTimeoutMs }))
   // The yardstick runs without TLS, so a cluster with TLS cannot be compared with it.
   if (hasVariants && tls === undefined && plan.rate === 0 && plan.inFlight.includes(1))

@@ -32,13 +32,13 @@ interface Flags extends ConnectionFlags {
   readonly readShare?: number
   readonly seconds: number
   readonly rounds: number
+  readonly warmHosts?: number
   readonly quick?: boolean
   readonly sustained?: number
   readonly read?: number
   readonly write?: number
   readonly durability?: 'flushed' | 'committed'
   readonly readsFrom?: Asked
-  readonly acksFrom?: Asked
   readonly bucket: string
   readonly hosts: number
   readonly peers?: readonly PeerName[]
@@ -156,6 +156,14 @@ function addLoadOptions(command: Command): void {
     )
     .addOption(numberOption('--seconds <S>', 'length of each round in seconds', 0.05, 3_600).default(5))
     .addOption(wholeOption('--rounds <N>', 'number of rounds; the one with the median throughput is reported', 1, 100).default(3))
+    .addOption(
+      numberOption(
+        '--warm-hosts <S>',
+        'before measuring, give the hosts the first load for this many seconds with each operation and door; new hosts need about 8',
+        0,
+        600
+      ).conflicts(['quick', 'sustained'])
+    )
 }
 
 function addStoreOptions(command: Command): void {
@@ -205,7 +213,6 @@ async function optionsOf(
     write: w,
     durability,
     readsFrom,
-    acksFrom,
     bucket,
     hosts
   } = flags
@@ -219,6 +226,7 @@ async function optionsOf(
       peers,
       doors: flags.door,
       alsoRate: flags.alsoRate,
+      warmHostsSeconds: flags.warmHosts,
       quick,
       sustainedMinutes,
       ops: isGiven('op') ? flags.op : undefined,
@@ -234,7 +242,6 @@ async function optionsOf(
       w,
       durability,
       readsFrom,
-      acksFrom,
       bucket,
       version,
       signal

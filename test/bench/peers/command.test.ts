@@ -16,6 +16,7 @@ t.test('bench: invalid peers, options or files → an error before anything is s
     [['--door', 'http', '--reads-from', 'owners'], 2, /--reads-from has no effect without the door client/],
     [['--rate', '5', '--also-rate', '9'], 2, /cannot be used with option '--rate/],
     [['--quick', '--seconds', '5'], 2, /cannot be used with option '--seconds/],
+    [['--quick', '--warm-hosts', '8'], 2, /cannot be used with option '--quick/],
     [['--sustained', '1', '--rounds', '3'], 2, /cannot be used with option '--rounds/],
     [['--sustained', '1', '--quick'], 2, /cannot be used with option/],
     [['--plot', '/no/such/folder/plot.svg'], 1, /\/no\/such\/folder\/plot.svg cannot be written/],
@@ -36,7 +37,18 @@ t.test('bench --peers: a temporary cluster and its peers → rows, ratios, targe
   const [plot, markdown] = [join(folder, 'plot.svg'), join(folder, 'figures.md')]
   const peers = ['--peers', 'redis,dynomite']
   const words = ['bench', ...peers, '--in-flight', '1', '--seconds', '0.2', '--rounds', '2', '--keys', '20', '--json']
-  const { out, err } = await program([...words, '--plot', plot, '--markdown', markdown])
+  const { out, err } = await program([
+    ...words,
+    '--warm-hosts',
+    '0.05',
+    '--acks-from',
+    'owners',
+    '--plot',
+    plot,
+    '--markdown',
+    markdown
+  ])
+  t.equal(err.match(/carillon: put, 1 in flight, warming up/g)?.length, 2, 'the hosts get a further warm-up')
   const report = JSON.parse(out) as BenchReport
   const skippedPeers = report.skipped!.map(each => each.peer)
   for (const { peer, reason } of report.skipped!) {
