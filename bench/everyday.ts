@@ -1,50 +1,180 @@
-import type { Stored } from '../api/client/values/found.ts'
-import { connect } from '../api/client/client.ts'
-import { median } from './peers/figures.ts'
-import { drive } from './peers/load.ts'
-import { keysOf, valuesOf } from './peers/workload.ts'
-import { cpuUs } from './targets/processes.ts'
-import { askTargets } from './targets/setting.ts'
+import { join } from 'node:path'
+import { setImmediate as turn } from 'node:timers/promises'
+import { together } from '../api/client/calls/batch.ts'
+import { type CallName, type CheckedCall, checkedCalls, keyOf, orderOf, type System } from './everyday/calls.ts'
+import { clusterCalls, embeddedCalls } from './everyday/carillon-calls.ts'
+import { etcdCalls, natsKvCalls, redisCalls, sqliteCalls } from './everyday/peer-calls.ts'
+import { Failures } from './failures.ts'
+import { type AtEnd, startInstalled } from './peer-clients.ts'
+import { idleRule, timeUntilIdle } from './peers/idle-watch.ts'
+import { OpenedTargets } from './peers/opening.ts'
+import type { Bench } from './question.ts'
+import { short } from './targets/judgement.ts'
+import { askTargets, say, type TargetSetting } from './targets/setting.ts'
 import { TargetCluster } from './targets/target-cluster.ts'
+import { until } from './targets/waiting.ts'
+import { mediansInTurns } from './turns.ts'
 
 /*
- * `node build/bench/everyday.js [--quick] [--seconds 3] [--rounds 3] [--json]`
- * Three hosts, and a bucket with the default properties. Each write replaces a value of 100 bytes: a put by the context of the last
- * write, a set by itself. The operations take turns, and the CPU time is that of all hosts and nats-servers.
+ * `npm install --prefix FOLDER ioredis@6 @nats-io/kv@3 @nats-io/transport-node@3 etcd3@1`
+ * `node build/bench/everyday.js --clients FOLDER [--million] [--quick] [--seconds 0.5] [--rounds 3] [--json]`
+ * Measures `openStore` beside SQLite and Redis, and then three hosts beside NATS KV and etcd. With `--million`, it measures only the
+ * reads of the first three, among a million keys and in rounds of 1.5 s.
  */
-const keys = keysOf(5_000)
-const inFlight = 64
+interface Table {
+  readonly keys: number
+  /** Default length of a round. */
+  readonly seconds: number
+  /** Each call, with the systems that take turns at it; by default all that have it. */
+  readonly rows: readonly (readonly [call: CallName, systems?: readonly string[]])[]
+  starts(data: string, atEnd: AtEnd): Promise<Record<string, () => Promise<System>>>
+  /** Runs between storing the keys and the first row. */
+  prepare?(systems: readonly System[], keys: number, isQuick: boolean): Promise<void>
+}
 
-await askTargets('What do a set and a touch cost beside a put?', async (bench, { data, seconds, rounds, atEnd }) => {
-  const cluster = await TargetCluster.start(data, 3)
-  atEnd(() => cluster.stop())
-  const store = await connect({ servers: cluster.servers })
-  atEnd(() => store.close())
-  const value = valuesOf(100, Math.random)
-  const [puts, sets] = [store.bucket('puts'), store.bucket('sets')]
-  const last = new Map<string, Stored>()
-  const operations = {
-    put: async (key: string) => last.set(key, await puts.put(key, value(), { context: last.get(key)?.context })),
-    set: (key: string) => sets.set(key, value()),
-    touch: (key: string) => sets.touch(key, 3_600)
+const inFlightMany = 64
+const keysQuick = 200
+const keysPerFill = 10_000
+const fillsInFlight = 128
+const restMsMax = 30_000
+
+const oneMachine: Table = {
+  keys: 50_000,
+  seconds: 0.5,
+  rows: [
+    ['get'],
+    ['one set in twenty calls'],
+    ['set'],
+    ['update'],
+    ['increment'],
+    ['lock and release'],
+    ['ten entries by prefix']
+  ],
+  starts: async (data, atEnd) => ({
+    openStore: () => embeddedCalls(join(data, 'store'), atEnd),
+    SQLite: () => sqliteCalls(join(data, 'sqlite'), atEnd),
+    Redis: () => redisCalls(atEnd)
+  }),
+  // Random gets would take longer than the warm-up to bring each key into the caches.
+  async prepare(systems, keys) {
+    for (const system of systems) await together(keysBetween(0, keys), inFlightMany, checkedCalls(system).get)
   }
-  const runs = Object.entries(operations).map(([what, write]) => ({
-    what,
-    write,
-    next: 0,
-    us: [] as number[],
-    rates: [] as number[]
-  }))
-  // Round 0 warms up.
-  for (let round = 0; round <= rounds; round++) {
-    for (const run of runs) {
-      const from = cpuUs(cluster.pids)
-      const done = await drive(() => run.write(keys[run.next++ % keys.length]!), { inFlight, rate: 0, seconds })
-      if (round === 0) continue
-      run.us.push((cpuUs(cluster.pids) - from) / done.operations)
-      run.rates.push(done.operations / done.seconds)
+}
+
+const million: Table = {
+  ...oneMachine,
+  keys: 1_000_000,
+  seconds: 1.5,
+  rows: [['get'], ['ten entries by prefix']],
+  // The threads of `openStore` may still be moving writes to its table.
+  async prepare(_systems, _keys, isQuick) {
+    const processes = async () => [{ pid: process.pid, role: 'hosts' as const }]
+    await timeUntilIdle({ processes }, () => isQuick, { ...idleRule, msMax: restMsMax })
+  }
+}
+
+const threeReplicas: Table = {
+  keys: 10_000,
+  seconds: 0.5,
+  rows: [
+    ['get', ['three hosts', 'NATS KV']],
+    ['set', ['three hosts', 'NATS KV']],
+    ['update', ['three hosts', 'NATS KV']],
+    ['update', ['three hosts, consistent', 'etcd']],
+    ['lock and release', ['three hosts', 'etcd']],
+    ['ten entries by prefix', ['three hosts', 'etcd']]
+  ],
+  async starts(data, atEnd) {
+    const cluster = await TargetCluster.start(join(data, 'hosts'), 3)
+    atEnd(() => cluster.stop())
+    return {
+      'three hosts': () => clusterCalls(cluster.servers, 'plain', atEnd),
+      'three hosts, consistent': () => clusterCalls(cluster.servers, 'consistent', atEnd),
+      'NATS KV': () => natsKvCalls(atEnd),
+      etcd: () => etcdCalls(atEnd)
     }
   }
-  for (const { what, us, rates } of runs)
-    bench.row({ what, cpu_ns: 1_000 * median(us), per_second: median(rates), cpu_to_put: median(us) / median(runs[0]!.us) })
+}
+
+function keysBetween(from: number, to: number): string[] {
+  return Array.from({ length: to - from }, (_, at) => keyOf(from + at))
+}
+
+async function storeOrders({ fill, set }: System, count: number): Promise<void> {
+  const store = (key: string) => set(key, orderOf(key))
+  // A store may refuse writes while its disk catches up.
+  const retry = (key: string, error: unknown) =>
+    until(`${key} is stored after ${String(error)}`, () =>
+      store(key).then(
+        () => true,
+        () => false
+      )
+    )
+  for (let from = 0; from < count; from += keysPerFill) {
+    const keys = keysBetween(from, Math.min(count, from + keysPerFill))
+    await (fill?.(keys) ?? together(keys, fillsInFlight, key => store(key).catch((error: unknown) => retry(key, error))))
+    await turn()
+  }
+}
+
+/**
+ * Each caller picks among keys of its own, so that no update or lock meets another. Unlike with `drive`, a round lasts until its last
+ * call has ended, since some calls take nearly as long as a round.
+ * @returns successful calls a second
+ */
+async function rateOf(call: CheckedCall, failures: Failures, keys: number, callers: number, seconds: number): Promise<number> {
+  // SQLite's calls never let the event loop run.
+  await turn()
+  const share = Math.floor(keys / callers)
+  const startMs = performance.now()
+  let succeeded = 0
+  const repeat = async (caller: number): Promise<void> => {
+    do {
+      try {
+        await call(keyOf(caller + callers * Math.floor(Math.random() * share)))
+        succeeded++
+      } catch (error) {
+        failures.add(error)
+      }
+    } while (performance.now() - startMs < 1_000 * seconds)
+  }
+  await Promise.all(Array.from({ length: callers }, (_, caller) => repeat(caller)))
+  return (1_000 * succeeded) / (performance.now() - startMs)
+}
+
+async function measure(table: Table, bench: Bench, { isQuick, rounds, data, atEnd }: TargetSetting): Promise<void> {
+  const keys = isQuick ? keysQuick : table.keys
+  const seconds = bench.option('seconds', isQuick ? 0.01 : table.seconds)
+  const systems = await startInstalled(bench, await table.starts(data, atEnd))
+  for (const system of systems) {
+    say(`${system.name}: storing ${short(keys)} keys`)
+    await storeOrders(system, keys)
+  }
+  await table.prepare?.(systems, keys, isQuick)
+  for (const [what, names] of table.rows) {
+    const cells = systems.flatMap(system => {
+      const call = checkedCalls(system)[what]
+      return call === undefined || names?.includes(system.name) === false ? [] : [{ system, call, failures: new Failures() }]
+    })
+    const medians = await mediansInTurns(cells, rounds, async ({ system, call, failures }, round) => {
+      const isWarmUp = round === 0 && !isQuick
+      return {
+        one: await rateOf(call, failures, keys, 1, isWarmUp ? 0.1 : seconds),
+        many: await rateOf(call, failures, keys, inFlightMany, isWarmUp ? (system.warmUpSeconds ?? 1) : seconds)
+      }
+    })
+    for (const [at, { system, failures }] of cells.entries()) {
+      const { one, many } = medians[at]!
+      bench.row({ what: `${what}: ${system.name}`, per_s_at_1: one, per_s_at_64: many, keys, failed: failures.text })
+    }
+  }
+}
+
+await askTargets('How many everyday calls a second does an application get, with 1 and 64 in flight?', async (bench, setting) => {
+  const opened = new OpenedTargets()
+  setting.atEnd(() => opened.close())
+  for (const table of process.argv.includes('--million') ? [million] : [oneMachine, threeReplicas]) {
+    await measure(table, bench, { ...setting, atEnd: end => opened.atClose(end) })
+    await opened.close()
+  }
 })

@@ -1,7 +1,7 @@
 import { putCall, putRequest, rangeCall, rangeRequest, valueOfRange } from '../peers/etcd-messages.ts'
 import { GrpcConnection } from '../peers/grpc-connection.ts'
 import { etcdLeader, etcdProgram, etcdRecipe } from '../peers/etcd.ts'
-import { programPath } from '../peers/program.ts'
+import { programPath, programVersion } from '../peers/program.ts'
 import { startPeer } from '../peers/replicas.ts'
 import { isSucceeded, replaceCall, replaceRequest } from './etcd-replace.ts'
 import { bytesOf, withTimeout, linesOf, type ReplicatedSystem } from './system.ts'
@@ -9,15 +9,16 @@ import { bytesOf, withTimeout, linesOf, type ReplicatedSystem } from './system.t
 const members = 3
 
 export function startEtcdSystem(): Promise<ReplicatedSystem> {
+  const path = programPath(etcdProgram)
   return startPeer(
-    etcdRecipe(programPath(etcdProgram), async (ports, running) => {
+    etcdRecipe(path, async (ports, running) => {
       const first = await running.wait('an etcd leader', () => etcdLeader(ports))
       await first.connection.close()
       const clients = new MemberConnections(ports.slice(0, members))
       const read = async (key: string) => valueOfRange(await clients.call(rangeCall, rangeRequest(key)))
       const readLines = async (key: string) => linesOf(await read(key))
       return {
-        name: 'etcd, single leader',
+        name: `etcd ${await programVersion(path)}, single leader`,
         promise: 'fsynced on a majority',
         put: (key, value) => clients.call(putCall, putRequest(key, value)),
         async kill() {
