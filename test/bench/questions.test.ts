@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { answerOf } from '../../bench/targets/answer.ts'
@@ -33,4 +33,22 @@ t.test('docs/performance.md → names exactly the existing benchmarks', async t 
     .map(name => name.slice(0, -'.ts'.length))
     .filter(name => read(`bench/${name}.ts`).includes(`build/bench/${name}.js`))
   t.same(listed.toSorted(), existing.toSorted())
+})
+
+t.test('docs/performance.md: a section with a table of figures → names an existing command and a processor', async t => {
+  const advice = ['Tune it', 'Run the benchmarks']
+  const sections = read('docs/performance.md')
+    .split(/^## /m)
+    .map(text => ({ title: text.slice(0, text.indexOf('\n')), text }))
+    .filter(({ title, text }) => text.includes('\n|--') && !advice.includes(title))
+  t.ok(sections.length > 0)
+  for (const { title, text } of sections) {
+    const sources = [
+      ...[...text.matchAll(/node\s+build\/(bench\/\S+)\.js/g)].map(([, name]) => `${name}.ts`),
+      ...[...text.matchAll(/npx carillon (\w+)/g)].map(([, name]) => `cli/commands/${name}.ts`)
+    ]
+    t.ok(sources.length > 0, `${title}: a command`)
+    for (const source of sources) t.ok(existsSync(join(root, source)), `${title}: ${source}`)
+    t.ok(/AMD\s+EPYC|Intel\s+Xeon/.test(text), `${title}: a processor`)
+  }
 })
