@@ -8,7 +8,10 @@ import { keyOfText } from '../../model/key.ts'
 import { isAllowed, people, type Person } from '../api/people.ts'
 import { SmallStore } from '../api/small-store.ts'
 import { AskedCluster } from './asked-cluster.ts'
+import { stopHosts } from './test-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
+
+t.afterEach(stopHosts)
 
 const clusterCommands = allCommands.filter(({ needs }) => needs !== undefined)
 const inBucket = ['-b', 'mine']
