@@ -2,7 +2,6 @@
 import t from 'tap'
 import { testUpgrade } from './rolling-upgrade.ts'
 
-await testUpgrade(t, { commit: '47fd1a5', wire: 1 })
 await testUpgrade(t, { commit: 'f7faa76', wire: 3, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: '22fdaf17', wire: 8, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: 'a0afe6ae', wire: 11, token: 'the-token-of-the-release-before' })
