@@ -1,22 +1,23 @@
 import type { HostMessage, HostReply } from '../actors/membership/host-protocol.ts'
 import type { SystemResources } from '../actors/ring/system-resources.ts'
 import { dataTree, systemTree, userKeeperSpec, workBehaviours } from '../actors/tree.ts'
-import { storeResources } from '../actors/vnode/shared/store-resources.ts'
+import { storeResources, type ThreadResources } from '../actors/vnode/shared/store-resources.ts'
 import { wireCodecs } from '../actors/wire.ts'
 import { eventRelaySpec } from '../api/client/watches/local-watches.ts'
-import { type Bus, type Ref, threadAddressOf } from '../bus/bus.ts'
+import { type Bus, type Ref, type ThreadAddress, threadAddressOf } from '../bus/bus.ts'
 import { codecRegistry } from '../bus/codec.ts'
 import { MemoryNetwork } from '../bus/memory/memory-bus.ts'
 import type { UserTable } from '../model/access/user-table.ts'
 import { bucketDefaults } from '../model/bucket-properties.ts'
 import { fault } from '../model/fault.ts'
+import type { Member } from '../model/membership/membership.ts'
 import { versionWithRange } from '../model/wire-version.ts'
 import type { Behaviour, SupervisorSpec } from '../runtime/actor.ts'
 import { ActorSystem } from '../runtime/actor-system.ts'
 import type { Clock } from '../runtime/time/clock.ts'
 import { silentLog } from '../runtime/log.ts'
 import { MetricRegistry } from '../runtime/metrics/metrics.ts'
-import { systemRandom } from '../runtime/random.ts'
+import { type Random, systemRandom } from '../runtime/random.ts'
 import { memoryMembership, memorySettings } from '../simulation/cluster/memory-host.ts'
 import { CountingDotClock } from '../storage/dot-clock.ts'
 import { HostIdentity } from '../storage/directory/host-identity.ts'
@@ -25,19 +26,55 @@ import { VirtualDisk } from '../storage/simulated/virtual-disk.ts'
 import { version } from './version.ts'
 
 const cluster = 'carillon'
-const partitions = 8
+
+export interface MemoryHostOptions extends Pick<SystemResources, 'joins' | 'foundsDatacenter'> {
+  readonly member: Pick<Member, 'name'> & Partial<Member>
+  readonly partitions: number
+  readonly pairBytesMax: number
+  readonly clock: Clock
+  readonly random: Random
+  readonly systemTree: SupervisorSpec
+  readonly dataTree: SupervisorSpec
+  busOf(thread: ThreadAddress): Bus
+}
+
+export interface MemoryHost {
+  readonly system: SystemResources
+  readonly data: ThreadResources
+  readonly disk: VirtualDisk
+  readonly threads: readonly ActorSystem[]
+  startThread(thread: string, resources: unknown, tree: SupervisorSpec): void
+}
 
 /**
- * Starts the actors of one host on this thread, with a network and a disk in memory.
+ * Starts a cluster of one host, with a network in memory.
  * @returns the bus for the host's store
  */
 export function startTestHost(host: string, clock: Clock, pairBytesMax: number): Bus {
   const schedule = (delayMs: number, work: () => void): void => void clock.after(delayMs, work)
   const network = new MemoryNetwork({ schedule, now: () => clock.now(), random: Math.random, codec: codecRegistry(wireCodecs) })
-  const random = systemRandom()
+  startMemoryHost({
+    member: { name: host },
+    joins: false,
+    foundsDatacenter: true,
+    partitions: 8,
+    pairBytesMax,
+    clock,
+    random: systemRandom(),
+    systemTree: systemTree(workBehaviours, [userKeeperSpec]),
+    dataTree: dataTree(undefined, eventRelaySpec),
+    busOf: thread => network.bus(thread)
+  })
+  return network.bus(threadAddressOf(host, 'api'))
+}
+
+/** Starts the actors of one host on this thread, with a disk in memory. */
+export function startMemoryHost(options: MemoryHostOptions): MemoryHost {
+  const { member, joins, foundsDatacenter = false, partitions, pairBytesMax, clock, random } = options
+  const { name: host, uid } = member
   const threads: ActorSystem[] = []
   const start = (thread: string, resources: unknown, tree: SupervisorSpec): void => {
-    const bus = network.bus(threadAddressOf(host, thread))
+    const bus = options.busOf(threadAddressOf(host, thread))
     const system = new ActorSystem({ host, thread, clock, random, bus, resources, log: silentLog, metrics: new MetricRegistry() })
     system.start(tree)
     threads.push(system)
@@ -45,30 +82,32 @@ export function startTestHost(host: string, clock: Clock, pairBytesMax: number):
   const identity = new HostIdentity(undefined, () => {}, {
     cluster: cluster,
     name: host,
-    randomUint32: () => Math.floor(Math.random() * 2 ** 32),
+    randomUint32: () => random.below(2 ** 32),
+    ...(uid !== undefined && { newUid: () => uid }),
     wallMs: () => clock.wallMs()
   })
   let users: UserTable = {}
-  const resources: SystemResources = {
-    ...memoryMembership({ name: host, uid: identity.uid, dc: 'dc1', threads: 1, version: versionWithRange(version) }, partitions),
+  const usual = { name: host, uid: identity.uid, dc: 'dc1', threads: 1, version: versionWithRange(version) }
+  const membership = memoryMembership(usual, partitions)
+  const system: SystemResources = {
+    ...membership,
+    self: { ...membership.self, ...member },
     clusterName: cluster,
-    joins: false,
-    foundsDatacenter: true,
+    joins,
+    foundsDatacenter,
     defaults: bucketDefaults,
     clusterFile: { load: () => undefined, save() {} },
     users: { load: () => users, save: () => undefined, use: table => (users = table), inUse: () => users }
   }
-  start('system', resources, systemTree(workBehaviours, [userKeeperSpec]))
-  const store = new MemoryStore({ disk: new VirtualDisk(), schedule, commitMs: 0, flushMs: 0 })
+  start('system', system, options.systemTree)
+  const disk = new VirtualDisk()
+  const store = new MemoryStore({ disk, schedule: (delayMs, work) => void clock.after(delayMs, work), commitMs: 0, flushMs: 0 })
   const dots = new CountingDotClock(identity.takeEpoch(0))
-  start(
-    'data-0',
-    storeResources(store, dots, memorySettings(bucketDefaults, pairBytesMax, true)),
-    dataTree(undefined, eventRelaySpec)
-  )
+  const data = storeResources(store, dots, memorySettings(bucketDefaults, pairBytesMax, true))
+  start('data-0', data, options.dataTree)
   const children = [{ type: 'actor', name: 'host', behaviour: inspector }] as const
   start('main', threads, { type: 'supervisor', name: 'main', strategy: 'one-for-one', intensity: 5, periodMs: 30_000, children })
-  return network.bus(threadAddressOf(host, 'api'))
+  return { system, data, disk, threads, startThread: start }
 }
 
 /** Answers requests about the whole host, and refuses those that need a process or a machine. */

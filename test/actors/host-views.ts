@@ -1,4 +1,5 @@
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
+import { versionWithRange } from '../../model/wire-version.ts'
 
 /** A healthy host with one data thread, as rings show it. */
 export function hostViewOf(name: string, uid: number, change: Partial<HostView> = {}): HostView {
@@ -49,4 +50,21 @@ export function ringViewOf(
     moving: 0,
     ...change
   }
+}
+
+/** A ring in which each partition has three owners, or all hosts if there are fewer. */
+export function ringOfHosts(hosts: readonly string[], partitions = 16): RingView {
+  const views = hosts.map((name, index) =>
+    hostViewOf(name, index + 1, {
+      zone: `zone-${name}`,
+      pid: 100 + index,
+      http: `127.0.0.1:${7071 + index}`,
+      nats: `127.0.0.1:${7421 + index}`,
+      version: versionWithRange('0.1.0')
+    })
+  )
+  const owners = Array.from({ length: partitions }, (_, partition) =>
+    [0, 1, 2].slice(0, hosts.length).map(step => (partition + step) % hosts.length)
+  )
+  return ringViewOf(views, owners, { epoch: '0000abcd', replicas: Math.min(3, hosts.length) })
 }

@@ -1,4 +1,3 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
 import { feedServerName } from '../../actors/feed/feed-protocol.ts'
 import { operations, requests } from '../../ops/operations.ts'
@@ -46,16 +45,20 @@ const bodies: Readonly<Record<string, unknown>> = {
   }
 }
 
-/** Statuses of the reply, and of each operation in it; 0 if it is a stream. */
-async function statusesOf(answer: Promise<{ statusCode: number; body: string }>, isStream: boolean): Promise<readonly number[]> {
-  const given = isStream ? await Promise.race([answer, pause(500)]) : await answer
-  if (given === undefined) return [0]
+/** Statuses of the reply, and of each operation in it. */
+function statusesOf(given: { statusCode: number; body: string }): readonly number[] {
   const inBatch = [...given.body.matchAll(/"status":(\d{3})/g)].map(([, status]) => Number(status))
   return [given.statusCode, ...inBatch]
 }
 
 t.test('I25: every HTTP route × role × grant × bucket → only what its declaration allows; a stranger gets 401', async t => {
   const { ask, app } = await httpRig(t, { settings: { token: clusterToken }, gate: gateFor(...everybody) })
+  const streamStatusOf = async (url: string, { headers }: Person): Promise<number> => {
+    const reply = await app.inject({ url, headers, payloadAsStream: true })
+    // The door cuts it off when it closes.
+    reply.stream().on('error', () => {})
+    return reply.statusCode
+  }
   const strangers = allNeeds.filter(([, need]) => need === 'open').map(([route]) => route)
   const files = ['console', 'console/', 'console/:file', 'docs', 'docs/', 'docs/static/:file', 'docs/static/theme/token.js']
   t.same(strangers, ['GET /healthz', ...files.map(path => `GET /${path}`)], 'a probe, and files without data')
@@ -73,7 +76,9 @@ t.test('I25: every HTTP route × role × grant × bucket → only what its decla
       t.equal((await ask(method, url + inQuery, body)).statusCode === 401, need !== 'open', `${route}, a stranger`)
       const used = { bucket, key, isWrite: method !== 'GET' }
       const check = async (person: Person): Promise<void> => {
-        const statuses = await statusesOf(ask(method, url + inQuery, body, person.headers), path.endsWith('/events'))
+        const statuses = /\/(?:events|changes)$/.test(path)
+          ? [await streamStatusOf(url + inQuery, person)]
+          : statusesOf(await ask(method, url + inQuery, body, person.headers))
         const isRefused = statuses.includes(403)
         t.equal(!isRefused, isAllowed(person, need, used), `${route} of ${bucket}, ${person.user.name}: ${statuses.join()}`)
       }

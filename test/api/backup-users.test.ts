@@ -1,15 +1,17 @@
 import t, { type Test } from 'tap'
+import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { adminAnswer } from '../../ops/admin-requests.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import { currentUsers } from '../../model/access/user-table.ts'
 import { fault } from '../../model/fault.ts'
 import { versionWithRange, wireOfJobs } from '../../model/wire-version.ts'
+import { withHostChanges } from '../actors/host-views.ts'
 import { rejectsWith } from '../patterns.ts'
-import { SmallStore } from './small-store.ts'
+import { MemoryHosts } from './memory-hosts.ts'
 
 function clusterFor(test: Test) {
-  const store = new SmallStore()
+  const store = new MemoryHosts()
   test.teardown(() => store.close())
   const requests = new CutRequests({
     admin: async (name, request) => JSON.parse(await adminAnswer(store.admin, name, Buffer.from(JSON.stringify(request))))
@@ -61,10 +63,11 @@ t.test('users: a row with an invalid hash → refused; a host of an earlier rele
 })
 
 t.test('users: a grant for pointers, and a host of a release without jobs → neither given nor restored', async t => {
+  const version = versionWithRange('0.3.0', { least: 1, most: wireOfJobs - 1 })
   const [from, to] = [clusterFor(t), clusterFor(t)]
+  to.store.change<RingKeeperReply>('cluster', reply => ({ ...reply, view: withHostChanges(reply.view, { b: { version } }) }))
   const ann = { user: 'ann', role: 'writer', grants: [`_jobs-${'b'.repeat(64)}`] }
   await from.users.add(ann)
-  Object.assign(to.store.view.hosts[1]!, { version: versionWithRange('0.3.0', { least: 1, most: wireOfJobs - 1 }) })
   await rejectsWith(t, to.users.add(ann), { message: /without jobs/ })
   await rejectsWith(t, to.requests.restoreUsers('other', from.store.users, false), { message: /without jobs/ })
 })

@@ -1,35 +1,33 @@
 import t from 'tap'
-import { keyOf } from '../../model/key.ts'
+import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { vnodeNameOf } from '../../actors/ring/ring-view.ts'
+import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { keyOfText } from '../../model/key.ts'
+import { withHostChanges } from '../actors/host-views.ts'
+import { recordOf } from '../actors/records.ts'
 import { fits } from '../patterns.ts'
-import { SmallStore } from './small-store.ts'
+import { MemoryHosts } from './memory-hosts.ts'
 
 t.test(
   'checkup: one of 3 hosts is silent, one is cut off from the third, hints wait → each is reported, in one answer',
   async t => {
-    const store = new SmallStore(['a', 'b', 'c'], 16, 3_000)
+    const store = new MemoryHosts()
     t.teardown(() => store.close())
-    await store.admin.buckets.set('orders', { n: 5 })
-    store.coordinate('a', {
-      kind: 'put',
-      key: keyOf('orders', Buffer.from('k')),
-      value: Buffer.from('1'),
-      contentType: 'application/json',
-      context: undefined,
-      mode: 'put',
-      ifMatch: '',
-      ttlSeconds: 0,
-      options: {}
-    } as never)
-    store.hints = [
-      { partition: 3, target: 3, pending: 4 },
-      { partition: 5, target: 3, pending: 2 },
-      { partition: 5, target: 0xabc, pending: 1 }
-    ]
-    store.cut = ['a', 'c']
+    await store.setBucket('orders', { n: 5 })
+    const siblings = recordOf(1, 1, { modifiedMs: Date.now() })
+    for (const [at, target] of [3, 3, 3, 3, 3, 3, 0xabc].entries()) {
+      const key = keyOfText('orders', `k${at}`)
+      const vnode = refTo(addressOf(threadAddressOf('a', 'data-0'), vnodeNameOf(store.partitionOf(key))))
+      const write = { kind: 'hint', key, siblings, target, resolver: 'siblings', durability: 'flushed' }
+      await store.core.ask(vnode, write, 10_000)
+    }
+    store.change<RingKeeperReply>('cluster', (reply, host) =>
+      host === 'a' ? { ...reply, view: withHostChanges(reply.view, { c: { isDirect: false } }) } : reply
+    )
     store.kill('b')
     const { hosts, defaults, buckets } = await store.admin.checkup()
     fits(t, hosts, [
-      // This store answers like hosts of an earlier release, which do not describe their machines.
+      // Hosts in memory do not describe their machines.
       {
         host: 'a',
         reached: true,

@@ -1,9 +1,8 @@
 import t from 'tap'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
 import { clusterHealthOf } from '../../ops/cluster/cluster-health.ts'
-import { withHostChanges } from '../actors/host-views.ts'
+import { ringOfHosts, withHostChanges } from '../actors/host-views.ts'
 import { fits } from '../patterns.ts'
-import { ringOfHosts } from './small-store.ts'
 
 const ringWith = (changes: Readonly<Record<string, Partial<HostView>>>): RingView =>
   withHostChanges(ringOfHosts(['a', 'b', 'c', 'd']), changes)

@@ -1,27 +1,28 @@
 import t from 'tap'
-import type { Got, PutRequest } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { Got } from '../../actors/coordinator/coordinator-protocol.ts'
 import { gotReply } from '../../api/nats/kv-reply.ts'
 import { isFault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
 import { deflated, isDeflatable, type TypedValue } from '../../model/versions/value-coding.ts'
+import { merge } from '../../model/versions/siblings.ts'
+import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { recordOf } from '../actors/records.ts'
 import { fits, including } from '../patterns.ts'
 import { got } from './client-coordinators.ts'
 import { storeRig, view } from './client-store-rig.ts'
 import { OneReplica } from './client-one-replica.ts'
 import { httpRig, problemOf } from './http-rig.ts'
-import type { SmallStore } from './small-store.ts'
+import type { MemoryHosts } from './memory-hosts.ts'
 
 const document = { list: Array.from({ length: 50 }, (_, id) => ({ id, name: `name-${id}`, isOpen: id % 2 === 0 })) }
 const json: TypedValue = { value: Buffer.from(JSON.stringify(document)), contentType: 'application/json' }
 const plain: TypedValue = { value: Buffer.from('plain text'), contentType: 'text/plain' }
 const damaged: TypedValue = { value: deflated(json)!.value.slice(0, 60), contentType: '\x01application/json' }
 
-/** Stores a value through a coordinator, since the doors refuse the content types of compressed values. */
-function store(small: SmallStore, key: string, stored: TypedValue): void {
-  const request = { kind: 'put', key: keyOfText('b', key), ...stored, context: undefined, mode: 'put', ifMatch: '' }
-  const reply = small.coordinate('a', { ...request, ttlSeconds: 0, options: {} } as unknown as PutRequest)
-  if (reply.kind !== 'written') throw new Error(JSON.stringify(reply))
+/** Puts siblings on the disks, since doors and coordinators refuse the content types of compressed values. */
+function store(hosts: MemoryHosts, key: string, ...values: readonly TypedValue[]): void {
+  const record = encodeSiblings(values.map((value, at) => decodeSiblings(recordOf(at + 1, 1, value))).reduce(merge))
+  for (const host of hosts.hosts.keys()) hosts.plant(host, keyOfText('b', key), record)
 }
 
 function gotValue(stored: TypedValue): Got {
@@ -29,8 +30,8 @@ function gotValue(stored: TypedValue): Got {
 }
 
 t.test('HTTP doors: a compressed value → returned plain, with its own type, length and ETag', async t => {
-  const { store: small, ask } = await httpRig(t)
-  store(small, 'k', deflated(json)!)
+  const { store: hosts, ask } = await httpRig(t)
+  store(hosts, 'k', deflated(json)!)
   const got = await ask('GET', '/api/v1/store/k?bucket=b')
   t.same(got.json().value, document)
   t.notOk('content_type' in got.json())
@@ -50,9 +51,8 @@ t.test('HTTP doors: a compressed value → returned plain, with its own type, le
 })
 
 t.test('HTTP doors: a compressed and a plain sibling → both as they were written', async t => {
-  const { store: small, ask } = await httpRig(t)
-  store(small, 'k', deflated(json)!)
-  store(small, 'k', plain)
+  const { store: hosts, ask } = await httpRig(t)
+  store(hosts, 'k', deflated(json)!, plain)
   const { siblings } = (await ask('GET', '/api/v1/store/k?bucket=b')).json()
   t.same(siblings, [{ value: 'plain text', content_type: 'text/plain' }, { value: document }])
   const mixed = await ask('GET', '/api/v1/buckets/b/keys/k')
@@ -62,9 +62,9 @@ t.test('HTTP doors: a compressed and a plain sibling → both as they were writt
 })
 
 t.test('HTTP doors: a damaged compressed value → corrupt_record for its key, and other keys are served', async t => {
-  const { store: small, ask } = await httpRig(t)
-  store(small, 'bad', damaged)
-  store(small, 'good', deflated(json)!)
+  const { store: hosts, ask } = await httpRig(t)
+  store(hosts, 'bad', damaged)
+  store(hosts, 'good', deflated(json)!)
   for (const path of ['/api/v1/store/bad?bucket=b', '/api/v1/buckets/b/keys/bad']) {
     const answer = await ask('GET', path)
     t.equal(answer.statusCode, 500)
@@ -89,10 +89,10 @@ t.test('HTTP doors: a damaged compressed value → corrupt_record for its key, a
 })
 
 t.test('HTTP listing: 100 values of 60 KB, compressed to less than 1 KB → pages are limited by the plain size', async t => {
-  const { store: small, ask } = await httpRig(t)
+  const { store: hosts, ask } = await httpRig(t)
   const stored = deflated({ value: Buffer.from(JSON.stringify('x'.repeat(60_000))), contentType: 'application/json' })!
   t.ok(stored.value.length < 1_000)
-  for (let at = 0; at < 100; at++) store(small, `k${at}`, stored)
+  for (let at = 0; at < 100; at++) store(hosts, `k${at}`, stored)
   const keys: string[] = []
   let pages = 0
   for (let cursor = ''; ; pages++) {

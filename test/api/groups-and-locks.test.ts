@@ -5,10 +5,11 @@ import { BadRequest } from '../../api/client/errors.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { type Access, accessOf, fullAccess } from '../../model/access/access.ts'
 import { fenceOf } from '../../model/consistent/lock-holder.ts'
+import { fault } from '../../model/fault.ts'
 import { keyOfText, lockBucket } from '../../model/key.ts'
 import { Admin } from '../../ops/admin.ts'
 import { fits } from '../patterns.ts'
-import { SmallStore } from './small-store.ts'
+import { MemoryHosts, refusalOf } from './memory-hosts.ts'
 
 const idle = { position: 'p', savedMs: 0, members: 0, host: '', startsOver: false, failing: [], failingCount: 0 }
 const groups: readonly GroupStatus[] = [
@@ -25,9 +26,11 @@ const readerOf = (bucket: string, ...prefixes: string[]): Access =>
 const operator = accessOf('o', 'operator', [])
 
 t.test('groups: a user with a grant for a prefix → sees only its group, and the others as one series', async t => {
-  const store = new SmallStore(undefined, undefined, 30_000)
+  const store = new MemoryHosts()
   t.teardown(() => store.close())
-  store.groups = groups
+  store.change('groups-listed', listed => ({ ...listed, groups }))
+  const metrics = 'carillon_up 1\n'
+  store.inspect(() => ({ metrics: report => report(metrics) }))
   const { admin } = store
   const reader = readerOf('orders', 'ü')
   const listed = async (access: Access, bucket?: string) =>
@@ -41,8 +44,8 @@ t.test('groups: a user with a grant for a prefix → sees only its group, and th
     'carillon_group_behind_seconds{bucket="_others",group="_others"} 9',
     'carillon_group_behind_seconds{bucket="orders",group="billing"} 7'
   ])
-  t.equal(await new Admin({ core: store.core, host: 'b' }).metrics(fullAccess), store.metrics, 'only one host reports groups')
-  store.groups = undefined
+  t.equal(await new Admin({ core: store.core, host: 'b' }).metrics(fullAccess), metrics, 'only one host reports groups')
+  store.change('groups-listed', () => refusalOf(fault('unavailable', 'the groups cannot be read')))
   t.same((await admin.metrics(fullAccess)).match(/^carillon.*/gm), ['carillon_up 1', 'carillon_groups_measured 0'])
 
   const named = { bucket: 'orders', group: 'billing', prefix: '' }
@@ -52,17 +55,18 @@ t.test('groups: a user with a grant for a prefix → sees only its group, and th
 })
 
 t.test('groups: failing keys → named only under a grant, in the list and in one bounded label', async t => {
-  const store = new SmallStore(undefined, undefined, 30_000)
+  const store = new MemoryHosts()
   t.teardown(() => store.close())
   const failing = (...keys: string[]) => ({
     failing: keys.map((key, at) => ({ key, attempts: 3 - at, ageMs: 5_000 - at * 1_000 })),
     failingCount: 12
   })
   const long = Buffer.from(`"${'ü'.repeat(200)}`).toString('latin1')
-  store.groups = [
+  const troubled = [
     { ...groups[1]!, ...failing('\xff\0', 'eu-1') },
     { ...groups[2]!, ...failing(long) }
   ]
+  store.change('groups-listed', listed => ({ ...listed, groups: troubled }))
   const named = async (access: Access) => {
     const [group] = (await store.admin.groups.list(access, 'orders')).groups
     return [group?.failing_count, group?.failing]
@@ -126,7 +130,7 @@ t.test('locks: a content type that names no possible fence → that of the lates
 })
 
 t.test('locks: grants that overlap → each of their locks once; an operator without a grant → no holders', async t => {
-  const store = new SmallStore(undefined, undefined, 30_000)
+  const store = new MemoryHosts()
   t.teardown(() => store.close())
   for (const name of ['a', 'b1', 'b2', 'c', 'd']) {
     const lock = { key: keyOfText(lockBucket, name), value: Buffer.from('me'), contentType: 'text/plain', ttlSeconds: 600 }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { fits } from '../patterns.ts'
-import { httpRig, problemOf } from './http-rig.ts'
+import { httpClusterRig, httpRig, problemOf } from './http-rig.ts'
 
 const requests = [
   ['GET', '/api/v1/actors/vnode-1'],
@@ -15,7 +15,7 @@ const requests = [
 ] as const
 
 t.test('single actors and recordings: a wrong or unknown parameter, or an unknown host → refused by name', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   for (const [method, path] of requests) {
     fits(t, problemOf(await ask(method, `${path}?host=zz`)), { status: 404, detail: /a, b, c/ }, `${method} ${path}`)
     fits(t, problemOf(await ask(method, `${path}?hots=a`)), { status: 400, detail: /"hots" is unknown/ })

@@ -6,7 +6,7 @@ import { requests } from '../../ops/operations.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import { fits } from '../patterns.ts'
 import { httpRig } from './http-rig.ts'
-import { SmallStore } from './small-store.ts'
+import { MemoryHosts } from './memory-hosts.ts'
 
 class RecordedAudit implements Audit {
   readonly acts: Act[] = []
@@ -46,7 +46,7 @@ const readingMessage =
   /^(?:describe-|read-|list-|check-|collect-|inspect$|scan$|page$|plan tell$|roots$|nodes$|measure-|order-actor show|order-actor read-watch)/
 
 t.test('audit: every admin request over NATS → noted, unless it is one that only reads', async t => {
-  const store = new SmallStore()
+  const store = new MemoryHosts()
   t.teardown(() => store.close())
   const sent = new Set<string>()
   const { core } = store

@@ -1,10 +1,30 @@
 import t from 'tap'
+import type { BusiestShown } from '../../actors/membership/host-protocol.ts'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
+import { type BusyNames, LoadHistory, noLoad } from '../../model/busiest/load-history.ts'
+import { keyOf, keyOfText } from '../../model/key.ts'
 import { fits } from '../patterns.ts'
-import { httpRig, problemOf } from './http-rig.ts'
+import { httpClusterRig, httpRig, problemOf } from './http-rig.ts'
+
+/** 20 requests: a quarter of them from a client without a name, and for a key that is not text. */
+function busiest(): BusiestShown {
+  const shown = (names: readonly { readonly name: string; readonly places: readonly string[] }[]): BusyNames => {
+    const history = new LoadHistory(4, 10_000)
+    const named = names.map((name, at) => ({ ...name, requests: at === 0 ? 15 : 5, bytes: 0, errors: 0 }))
+    history.add(named, noLoad)
+    return history.shown()
+  }
+  const named = (...names: readonly string[]) => names.map(name => ({ name, places: [] }))
+  return {
+    clients: shown([{ name: 'orders', places: ['10.0.0.1'] }, ...named('10.0.0.2')]),
+    buckets: shown(named('default')),
+    keys: shown(named(keyOfText('default', 'cart'), keyOf('default', Buffer.from([0xff, 0]))))
+  }
+}
 
 t.test('busiest: all hosts, or one → the clients with their shares, and the hosts that did not answer', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
+  store.inspect(() => ({ busiest }))
   const shown = (await ask('GET', '/api/v1/busiest')).json()
   fits(t, shown, { hosts: ['a', 'b', 'c'], silent: [], total: { minute: { requests: 60 }, hour: { requests: 60 } } })
   fits(t, shown.clients, [

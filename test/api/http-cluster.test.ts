@@ -1,17 +1,22 @@
 import t from 'tap'
+import type { WorkReply } from '../../actors/repair/work-protocol.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
+import { keyOfText } from '../../model/key.ts'
 import { arrivalOf } from '../../model/moves/ring-change.ts'
+import { versionWithRange } from '../../model/wire-version.ts'
 import { movesShown } from '../../ops/plans/moves.ts'
 import { withHostChanges } from '../actors/host-views.ts'
 import { fits } from '../patterns.ts'
-import { httpRig, problemOf } from './http-rig.ts'
+import { httpClusterRig, problemOf } from './http-rig.ts'
 
 t.test('administration: cluster, ring, actors and explain → the documented members', async t => {
-  const { ask, store } = await httpRig(t)
+  const a = { zone: 'zone-a', pid: 100, http: '127.0.0.1:7071', version: versionWithRange('0.1.0') }
+  const { ask, store } = await httpClusterRig(t, { members: { a } })
+  const { epoch, hosts, owners } = store.view
   await ask('PUT', '/api/v1/store/k', { value: 1 })
   const cluster = (await ask('GET', '/api/v1/cluster')).json()
-  fits(t, cluster, { cluster: 'carillon', epoch: '0000abcd', datacenters: ['dc1'], plan: null })
+  fits(t, cluster, { cluster: 'carillon', epoch, datacenters: ['dc1'], plan: null })
   fits(t, cluster.hosts[0], {
     name: 'a',
     uid: 1,
@@ -27,9 +32,15 @@ t.test('administration: cluster, ring, actors and explain → the documented mem
     version: '0.1.0'
   })
   const ring = (await ask('GET', '/api/v1/ring')).json()
-  fits(t, ring, { epoch: '0000abcd', partitions: 16, replicas: 3 })
-  t.same(ring.owners[1], ['b', 'c', 'a'])
-  fits(t, (await ask('GET', '/api/v1/actors?host=b')).json(), { host: 'b', tree: { name: 'b', children: [] } })
+  fits(t, ring, { epoch, partitions: 16, replicas: 3 })
+  t.same(
+    ring.owners,
+    owners.map(list => list.map(at => hosts[at]!.name))
+  )
+  fits(t, (await ask('GET', '/api/v1/actors?host=b')).json(), {
+    host: 'b',
+    tree: { name: 'b', children: [{ name: 'system' }, { name: 'data' }, { name: 'main' }] }
+  })
   const unknown = await ask('GET', '/api/v1/actors?host=zz')
   t.equal(unknown.statusCode, 404)
   t.match(problemOf(unknown)['detail'], /a, b, c/)
@@ -52,7 +63,7 @@ t.test('administration: cluster, ring, actors and explain → the documented mem
   })
   // The door runs on host a.
   const second = explained.preference.find((replica: { host: string }) => replica.host !== 'a')
-  store.records.get(second.host)!.clear()
+  store.plant(second.host, keyOfText('default', 'k'), undefined)
   t.equal((await ask('GET', '/api/v1/explain/default/k')).json().agree, false)
   store.kill(second.host)
   const afterKill = (await ask('GET', '/api/v1/explain/default/k')).json()
@@ -64,7 +75,10 @@ t.test('administration: cluster, ring, actors and explain → the documented mem
 })
 
 t.test('work: one of three hosts is dead → the work of the others, and `reached: false` for the dead one', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t, { isRepairing: true })
+  const reported = new Map<string, unknown>()
+  store.change<Extract<WorkReply, { kind: 'work' }>>('work', (work, host) => (reported.set(host, work.items), work))
+  store.clock.advance(5_000)
   store.kill('c')
   const { hosts } = (await ask('GET', '/api/v1/work')).json()
   fits(t, hosts, [
@@ -72,24 +86,20 @@ t.test('work: one of three hosts is dead → the work of the others, and `reache
     { host: 'b', reached: true },
     { host: 'c', reached: false, items: [] }
   ])
-  t.same(hosts[0].items, [
-    {
-      job: 'handoff/z',
-      kind: 'handoff',
-      subject: 'z',
-      state: 'running',
-      ready: true,
-      fence: 8,
-      lost: 1,
-      runs: 2,
-      figures: { keys: 3 },
-      totals: { keys: 3 }
-    }
+  t.same(hosts[0].items, reported.get('a'))
+  t.same(hosts[0].items.map(({ job }: { job: string }) => job).sort(), [
+    'clear/a',
+    'exchange/b',
+    'exchange/c',
+    'handoff/b',
+    'handoff/c',
+    'scrub/data-0'
   ])
+  t.hasProps(hosts[0].items[0], ['kind', 'subject', 'state', 'ready', 'fence', 'lost', 'runs', 'figures', 'totals'])
 })
 
 t.test('buckets: properties → read, changed one by one, and refused by name if wrong', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   t.same((await ask('GET', '/api/v1/buckets/b')).json(), { bucket: 'b', ...bucketDefaults })
   t.equal((await ask('PUT', '/api/v1/buckets/b', { w: 3 })).json().w, 3)
   const after = await ask('PUT', '/api/v1/buckets/b', { ttl: 60, resolver: 'last-write-wins' })
@@ -111,7 +121,7 @@ t.test('buckets: properties → read, changed one by one, and refused by name if
 })
 
 t.test('buckets: null → resets one property to the cluster’s default; DELETE → resets all; the stored values stay', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   await ask('PUT', '/api/v1/store/k?bucket=b', { value: 1 })
   await ask('PUT', '/api/v1/buckets/b', { n: 2, w: 2, ttl: 60 })
   fits(t, (await ask('PUT', '/api/v1/buckets/b', { ttl: null })).json(), { n: 2, w: 2, ttl: 0 })
@@ -124,7 +134,7 @@ t.test('buckets: null → resets one property to the cluster’s default; DELETE
 })
 
 t.test('keys: pages of any size → every key of the bucket once, without deleted ones', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const keys = Array.from({ length: 57 }, (_, index) => `user:${index}`)
   for (const key of keys) await ask('PUT', '/api/v1/store?bucket=people', { key, value: 1 })
   for (const key of ['user:3', 'user:44']) await ask('DELETE', `/api/v1/store/${key}?bucket=people`)
@@ -151,7 +161,7 @@ t.test('keys: pages of any size → every key of the bucket once, without delete
 })
 
 t.test('keys: 2,400 keys, pages of any size → every key once, in order; from and to limit them', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const keys = Array.from({ length: 2_400 }, (_, index) => `k${index}`)
   for (let from = 0; from < keys.length; from += 800) {
     const operations = keys.slice(from, from + 800).map(key => ({ op: 'put', key, value: 1 }))
@@ -180,7 +190,7 @@ t.test('keys: 2,400 keys, pages of any size → every key once, in order; from a
 })
 
 t.test('keys: two pages without values, then one with them → it has the values, though keys alone were read ahead', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   for (const key of 'abcdef') await ask('PUT', `/api/v1/store/${key}?bucket=b`, { value: key })
   const page = async (query: string) => (await ask('GET', `/api/v1/buckets/b/keys?limit=1${query}`)).json()
   const second = await page(`&cursor=${(await page('')).cursor}`)
@@ -188,7 +198,7 @@ t.test('keys: two pages without values, then one with them → it has the values
 })
 
 t.test('keys: previews → the beginning, size and expiry of the newest value, and the number of siblings', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   for (const value of ['old', 'x'.repeat(300)])
     await ask('PUT', '/api/v1/buckets/b/keys/k', value, { 'content-type': 'text/plain' })
   const beginning = Buffer.from('x'.repeat(120)).toString('base64')
@@ -199,7 +209,7 @@ t.test('keys: previews → the beginning, size and expiry of the newest value, a
 })
 
 t.test('keys: a key that is not text → as an object, or in base64url', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   await ask('PUT', '/api/v1/buckets/b/keys/_wA?encoding=base64url', '{"x":1}', { 'content-type': 'application/json' })
   t.same((await ask('GET', '/api/v1/buckets/b/keys')).json().keys, [{ key_base64: '/wA=' }])
   t.same((await ask('GET', '/api/v1/buckets/b/keys?encoding=base64url')).json().keys, ['_wA'])
@@ -210,7 +220,7 @@ t.test('keys: a key that is not text → as an object, or in base64url', async t
 })
 
 t.test('keys: no replica answers → coverage 0, and 503 with strict=true; wrong parameters → 400', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   await ask('PUT', '/api/v1/store?bucket=b', { key: 'k', value: 1 })
   store.kill('b')
   fits(
@@ -219,7 +229,7 @@ t.test('keys: no replica answers → coverage 0, and 503 with strict=true; wrong
     { keys: ['k'], coverage: 1 },
     'with one host dead, another replica answers'
   )
-  store.scanned = () => undefined
+  store.change('range-read', () => undefined)
   const partial = (await ask('GET', '/api/v1/buckets/b/keys?timeout=500')).json()
   fits(t, partial, { keys: [], cursor: null, coverage: 0 })
   const strict = await ask('GET', '/api/v1/buckets/b/keys?strict=true&timeout=500')
@@ -231,7 +241,7 @@ t.test('keys: no replica answers → coverage 0, and 503 with strict=true; wrong
 })
 
 t.test('batch: some of eight operations are wrong → one result for each, in order, and the others are carried out', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const operations = [
     { op: 'put', key: 'a', value: { deep: [1, ']}', '"'] } },
     { op: 'create', key: 'b', value: null },
@@ -267,7 +277,7 @@ t.test('batch: some of eight operations are wrong → one result for each, in or
 })
 
 t.test('batch: a malformed body → 400; too many operations → 413', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   for (const body of [{}, { operations: {} }, { operations: [], more: 1 }, [], '{"operations":[}']) {
     t.equal((await ask('POST', '/api/v1/buckets/b/batch', body)).statusCode, 400)
   }
@@ -281,7 +291,7 @@ t.test('batch: a malformed body → 400; too many operations → 413', async t =
 })
 
 t.test('health: two of three hosts down → /healthz says alive, /readyz says what is missing', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   t.same((await ask('GET', '/healthz')).json(), { status: 'alive' })
   t.equal((await ask('GET', '/readyz')).statusCode, 200)
   store.core.setView(withHostChanges(store.view, { b: { state: 'down' }, c: { state: 'down' } }))
@@ -293,11 +303,11 @@ t.test('health: two of three hosts down → /healthz says alive, /readyz says wh
   })
   const metrics = await ask('GET', '/metrics')
   t.match(metrics.headers['content-type'], /^text\/plain/)
-  t.match(metrics.body, /^carillon_up 1$/m)
+  t.match(metrics.body, /^carillon_deletes_total\S* 0$/m)
 })
 
 t.test('openapi: the document → names every route; its page → loads nothing from other servers', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const { openapi, paths } = (await ask('GET', '/openapi.json')).json()
   t.equal(openapi, '3.1.0')
   for (const path of [
@@ -333,7 +343,7 @@ t.test('openapi: the document → names every route; its page → loads nothing 
 })
 
 t.test('the place of a key → the partition and the owners that explain names; a bad key or bucket is refused', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const { partition, preference } = (await ask('GET', '/api/v1/explain/carts/a%2Fb%20%C3%A4')).json()
   const owners = preference.map(({ host }: { readonly host: string }) => host)
   t.strictSame((await ask('GET', '/api/v1/buckets/carts/place?key=a%2Fb+%C3%A4')).json(), { partition, owners })

@@ -2,10 +2,9 @@ import t from 'tap'
 import { get } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { EventFeed, eventsKeptMax, idsBegin } from '../../ops/cluster/events.ts'
-import { withHostChanges } from '../actors/host-views.ts'
+import { ringOfHosts, withHostChanges } from '../actors/host-views.ts'
 import { fits } from '../patterns.ts'
 import { httpRig } from './http-rig.ts'
-import { ringOfHosts } from './small-store.ts'
 
 t.test('events: the ring changes → server-sent events; with Last-Event-ID → only later ones', async t => {
   const { app, feed } = await httpRig(t)

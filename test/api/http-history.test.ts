@@ -1,10 +1,16 @@
 import t from 'tap'
-import { historyFigures } from '../../model/history/host-totals.ts'
+import { historyFigures, noTotals } from '../../model/history/host-totals.ts'
+import { HostHistory } from '../../ops/history/host-history.ts'
+import { VirtualClock } from '../../runtime/time/virtual-clock.ts'
 import { fits } from '../patterns.ts'
-import { httpRig, problemOf } from './http-rig.ts'
+import { httpClusterRig, problemOf } from './http-rig.ts'
 
 t.test('history: this host, another one, only the latest interval → one array for each figure', async t => {
-  const { ask } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
+  const clock = new VirtualClock()
+  const history = new HostHistory(clock, async () => noTotals(clock.now()))
+  await clock.advanceAsync(30_000)
+  store.inspect(() => ({ history: (samplesMax, isLive, report) => void history.read(samplesMax, isLive).then(report) }))
   for (const [query, host, intervals] of [
     ['', 'a', 3],
     ['?host=b', 'b', 3],
@@ -23,7 +29,7 @@ t.test('history: this host, another one, only the latest interval → one array 
 })
 
 t.test('history: an unknown host, a wrong number, a host that does not answer → refused, with the reason', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   store.kill('b')
   for (const [query, status, named] of [
     ['host=zz', 404, /a, b, c/],

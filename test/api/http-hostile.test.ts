@@ -2,7 +2,7 @@
 import t from 'tap'
 import fc from '../properties.ts'
 import { fits } from '../patterns.ts'
-import { httpRig, problemOf, rawAnswer } from './http-rig.ts'
+import { httpClusterRig, httpRig, problemOf, rawAnswer } from './http-rig.ts'
 
 const anyKey = fc.oneof(
   fc.string({ unit: 'binary', minLength: 1, maxLength: 60 }),
@@ -31,7 +31,7 @@ t.test('I27: any Unicode key, in the path, in the body and as bytes → the same
   const { ask, store } = await httpRig(t)
   await fc.assert(
     fc.asyncProperty(anyKey, async key => {
-      store.records.forEach(records => records.clear())
+      store.empty()
       // HTTP clients resolve these two in paths, even if they are encoded.
       const inPath =
         key === '.' || key === '..' ? `${Buffer.from(key).toString('base64url')}?encoding=base64url` : encodeURIComponent(key)
@@ -40,7 +40,7 @@ t.test('I27: any Unicode key, in the path, in the body and as bytes → the same
       const got = await ask('GET', `/api/v1/store/${inPath}`)
       const asBytes = await ask('GET', `/api/v1/store/${Buffer.from(key).toString('base64url')}?encoding=base64url`)
       return (
-        store.records.get('a')!.size === 1 &&
+        store.keysAt('a').length === 1 &&
         got.json().value === key &&
         (inPath.includes('?') || got.json().key === key) &&
         asBytes.json().value === key &&
@@ -68,7 +68,7 @@ t.test('I28: any JSON value → returned unchanged, and no prototype is changed'
   }))
   await fc.assert(
     fc.asyncProperty(anyValue, async value => {
-      store.records.forEach(records => records.clear())
+      store.empty()
       const text = JSON.stringify(value)
       const put = await ask('PUT', '/api/v1/store/k', `{"value":${text}}`)
       const got = await ask('GET', '/api/v1/store/k')
@@ -84,7 +84,7 @@ t.test('I28: any JSON value → returned unchanged, and no prototype is changed'
 })
 
 t.test('I28: any method, query and body → no 5xx, errors as problem documents, and the door still works', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const request = fc.record({
     method: fc.constantFrom('GET', 'PUT', 'POST', 'DELETE', 'PATCH', 'HEAD', 'OPTIONS'),
     path: fc.constantFrom(

@@ -1,12 +1,27 @@
-import t from 'tap'
+import t, { type Test } from 'tap'
 import type { LogLevelsShown } from '../../ops/log/log-levels.ts'
 import type { LogShown } from '../../ops/log/log.ts'
 import type { LogLine } from '../../model/log/log-line.ts'
+import { PartLevels } from '../../model/log/part-levels.ts'
+import { HostLog } from '../../ops/log/host-log.ts'
+import { RecentLines } from '../../ops/log/recent-lines.ts'
+import { silentLog } from '../../runtime/log.ts'
+import { backgroundClock } from '../../runtime/time/system-clock.ts'
 import { fits } from '../patterns.ts'
-import { httpRig, problemOf } from './http-rig.ts'
-import type { SmallStore } from './small-store.ts'
+import { httpClusterRig, problemOf } from './http-rig.ts'
 
-function say(store: SmallStore, host: string, secondsAgo: number, more: Partial<LogLine> = {}): void {
+/** A door whose hosts have logs. */
+async function logRig(t: Test) {
+  const rig = await httpClusterRig(t)
+  const logs = new Map([...rig.store.hosts.keys()].map(host => [host, new RecentLines()]))
+  rig.store.inspect(host => {
+    const log = new HostLog(silentLog, new PartLevels('info'), backgroundClock)
+    return { log: query => logs.get(host)!.find(query, Date.now()), logLevels: change => log.changeLevels(change) }
+  })
+  return { ...rig, logs }
+}
+
+function say(logs: ReadonlyMap<string, RecentLines>, host: string, secondsAgo: number, more: Partial<LogLine> = {}): void {
   const atMs = Date.now() - secondsAgo * 1_000
   const line = {
     id: atMs * 1_000,
@@ -17,14 +32,14 @@ function say(store: SmallStore, host: string, secondsAgo: number, more: Partial<
     request: null,
     fields: '{}'
   } as const
-  store.logs.get(host)!.add({ ...line, ...more })
+  logs.get(host)!.add({ ...line, ...more })
 }
 
 t.test('log: all hosts → the newest lines first; one hangs → it is named, and the others’ lines are shown', async t => {
-  const { ask, store } = await httpRig(t)
-  say(store, 'a', 30)
-  say(store, 'b', 20, { level: 'warn', part: 'bus', fields: '{"url":"nats://h"}', request: 'req-1' })
-  say(store, 'c', 10)
+  const { ask, store, logs } = await logRig(t)
+  say(logs, 'a', 30)
+  say(logs, 'b', 20, { level: 'warn', part: 'bus', fields: '{"url":"nats://h"}', request: 'req-1' })
+  say(logs, 'c', 10)
   const search = async (query: string): Promise<LogShown> => (await ask('GET', `/api/v1/log${query}`)).json()
   const hostsIn = ({ lines }: LogShown): string => lines.map(({ host }) => host).join('')
   t.equal(hostsIn(await search('')), 'cba')
@@ -45,7 +60,7 @@ t.test('log: all hosts → the newest lines first; one hangs → it is named, an
 })
 
 t.test('log: an unknown host, level, part or parameter, a wrong time or number → refused, with what is expected', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await logRig(t)
   for (const [query, status, named] of [
     ['host=zz', 404, /a, b, c/],
     ['level=loud', 400, /debug, info, warn, error/],
@@ -63,16 +78,16 @@ t.test('log: an unknown host, level, part or parameter, a wrong time or number �
 })
 
 t.test('log: more text than an answer may have → as many of the newest lines as fit', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, logs } = await logRig(t)
   for (const host of ['a', 'b', 'c'])
-    for (let second = 0; second < 200; second++) say(store, host, second, { text: 'é'.repeat(2_000) })
+    for (let second = 0; second < 200; second++) say(logs, host, second, { text: 'é'.repeat(2_000) })
   const answer = await ask('GET', '/api/v1/log?limit=1000')
   t.ok(answer.rawPayload.length < 800_000, `${answer.rawPayload.length} bytes`)
   t.equal(answer.json().more, true)
 })
 
 t.test('log levels: a part of one host, then all of them → each host tells its levels; a silent one is named', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await logRig(t)
   const levelOf = ({ hosts }: LogLevelsShown, host: string, part: string): unknown =>
     hosts.find(each => each.host === host)?.levels.find(each => each.part === part)
   const changed = await ask('PUT', '/api/v1/log/levels?host=b', { levels: { vnode: 'debug' }, for: '10m' })
@@ -87,7 +102,7 @@ t.test('log levels: a part of one host, then all of them → each host tells its
 })
 
 t.test('log levels: an unknown part or level, a wrong time, no levels → refused, and nothing changes', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await logRig(t)
   for (const [body, named] of [
     [{}, /"levels" is missing/],
     [{ levels: {} }, /"levels" is missing/],

@@ -18,6 +18,7 @@ import fc from '../properties.ts'
 import { fits } from '../patterns.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 import { clusterToken, gateFor, userWith } from './user-tokens.ts'
+import { refusalOf } from './memory-hosts.ts'
 
 type Headers = Readonly<Record<string, string>>
 type Asked = readonly [method: string, path: string, body?: string | Buffer | undefined, headers?: Headers]
@@ -35,7 +36,7 @@ async function door(t: Test, isFastifyOnly: boolean, options: Partial<HttpOption
   const traces = new DoorTraces({ sink, share: 0, random: systemRandom(), now: () => 0 })
   const audit = { act() {}, refused: (refusal: Refusal) => void noted.push(refusal) }
   const passed = { fastify: 0 }
-  const { app, store } = await httpRig(t, { metrics, clients, traces, audit, ...options })
+  const { app, store } = await httpRig(t, { metrics, clients, traces, audit, ...options }, undefined, { hosts: ['a', 'b'] })
   const { routing } = app
   app.routing = (incoming, response) => {
     passed.fastify++
@@ -113,7 +114,8 @@ t.test('everyday requests for a key → served without Fastify, with the replies
     for (const { core } of stores) await core.put({ ...put, mode: 'put', ifMatch: '' }, {}, 1_000)
     await plain(200, 'GET', `${raw}/${key}`)
   }
-  for (const store of stores) store.refusal = fault('storage_full', 'the disk is full', { outcome: 'refused', requestId: 'r-1' })
+  for (const store of stores)
+    store.onRequest = () => refusalOf(fault('storage_full', 'the disk is full', { outcome: 'refused', requestId: 'r-1' }))
   await plain(507, 'PUT', `${raw}/k`, 'x')
   sameEffects()
 })

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { fits } from '../patterns.ts'
-import { httpRig, problemOf } from './http-rig.ts'
+import { httpClusterRig, httpRig, problemOf } from './http-rig.ts'
 
 t.test(
   'profile: a wrong, unknown or repeated parameter, or an unknown host → refused by name, with the expected values',
   async t => {
-    const { ask } = await httpRig(t)
+    const { ask } = await httpClusterRig(t)
     for (const [method, query, status, named] of [
       ['POST', 'seconds=0', 400, /seconds.*from 1 to 60/],
       ['POST', 'seconds=61', 400, /"61"/],

@@ -5,18 +5,28 @@ import type { Test } from 'tap'
 import { operationRoutes } from '../../ops/admin-routes.ts'
 import { EventFeed } from '../../ops/cluster/events.ts'
 import { buildHttp, type HttpOptions } from '../../api/http/http-door.ts'
-import { SmallStore } from './small-store.ts'
+import { MemoryHosts, type MemoryHostsOptions } from './memory-hosts.ts'
 
 export interface HttpRig {
-  readonly store: SmallStore
+  readonly store: MemoryHosts
   readonly app: FastifyInstance
   readonly feed: EventFeed
   ask(method: string, url: string, body?: unknown, headers?: Record<string, string>): Promise<LightMyRequestResponse>
 }
 
-/** An HTTP door in front of a small store. */
-export async function httpRig(t: Test, options: Partial<HttpOptions> = {}, feed = new EventFeed(Date.now)): Promise<HttpRig> {
-  const store = new SmallStore(['a', 'b', 'c'], 16, 3_000)
+/** An HTTP door in front of several hosts; by default a, b and c. */
+export function httpClusterRig(t: Test, hosts: MemoryHostsOptions = {}): Promise<HttpRig> {
+  return httpRig(t, {}, undefined, hosts)
+}
+
+/** An HTTP door in front of one host in memory. */
+export async function httpRig(
+  t: Test,
+  options: Partial<HttpOptions> = {},
+  feed = new EventFeed(Date.now),
+  hosts: MemoryHostsOptions = { hosts: ['a'] }
+): Promise<HttpRig> {
+  const store = new MemoryHosts({ pairBytesMax: options.settings?.pairBytesMax, ...hosts })
   const app = await buildHttp({ core: store.core, operations: operationRoutes(store.admin, { feed }), ...options })
   await app.ready()
   t.teardown(async () => {

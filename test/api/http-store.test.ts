@@ -1,21 +1,22 @@
 import t from 'tap'
 import { fault } from '../../model/fault.ts'
 import { fits } from '../patterns.ts'
-import { httpRig, problemOf } from './http-rig.ts'
+import { httpClusterRig, problemOf } from './http-rig.ts'
+import { refusalOf } from './memory-hosts.ts'
 
 t.test('store door: a missing key → 404 with exactly the documented body', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const answer = await ask('GET', '/api/v1/store/missing')
   t.equal(answer.statusCode, 404)
   t.same(answer.json(), { message: 'not found', key: 'missing', value: null })
 })
 
 t.test('store door: POST, GET, PUT with context, GET → the documented bodies', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const posted = await ask('POST', '/api/v1/store', { key: 'alice', value: { name: 'Alice' } })
   t.equal(posted.statusCode, 201)
   const { context, ...rest } = posted.json()
-  t.same(rest, { message: 'key stored', key: 'alice', value: { name: 'Alice' } })
+  t.same(rest, { message: 'key stored', key: 'alice', value: { name: 'Alice' }, etag: posted.headers['etag'] })
   t.equal(posted.headers['carillon-context'], context)
   t.equal(posted.headers['location'], '/api/v1/store/alice')
 
@@ -28,14 +29,17 @@ t.test('store door: POST, GET, PUT with context, GET → the documented bodies',
 
   const put = await ask('PUT', '/api/v1/store/alice', { value: 2, context: got.json().context })
   t.equal(put.statusCode, 201)
-  t.same({ ...put.json(), context: '' }, { message: 'key stored', key: 'alice', value: 2, context: '' })
+  t.same(
+    { ...put.json(), context: '' },
+    { message: 'key stored', key: 'alice', value: 2, context: '', etag: put.headers['etag'] }
+  )
   const again = await ask('PUT', '/api/v1/store', { key: 'alice', value: [3], context: put.json().context })
   t.equal(again.statusCode, 201)
   t.same((await ask('GET', '/api/v1/store/alice')).json().value, [3])
 })
 
 t.test('store door: POST to an existing key → 409 key_exists, and the value stays', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   await ask('POST', '/api/v1/store', { key: 'k', value: 1 })
   const again = await ask('POST', '/api/v1/store', { key: 'k', value: 2 })
   t.equal(again.statusCode, 409)
@@ -44,7 +48,7 @@ t.test('store door: POST to an existing key → 409 key_exists, and the value st
 })
 
 t.test('store door: two writes without a context → siblings, newest first; a write with their context → one value', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   await ask('PUT', '/api/v1/store/k', { value: 'old' })
   await ask('PUT', '/api/v1/store/k', { value: 'new' })
   const got = await ask('GET', '/api/v1/store/k')
@@ -58,7 +62,7 @@ t.test('store door: two writes without a context → siblings, newest first; a w
 })
 
 t.test('store door: DELETE by path, by body, and of a missing key → 204 without a body', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   await ask('PUT', '/api/v1/store/a', { value: 1 })
   await ask('PUT', '/api/v1/store/b', { value: 1 })
   for (const answer of [
@@ -75,7 +79,7 @@ t.test('store door: DELETE by path, by body, and of a missing key → 204 withou
 })
 
 t.test('store door: JSON values of every kind → returned exactly as they were sent', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const values = [
     'null',
     'true',
@@ -107,7 +111,7 @@ t.test('store door: JSON values of every kind → returned exactly as they were 
 })
 
 t.test('store door: values stored as bytes → text as a string, others in base64, and both can be sent back', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   await ask('PUT', '/api/v1/buckets/default/keys/text', 'grüezi', { 'content-type': 'text/plain; charset=utf-8' })
   await ask('PUT', '/api/v1/buckets/default/keys/bytes', Buffer.from([0, 255]), { 'content-type': 'image/png' })
   await ask('PUT', '/api/v1/buckets/default/keys/broken', '{"not json', { 'content-type': 'application/json' })
@@ -123,7 +127,7 @@ t.test('store door: values stored as bytes → text as a string, others in base6
 })
 
 t.test('store door: the same key in two buckets → separate values', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   await ask('PUT', '/api/v1/store/k?bucket=one', { value: 1 })
   t.equal((await ask('GET', '/api/v1/store/k?bucket=two')).statusCode, 404)
   t.equal((await ask('GET', '/api/v1/store/k')).statusCode, 404)
@@ -131,7 +135,7 @@ t.test('store door: the same key in two buckets → separate values', async t =>
 })
 
 t.test('store door: request options → passed on to the coordinator', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   await ask(
     'PUT',
     '/api/v1/store/k?w=3&pw=2&dw=1&timeout=500&sloppy=false&receipt=true&ttl=60&consistency=all&durability=committed',
@@ -149,14 +153,17 @@ t.test('store door: request options → passed on to the coordinator', async t =
   fits(t, receipt, {
     consistency: 'strong',
     needed: 2,
-    acks: [{ host: String, durability: 'flushed' }],
+    acks: [
+      { host: String, durability: 'committed' },
+      { host: String, durability: 'committed' }
+    ],
     coordinator: String,
     epoch: String
   })
 })
 
 t.test('store door: wrong parameters → 400 that names the parameter and its value', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   const wrong: [string, RegExp][] = [
     ['w=0', /parameter w is "0"/],
     ['w=17', /parameter w is "17"/],
@@ -189,7 +196,7 @@ t.test('store door: wrong parameters → 400 that names the parameter and its va
 })
 
 t.test('store door: wrong bodies → 400 or 415, never stored', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   const wrong: [unknown, number, RegExp][] = [
     ['', 400, /body is missing/],
     ['{', 400, /not valid JSON/],
@@ -225,7 +232,7 @@ t.test('store door: wrong bodies → 400 or 415, never stored', async t => {
 })
 
 t.test('store door: key and value over the limit → 413 with limit and size; at the limit → stored', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const atLimit = { key: 'k', value: 'x'.repeat(10_240 - 1 - 2) }
   t.equal((await ask('PUT', '/api/v1/store', atLimit)).statusCode, 201)
   const over = await ask('PUT', '/api/v1/store', { key: 'k', value: `${atLimit.value}x` })
@@ -240,7 +247,7 @@ t.test('store door: key and value over the limit → 413 with limit and size; at
 })
 
 t.test('store door: conditions → 412 if they do not hold, 304 if nothing has changed', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const first = await ask('PUT', '/api/v1/store/k', { value: 1 }, { 'if-none-match': '*' })
   t.equal(first.statusCode, 201)
   const second = await ask('PUT', '/api/v1/store/k', { value: 2 }, { 'if-none-match': '*' })
@@ -256,7 +263,7 @@ t.test('store door: conditions → 412 if they do not hold, 304 if nothing has c
 })
 
 t.test('store door: the coordinator refuses with a fault → a problem document with its figures', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   const faults = [
     [fault('quorum_unavailable', 'too few replicas', { needed: 2, answered: 1, outcome: 'indeterminate' }), 503],
     [fault('timeout', 'no answer in time', { needed: 2, answered: 0, outcome: 'indeterminate' }), 504],
@@ -264,19 +271,19 @@ t.test('store door: the coordinator refuses with a fault → a problem document 
     [fault('corrupt_record', 'a checksum does not hold'), 500]
   ] as const
   for (const [refusal, status] of faults) {
-    store.refusal = refusal
+    store.onRequest = () => refusalOf(refusal)
     const answer = await ask('PUT', '/api/v1/store/k', { value: 1 })
     t.equal(answer.statusCode, status)
     fits(t, problemOf(answer), { ...refusal, type: `urn:carillon:error:${refusal.code}`, title: String })
   }
-  store.refusal = fault('overloaded', 'too much to do', { outcome: 'indeterminate' })
+  store.onRequest = () => refusalOf(fault('overloaded', 'too much to do', { outcome: 'indeterminate' }))
   const busy = await ask('PUT', '/api/v1/store/k', { value: 1 })
   t.equal(busy.statusCode, 503)
   t.equal(busy.headers['retry-after'], '1')
 })
 
 t.test('every path: unsupported methods → 405 with Allow; unknown paths → 404; both as problem documents', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   const patch = await ask('PATCH', '/api/v1/store/k', {})
   t.equal(patch.statusCode, 405)
   t.equal(patch.headers['allow'], 'DELETE, GET, HEAD, PUT')

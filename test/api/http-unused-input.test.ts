@@ -1,11 +1,11 @@
 import t from 'tap'
 import { fits } from '../patterns.ts'
-import { httpRig, problemOf } from './http-rig.ts'
+import { httpClusterRig, problemOf } from './http-rig.ts'
 
 const raw = '/api/v1/buckets/b/keys/k'
 
 t.test('every route of the API, with a parameter or header that it does not know → 400 that names it', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   const { paths } = (await ask('GET', '/openapi.json')).json<{ paths: Record<string, object> }>()
   const routes = Object.entries(paths).filter(([path]) => path.startsWith('/api/'))
   t.ok(routes.length > 40)
@@ -20,7 +20,7 @@ t.test('every route of the API, with a parameter or header that it does not know
 })
 
 t.test('options as headers, as over NATS → they take effect', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   const headers = { 'carillon-ttl': '90', 'carillon-w': '3', 'carillon-durability': 'committed' }
   t.equal((await ask('PUT', `${raw}?ttl=90`, '1', headers)).statusCode, 201)
   fits(t, store.requests.at(-1), { ttlSeconds: 90, options: { replicas: 3, durability: 'committed' } })
@@ -30,7 +30,7 @@ t.test('options as headers, as over NATS → they take effect', async t => {
 })
 
 t.test('a delete with a context in its body, or with receipt=true → they take effect at both doors', async t => {
-  const { ask } = await httpRig(t)
+  const { ask } = await httpClusterRig(t)
   for (const url of [raw, '/api/v1/store/k']) {
     const { context } = (await ask('PUT', '/api/v1/store/k' + (url === raw ? '?bucket=b' : ''), { value: 'seen' })).json()
     await ask('PUT', url, { value: 'unseen' })
@@ -41,7 +41,7 @@ t.test('a delete with a context in its body, or with receipt=true → they take 
 })
 
 t.test('input that would have no effect → 400 that says what to send, and nothing is carried out', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   const wrong: [method: string, url: string, body: unknown, headers: Record<string, string>, detail: RegExp][] = [
     ['GET', `${raw}?ttl=60`, undefined, {}, /ttl has no effect on a get/],
     ['DELETE', `${raw}?ttl=60`, undefined, {}, /ttl has no effect on a delete/],
@@ -68,7 +68,7 @@ t.test('input that would have no effect → 400 that says what to send, and noth
 })
 
 t.test('batch: members of each operation → a ttl takes effect, and those of another operation are refused', async t => {
-  const { ask, store } = await httpRig(t)
+  const { ask, store } = await httpClusterRig(t)
   const operations = [
     { op: 'put', key: 'own', value: 1, ttl: 30 },
     { op: 'put', key: 'shared', value: 1 },

@@ -5,11 +5,12 @@ import { AdminWindow } from '../../api/client/admin/admin-window.ts'
 import type { BucketPorts } from '../../api/client/bucket-ports.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import { listedKeys } from '../../api/client/calls/listed-keys.ts'
+import { hostOf } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { rejectsWith } from '../patterns.ts'
-import { SmallStore } from './small-store.ts'
+import { MemoryHosts } from './memory-hosts.ts'
 
 const names = Array.from({ length: 40 }, (_, index) => `k${10 + index}`)
 
@@ -19,10 +20,9 @@ function portsOf(admin: BucketPorts['admin']) {
 }
 
 async function filledStore(t: { teardown(end: () => unknown): void }, hosts: readonly string[]) {
-  const store = new SmallStore(hosts, 2)
+  const store = new MemoryHosts({ hosts, partitions: 2 })
   t.teardown(() => store.close())
-  const pair = { value: Buffer.from('1'), contentType: '', context: undefined, mode: 'put', ifMatch: '', ttlSeconds: 0 } as const
-  for (const name of names) await store.core.put({ ...pair, key: keyOfText('b', name) }, {}, 10_000)
+  for (const name of names) await store.put('b', name)
   const list = async (members: object, first = '') => {
     const keys: string[] = []
     for (let cursor = first; ; ) {
@@ -39,20 +39,23 @@ async function filledStore(t: { teardown(end: () => unknown): void }, hosts: rea
 t.test('listing: the only owner misses the first requests → it is asked again, and no key is missing', async t => {
   const { store, list } = await filledStore(t, ['a'])
   let scans = 0
-  store.scanned = (_host, page) => (++scans <= 2 ? undefined : page)
+  store.change('range-read', read => (++scans <= 2 ? undefined : read))
   t.same(await list({ strict: true, timeout_ms: 60_000 }), { keys: names, coverage: 1 })
 })
 
-t.test('listing: an owner has a damaged record → another owner is asked', async t => {
+t.test('listing: two owners have damaged records → another owner is asked', async t => {
   const { store, list } = await filledStore(t, ['a', 'b', 'c'])
-  store.scanned = (host, page) => (host === 'c' ? page : { ...page, pairs: page.pairs.slice(1), corrupt: 1 })
+  for (const host of ['a', 'b'])
+    for (const key of store.keysAt(host)) store.hosts.get(host)!.disk.corrupt(store.partitionOf(key), key)
+  // The hosts must not repair each other.
+  store.onSend = (host, { to, message }) => (hostOf(to.address) === host || message.kind === 'range-read' ? message : undefined)
   t.same(await list({}), { keys: names, coverage: 1 })
   t.same(await list({ quorum: true }), { keys: names, coverage: 0 }, 'one whole replica is no majority')
 })
 
 t.test('listing with quorum: each owner lacks a third of the keys → all are listed once, in order', async t => {
   const { store, list } = await filledStore(t, ['a', 'b', 'c'])
-  for (const [index, name] of names.entries()) store.records.get('abc'[index % 3]!)!.delete(keyOfText('b', name))
+  for (const [index, name] of names.entries()) store.plant('abc'[index % 3]!, keyOfText('b', name), undefined)
   t.ok((await list({})).keys.length < names.length, 'one owner is not enough')
   t.same(await list({ quorum: true }), { keys: names, coverage: 1 })
 })

@@ -10,7 +10,7 @@ import { LoadCounts } from '../../model/busiest/load-counts.ts'
 import type { User } from '../../model/access/user-table.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { natsSystem } from './nats-system.ts'
-import { SmallStore } from './small-store.ts'
+import { MemoryHosts } from './memory-hosts.ts'
 import { limitsOf } from './client-allowance.ts'
 
 /** `denied`: the user may not publish to the subject. Otherwise the code of the error, also of one in a batch; '' if there is none. */
@@ -25,7 +25,7 @@ export interface MemoryDoors {
 const nothing = { isClosed: () => false, isDraining: () => false, unsubscribe() {}, drain: async () => {} }
 const place = { cluster: 'carillon', requestPrefix: 'carillon', host: 'a' }
 
-/** The doors for NATS clients in front of a small store. Requests arrive as over a direct link, but without a socket. */
+/** The doors for NATS clients in front of hosts in memory. Requests arrive as over a direct link, but without a socket. */
 export async function memoryDoors(t: Test, gate: Gate): Promise<MemoryDoors> {
   const subjects: string[] = []
   const waiting = new Map<string, (text: string) => void>()
@@ -41,7 +41,7 @@ export async function memoryDoors(t: Test, gate: Gate): Promise<MemoryDoors> {
     }
   }
   const door = new EndpointDoor({ ...place, connection, endpoint })
-  const store = new SmallStore()
+  const store = new MemoryHosts()
   const system = natsSystem(store)
   const accessOf = (user: string) => gate.accessOfUser(user)
   const terms = { version: '0.1.0', pairBytesMax: 10_240, requestTimeoutMs: 1_000, limits: limitsOf() }

@@ -34,10 +34,11 @@ import { systemClock } from '../../runtime/time/system-clock.ts'
 import fc from '../properties.ts'
 import { fits } from '../patterns.ts'
 import { limitsOf } from './client-allowance.ts'
-import { ringOfHosts, SmallStore } from './small-store.ts'
+import { ringOfHosts } from '../actors/host-views.ts'
+import { MemoryHosts } from './memory-hosts.ts'
 
 interface Rig {
-  readonly store: SmallStore
+  readonly store: MemoryHosts
   readonly client: Bus
   /** Messages that the client has sent to actors of the host. */
   readonly delivered: { readonly actor: string; readonly message: Message }[]
@@ -50,9 +51,9 @@ interface Rig {
   settled(): Promise<void>
 }
 
-/** A door in front of an actor system whose coordinator is a small store, and a client with its own bus. */
+/** A door in front of an actor system that records messages and passes requests on to a host, and a client with its own bus. */
 async function rigFor(t: Test, allowance: Allowance = {}, access: Access = fullAccess): Promise<Rig> {
-  const store = new SmallStore(['a'])
+  const store = new MemoryHosts({ hosts: ['a'] })
   const network = new MemoryNetwork({
     schedule: (_delay, fn) => void setImmediate(fn),
     random: () => 0.5,
@@ -67,7 +68,10 @@ async function rigFor(t: Test, allowance: Allowance = {}, access: Access = fullA
       const replyTo = message.replyTo as unknown as Ref<Message>
       // The client checks the host of a write whose reply is late.
       if (actor === 'coordinator' && message.kind !== 'host-check')
-        context.send<Message>(replyTo, store.coordinate('a', message as StoreRequest))
+        store.send(refTo(addressOf(context.thread, actor)), {
+          ...message,
+          replyTo: store.core.listen(reply => context.send(replyTo, reply))
+        })
     }
   })
   const log = silentLog

@@ -1,10 +1,12 @@
 import t from 'tap'
+import type { Got } from '../../actors/coordinator/coordinator-protocol.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { undeliveredMessage } from '../../runtime/scheduling/signal.ts'
 import { fits } from '../patterns.ts'
 import { natsRig } from './nats-rig.ts'
 import { code, header } from './raw-nats-client.ts'
+import { refusalOf } from './memory-hosts.ts'
 
 t.test('NATS door: the coordinator refuses with a fault → its code and text in headers, its figures as JSON', async t => {
   const { client, store } = await natsRig(t)
@@ -14,7 +16,7 @@ t.test('NATS door: the coordinator refuses with a fault → its code and text in
     [fault('storage_full', 'the disk is full'), '507']
   ] as const
   for (const [refusal, expected] of faults) {
-    store.refusal = refusal
+    store.onRequest = () => refusalOf(refusal)
     const answer = await client.request('carillon.kv.put.b.k', { payload: '1' })
     t.equal(code(answer), expected)
     t.equal(header(answer, 'Nats-Service-Error'), refusal.detail.replace('\r\n', ' '), 'line breaks are removed from headers')
@@ -34,31 +36,26 @@ t.test(
   'NATS door: n = 1, and what the session has written was deleted and purged → not found, once that owner says so',
   async t => {
     const { client, store } = await natsRig(t)
-    const coordinate = store.coordinate.bind(store)
-    store.coordinate = (host, request) => {
-      const reply = coordinate(host, request)
-      if (reply.kind === 'refused') return reply
-      const receipt = reply.receipt && { ...reply.receipt, needed: 1 }
-      return { ...reply, strength: 'weak', receipt, ...(reply.kind === 'got' && { siblings: new Uint8Array(0) }) }
-    }
+    await store.setBucket('b', { n: 1 })
     const put = await client.request('carillon.kv.put.b.k', { payload: 'x', headers: { 'Carillon-Session': 'alice' } })
     const headers = { 'Carillon-Session': header(put, 'Carillon-Session') }
+    t.equal(code(put), '')
+    store.empty()
     t.equal(code(await client.request('carillon.kv.get.b.k', { headers })), '404')
   }
 )
 
 t.test('NATS door: replies lack what the session has written → it is read again, then after pauses; at last 503', async t => {
   const { client, store } = await natsRig(t, { requestTimeoutMs: 2_000 })
-  const coordinate = store.coordinate.bind(store)
   let stale = 0
   let reads = 0
-  store.coordinate = (host, request) => {
-    const reply = coordinate(host, request)
-    if (request.kind === 'get') reads++
-    if (reply.kind === 'refused') return reply
-    if (reply.kind === 'got' && stale-- > 0) return { ...reply, strength: 'weak', siblings: new Uint8Array(0) }
-    return { ...reply, strength: 'weak' }
-  }
+  await store.setBucket('b', { r: 1, w: 1 })
+  store.change<Got>('got', got => {
+    reads++
+    // If all owners lacked the write, it would count as purged.
+    const receipt = got.receipt && { ...got.receipt, acks: got.receipt.acks.slice(0, 1) }
+    return stale-- > 0 ? { ...got, receipt, siblings: new Uint8Array(0) } : got
+  })
   const put = await client.request('carillon.kv.put.b.k', { payload: 'x', headers: { 'Carillon-Session': 'alice' } })
   const headers = { 'Carillon-Session': header(put, 'Carillon-Session') }
   fits(t, headers, { 'Carillon-Session': /^seen\./ })
@@ -92,34 +89,22 @@ t.test('NATS door: a host is dead → reads go to another owner; writes do, too,
 })
 
 t.test('NATS door: a write is returned undelivered twice → each attempt has its own correlation id', async t => {
-  const { client, store, system } = await natsRig(t)
-  const coordinate = store.coordinate.bind(store)
+  const { client, store } = await natsRig(t)
   const correlations: number[] = []
-  store.coordinate = (host, request) => {
-    // Like a real coordinator, it handles each correlation id only once.
-    if (correlations.includes(request.replyTo.correlation)) return undefined as never
-    correlations.push(request.replyTo.correlation)
-    if (correlations.length === 3) return coordinate(host, request)
-    const message = undeliveredMessage('no-such-actor')
-    setImmediate(() => {
-      system.deliver({ to: request.replyTo, lane: 'control', budgetMs: 0, traceparent: undefined, message })
-      system.delivered()
-    })
-    return undefined as never
-  }
+  store.onRequest = (_host, { replyTo }) =>
+    correlations.push(replyTo.correlation) < 3 ? undeliveredMessage('no-such-actor') : undefined
   t.equal(code(await client.request('carillon.kv.put.b.k', { payload: '1' })), '')
-  t.equal(correlations.length, 3)
+  t.same([correlations.length, new Set(correlations).size], [3, 3])
 })
 
 t.test('NATS door: its own host’s disk is full → another owner stores the write', async t => {
   const { client, store } = await natsRig(t)
-  const coordinate = store.coordinate.bind(store)
   const asked: string[] = []
   let why = fault('storage_full', 'the disk is full', { outcome: 'refused' })
   let isRefused = (host: string): boolean => host === asked[0]
-  store.coordinate = (host, request) => {
+  store.onRequest = host => {
     asked.push(host)
-    return isRefused(host) ? { kind: 'refused', fault: why, epoch: store.view.epoch } : coordinate(host, request)
+    return isRefused(host) ? refusalOf(why) : undefined
   }
   const put = () => client.request('carillon.kv.put.b.k', { payload: '1' })
   t.equal(code(await put()), '')
@@ -138,7 +123,7 @@ t.test('NATS door: its own host’s disk is full → another owner stores the wr
 
 t.test('NATS door: the coordinator does not answer → 504, and for a write the outcome is indeterminate', async t => {
   const { client, store } = await natsRig(t)
-  store.coordinate = () => undefined as never
+  store.onRequest = () => 'lost'
   const [read, write] = await Promise.all([
     client.request('carillon.kv.get.b.k', { headers: { 'Carillon-Timeout': '50' } }),
     client.request('carillon.kv.put.b.k', { payload: '1', headers: { 'Carillon-Timeout': '500' } })
@@ -151,15 +136,14 @@ t.test('NATS door: the coordinator does not answer → 504, and for a write the 
 
 t.test('I24: 9,000 requests at once, over the door’s limit → the excess is refused, and it still works afterwards', async t => {
   const { client, store } = await natsRig(t, { requestTimeoutMs: 6_000 })
-  const answer = store.coordinate
-  store.coordinate = () => undefined as never
+  store.onRequest = () => 'lost'
   const many = 9_000
   const requests = Array.from({ length: many }, () => client.request('carillon.kv.get.b.k', { timeoutMs: 30_000 }))
   const codes = new Map<string, number>()
   for (const reply of await Promise.all(requests)) codes.set(code(reply), (codes.get(code(reply)) ?? 0) + 1)
   t.equal((codes.get('503') ?? 0) + (codes.get('504') ?? 0), many)
   t.ok((codes.get('503') ?? 0) >= many - 8_192)
-  store.coordinate = answer
+  store.onRequest = undefined
   t.equal(code(await client.request('carillon.kv.get.b.k')), '404')
 })
 
@@ -214,7 +198,7 @@ t.test('admin door: requests of the command line → JSON; wrong requests → er
   t.same(await json('buckets'), { buckets: [] })
   t.same(await json('keys', { bucket: 'people', limit: 10 }), { bucket: 'people', keys: ['alice'], cursor: null, coverage: 1 })
   t.same((await json('keys', { bucket: 'people', values: true })).pairs, [{ key: 'alice', value: { n: 1 } }])
-  t.match((await ask('metrics')).payload.toString(), /carillon_up 1/)
+  t.match((await ask('metrics')).payload.toString(), /^carillon_deletes_total\S* 0$/m)
   fits(t, await json('cluster', undefined), { cluster: 'carillon' })
   const wrong: [string, unknown, string][] = [
     ['fly', {}, '404'],
@@ -252,13 +236,12 @@ t.test('NATS door: its host does not own the key, and one owner stops answering 
   const { client, store } = await natsRig(t, { hosts: ['a', 'b', 'c', 'd'], requestTimeoutMs: 1_000 })
   const isForeign = (key: string) => !store.view.owners[partitionOf(positionOf(keyOfText('b', key)), 16)]!.includes(0)
   const key = Array.from({ length: 64 }, (_, index) => `k${index}`).find(isForeign)!
-  const coordinate = store.coordinate.bind(store)
   const asked: string[] = []
   let reached = (): void => {}
-  store.coordinate = (host, request) => {
+  store.onRequest = host => {
     asked.push(host)
     reached()
-    return host === 'b' ? (undefined as never) : coordinate(host, request)
+    return host === 'b' ? 'lost' : undefined
   }
   const answers: Promise<unknown>[] = []
   while (answers.length < 120)

@@ -1,5 +1,6 @@
 import type { NatsConnection } from 'nats'
 import type { Test } from 'tap'
+import type { Accepted } from '../../actors/coordinator/coordinator-protocol.ts'
 import { AdminDoor } from '../../ops/admin-door.ts'
 import { EndpointDoor } from '../../api/nats/endpoint-door.ts'
 import { type EventPublisherArguments, eventPublisherSpec } from '../../api/nats/event-publisher.ts'
@@ -17,11 +18,11 @@ import { natsServerFor } from '../bus/nats-fixture.ts'
 import { limitsOf } from './client-allowance.ts'
 import { RawNatsClient } from './raw-nats-client.ts'
 import { natsSystem } from './nats-system.ts'
-import { SmallStore } from './small-store.ts'
+import { MemoryHosts } from './memory-hosts.ts'
 
 export interface NatsRig {
   readonly server: NatsServer
-  readonly store: SmallStore
+  readonly store: MemoryHosts
   readonly system: ActorSystem
   readonly client: RawNatsClient
   /** The door's connection to the server. */
@@ -32,7 +33,7 @@ export interface NatsRig {
   newClient(): Promise<RawNatsClient>
 }
 
-/** A small store behind a NATS door on a real nats-server, and a client with a plain socket. */
+/** Hosts in memory behind a NATS door on a real nats-server, and a client with a plain socket. */
 export async function natsRig(
   t: Test,
   args: {
@@ -57,7 +58,7 @@ export async function natsRig(
   const requests = new EndpointDoor({ connection, endpoint, cluster: 'carillon', requestPrefix: 'carillon', host: 'a' })
   const frames = { subject: 'carillon.c.a.nats.~', isInbox: () => false, isOpen: () => false, take: () => {} }
   endpoint.admit({ credentials: undefined, ...frames, requests })
-  const store = new SmallStore(args.hosts ?? ['a', 'b', 'c'], 16, 3_000)
+  const store = new MemoryHosts({ hosts: args.hosts, pairBytesMax: args.pairBytesMax })
   const system = natsSystem(store)
   const loads = new LoadCounts(8)
   const door = natsDoorSpec({
@@ -73,15 +74,8 @@ export async function natsRig(
   const publisher = eventPublisherSpec({ connection, cluster: 'carillon', interest: args.interest })
   const children = [publisher, door]
   system.start({ type: 'supervisor', name: 'root', strategy: 'one-for-one', intensity: 3, periodMs: 1000, children })
-  const to = refTo(addressOf(system.thread, publisher.name))
-  store.onAccepted = (request, context) =>
-    system.send(to, {
-      kind: 'accepted',
-      key: request.key,
-      operation: request.kind,
-      contentType: request.kind === 'put' ? request.contentType : '',
-      context
-    } as never)
+  const to = refTo<Accepted>(addressOf(system.thread, publisher.name))
+  store.onAccepted = accepted => system.send(to, accepted)
   const adminDoor = new AdminDoor({ connection, requestPrefix: 'carillon', admin: store.admin, log: silentLog })
   await connection.flush()
   const clients: RawNatsClient[] = []

@@ -6,7 +6,7 @@ import { adminAnswer } from '../../ops/admin-requests.ts'
 import { requests } from '../../ops/operations.ts'
 import { read } from '../project/checkout.ts'
 import { rejectsWith } from '../patterns.ts'
-import { SmallStore } from './small-store.ts'
+import { MemoryHosts } from './memory-hosts.ts'
 
 t.test('docs/admin.md: it is what the table of operations generates', async t => {
   t.equal(read('docs/admin.md'), adminDocument(), 'run node build/ops/admin-document.js')
@@ -39,7 +39,7 @@ t.test('operations: the client loads nothing of ops/, and the table loads no cod
 })
 
 t.test('keys over NATS: the prefix that counts is the one that the request uses', async t => {
-  const store = new SmallStore()
+  const store = new MemoryHosts({ hosts: ['a'] })
   t.teardown(() => store.close())
   const access = accessOf('u', 'reader', [{ bucket: 'mine', prefix: 'eu-' }])
   const base64 = (text: string): string => Buffer.from(text).toString('base64')

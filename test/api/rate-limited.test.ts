@@ -8,6 +8,7 @@ import { Coordinators, putOf, rejection, ringOf, written } from './client-coordi
 import { httpRig } from './http-rig.ts'
 import { natsRig } from './nats-rig.ts'
 import { header } from './raw-nats-client.ts'
+import { refusalOf } from './memory-hosts.ts'
 
 const hosts = ['a', 'b', 'c']
 const view = ringOf(hosts)
@@ -67,7 +68,7 @@ t.test('HTTP door: one address exceeds its rate → 429 with the limit and Retry
 
 t.test('HTTP door: a bucket exceeds its rate → 429 with the figures, and Retry-After in whole seconds', async t => {
   const { ask, store } = await httpRig(t)
-  store.refusal = limited(2_500)
+  store.onRequest = () => refusalOf(limited(2_500))
   const answer = await ask('PUT', '/api/v1/store/k', { value: 1 })
   t.equal(answer.statusCode, 429)
   fits(t, answer.json(), { code: 'rate_limited', limit: 10, retry_after_ms: 2_500, outcome: 'refused' })

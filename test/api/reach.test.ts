@@ -1,14 +1,21 @@
 import t from 'tap'
+import type { ReachReply } from '../../actors/membership/reach-protocol.ts'
 import type { ReachShown } from '../../ops/reach/reach.ts'
 import { reachTroubles } from '../../ops/reach/reach-words.ts'
 import { fits } from '../patterns.ts'
-import { httpRig, problemOf } from './http-rig.ts'
+import { httpClusterRig, problemOf } from './http-rig.ts'
 
 t.test(
   'reach: one direction between two hosts is cut, direct links of a third fail → both are listed, with since when',
   async t => {
-    const { ask, store } = await httpRig(t)
-    store.cut = ['a', 'b']
+    const { ask, store } = await httpClusterRig(t)
+    store.inspect(host => ({
+      connections: (_, report) => report({ routes: null, links: [{ peer: 'b', isOpen: host !== 'c', forMs: 60_000 }] })
+    }))
+    const cutOff = { name: 'b', probes: 'through_others', forMs: 30_000 }
+    store.change<ReachReply>('reach', (reach, host) =>
+      host === 'a' ? { ...reach, members: [cutOff, ...reach.members.filter(({ name }) => name !== 'b')] } : reach
+    )
     const shown = (await ask('GET', '/api/v1/reach')).json()
     fits(t, shown, { hosts: ['a', 'b', 'c'], silent: [], unreached: [] })
     fits(t, shown.pairs, [

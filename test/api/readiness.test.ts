@@ -1,10 +1,9 @@
 import t from 'tap'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
 import { readinessOf } from '../../ops/cluster/readiness.ts'
-import { withHostChanges } from '../actors/host-views.ts'
+import { ringOfHosts, withHostChanges } from '../actors/host-views.ts'
 import { fits } from '../patterns.ts'
 import { httpRig } from './http-rig.ts'
-import { ringOfHosts } from './small-store.ts'
 
 const ringWith = (changes: Readonly<Record<string, Partial<HostView>>>): RingView =>
   withHostChanges(ringOfHosts(['a', 'b', 'c']), changes)

@@ -16,7 +16,7 @@ import { Reader, Writer } from '../../bus/codec.ts'
 import { clientOptions } from '../../cli/connection/store-cluster.ts'
 import { addQuorumOptions, type QuorumFlags, requestOptionsOf } from '../../cli/options.ts'
 import { storeRig } from './client-store-rig.ts'
-import { httpRig } from './http-rig.ts'
+import { httpClusterRig } from './http-rig.ts'
 import { natsRig } from './nats-rig.ts'
 
 /** The values that differ from giving none. */
@@ -39,7 +39,7 @@ function bytesOf(options: QuorumOptions): number[] {
 const decoded = (bytes: readonly number[]): QuorumOptions => readOptions(new Reader().open(Buffer.from(bytes)))
 
 t.test('options: each value of each option, at every door → it reaches the coordinator, and no other does', async t => {
-  const [http, nats, client] = [await httpRig(t), await natsRig(t), storeRig()]
+  const [http, nats, client] = [await httpClusterRig(t), await natsRig(t), storeRig()]
   const bucket = client.store.bucket('b')
   const { paths } = (await http.ask('GET', '/openapi.json')).json()
   for (const side of ['read', 'write'] as const) {

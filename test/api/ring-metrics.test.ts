@@ -2,9 +2,8 @@ import t from 'tap'
 import type { HostView } from '../../actors/ring/ring-view.ts'
 import { observeRing } from '../../ops/cluster/ring-metrics.ts'
 import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
-import { withHostChanges } from '../actors/host-views.ts'
+import { ringOfHosts, withHostChanges } from '../actors/host-views.ts'
 import { fits } from '../patterns.ts'
-import { ringOfHosts } from './small-store.ts'
 
 t.test('ring metrics: 5 hosts, N=3, none to two down → hosts by state, and the partitions without reserve', async t => {
   const ring = ringOfHosts(['a', 'b', 'c', 'd', 'e'], 10)

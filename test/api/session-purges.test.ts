@@ -8,9 +8,11 @@ import { Session } from '../../model/session/session.ts'
 import { sessionOf } from '../../model/session/session-token.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import fc from '../properties.ts'
-import { LooseStore } from './loose-store.ts'
+import { type Datacenter, SessionRig } from './session-rig.ts'
 
-const key = keyOfText('carts', 'anna')
+const names = ['a', 'b', 'c', 'd', 'e']
+const rig = new SessionRig(names, ['x', 'y', 'z'])
+const key = keyOfText('b', 'anna')
 const terms = { keysMax: 100, nowMs: () => 0, pause: async () => undefined }
 
 /** Puts have no context, so every value stays as a sibling until the key is purged. */
@@ -31,7 +33,7 @@ async function valuesIn(store: KeyStore, options: QuorumOptions = {}): Promise<s
 }
 
 /** @returns a function that continues one session at a store, for one request */
-function sessionIn(form: 'a token' | 'a client'): (store: LooseStore) => KeyStore {
+function sessionIn(form: 'a token' | 'a client'): (store: Datacenter) => KeyStore {
   const lasting = new Session(true)
   let last: SessionStore | undefined
   return store => {
@@ -41,17 +43,13 @@ function sessionIn(form: 'a token' | 'a client'): (store: LooseStore) => KeyStor
   }
 }
 
-function twoDatacenters(usual: number, random: () => number): [LooseStore, LooseStore] {
-  const stores: [LooseStore, LooseStore] = [new LooseStore(usual, random), new LooseStore(usual, random, 2)]
-  for (const [at, store] of stores.entries()) {
-    const { hosts, owners, epoch } = stores[1 - at]!.view
-    store.view = { ...store.view, others: [{ dc: hosts[0]!.dc, hosts, owners, epoch, isMoving: false }] }
-  }
-  return stores
+function twoDatacenters(usual: number, random: () => number): [Datacenter, Datacenter] {
+  rig.reset(usual, random)
+  return [rig.datacenters[0]!, rig.datacenters[1]!]
 }
 
 const step = fc.constantFrom('get', 'get', 'get one', 'put', 'another puts', 'put abroad', 'replicate', 'purge', 'away', 'back')
-const steps = fc.array(fc.tuple(step, fc.subarray(['a', 'b', 'c', 'd', 'e'], { maxLength: 3 })), { minLength: 30, maxLength: 60 })
+const steps = fc.array(fc.tuple(step, fc.subarray(names, { maxLength: 3 })), { minLength: 30, maxLength: 60 })
 const chances = fc.infiniteStream(fc.nat(99))
 
 for (const form of ['a token', 'a client'] as const) {
@@ -71,7 +69,7 @@ for (const form of ['a token', 'a client'] as const) {
           mayBeOnStandIn ||= owners.length < (hasForeignValues && what.startsWith('get') ? 3 : 1)
           if (what === 'another puts' || what === 'put abroad') await put(what === 'put abroad' ? abroad : home, `${turn}`)
           if (what === 'put') await put(at(home), `${turn}`).then(() => seen.push(`${turn}`))
-          if (what === 'replicate') home.repair(abroad)
+          if (what === 'replicate') home.repair(key, abroad.copiesOf(key))
           if (what === 'purge') {
             for (const store of [home, abroad]) store.purge(key)
             seen = []
@@ -94,34 +92,35 @@ for (const form of ['a token', 'a client'] as const) {
     t.equal(await valuesIn(at(home)), undefined, 'without a record')
     await put(home, 'theirs')
     t.equal(await valuesIn(at(home)), undefined, 'with another value')
-    home.repair(abroad)
+    home.repair(key, abroad.copiesOf(key))
     t.strictSame(await valuesIn(at(home)), ['theirs', 'mine'])
   })
 
   for (const writer of ['a stand-in', 'an owner that lost it'])
     t.test(`session in ${form}: it read abroad what ${writer} wrote here → the older value is refused`, async t => {
       const [home, abroad] = twoDatacenters(1, () => 0)
-      const flushed = new LooseStore(1, () => 0)
       const at = sessionIn(form)
       await put(home, 'older')
-      flushed.repair(home)
+      const flushed = home.copiesOf(key)
       if (writer === 'a stand-in') home.away = home.ownersOf(key)
       await put(home, 'newer')
-      abroad.repair(home)
+      abroad.repair(key, home.copiesOf(key))
       home.away = []
       home.purge(key)
-      home.repair(flushed)
+      home.repair(key, flushed)
       t.equal((await valuesIn(at(abroad)))?.length, 2)
       t.equal(await valuesIn(at(home)), undefined)
     })
 
   t.test(`session in ${form}: the only host with its write has lost its disk → the older value is refused`, async t => {
-    const store = new LooseStore(1, () => 0)
+    const alone = new SessionRig(names)
+    alone.reset(1, () => 0)
+    const store = alone.datacenters[0]!
     const at = sessionIn(form)
     await put(store, 'older')
-    store.repair()
+    store.repair(key)
     await put(at(store), 'mine')
-    store.loseDisk(store.ownersOf(key)[0]!)
+    store.loseDisk(store.copiesOf(key).find(({ siblings }) => siblings.versions.length === 2)!.host)
     t.equal(await valuesIn(at(store)), undefined)
   })
 }

@@ -11,7 +11,15 @@ import { vnodeIdOf } from '../../model/versions/version-vector.ts'
 import { withHostChanges } from '../actors/host-views.ts'
 import fc from '../properties.ts'
 import { fits } from '../patterns.ts'
-import { LooseStore } from './loose-store.ts'
+import { type Datacenter, SessionRig } from './session-rig.ts'
+
+const names = ['a', 'b', 'c', 'd', 'e']
+const rig = new SessionRig(names)
+
+function emptyStore(usual: number, random: () => number): Datacenter {
+  rig.reset(usual, random)
+  return rig.datacenters[0]!
+}
 
 const keys = Array.from({ length: 24 }, (_, index) => keyOfText('b', `key-${index}`))
 
@@ -21,12 +29,12 @@ class TokenClient {
   served = 0
   refused = 0
   readonly stale: string[] = []
-  readonly #store: LooseStore
+  readonly #store: Datacenter
   readonly #lasting: Session | undefined
   readonly #seen = new Map<Key, CausalContext[]>()
 
   /** @param lasting set if the client keeps its session itself, as those in TypeScript do */
-  constructor(store: LooseStore, lasting?: Session) {
+  constructor(store: Datacenter, lasting?: Session) {
     this.#store = store
     this.#lasting = lasting
   }
@@ -77,7 +85,8 @@ class TokenClient {
       await work(new SessionStore(this.#store, session, terms))
       if (this.#lasting === undefined) this.token = tokenOf(session, datacenterOf(this.#store.view))
     } catch (error) {
-      if ((error as { code?: string }).code !== 'quorum_unavailable') throw error
+      const expected = this.#store.away.length === names.length ? 'unavailable' : 'quorum_unavailable'
+      if ((error as { code?: string }).code !== expected) throw error
       this.refused++
     }
   }
@@ -94,12 +103,12 @@ const steps = fc.array(
 ) as fc.Arbitrary<readonly Step[]>
 
 async function run(usual: number, isLasting: boolean, course: readonly Step[], random: () => number): Promise<TokenClient> {
-  const store = new LooseStore(usual, random)
+  const store = emptyStore(usual, random)
   const client = new TokenClient(store, isLasting ? new Session(true) : undefined)
   for (const [what, number, option] of course) {
     const options = option === 0 ? { level: 'one' } : option === 1 ? { level: 'all' } : {}
-    if (what === 'away') store.away = ['a', 'b', 'c', 'd', 'e'].filter((_, index) => (number & (1 << index)) !== 0)
-    else if (what === 'repair') store.repair()
+    if (what === 'away') store.away = names.filter((_, index) => (number & (1 << index)) !== 0)
+    else if (what === 'repair') for (const key of keys) store.repair(key)
     else await client[what](keys[number]!, options)
     if (client.token.length > sessionCharactersMax) throw new Error(`the token has ${client.token.length} characters`)
   }
@@ -132,12 +141,12 @@ for (const [usual, isLasting] of [
 }
 
 t.test('session: strict quorums, all owners up → each read asks once, and the token stays short', async t => {
-  const store = new LooseStore(2, Math.random)
+  const store = emptyStore(2, Math.random)
   const client = new TokenClient(store)
   for (const key of keys) await client.put(key)
-  store.repair()
+  for (const key of keys) store.repair(key)
   for (const key of keys) await client.get(key)
-  t.equal(store.reads.length, keys.length)
+  t.equal(rig.cluster.requests.filter(({ kind }) => kind === 'get').length, keys.length)
   t.same(client.stale, [])
   t.ok(client.token.length < 40, client.token)
 })
@@ -145,11 +154,11 @@ t.test('session: strict quorums, all owners up → each read asks once, and the 
 t.test(
   'session: the only host with a write is cut off → the read fails and says why; once the host is back, it succeeds',
   async t => {
-    const store = new LooseStore(1, () => 0)
+    const store = emptyStore(1, () => 0)
     const client = new TokenClient(store)
     await client.put(keys[0]!)
-    const [holder] = store.holdersOf(keys[0]!)
-    store.away = [holder!]
+    store.away = store.copiesOf(keys[0]!).map(({ host }) => host)
+    t.equal(store.away.length, 1)
     await client.get(keys[0]!)
     fits(t, client, { served: 0, refused: 1 })
     store.away = []
@@ -161,7 +170,7 @@ t.test(
 t.test(
   'session: continued in another datacenter → reads ask a quorum of each; what only one host there has cannot be covered',
   async t => {
-    const { view } = new LooseStore(2, Math.random)
+    const { view } = emptyStore(2, Math.random)
     const there = withHostChanges(view, Object.fromEntries(view.hosts.map(({ name }) => [name, { dc: 'dc2' }])))
     const got = {
       kind: 'got',
@@ -190,7 +199,7 @@ t.test(
 
 t.test('session token: texts of earlier clients → a new session; a damaged token → refused', async t => {
   for (const text of ['', 'alice', 'a,b', '7f3e-11', 'seen', 'x'.repeat(500)]) t.notOk(isFault(sessionOf(text)), text)
-  const store = new LooseStore(1, Math.random)
+  const store = emptyStore(1, Math.random)
   const client = new TokenClient(store)
   await client.put(keys[0]!)
   const { token } = client
@@ -206,7 +215,7 @@ t.test('session token: texts of earlier clients → a new session; a damaged tok
 })
 
 t.test('session token: several tokens of requests that ran at once → together they cover both', async t => {
-  const store = new LooseStore(1, Math.random)
+  const store = emptyStore(1, Math.random)
   const clients = [new TokenClient(store), new TokenClient(store)]
   await clients[0]!.put(keys[0]!)
   await clients[1]!.put(keys[1]!)

@@ -4,9 +4,8 @@ import { wholeProgram } from '../../cli/command-line.ts'
 import { allCommands } from '../../cli/commands.ts'
 import { accessOf, fullAccess } from '../../model/access/access.ts'
 import type { Need } from '../../model/access/need.ts'
-import { keyOfText } from '../../model/key.ts'
 import { isAllowed, people, type Person } from '../api/people.ts'
-import { SmallStore } from '../api/small-store.ts'
+import { MemoryHosts } from '../api/memory-hosts.ts'
 import { AskedCluster } from './asked-cluster.ts'
 import { stopHosts } from './test-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
@@ -90,7 +89,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
 const untried = ['backup create', 'restore', 'record', 'jobs forward']
 
 t.test('I25: every command × role → it works only if the user has what its help says', async t => {
-  const store = new SmallStore()
+  const store = new MemoryHosts()
   t.teardown(() => store.close())
   const program = await wholeProgram(clusterCommands, new TestTerminal())
   const somebody = (await people()).filter(({ user }) => ['reader', 'writer', 'operator', 'admin'].includes(user.name))
@@ -120,13 +119,13 @@ t.test('I25: every command × role → it works only if the user has what its he
 })
 
 t.test('carillon bucket drop: it asks first → the keys go only after a yes; clear needs a prefix', async t => {
-  const store = new SmallStore()
+  const store = new MemoryHosts()
   t.teardown(() => store.close())
   const outcomeOf = async (answer: string[], ...words: string[]) => {
     const terminal = new TestTerminal(new AskedCluster(fullAccess, store.admin), chunksOf(...answer))
     return [await run(terminal, ...words), terminal.out]
   }
-  for (const key of ['a1', 'a2', 'b']) store.records.get('a')!.set(keyOfText('mine', key), new Uint8Array(0))
+  for (const key of ['a1', 'a2', 'b']) await store.put('mine', key)
   t.same(await outcomeOf([], 'clear', ...inBucket), [2, ''])
   t.same(await outcomeOf([], 'clear', '-p', 'a', ...inBucket, '--json'), [0, '{"bucket":"mine","deleted":2}\n'])
   for (const answer of [[], ['\n'], ['no\n']]) t.same(await outcomeOf(answer, 'bucket', 'drop', 'mine'), [1, ''])

@@ -18,7 +18,7 @@ import { clientSettings } from '../../api/client/client-options.ts'
 import { concealedTitle } from '../../cli/process-terminal.ts'
 import { settings } from '../../deploy/configuration/configuration-schema.ts'
 import { fullAccess } from '../../model/access/access.ts'
-import { SmallStore } from '../api/small-store.ts'
+import { MemoryHosts } from '../api/memory-hosts.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { shortenAuthority } from '../deploy/certificate-files.ts'
 import { settingsOf } from '../deploy/deployment-files.ts'
@@ -184,7 +184,7 @@ t.test('carillon init: zones and ports → each host’s settings have them, and
 })
 
 t.test('carillon user add, rotate --out → a private file has the token; a refusal changes neither file nor user', async t => {
-  const store = new SmallStore()
+  const store = new MemoryHosts({ hosts: ['a'] })
   t.teardown(() => store.close())
   const folder = temporaryDirectory(t)
   const file = join(folder, 'shop.token')

@@ -8,7 +8,7 @@ import { StoreError } from '../../api/client/errors.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import type { SilentHost } from '../../cli/text/silent-host.ts'
 import { mayRepeat } from '../../ops/operations.ts'
-import { ringOfHosts } from '../api/small-store.ts'
+import { ringOfHosts } from '../actors/host-views.ts'
 import { natsServerFor, ownPorts } from '../bus/nats-fixture.ts'
 import { fits } from '../patterns.ts'
 

@@ -9,7 +9,7 @@ import type { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
 import { planPrune, prune } from '../../ops/backup/prune.ts'
 import { VerifyRun } from '../../ops/backup/verify-run.ts'
-import { SmallStore } from '../api/small-store.ts'
+import { MemoryHosts } from '../api/memory-hosts.ts'
 import { fits } from '../patterns.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { backupDirectory, BackupOperator, keepsTombstones } from './backup-rig.ts'
@@ -240,7 +240,7 @@ t.test('backup: into a folder that all could read → every file and folder in i
 })
 
 t.test('backup and restore: of all buckets → with the users; of one bucket, or by choice → without', async t => {
-  const [from, to] = [new SmallStore(), new SmallStore()]
+  const [from, to] = [new MemoryHosts({ hosts: ['a'] }), new MemoryHosts({ hosts: ['a'] })]
   t.teardown(() => Promise.all([from.close(), to.close()]))
   await from.admin.users.add({ user: 'shop', role: 'writer', grants: ['b'] })
   const operator = new BackupOperator(servingCluster({ seed: 432, hosts: 1, partitions }).cluster)

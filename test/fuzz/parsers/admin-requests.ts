@@ -3,11 +3,11 @@ import { StoreError } from '../../../api/client/errors.ts'
 import { fullAccess } from '../../../model/access/access.ts'
 import { noProgress } from '../../../actors/repair/clear-progress.ts'
 import { progressOf } from '../../../ops/buckets/clears.ts'
-import { SmallStore } from '../../api/small-store.ts'
+import { MemoryHosts } from '../../api/memory-hosts.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
 import { jsonLike } from '../hostile-json.ts'
 
-let store: SmallStore | undefined
+let store: MemoryHosts | undefined
 
 const cursor = Buffer.from('{"host":"a","partition":1,"after":null}').toString('base64url')
 const written = { version: 1, writer: 'a' }
@@ -55,7 +55,7 @@ export const adminParsers: readonly FuzzedParser[] = [
       return `${name}\n${jsonLike(draw, members)}`
     },
     async call(text) {
-      store ??= new SmallStore()
+      store ??= new MemoryHosts()
       const end = text.indexOf('\n')
       const name = text.slice(0, Math.max(0, end))
       if (!asked.some(([known]) => known === name)) return undefined

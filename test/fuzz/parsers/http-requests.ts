@@ -4,7 +4,7 @@ import type { FastifyInstance } from 'fastify'
 import { buildHttp } from '../../../api/http/http-door.ts'
 import { encodeContext } from '../../../model/causal-context.ts'
 import { operationRoutes } from '../../../ops/admin-routes.ts'
-import { SmallStore } from '../../api/small-store.ts'
+import { MemoryHosts } from '../../api/memory-hosts.ts'
 import type { Draw } from '../draw.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
 import { jsonLike } from '../hostile-json.ts'
@@ -13,7 +13,7 @@ const lineEnd = '\r\n'
 const context = encodeContext({ vector: [2 ** 20, 7], cloud: [] })
 
 interface Door {
-  readonly store: SmallStore
+  readonly store: MemoryHosts
   readonly app: FastifyInstance
 }
 
@@ -30,7 +30,7 @@ export const httpParsers: readonly FuzzedParser[] = [
     async call(bytes) {
       opened ??= open()
       const { app, store } = await opened
-      for (const records of store.records.values()) records.clear()
+      store.empty()
       const reply = await replyTo(app, bytes)
       const status = /^HTTP\/1\.1 (\d{3}) /.exec(reply)?.[1]
       assert.ok(status !== undefined || reply === '', `a reply begins with its status: ${reply.slice(0, 80)}`)
@@ -47,7 +47,7 @@ export const httpParsers: readonly FuzzedParser[] = [
 ]
 
 async function open(): Promise<Door> {
-  const store = new SmallStore()
+  const store = new MemoryHosts()
   const app = await buildHttp({ core: store.core, operations: operationRoutes(store.admin) })
   await app.ready()
   // So that requests are answered although the connection has ended behind them.
