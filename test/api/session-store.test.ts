@@ -96,8 +96,9 @@ type Step = readonly ['get' | 'put' | 'away' | 'repair', number, number]
 
 const steps = fc.array(
   fc.oneof(
-    { weight: 6, arbitrary: fc.tuple(fc.constantFrom('get', 'put'), fc.nat(keys.length - 1), fc.nat(9)) },
-    { weight: 1, arbitrary: fc.tuple(fc.constantFrom('away', 'repair'), fc.nat(31), fc.nat(0)) }
+    { weight: 12, arbitrary: fc.tuple(fc.constantFrom('get', 'put'), fc.nat(keys.length - 1), fc.nat(9)) },
+    { weight: 2, arbitrary: fc.tuple(fc.constantFrom('away', 'repair'), fc.nat(31), fc.nat(0)) },
+    { weight: 1, arbitrary: fc.constant(['away', 0, 0]) }
   ),
   { minLength: 20, maxLength: 120 }
 ) as fc.Arbitrary<readonly Step[]>
