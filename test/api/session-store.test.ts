@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { SessionStore } from '../../api/session/session-store.ts'
 import { datacenterOf, SessionRead } from '../../api/session/session-read.ts'
