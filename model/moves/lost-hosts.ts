@@ -1,7 +1,7 @@
 import { type Death, displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
 import { quorumOf } from '../quorum.ts'
 import { ringOf, type RingOptions } from '../ring/ring.ts'
-import { beingRemoved, changesOf, decodeSeen } from './ring-change.ts'
+import { beingRemoved, changesOf, declaredDead, decodeSeen } from './ring-change.ts'
 
 /** The host's declaration that the member `uid` is dead, if it has one. */
 export function deathIn({ dead }: Member, uid: number): Death | undefined {
@@ -63,7 +63,7 @@ export function removalCommandOf(name: string, members: readonly Member[], hosts
 export function barredOf(members: readonly Member[], epoch: string): readonly string[] {
   // A successor counts even when it is gone: it may have taken the place, or come back without its disk and joined without the host.
   const removers = members.filter(({ state, removing, replaces }) => !isGone(state) || replaces === removing)
-  const going = new Set(removers.flatMap(({ removing }) => removing ?? []))
+  const going = new Set([...declaredDead(members), ...removers.flatMap(({ removing }) => removing ?? [])])
   const isBarred = ({ uid, state, seen }: Member): boolean =>
     state === 'removed' || (going.has(uid) && decodeSeen({ seen }, epoch) !== 'current')
   const names = new Set(members.filter(isBarred).map(({ name }) => name))

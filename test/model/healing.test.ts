@@ -80,6 +80,9 @@ t.test('healing: a join was announced earlier → the removal still goes first',
 t.test('bar: a host is removed or being removed → barred, until it uses the same ring or joins again', async t => {
   t.same(barredOf(hostsOf([down, {}]), 'new'), [])
   t.same(barredOf(hostsOf([{ seen: 'old' }, { removing: 1 }]), 'new'), ['h1'])
+  const declares = { dead: [{ uid: 1, incarnation: 1, order: 'replace' }] } as const
+  t.same(barredOf(hostsOf([{ seen: 'old', incarnation: 1 }, declares]), 'new'), ['h1'])
+  t.same(barredOf(hostsOf([{ seen: 'old', incarnation: 2 }, declares]), 'new'), [])
   t.same(barredOf(hostsOf([{ seen: 'new' }, { removing: 1 }]), 'new'), [])
   t.same(barredOf(hostsOf([{ state: 'removed' }, {}]), 'new'), ['h1'])
   t.same(barredOf(hostsOf([{ state: 'removed' }, { ...newcomer, name: 'h1' }]), 'new'), [])

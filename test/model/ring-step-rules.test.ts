@@ -308,7 +308,26 @@ table('replace', {
 
 const replaceDead = { 2: down, 5: { ...replace[5], removing: 2 } }
 const replacedDead = { 2: down, 5: { ...replaced[5], removing: 2 } }
+const declaredAt1 = (order: 'replace' | 'heal'): Rows => ({
+  ...replace,
+  1: { dead: [{ uid: 2, incarnation: 1, order }] },
+  2: down
+})
+const copies = { follower: 'copying', leader: 'collecting' } as const
 table('replace a dead host', {
+  'the successor began while it looked alive → it announces the removal, and starts over': [
+    { at: 5, rows: declaredAt1('replace'), lacksData: true },
+    { ...copies, rows: { 5: { removing: 2, ticket: 3 } } }
+  ],
+  'it still looks alive to the successor → no announcement': [
+    { at: 5, rows: { ...declaredAt1('replace'), 2: up }, lacksData: true },
+    { ...copies, follower: 'objecting' }
+  ],
+  'it has returned since the declaration → no announcement': [
+    { at: 5, rows: { ...declaredAt1('replace'), 2: { ...down, incarnation: 2 } }, lacksData: true },
+    copies
+  ],
+  'only healing has declared it dead → no announcement': [{ at: 5, rows: declaredAt1('heal'), lacksData: true }, copies],
   'it looks alive → no promise': [{ at: 1, rows: { ...replaceDead, 2: up }, promised: [5] }, { follower: 'objecting' }],
   'the others have promised → the successor takes the place': [{ at: 5, rows: replaceDead, promised: allBut2 }, takesPlace],
   'it has ended, and a host is behind → the dead one keeps its row': [{ at: 5, rows: replacedDead, behind: [2, 4] }, {}],

@@ -20,6 +20,7 @@ for (const [fault, scope] of [
   ['a spare without its disk removes its former self, which has got a place', 'replace-dead/16/h4/wipe-h4-cut'],
   ['a newcomer takes a reply to its former self for the list of members', 'heal-replace/6/h3/wipe-h1-rest'],
   ['a replaced host is no longer barred once its successor has lost its disk', 'heal-replace/13/whole/wipe-h4-rest/back-rest'],
+  ['a successor begins before it sees the dead host as down, and bars none', 'replace-dead/3/whole/restart-h4-rest/back-rest'],
   ['a removed host spreads its own row alone', 'replace-dead/23/h3,h4/wipe-h1-rest'],
   ['a host is healed just as it has left', 'replace/20/whole/heal-h2-rest']
 ] as const)

@@ -3,7 +3,7 @@ import { type Death, isGone, type Member } from '../../membership/membership.ts'
 import { deathIn, isFreeToRemove, isOwner } from '../lost-hosts.ts'
 import { isCompleted, planIn, progressOf, turnsIn } from '../plan.ts'
 import { whyNotLeave } from '../readiness.ts'
-import { changesOf, isHealing, ticketOf } from '../ring-change.ts'
+import { changesOf, declaredDead, isHealing, ticketOf } from '../ring-change.ts'
 import type { Plan, StagedChange } from '../staged-plan.ts'
 import type { Draft } from './draft.ts'
 import {
@@ -92,8 +92,22 @@ function duePlanOf({ members, input }: Draft): ReturnType<typeof planIn> {
 export function beginOrdered(draft: Draft): void {
   beginPlanned(draft)
   updateDeaths(draft)
+  announceDeathOfReplaced(draft)
   const next = draft.self.dead?.find(({ order }) => order === 'remove' || order === 'force')
   if (next !== undefined && isFreeToRemove(draft.self)) beginRemoval(draft, draft.row(next.uid)!)
+}
+
+/**
+ * Once an operator has declared a host dead, its replacement can end without its promise. The declaration is void as soon as that
+ * host returns, so the successor announces the removal too. That keeps the host barred until it uses the new ring.
+ */
+function announceDeathOfReplaced(draft: Draft): void {
+  const { self, members } = draft
+  const replaced = draft.row(self.replaces)
+  if (roleOf(self) !== 'replacing' || self.removing !== undefined || replaced?.state !== 'down') return
+  // Healing has its own announcement, which it must be free to withdraw.
+  const isOrdered = members.some(each => !isGone(each.state) && (deathIn(each, replaced.uid)?.order ?? 'heal') !== 'heal')
+  if (isOrdered && declaredDead(members).has(replaced.uid)) beginRemoval(draft, replaced)
 }
 
 function beginPlanned(draft: Draft): void {
