@@ -30,6 +30,7 @@ export async function sqliteCalls(file: string, atEnd: AtEnd): Promise<System> {
   database.exec(`
     PRAGMA journal_mode = WAL;
     PRAGMA synchronous = FULL;
+    PRAGMA cache_size = -32768; -- in KiB, as large as the read cache of openStore
     CREATE TABLE orders (key TEXT PRIMARY KEY, value TEXT) WITHOUT ROWID;
     CREATE TABLE counts (key TEXT PRIMARY KEY, value INTEGER) WITHOUT ROWID`)
   const select = database.prepare('SELECT value FROM orders WHERE key = ?')
