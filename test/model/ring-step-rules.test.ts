@@ -313,6 +313,7 @@ const declaredAt1 = (order: 'replace' | 'heal'): Rows => ({
   1: { dead: [{ uid: 2, incarnation: 1, order }] },
   2: down
 })
+const goneSuccessor = { 5: { ...replaceDead[5], ...removed } }
 const copies = { follower: 'copying', leader: 'collecting' } as const
 table('replace a dead host', {
   'the successor began while it looked alive → it announces the removal, and starts over': [
@@ -332,6 +333,16 @@ table('replace a dead host', {
   'the others have promised → the successor takes the place': [{ at: 5, rows: replaceDead, promised: allBut2 }, takesPlace],
   'it has ended, and a host is behind → the dead one keeps its row': [{ at: 5, rows: replacedDead, behind: [2, 4] }, {}],
   'all others use the new ring → removed': [{ at: 5, rows: replacedDead, behind: [2] }, { rows: { 2: removed } }],
+  'its successor is gone, and it has the old ring → it stays barred': [{ at: 1, rows: goneSuccessor, behind: [2] }, {}],
+  'its successor is gone, it is drained, and has the old ring → it stays barred': [
+    { at: 1, rows: { ...goneSuccessor, 2: { state: 'leaving', standing: 'drained' } }, behind: [2] },
+    {}
+  ],
+  'its successor is gone, and another host is behind → it stays barred': [{ at: 1, rows: goneSuccessor, behind: [3] }, {}],
+  'its successor is gone, and all use one ring → any host ends the bar': [
+    { at: 1, rows: goneSuccessor },
+    { rows: { 5: { removing: undefined, heartbeat: rowOf(5, {}).heartbeat + 1 } } }
+  ],
   'it returns too late, with the old ring → it stays barred': [{ at: 5, rows: { ...replacedDead, 2: up }, behind: [2] }, {}],
   'it returns too late, and uses the new ring → the bar ends': [
     { at: 5, rows: { ...replacedDead, 2: up } },

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { barredOf } from '../../model/moves/lost-hosts.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import { versionWithRange, wireOfRecovery } from '../../model/wire-version.ts'
 import { fits } from '../patterns.ts'
@@ -12,6 +13,22 @@ t.test('two of three hosts are gone, and replaced by one plan → all data is se
   rig.lose('h1', 'h3')
   rig.commit('h2', ...['h3', 'h1'].map(replaced => ({ kind: 'replace' as const, host: rig.newcomer(), replaced })))
   rig.expectService(t, ['h2', 'h4', 'h5'])
+})
+
+t.test('a successor dies and is removed, and the old host returns → no later epoch bars that host', async t => {
+  const rig = new LostHostsRig(4, 3)
+  rig.lose('h3')
+  rig.commit('h1', { kind: 'replace', host: rig.newcomer(), replaced: 'h3' })
+  rig.run(700)
+  rig.lose('h4')
+  const barredAt = (name: string) => barredOf(rig.cluster.machine(name).saved!.members, 'a later epoch')
+  t.same(barredAt('h1'), ['h3'])
+  rig.plan('h1', { what: 'abort' })
+  rig.cluster.start('h3')
+  rig.run(8_000)
+  rig.removeAsTold('h1', 'h4')
+  rig.expectService(t, three)
+  t.same(three.map(barredAt), [['h4'], ['h4'], ['h4']])
 })
 
 t.test('two of three hosts are gone → their removal needs a confirmation; the last host serves, and others can join', async t => {

@@ -150,6 +150,7 @@ function advance(draft: Draft): Phases {
   dropObsoletePlan(draft)
   cancelVoid(draft)
   forgetEnded(draft)
+  liftOrphanedBars(draft)
   beginOrdered(draft)
   if (draft.self.standing === 'joining') prepareNewcomer(draft)
   // A leader needs its own promise too, so it follows before it leads.
@@ -364,6 +365,19 @@ function forgetEnded(draft: Draft): void {
   else if (isReplacedEverywhere(draft))
     drain(draft, 'another host has replaced this one, which is now handing over the data that it keeps for others')
   else if (mustForgetGroup(draft)) draft.write(without(self, 'joinsWith'))
+}
+
+/**
+ * The row of a successor that is gone still bars the host that it took for dead (`barredOf`). Once that host uses the ring of all
+ * others, any host takes the announcement out. Each writes the same row, whose heartbeat lets it win over the old one.
+ */
+function liftOrphanedBars(draft: Draft): void {
+  const { members } = draft
+  for (const row of members) {
+    const barred = isGone(row.state) && row.removing === row.replaces ? draft.row(row.removing) : undefined
+    if (barred !== undefined && usesRing(barred, members) && haveAllSeen(members))
+      draft.write({ ...withoutRemoval(row), heartbeat: row.heartbeat + 1 })
+  }
 }
 
 /** Whether the host that this one took for dead is out of the ring that all use, or is back. */
