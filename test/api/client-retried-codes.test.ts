@@ -1,5 +1,6 @@
 import t from 'tap'
 import { errorOf } from '../../api/client/errors.ts'
+import { testStore } from '../../deploy/testing/test-store.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { rejectsWith } from '../patterns.ts'
 import { storeRig } from './client-store-rig.ts'
@@ -40,4 +41,16 @@ t.test('listing: a limit names the time to wait → the page is asked for after 
   t.ok(soon!.askedMs[1]! - soon!.askedMs[0]! >= 700)
   await rejectsWith(t, late!.firstKey(), { code: 'rate_limited' })
   await Promise.all([soon!.store.close(), late!.store.close()])
+})
+
+t.test('entries: more keys than the bucket’s rate allows at once → all of them, in order', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const bucket = store.bucket<string>('limited')
+  const keys = Array.from({ length: 60 }, (_, at) => `k${100 + at}`)
+  await Promise.all(keys.map(key => bucket.set(key, key)))
+  await bucket.configure({ rate: 20 })
+  const values: string[] = []
+  for await (const { value } of bucket.entries()) values.push(value)
+  t.strictSame(values, keys)
 })

@@ -13,7 +13,7 @@ import { checkDirection, listingLevels } from '../../listing/listing-query.ts'
 import { abortable, checkAbort, signalOf } from './abort.ts'
 import { together } from './batch.ts'
 import type { BucketPorts, KeysOptions } from '../bucket-ports.ts'
-import { badRequest, errorOf, StoreError, isTemporaryError } from '../errors.ts'
+import { badRequest, errorOf, isTemporaryError, RateLimited, StoreError } from '../errors.ts'
 import { type Found, type Reading, readingOf } from '../values/found.ts'
 import { bad, checkNames, flag, type ReadOptions, timeoutOf, wholeNumber } from '../operation-options.ts'
 import { overloadPauseMs } from '../requests/retry-policy.ts'
@@ -99,15 +99,16 @@ export async function* listedEntries<T>(
       signal,
       ...(options.consistency === 'quorum' && { consistency: level, sloppy: false })
     }
+    const get = (key: Key) => reader.get(storeKeyOf(key), terms)
     const unread = listed.filter(({ read }) => read === undefined)
-    const gets = await together(unread, Math.min(ports.inFlightMax, readsInFlightMax), ({ key }) =>
-      Promise.allSettled([reader.get(storeKeyOf(key), terms)])
-    )
-    let taken = 0
+    const gets = await getTogether(unread, Math.min(ports.inFlightMax, readsInFlightMax), get)
     for (const { key, read } of listed) {
       checkAbort(signal)
+      let found: Found<T> | undefined
+      if (read !== undefined) found = reader.found(key, read.got, read.reading)
       // A key that cannot be read fails the loop only when its turn comes.
-      const found = read === undefined ? resultOf(gets[taken++]![0]) : reader.found(key, read.got, read.reading)
+      else if (gets.has(key)) found = resultOf(gets.get(key)!)
+      else found = await withRetries(ports, pageTimeoutOf(ports, options), signal, () => get(key))
       // The key was deleted or has expired since the listed replica last heard of it.
       if (found === undefined) continue
       const { value, siblings, context, etag, consistency, receipt } = found
@@ -115,6 +116,27 @@ export async function* listedEntries<T>(
       if (--left === 0) return
     }
   }
+}
+
+/** Reads keys side by side, until a rate limit refuses one. The result lacks the keys that then have to be read one at a time. */
+async function getTogether<R>(
+  pairs: readonly { readonly key: Key }[],
+  inFlightMax: number,
+  get: (key: Key) => Promise<R>
+): Promise<ReadonlyMap<Key, PromiseSettledResult<R>>> {
+  const outcomes = new Map<Key, PromiseSettledResult<R>>()
+  let isLimited = false
+  await together(pairs, inFlightMax, async ({ key }) => {
+    if (isLimited) return
+    const [outcome] = await Promise.allSettled([get(key)])
+    if (outcome.status === 'rejected' && outcome.reason instanceof RateLimited) isLimited = true
+    else outcomes.set(key, outcome)
+  })
+  return outcomes
+}
+
+function pageTimeoutOf(ports: ListingPorts, { timeoutMs }: KeysOptions): number {
+  return timeoutOf(timeoutMs, Math.max(ports.timeoutMs, timeoutMsMin))
 }
 
 /** Lists the keys of a bucket, page by page. */
@@ -135,7 +157,7 @@ async function* listedPages(
   wantsRecords: boolean
 ): AsyncGenerator<Page> {
   const { prefix = '', from, to, reverse, consistency, strict = true, pageSize = limits.listPageMax, limit = pageSize } = options
-  const waitMs = timeoutOf(options.timeoutMs, Math.max(ports.timeoutMs, timeoutMsMin))
+  const waitMs = pageTimeoutOf(ports, options)
   const { view } = ports.core
   if (view !== undefined) checkDirection(reverse, view)
   // Any host may get the request, and those of earlier releases refuse members that they do not know.
@@ -213,19 +235,28 @@ function storeKeyOf(key: Key): StoreKey {
   return isUtf8(bytes) ? bytes.toString() : Uint8Array.from(bytes)
 }
 
-/** Asks for one page, and again if that fails while there is time left. @throws {StoreError} */
 async function pageOf(
   ports: ListingPorts,
   request: Readonly<Record<string, unknown>>,
   timeoutMs: number,
   signal?: AbortSignal
 ): Promise<Page> {
+  return (await withRetries(ports, timeoutMs, signal, leftMs => askForPage(ports, request, leftMs))) ?? {}
+}
+
+/** Reads, and again if that fails while there is time left. @throws {StoreError} */
+async function withRetries<R>(
+  ports: ListingPorts,
+  timeoutMs: number,
+  signal: AbortSignal | undefined,
+  read: (leftMs: number) => Promise<R>
+): Promise<R> {
   const { clock } = ports.pages
   const untilMs = clock.now() + timeoutMs
   for (let failures = 0, refusals = 0; ; ) {
     const leftMs = Math.max(1, Math.round(untilMs - clock.now()))
     try {
-      return (await abortable({ signal }, () => askForPage(ports, request, leftMs))) ?? {}
+      return await abortable({ signal }, () => read(leftMs))
     } catch (error) {
       if (!isTemporaryError(error)) throw error
       const isRefused = error.code === 'overloaded'
