@@ -155,15 +155,17 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
       'in each direction'
     ]
   ]
+  const keys = Math.ceil(host.pairs) === 1 ? '1 key' : `${Math.ceil(host.pairs).toLocaleString('en-US')} keys`
   const head = [
     labelled(terminal.output, '', `${counted(hosts, 'host')}: ${reason}.`),
     labelled(
       terminal.output,
       '',
-      `The fullest host holds ${Math.ceil(host.pairs).toLocaleString('en-US')} keys, at ${(totalOf(disk) / Math.max(1, host.pairs)).toFixed(0)} B of disk each.`
+      `The fullest host holds ${keys}, at ${(totalOf(disk) / Math.max(1, host.pairs)).toFixed(0)} B of disk each.`
     ),
     labelled(terminal.output, '', `It needs about ${timeText(host.joinSeconds)} to join.`),
     labelled(terminal.output, '', `Create the cluster with ${host.partitions} partitions.`),
+    ...(hosts > hostsAdvisedMax ? [labelled(terminal.output, '', tooManyHosts)] : []),
     ''
   ].join('\n')
   const table = await tableOf(terminal.output, ['PER HOST', 'NEEDED', 'AVAILABLE', 'USED', 'DETAILS'], rows)
@@ -174,11 +176,15 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
     capacityFormulae.map(([name, formula]) => [name, formula])
   )
   const constants = Object.values(capacityConstants).map(({ value, unit, what, where }) => [
-    `${Number(value.toPrecision(6))} ${unit}`.trim(),
+    `${Number.isInteger(value) ? value : Number(value.toPrecision(6))} ${unit}`.trim(),
     `${what}: ${where}`
   ])
   return `${head}\n${table}\n${formulae}\n${await tableOf(terminal.output, ['CONSTANT', 'WHAT, AND WHERE IT WAS MEASURED'], constants)}`
 }
+
+/** See docs/capacity.md, What breaks first. */
+const hostsAdvisedMax = 300
+const tooManyHosts = `A cluster of over ${hostsAdvisedMax} hosts may not work: use larger hosts, or several clusters.`
 
 const resourceNames = Object.freeze({ cpu: 'CPU', memory: 'memory', disk: 'disk space', network: 'network bandwidth' })
 

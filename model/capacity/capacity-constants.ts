@@ -53,7 +53,7 @@ export const capacityConstants = Object.freeze({
     'each further replica that has created a version of the key',
     'model/versions/dot-codec.ts; counted by the same test'
   ),
-  fencePages: constant(1, 'pages', 'padding after each partition', 'docs/storage.md, The files'),
+  fencePages: constant(1, 'page', 'padding after each partition', 'docs/storage.md, The files'),
   copiesOfTouched: constant(2, '', 'batches whose freed pages cannot be reused yet', 'LMDB: pages are free two commits later'),
   segmentBytes: constant(16 * 1024 * 1024, 'B', 'a segment of the commit log', 'model/limits.ts: logSegmentBytes'),
   segmentSeconds: constant(5, 's', 'longest time until a segment is sealed', 'docs/storage.md, The way of a write'),

@@ -27,14 +27,14 @@ export interface CapacityEstimate {
 
 /**
  * The smallest cluster whose fullest host has enough of every resource while the allowed number of hosts is down. It has at least
- * N hosts, and at least one more than may be down.
+ * N hosts, and enough for R and W while those are down.
  * @returns undefined if it would exceed the maximum size of a cluster
  * @throws {RangeError} see `checkedCapacityPlan`
  */
 export function estimateCapacity(plan: CapacityPlan): CapacityEstimate | undefined {
   checkedCapacityPlan(plan)
   let decidedBy: CapacityEstimate['decidedBy'] = 'replicas'
-  for (let hosts = Math.max(plan.n, plan.failures + 1); hosts <= limits.hostsMax; hosts++) {
+  for (let hosts = Math.max(plan.n, plan.failures + Math.max(plan.r, plan.w)); hosts <= limits.hostsMax; hosts++) {
     const host = demandOf(plan, hosts)
     const use = usedOf(plan, host)
     const short = mostUsed(use)

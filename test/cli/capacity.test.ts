@@ -104,3 +104,13 @@ t.test('docs/capacity.md → its example has the command’s present output', as
   t.equal(await run(terminal, ...command.replaceAll('\\\n', ' ').trim().split(/\s+/)), 0)
   t.equal(shown, terminal.out)
 })
+
+t.test('capacity: a load that needs thousands of hosts → a warning, which a small one does not get', async t => {
+  const [small, large] = [new TestTerminal(), new TestTerminal()]
+  await run(small, 'capacity', ...load)
+  await run(large, 'capacity', ...load.slice(0, -1), '5M')
+  t.same(
+    [small, large].map(({ out }) => out.includes('may not work')),
+    [false, true]
+  )
+})

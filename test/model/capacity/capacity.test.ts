@@ -78,12 +78,12 @@ t.test('capacity: any plan, larger hosts → never more of them', async () => {
   )
 })
 
-t.test('capacity: any plan → never fewer hosts with r = n, as many with w = n, never more with twice the cores', async () => {
+t.test('capacity: any plan → never fewer hosts with r = n or w = n, never more with twice the cores', async () => {
   fc.assert(
     fc.property(anyPlan, drawn => {
       const roomy = { ...drawn, hostMemory: 1e14, hostDisk: 1e16 }
       const cores = hostsOf({ ...roomy, hostCpu: roomy.hostCpu * 2 }) <= hostsOf(roomy)
-      return cores && hostsOf({ ...drawn, r: drawn.n }) >= hostsOf(drawn) && hostsOf({ ...drawn, w: drawn.n }) === hostsOf(drawn)
+      return cores && hostsOf({ ...drawn, r: drawn.n }) >= hostsOf(drawn) && hostsOf({ ...drawn, w: drawn.n }) >= hostsOf(drawn)
     }),
     { numRuns: 40 }
   )
@@ -96,7 +96,7 @@ t.test('capacity: any plan → at least n hosts, enough of each resource, and on
       if (found === undefined) return true
       const isEnough = (one: CapacityEstimate): boolean =>
         Object.values(one.use).every(({ needed, allowed }) => needed <= allowed)
-      const least = Math.max(drawn.n, drawn.failures + 1)
+      const least = Math.max(drawn.n, drawn.failures + drawn.r, drawn.failures + drawn.w)
       if (found.hosts < least || !isEnough(found)) return false
       if (found.hosts === least) return found.decidedBy === 'replicas'
       const fewer = capacityOf(drawn, found.hosts - 1)
