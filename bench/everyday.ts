@@ -5,6 +5,7 @@ import { type CallName, type CheckedCall, checkedCalls, keyOf, orderOf, type Sys
 import { clusterCalls, embeddedCalls } from './everyday/carillon-calls.ts'
 import { etcdCalls, natsKvCalls, redisCalls, sqliteCalls } from './everyday/peer-calls.ts'
 import { Failures } from './failures.ts'
+import { hasFlag } from './flag-value.ts'
 import { type AtEnd, startInstalled } from './peer-clients.ts'
 import { idleRule, timeUntilIdle } from './peers/idle-watch.ts'
 import { OpenedTargets } from './peers/opening.ts'
@@ -173,7 +174,7 @@ async function measure(table: Table, bench: Bench, { isQuick, rounds, data, atEn
 await askTargets('How many everyday calls a second does an application get, with 1 and 64 in flight?', async (bench, setting) => {
   const opened = new OpenedTargets()
   setting.atEnd(() => opened.close())
-  for (const table of process.argv.includes('--million') ? [million] : [oneMachine, threeReplicas]) {
+  for (const table of hasFlag('--million') ? [million] : [oneMachine, threeReplicas]) {
     await measure(table, bench, { ...setting, atEnd: end => opened.atClose(end) })
     await opened.close()
   }

@@ -1,5 +1,7 @@
 import { cpus } from 'node:os'
-import { flagValue } from './flag-value.ts'
+import { flagValue, hasFlag, unusedFlags } from './flag-value.ts'
+
+const optionsHint = 'The source file of the benchmark begins with its options. Give them as --name VALUE.'
 
 /** One line of a benchmark's result. */
 export interface Row {
@@ -28,16 +30,16 @@ export function cpuNs(): number {
  * Runs one benchmark, which answers one question. Prints the question and a row for each figure, or one object with `--json`.
  */
 export async function ask(question: string, answer: (bench: Bench) => void | Promise<void>): Promise<void> {
-  const args = process.argv.slice(2)
+  if (hasFlag('--help')) return console.log(`${question}\n${optionsHint}`)
   const option = (name: string, fallback: number): number => {
     const flag = `--${name}`
-    const value = args.includes(flag) ? Number(flagValue(flag)) : fallback
+    const value = hasFlag(flag) ? Number(flagValue(flag)) : fallback
     if (!Number.isFinite(value) || value <= 0) throw new RangeError(`${flag} is ${flagValue(flag)}: use a number above 0`)
     return value
   }
   const rows: Row[] = []
   const machine = { cpu: cpus()[0]?.model ?? '', cores: cpus().length, node: process.version }
-  const isJson = args.includes('--json')
+  const isJson = hasFlag('--json')
   if (!isJson) {
     console.log(question)
     console.log(`${machine.cpu}, ${machine.cores} cores, Node ${machine.node}`)
@@ -47,6 +49,7 @@ export async function ask(question: string, answer: (bench: Bench) => void | Pro
     if (!isJson) console.log(lineOf(one))
   }
   await answer({ option, row })
+  for (const flag of unusedFlags()) console.error(`${flag} had no effect. ${optionsHint}`)
   if (isJson) console.log(JSON.stringify({ question, machine, rows: rows.map(rounded) }))
 }
 

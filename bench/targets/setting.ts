@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { flagValue } from '../flag-value.ts'
+import { flagValue, hasFlag } from '../flag-value.ts'
 import { ask, type Bench } from '../question.ts'
 
 const pairsDefault = 1_000_000
@@ -30,8 +30,7 @@ export async function askTargets(
   question: string,
   answer: (bench: Bench, setting: TargetSetting) => Promise<void>
 ): Promise<void> {
-  const args = process.argv.slice(2)
-  const isQuick = args.includes('--quick')
+  const isQuick = hasFlag('--quick')
   const givenData = flagValue('--data')
   const data = givenData ?? mkdtempSync(join(tmpdir(), 'carillon-targets-'))
   const ends: (() => Promise<void>)[] = [
@@ -49,7 +48,7 @@ export async function askTargets(
         isQuick,
         pairs: bench.option('pairs', isQuick ? pairsQuick : pairsDefault),
         seconds: bench.option('seconds', isQuick ? 0.5 : 3),
-        rounds: bench.option('rounds', isQuick ? 1 : 3),
+        rounds: Math.ceil(bench.option('rounds', isQuick ? 1 : 3)),
         data,
         atEnd: one => void ends.push(one)
       })
