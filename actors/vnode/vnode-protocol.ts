@@ -137,7 +137,7 @@ export type VnodeMessage =
       /** Set by a transfer: the page is wanted as a parcel. Earlier releases ignore this, and reply with `pairs`. */
       readonly framed?: ParcelWanted | undefined
       /**
-       * Limits the page to keys below these nodes of the Merkle tree, numbered as in `model/merkle-tree`; undefined: all keys. A
+       * Limits the page to keys below these nodes of the Merkle tree, numbered as in `merkle-tree.ts`; undefined: all keys. A
        * page may then be empty although more follow.
        */
       readonly below?: readonly number[] | undefined

@@ -6,7 +6,7 @@ import type { KeyClasses } from '../../ring/key-classes.ts'
 
 /**
  * Messages about Merkle trees, handled by the vnode. They come from the same host only. Nodes are numbered as in
- * `model/merkle-tree`.
+ * `model/repair/merkle-tree.ts`.
  */
 export type TreeMessage =
   /**
