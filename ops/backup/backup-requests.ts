@@ -133,6 +133,7 @@ export class BackupAdmin {
       isMirror,
       forms: stringsOf(request, 'forms'),
       held: stringsOf(request, 'held'),
+      onceHeld: stringsOf(request, 'once_held'),
       hasHistory: request['held'] !== undefined,
       endedMs: typeof endedMs === 'number' ? endedMs : Number.POSITIVE_INFINITY
     }

@@ -207,7 +207,7 @@ export class CutRequests {
 
   /** Outcomes are in the order of the pairs. */
   async restore(pairs: readonly PartRecord[], terms: RestoreTerms): Promise<readonly RestoredRecord[]> {
-    const { isDry, asNew, isForeign, buckets, forms, held, endedMs } = terms
+    const { isDry, asNew, isForeign, buckets, forms, held, onceHeld, endedMs } = terms
     const request = {
       pairs: pairs.flatMap(({ key, record }) => [keyBase64Of(key), Buffer.from(record).toString('base64')]),
       dry: isDry,
@@ -216,6 +216,7 @@ export class CutRequests {
       buckets,
       forms,
       held,
+      once_held: onceHeld,
       ended_ms: endedMs
     }
     const name = terms.isMirror ? 'restore-mirror' : 'restore-records'

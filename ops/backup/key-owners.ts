@@ -90,6 +90,13 @@ export class KeyOwners {
     return known.map(({ floor }) => floor).reduce(join, emptyVector)
   }
 
+  /** Whether tombstones of the key's bucket may have been purged in its partition. */
+  async hasPurged(): Promise<boolean> {
+    const replies = await this.#ask(this.#hosts, { kind: 'read-purges', key: this.#key })
+    if (!isQuorum(this.#set, slot => replies[slot]?.kind === 'purges')) throw tooFew(this.#hosts, replies)
+    return replies.some(reply => reply?.kind === 'purges' && reply.purged.length > 0)
+  }
+
   /**
    * Stores a record although floors cover it, as an exchange does with one that a replica has lost. All owners must take it: one
    * with a higher floor would make the others drop it.

@@ -5,6 +5,7 @@ import type { RestoreMessage } from '../../actors/vnode/deletes/floor-protocol.t
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { wireOfAll, wireOfRecovery } from '../../model/wire-version.ts'
 import { leastW, tryVnode } from './backup.ts'
+import type { CutHistory } from './restore-outcome.ts'
 
 /*
  * A receipt says that the cluster has held all records of a cut, or of one of its buckets. Each host keeps it in its store, so it is
@@ -27,20 +28,25 @@ export async function leaveReceipt(core: StoreCore, described: RingKeeperReply, 
   return replies.filter(reply => reply?.kind === 'stored').length >= needed
 }
 
-/** The buckets of a cut for which enough hosts still have a receipt; '' stands for all. */
-export async function heldBuckets(core: StoreCore, described: RingKeeperReply, cut: string): Promise<readonly string[]> {
+/** The buckets of a cut for which enough hosts still have a receipt, and those for which any host has. */
+export async function heldBuckets(
+  core: StoreCore,
+  described: RingKeeperReply,
+  cut: string
+): Promise<Pick<CutHistory, 'held' | 'once_held'>> {
   const { view } = described
   const lostNow = (view.lost ?? 0) + view.hosts.filter(host => host.isReplaced || host.isRemoving).length
   const replies = await askAll(core, view, { kind: 'list-receipts', cut })
   const counts = new Map<string, number>()
   const held = new Set<string>()
-  for (const { bucket, needed, lost } of replies.flatMap(reply => (reply?.kind === 'receipts' ? reply.receipts : []))) {
+  const receipts = replies.flatMap(reply => (reply?.kind === 'receipts' ? reply.receipts : []))
+  for (const { bucket, needed, lost } of receipts) {
     const count = (counts.get(`${bucket} ${needed} ${lost}`) ?? 0) + 1
     counts.set(`${bucket} ${needed} ${lost}`, count)
     // Records may have moved to hosts that never had the receipt, and have been lost there.
     if (count >= needed && lostNow - lost < leastW(described)) held.add(bucket)
   }
-  return [...held]
+  return { held: [...held], once_held: [...new Set(receipts.map(({ bucket }) => bucket))] }
 }
 
 function askAll(core: StoreCore, { hosts }: RingView, message: WithoutReplyTo<RestoreMessage>) {

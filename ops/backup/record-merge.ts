@@ -79,7 +79,11 @@ export async function mergeRecord(
     return done('merged')
   }
   if (store === undefined) return leftOut('obsolete')
-  if (isByValue) return byValue()
+  if (isByValue) {
+    // An earlier restore wrote the value under a new dot, so its delete does not cover the backup's version.
+    const isMissed = isHeld(terms.onceHeld, bucketOf(key)) && (isReserved || !hasValue(before, core.wallMs()))
+    return isMissed && (before !== emptySiblings || (await owners.hasPurged())) ? leftOut('obsolete') : byValue()
+  }
   // The rounds before and after a return to a snapshot are unrelated, too. A read of a missing key may leave a tombstone.
   if (type === 'consistent' && how === 'concurrent')
     return hasValue(before, core.wallMs()) && !isReserved

@@ -23,6 +23,7 @@ export interface RestoreTerms {
   /** Likewise the `formOf` of each bucket that the caller has changed. */
   readonly forms: readonly string[]
   readonly held: CutHistory['held']
+  readonly onceHeld: CutHistory['held']
   /** False if the command is of an earlier release, which sends no `held` and reports no doubts. */
   readonly hasHistory?: boolean
   /** When the cut ended, in milliseconds since 1970. */
@@ -38,6 +39,8 @@ export function formOf(bucket: string, { type, resolver }: Partial<BucketPropert
 export interface CutHistory {
   /** Buckets whose records of this cut the cluster has held, without a loss since; '' stands for all. */
   readonly held: readonly string[]
+  /** The same, but data may have been lost since. Releases before 0.4.0 leave it out. */
+  readonly once_held?: readonly string[]
   /** Buckets whose type or whole properties were removed. */
   readonly removed: readonly string[]
   /** Those of either list that have keys, but no properties. */

@@ -210,6 +210,7 @@ export class RestoreRun {
       isMirror,
       isForeign,
       held: isForeign && !isMirror ? [...history.held, ...(await this.#heldOfLater(cut))] : history.held,
+      onceHeld: history.once_held ?? [],
       endedMs: Date.parse(cut.ended),
       buckets: [],
       forms: []

@@ -126,18 +126,18 @@ export async function historyOf(
   buckets: readonly string[]
 ): Promise<CutHistory> {
   const { table, defaults } = described
-  const held = await heldBuckets(core, described, cut)
+  const receipts = await heldBuckets(core, described, cut)
   const [removed, inUse]: [string[], string[]] = [[], []]
   for (const bucket of buckets) {
     const entry = entryOf(table, bucket)
-    const isReset = entry === undefined ? isHeld(held, bucket) : entry.removal !== undefined
+    const isReset = entry === undefined ? isHeld(receipts.held, bucket) : entry.removal !== undefined
     if (isReset && (await hasKeys(core, { table, defaults }, bucket))) inUse.push(bucket)
     // A snapshot may bring back a drop from before the cut. Only clocks tell, so this must not affect any key.
     else if (isReset && entry?.changed !== undefined && entry.version < beganMs) continue
     const hasLostType = entry?.properties.type === undefined && changedAt(entry, 'type') > 0
     if (hasLostType || entry?.removal !== undefined) removed.push(bucket)
   }
-  return { held, removed, in_use: inUse }
+  return { ...receipts, removed, in_use: inUse }
 }
 
 /** Records of one partition and bucket, which therefore have the same owners. */

@@ -341,3 +341,41 @@ t.test('a bucket had other properties before it became consistent → a restore 
   t.same(settableProperties(properties, 3), { type: 'consistent', w: 3, ttl: 60 })
   t.strictSame(settableProperties(earlier, 3), earlier, 'other buckets keep theirs')
 })
+
+t.test(
+  'a consistent key of another cluster is deleted, and two hosts lose the receipt → doubtful in a second restore',
+  async t => {
+    const [source, target] = [new TypedCluster(451), new TypedCluster(452)]
+    const buckets = ['kept', 'lost', 'purged', 'deleted']
+    for (const bucket of buckets) {
+      await source.setBucket(bucket, { type: 'consistent' })
+      t.equal(source.write(bucket, '1'), 'written')
+    }
+    const directory = backupDirectory(t)
+    const cut = await source.operator.backUp(directory)
+    fits(t, await target.operator.restore(directory, cut), { minted: 4 })
+    const { cluster, client } = target.serving
+    const remove = (bucket: string) => t.equal(client.delete('h1', keyOfText(bucket, 'k'))?.kind, 'written')
+    remove('purged')
+    const isPurged = () => cluster.machines.every(({ name }) => recordsOf(cluster, name).size === 3)
+    t.ok(cluster.simulation.runUntil(isPurged, 400_000, 1_000))
+    const lost = keyOfText('lost', 'k')
+    for (const { name, disk } of cluster.machines) {
+      cluster.kill(name, false)
+      const receipts = [...disk.pairs(0)!.keys()].filter(key => name !== 'h1' && key.includes(cut.id))
+      disk.write(receipts.map(key => ({ partition: 0, key, record: undefined })))
+      disk.write([{ partition: partitionOf(positionOf(lost), partitions), key: lost, record: undefined }])
+      disk.flush()
+      cluster.start(name)
+    }
+    t.ok(cluster.simulation.runUntil(() => target.read('kept').length === 1, 60_000, 500))
+    remove('deleted')
+
+    fits(t, await target.operator.restore(directory, cut), { known: 1, minted: 1, doubtful: 2, failed: 0 })
+    t.same(
+      buckets.filter(bucket => target.read(bucket).length > 0),
+      ['kept', 'lost']
+    )
+    fits(t, await target.operator.restore(directory, cut, { asNew: true }), { minted: 2, doubtful: 0 })
+  }
+)
