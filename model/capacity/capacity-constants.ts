@@ -12,7 +12,7 @@ function constant(value: number, unit: string, what: string, where: string): Con
 }
 
 const batchMetrics = 'carillon_bus_messages_out_total ÷ carillon_bus_batches_out_total, 256 in flight'
-const muchData = 'docs/performance.md, With much data'
+const muchData = 'joins with values of 100 and 500 bytes; bench/targets/much-data.ts checks it'
 const idleMeshes = 'meshes of 12 and 30 bare nats-servers'
 
 /**
@@ -100,8 +100,8 @@ export const capacityConstants = Object.freeze({
   joinPairUs: constant(18, 'µs', 'time for a joining host to fetch a pair', muchData),
   joinByteUs: constant(0.07, 'µs/B', 'extra time for each byte of key and value', muchData),
   routeBytes: constant(370_000, 'B', 'a route of a nats-server', idleMeshes),
-  putUs: constant(106, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
-  getUs: constant(30, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
+  putUs: constant(90, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
+  getUs: constant(47, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
   putMessagesPerBatch: constant(7.6, '', 'bus messages in a NATS message on 3 hosts, puts', batchMetrics),
   getMessagesPerBatch: constant(9.2, '', 'the same, gets', batchMetrics),
   putByteUs: constant(
