@@ -23,7 +23,8 @@ export interface PeerServer {
 
 /** Loads a package from the folder in `--clients`, since the peers' clients are no dependencies. @throws {PeerMissing} */
 export function peerClient(name: string): { readonly library: unknown; readonly version: string } {
-  const manifest = resolve(flagValue('--clients') ?? '.', 'node_modules', name, 'package.json')
+  // Scripts for 0.3.0 name the folder with `--bullmq`.
+  const manifest = resolve(flagValue('--clients') ?? flagValue('--bullmq') ?? '.', 'node_modules', name, 'package.json')
   if (!existsSync(manifest))
     throw new PeerMissing(`${name} is not installed: run "npm install --prefix FOLDER ${name}", and pass --clients FOLDER`)
   const { version } = JSON.parse(readFileSync(manifest, 'utf8')) as { version: string }
