@@ -89,6 +89,13 @@ t.test('capacity: any plan → never fewer hosts with r = n or w = n, never more
   )
 })
 
+t.test('capacity: any plan without failures → as many hosts with w = n, since every replica gets each write anyway', async () => {
+  fc.assert(
+    fc.property(anyPlan, drawn => hostsOf({ ...drawn, failures: 0, w: drawn.n }) === hostsOf({ ...drawn, failures: 0 })),
+    { numRuns: 40 }
+  )
+})
+
 t.test('capacity: any plan → at least n hosts, enough of each resource, and one host fewer would not be enough', async () => {
   fc.assert(
     fc.property(anyPlan, drawn => {
