@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
 import type { RangeOptions, Transaction } from 'lmdb'
+import { assert, costlyAssertions } from '../model/assertion.ts'
 import { fault, type Fault } from '../model/fault.ts'
 import { type Key, systemKeysEnd } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
@@ -94,7 +95,17 @@ const logToMemoryMax = 4
 
 /**
  * A data thread's store. Writes go to the commit log and the memory table. The host's table writer then moves sealed segments to
- * LMDB. Records read from there are cached.
+ * LMDB.
+ *
+ * A record can be in four layers. The first one that knows its key answers a read:
+ * 1. The read cache, which only the program of an embedded store reads. It has settled records, and is never stale: a write
+ *    removes its key before any read can see the write. The key returns once its latest write has settled.
+ * 2. The memory table, newest generation first. It has every write that the view may lack, settled or not, erasures included.
+ * 3. The hot cache, with copies of the table's records. It has no key that the memory table has: a write drops the copy, and only
+ *    a read that misses the memory table adds one. So a refused write or a dropped generation uncovers nothing stale.
+ * 4. The view of the table. It may be stale, but only for keys of the memory table: it is renewed before a generation is dropped.
+ *
+ * Scans and summaries use neither cache.
  * @see docs/storage.md
  */
 export class LmdbStore implements RecordStore, CommitLogOwner {
@@ -117,6 +128,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   /** Number of segments being moved to the table, and their size. */
   #moving = 0
   #movingBytes = 0
+  /** How many of those segments will return their file for reuse. */
   #recycling = 0
   /** Why the table writer is stuck, if it is. */
   #stalled: Fault | undefined
@@ -264,12 +276,14 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     if (this.#failing !== undefined) this.#probe(entry, completion)
     if (this.#readCache?.remove(entry.key) === true) this.#republish(entry, this.#readCache)
     this.#log.append(entry)
-    // The memory table now has the pair until LMDB does; reads look there first. If it had the pair before, the cache has not.
     if (entry.previous === undefined) this.#cache?.drop(entry.partition, entry.key)
+    assert(entry.generation?.number === this.#memory.newest, 'a write goes to the newest generation')
+    if (costlyAssertions.areOn)
+      assert(this.#cache?.has(entry.partition, entry.key) !== true, 'the hot cache has no key of the memory table')
     return true
   }
 
-  /** A key that was read is likely to be read again. It returns to the cache once the write has settled, if that is its latest. */
+  /** Returns a key to the read cache after its write, since a key that was read is likely to be read again. */
   #republish(entry: Entry, cache: ReadCacheWriter): void {
     const { partition, key, record, completion } = entry
     const { clears } = cache
@@ -424,6 +438,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   }
 
   sealed(segment: SealedSegment): void {
+    assert(segment.number < this.#memory.newest, 'a sealed segment gets no more writes')
     const recycle = this.#log.spares + this.#recycling < this.#sparesMax && !this.#closed
     if (recycle) this.#recycling++
     this.#moving++
@@ -440,8 +455,10 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     if (recycled) this.#recycling--
     this.#moving--
     this.#movingBytes -= segment.bytes
+    assert(this.#recycling >= 0 && this.#recycling <= this.#moving, 'the table writer confirms each segment once')
+    assert(this.#moving > 0 || this.#movingBytes === 0, 'only segments on their way to the table count as moving')
+    assert(recycled || spare === undefined, 'the table writer returns a file only on request')
     if (spare !== undefined) this.#log.recycle(spare)
-    // Renew the view of the table before dropping the memory table's part: no read may miss a pair in between.
     this.#endView()
     this.#table.resetReadTxn()
     this.#memory.drop(segment.number)

@@ -1,3 +1,4 @@
+import { assert } from '../model/assertion.ts'
 import type { Key } from '../model/key.ts'
 import type { Completion } from './record-store.ts'
 
@@ -40,6 +41,7 @@ export class Generation {
   readonly partitions: (Map<Key, Entry> | undefined)[] = []
   /** The keys of each partition in order, as of its last scan. Writes do not pay for them. */
   readonly #sorted: (Key[] | undefined)[] = []
+  /** Size and number of the entries in `partitions`. Entries that were replaced do not count. */
   bytes = 0
   pairs = 0
 
@@ -48,6 +50,7 @@ export class Generation {
   }
 
   put(entry: Entry): void {
+    assert(entry.generation === undefined && entry.completion !== undefined, 'an entry is added once, before it is settled')
     const pairs = (this.partitions[entry.partition] ??= new Map<Key, Entry>())
     const previous = pairs.get(entry.key)
     if (previous === undefined) this.pairs++
@@ -65,6 +68,7 @@ export class Generation {
     let keys = this.#sorted[partition] ?? []
     // A map lists its new keys last, and sorting is quick if most keys are in order.
     if (keys.length < pairs.size) keys = this.#sorted[partition] = keys.concat([...pairs.keys()].slice(keys.length)).sort()
+    assert(keys.length === pairs.size, 'the sorted keys are those of the partition')
     const entries: Entry[] = []
     for (
       let at = after === undefined ? 0 : firstAfter(keys, after);
@@ -77,6 +81,7 @@ export class Generation {
 
   /** Removes a refused entry. If there are several for one key, start with the newest. */
   undo(entry: Entry): void {
+    assert(entry.generation === this, 'an entry is removed from its own generation')
     const pairs = this.partitions[entry.partition]
     if (pairs === undefined || pairs.get(entry.key) !== entry) return
     this.bytes -= bytesOf(entry)
@@ -88,15 +93,17 @@ export class Generation {
       this.bytes += bytesOf(entry.previous)
       pairs.set(entry.key, entry.previous)
     }
+    assert(this.pairs > 0 ? this.bytes > 0 : this.bytes === 0, 'a generation counts only the bytes of its entries')
   }
 }
 
 /** Writes that LMDB does not have yet. There is one generation for each log segment, so that dropping a segment costs nothing. */
 export class MemoryTable {
-  /** Newest first. */
+  /** Newest first, so their numbers descend. */
   readonly #generations: Generation[] = []
 
   begin(number: number): Generation {
+    assert(number > this.newest, 'the numbers of generations rise')
     const generation = new Generation(number)
     this.#generations.unshift(generation)
     return generation
@@ -119,12 +126,18 @@ export class MemoryTable {
   /** Drops a segment that LMDB has. */
   drop(number: number): void {
     const at = this.#generations.findIndex(generation => generation.number === number)
-    if (at >= 0) this.#generations.splice(at, 1)
+    assert(at >= 0, 'a generation is dropped once')
+    // An older entry that stayed would hide the newer record in the table.
+    assert(this.hasMoved(number - 1), 'generations reach the table oldest first')
+    this.#generations.splice(at, 1)
   }
 
-  /** Drops generation `number` and newer ones. */
+  /** Drops generation `number` and newer ones, whose writes were all refused. */
   abandon(number: number): void {
-    while (this.#generations.length > 0 && this.#generations[0]!.number >= number) this.#generations.shift()
+    while (this.#generations.length > 0 && this.#generations[0]!.number >= number) {
+      const { pairs } = this.#generations.shift()!
+      assert(pairs === 0, 'an abandoned generation is empty')
+    }
   }
 
   /** @returns the newest write of the pair; an entry without a record if it was erased */

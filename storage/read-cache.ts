@@ -8,9 +8,9 @@ import type { RecordPublisher } from './record-store.ts'
  *
  *     figures   `figure`, as doubles
  *     index     groups of `ways` slots. A slot is two words: the place of an entry, or 0, and the hash of its key
- *     ring      entries, of which the oldest are overwritten: slot, key length and record length as words, key, record
+ *     arena     entries, of which the oldest are overwritten: slot, key length and record length as words, key, record
  *
- * An entry never changes while a slot has its place. A place includes the lap of the ring, so it recurs only after gigabytes of
+ * An entry never changes while a slot has its place. A place includes the lap of the arena, so it recurs only after gigabytes of
  * other entries. A reader's copy is therefore intact if the slot still has the same place afterwards. Both sides use
  * read-modify-write operations for that: a processor may move the copying past an atomic load or store.
  *
@@ -20,9 +20,15 @@ import type { RecordPublisher } from './record-store.ts'
 const figure = { hits: 0, misses: 1, bytes: 2, laps: 3 } as const
 const figuresBytes = 64
 const ways = 8
-const groupWords = 2 * ways
+/** Words of a slot, and the offset of the hash in them. The place comes first. */
+const slotWords = 2
+const hashWord = 1
+const groupWords = slotWords * ways
+/** Words of an entry's head, and the offsets of the lengths in them. The slot comes first. */
 const headWords = 3
-/** The index has a slot for each 56 bytes of the ring, which is about the smallest entry with a value. */
+const keyLengthWord = 1
+const recordLengthWord = 2
+/** The index has a slot for each 56 bytes of the arena, which is about the smallest entry with a value. */
 const indexShare = 1 / 8
 /** A larger entry is left out, since it would push out too many others. */
 const entryShareMax = 1 / 8
@@ -34,7 +40,7 @@ export class ReadCache {
   protected readonly counts: Float64Array
   protected readonly index: Int32Array
   protected readonly words: Int32Array
-  protected readonly ring: Buffer
+  protected readonly arena: Buffer
   readonly #groups: number
 
   constructor(memory: SharedArrayBuffer) {
@@ -43,9 +49,9 @@ export class ReadCache {
     assert(this.#groups > 0, 'a read cache has room for an index')
     this.counts = new Float64Array(memory, 0, figuresBytes / 8)
     this.index = new Int32Array(memory, figuresBytes, this.#groups * groupWords)
-    const ringAt = figuresBytes + this.index.byteLength
-    this.words = new Int32Array(memory, ringAt, (memory.byteLength - ringAt) >>> 2)
-    this.ring = Buffer.from(memory, ringAt, this.words.byteLength)
+    const arenaAt = figuresBytes + this.index.byteLength
+    this.words = new Int32Array(memory, arenaAt, (memory.byteLength - arenaAt) >>> 2)
+    this.arena = Buffer.from(memory, arenaAt, this.words.byteLength)
   }
 
   /** @returns a copy of the key's record, which is empty if the store has none; undefined if the cache does not know */
@@ -58,7 +64,8 @@ export class ReadCache {
   /** Removes all entries. Another thread than the writer's may call it only once that has ended. */
   clear(): void {
     if (this.counts[figure.bytes] === 0) return
-    for (let slot = 0; slot < this.index.length; slot += 2) if (this.index[slot] !== 0) Atomics.exchange(this.index, slot, 0)
+    for (let slot = 0; slot < this.index.length; slot += slotWords)
+      if (this.index[slot] !== 0) Atomics.exchange(this.index, slot, 0)
     this.counts[figure.bytes] = 0
   }
 
@@ -70,31 +77,31 @@ export class ReadCache {
     const slot = this.slotOf(positionOf(key) | 0)
     const place = slot < 0 ? 0 : Atomics.load(this.index, slot)
     if (place === 0) return undefined
-    const { words, ring } = this
+    const { words, arena } = this
     const at = this.wordAt(place)
     if (!this.isOf(key, at)) return undefined
     const start = 4 * (at + headWords) + key.length
     // Until the check below, this may be any number.
-    const length = words[at + 2]! >>> 0
-    if (start + length > ring.length) return undefined
+    const length = words[at + recordLengthWord]! >>> 0
+    if (start + length > arena.length) return undefined
     const record = Buffer.allocUnsafe(length)
-    ring.copy(record, 0, start, start + length)
+    arena.copy(record, 0, start, start + length)
     return Atomics.or(this.index, slot, 0) === place ? record : undefined
   }
 
   /** At most one slot in use has a given hash, so keys with equal hashes replace each other. @returns -1 if none has */
   protected slotOf(hash: number): number {
     const first = this.groupOf(hash)
-    for (let slot = first; slot < first + groupWords; slot += 2)
-      if (this.index[slot + 1] === hash && this.index[slot] !== 0) return slot
+    for (let slot = first; slot < first + groupWords; slot += slotWords)
+      if (this.index[slot + hashWord] === hash && this.index[slot] !== 0) return slot
     return -1
   }
 
   /** Whether the entry that begins at a word belongs to the key. */
   protected isOf(key: Key, at: number): boolean {
     const keyAt = 4 * (at + headWords)
-    for (let index = 0; index < key.length; index++) if (this.ring[keyAt + index] !== key.charCodeAt(index)) return false
-    return this.words[at + 1] === key.length
+    for (let index = 0; index < key.length; index++) if (this.arena[keyAt + index] !== key.charCodeAt(index)) return false
+    return this.words[at + keyLengthWord] === key.length
   }
 
   protected groupOf(hash: number): number {
@@ -135,14 +142,14 @@ export class ReadCacheWriter extends ReadCache implements RecordPublisher {
     const slot = this.#slotFor(hash)
     this.#free(slot)
     words[at] = slot
-    words[at + 1] = key.length
-    words[at + 2] = length
+    words[at + keyLengthWord] = key.length
+    words[at + recordLengthWord] = length
     const keyAt = 4 * (at + headWords)
-    this.ring.latin1Write(key, keyAt)
-    if (record !== undefined) this.ring.set(record, keyAt + key.length)
+    this.arena.latin1Write(key, keyAt)
+    if (record !== undefined) this.arena.set(record, keyAt + key.length)
     // Counted first: if the thread is killed here, `clear` must not take the cache for empty.
     this.counts[figure.bytes]! += 4 * size
-    index[slot + 1] = hash
+    index[slot + hashWord] = hash
     Atomics.store(index, slot, this.#firstPlace + at)
   }
 
@@ -167,8 +174,8 @@ export class ReadCacheWriter extends ReadCache implements RecordPublisher {
     const same = this.slotOf(hash)
     if (same >= 0) return same
     const first = this.groupOf(hash)
-    for (let slot = first; slot < first + groupWords; slot += 2) if (this.index[slot] === 0) return slot
-    return first + 2 * (this.#turn = (this.#turn + 1) % ways)
+    for (let slot = first; slot < first + groupWords; slot += slotWords) if (this.index[slot] === 0) return slot
+    return first + slotWords * (this.#turn = (this.#turn + 1) % ways)
   }
 
   #free(slot: number): void {
@@ -200,7 +207,7 @@ export class ReadCacheWriter extends ReadCache implements RecordPublisher {
   }
 
   #sizeAt(at: number): number {
-    return wordsFor(this.words[at + 1]!, this.words[at + 2]!)
+    return wordsFor(this.words[at + keyLengthWord]!, this.words[at + recordLengthWord]!)
   }
 }
 

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { costlyAssertions } from '../../model/assertion.ts'
 import type { Key } from '../../model/key.ts'
 import { LmdbStore, type LmdbStoreOptions } from '../../storage/lmdb-store.ts'
 import type { RecordStore } from '../../storage/record-store.ts'
@@ -42,6 +43,7 @@ export class LmdbHarness implements StoreHarness {
     directory?: string,
     tableOptions: Omit<TableWriterOptions, 'directory'> = {}
   ) {
+    costlyAssertions.areOn = true
     this.#options = options
     this.#tableOptions = tableOptions
     this.directory = directory ?? mkdtempSync(join(tmpdir(), 'carillon-store-'))
