@@ -30,7 +30,9 @@ export function isEmpty(context: CausalContext): boolean {
 }
 
 export function covers(context: CausalContext, vnode: VnodeId, counter: number): boolean {
-  return vectors.counterOf(context.vector, vnode) >= counter || (context.cloud.length > 0 && holds(context.cloud, vnode, counter))
+  return (
+    vectors.counterOf(context.vector, vnode) >= counter || (context.cloud.length > 0 && holdsDot(context.cloud, vnode, counter))
+  )
 }
 
 /**
@@ -38,12 +40,9 @@ export function covers(context: CausalContext, vnode: VnodeId, counter: number):
  * minted.
  */
 export function counterSeen(context: CausalContext, vnode: VnodeId): number {
-  let highest = vectors.counterOf(context.vector, vnode)
-  const { cloud } = context
-  for (let at = 0; at < cloud.length; at += 2) {
-    if (cloud[at] === vnode && cloud[at + 1]! > highest) highest = cloud[at + 1]!
-  }
-  return highest
+  const { vector, cloud } = context
+  const at = placeAfter(cloud, vnode, Number.POSITIVE_INFINITY)
+  return Math.max(vectors.counterOf(vector, vnode), at > 0 && cloud[at - 2] === vnode ? cloud[at - 1]! : 0)
 }
 
 /** Whether `a` has seen everything that `b` has. */
@@ -77,6 +76,13 @@ export function join(a: CausalContext, b: CausalContext): CausalContext {
 export function withDot(context: CausalContext, vnode: VnodeId, counter: number): CausalContext {
   if (covers(context, vnode, counter)) return context
   return { vector: context.vector, cloud: joinedClouds(emptyContext.vector, context.cloud, [vnode, counter]) }
+}
+
+/** `context` with more dots, in one pass. @param dots ascending by vnode, then counter */
+export function withDots(context: CausalContext, dots: readonly Dot[]): CausalContext {
+  if (dots.length === 0) return context
+  const added = dots.flatMap(({ vnode, counter }) => [vnode, counter])
+  return { vector: context.vector, cloud: joinedClouds(context.vector, context.cloud, added) }
 }
 
 /** `context` with every event of `vnode` up to `counter`. Only `vnode` itself can know that it has seen them all. */
@@ -181,11 +187,22 @@ function refused(why: string): Fault {
   return fault('bad_request', `context ${why}: send the token of a read or write back unchanged, or none for a blind write`)
 }
 
-function holds(cloud: readonly number[], vnode: VnodeId, counter: number): boolean {
-  for (let at = 0; at < cloud.length; at += 2) {
-    if (cloud[at] === vnode && cloud[at + 1] === counter) return true
+/** @param cloud dots in the form of a context's cloud */
+export function holdsDot(cloud: readonly number[], vnode: VnodeId, counter: number): boolean {
+  const at = placeAfter(cloud, vnode, counter)
+  return at > 0 && cloud[at - 2] === vnode && cloud[at - 1] === counter
+}
+
+/** The index of the first dot above the given one. A cloud may have a dot for each element of a set, so this is a binary search. */
+function placeAfter(cloud: readonly number[], vnode: VnodeId, counter: number): number {
+  let low = 0
+  let high = cloud.length / 2
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if ((cloud[2 * middle]! - vnode || cloud[2 * middle + 1]! - counter) > 0) high = middle
+    else low = middle + 1
   }
-  return false
+  return 2 * low
 }
 
 function same(a: readonly number[], b: readonly number[]): boolean {

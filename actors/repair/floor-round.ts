@@ -268,7 +268,7 @@ export class FloorRound {
     const roots = snapshots.map(({ root, records }) => rootWithout(root, this.#changed, records))
     if (!areEqual(roots)) return this.#stopForRepair(context)
     for (const at of this.#changed.keys())
-      this.#minting.push(...unsettledIn(snapshots.map(({ records }) => decodeSiblingsOrEmpty(records[at]!))))
+      this.#minting = this.#minting.concat(unsettledIn(snapshots.map(({ records }) => decodeSiblingsOrEmpty(records[at]!))))
     this.#agreed(roots, context)
   }
 

@@ -1,4 +1,4 @@
-import { type CausalContext, covers, withDot } from '../causal-context.ts'
+import { type CausalContext, covers, withDots } from '../causal-context.ts'
 import { entryOf, kindOf, totalOf } from '../mergeable/entry.ts'
 import { isStampOfTouch, newest, type Sibling, type Siblings } from '../versions/siblings.ts'
 import { MalformedValue, plainVersion } from '../versions/value-coding.ts'
@@ -43,10 +43,8 @@ export function clearedIn(
 ): { seen: CausalContext; modifiedMs: number } {
   const latest = newest(local)
   const last = isTouched(latest, winner) ? latest : winner
-  let replaced = seen
-  for (const version of local.versions)
-    if (version === last || continuesTotal(version, seen)) replaced = withDot(replaced, version.vnode, version.counter)
-  return { seen: replaced, modifiedMs: last === undefined ? wallMs : last.modifiedMs + 1 }
+  const carried = local.versions.filter(version => version === last || continuesTotal(version, seen))
+  return { seen: withDots(seen, carried), modifiedMs: last === undefined ? wallMs : last.modifiedMs + 1 }
 }
 
 /** Whether the version is a counter's total whose sum includes one that `seen` covers. */

@@ -1,6 +1,6 @@
 import { isIntent } from '../consistent/ballot.ts'
 import { expiredVersions, expiryTimes } from '../mergeable/folded.ts'
-import { hasVersion, type Sibling, type Siblings, stampStepMs } from '../versions/siblings.ts'
+import { hasVersion, newest, type Sibling, type Siblings, stampStepMs, versionAt } from '../versions/siblings.ts'
 
 /*
  * What becomes of values that have expired.
@@ -23,7 +23,7 @@ export function erasureOf(siblings: Siblings, byMs: number): Erasure | undefined
   const rest = withoutVersions(siblings, expired)
   if (rest.versions.some(({ tombstone }) => !tombstone)) return { expired, rest }
   // If the last write wins, the tombstone must lose against every write that the expired value would have lost against.
-  const modifiedMs = Math.max(...siblings.versions.map(version => version.modifiedMs)) + stampStepMs
+  const modifiedMs = newest(siblings)!.modifiedMs + stampStepMs
   return { expired, rest, tombstone: { modifiedMs, expiresMs: lastExpiryOf(siblings, byMs) } }
 }
 
@@ -39,21 +39,20 @@ export function isErased({ tombstone, expiresMs }: Pick<Sibling, 'tombstone' | '
 
 /** The first time after `afterMs` at which a value of the record expires; Infinity if there is none. */
 export function nextExpiryOf({ versions }: Siblings, afterMs = 0): number {
-  return Math.min(...expiryTimes(versions).filter(expiresMs => expiresMs > afterMs))
+  return expiryTimes(versions).reduce((next, each) => (each > afterMs ? Math.min(next, each) : next), Number.POSITIVE_INFINITY)
 }
 
 /** The last time up to `byMs` at which a value of the record expired, even if it was erased since; 0 if there is none. */
 export function lastExpiryOf({ versions }: Siblings, byMs: number): number {
   const erased = versions.filter(isErased).map(({ expiresMs }) => expiresMs)
-  return Math.max(0, ...[...expiryTimes(versions), ...erased].filter(expiresMs => expiresMs <= byMs))
+  return [...expiryTimes(versions), ...erased].reduce((last, each) => (each <= byMs ? Math.max(last, each) : last), 0)
 }
 
 /** Whether a change of a record is only a step of erasing what has expired, so that readers see no difference. */
 export function isOnlyErasure(before: Siblings, after: Siblings, nowMs: number): boolean {
   const expired = expiredVersions(before, nowMs)
   // A touch keeps the dot, and may bring back a value that had expired here.
-  const isKept = ({ vnode, counter, expiresMs }: Sibling): boolean =>
-    before.versions.some(each => each.vnode === vnode && each.counter === counter && each.expiresMs === expiresMs)
+  const isKept = (version: Sibling): boolean => versionAt(before, version)?.expiresMs === version.expiresMs
   return (
     expired.length > 0 &&
     after.versions.every(version => isErased(version) || isIntent(version) || isKept(version)) &&

@@ -79,9 +79,7 @@ export function stripped(held: Siblings, own: Floor | undefined, others: Floor):
  */
 export function keptBeside(own: Siblings, floor: Floor, theirs: Siblings | undefined): Siblings | undefined {
   const isKnown = ({ vnode, counter }: Sibling): boolean =>
-    theirs !== undefined &&
-    (isSeen(theirs.context, vnode, counter) ||
-      theirs.versions.some(version => version.vnode === vnode && version.counter === counter))
+    theirs !== undefined && (isSeen(theirs.context, vnode, counter) || hasVersion(theirs, { vnode, counter }))
   const versions = own.versions.filter(version => !covers(floor, version.vnode, version.counter) || isKnown(version))
   if (versions.length === own.versions.length) return own
   return versions.length === 0 ? undefined : claimingNothingElse(versions)
@@ -105,8 +103,7 @@ export function withoutPurged(merged: Siblings, answers: readonly FloorAnswer[])
 }
 
 function isPurged({ vnode, counter }: Sibling, answers: readonly FloorAnswer[]): boolean {
-  const holds = ({ siblings }: FloorAnswer) =>
-    siblings.versions.some(version => version.vnode === vnode && version.counter === counter)
+  const holds = ({ siblings }: FloorAnswer) => hasVersion(siblings, { vnode, counter })
   return answers.some(({ siblings, floor }) => {
     if (floor === undefined || !covers(floor, vnode, counter) || isSeen(siblings.context, vnode, counter)) return false
     return !answers.some(other => other.floor !== undefined && holds(other) && descends(other.floor, floor))

@@ -2,6 +2,7 @@ import * as contexts from '../causal-context.ts'
 import type { CausalContext } from '../causal-context.ts'
 import { nextModifiedMs } from '../consistent/shown-value.ts'
 import { type Fault, fault } from '../fault.ts'
+import { addToGroup, groupedBy } from '../grouping.ts'
 import { merge, newest, type Sibling, type Siblings } from '../versions/siblings.ts'
 import { epochOf, standInEpochs, uidOf, type VnodeId } from '../versions/version-vector.ts'
 import {
@@ -46,7 +47,7 @@ export interface ValueUpdate {
 /** The vnode that applies a mutation. */
 export interface Minter {
   readonly vnode: VnodeId
-  /** A counter that this vnode has never used. */
+  /** A counter above all that this vnode has used. */
   next(): number
   /** Whether the vnode still has everything that it minted for the key; see `write` in `siblings.ts`. */
   readonly hasNoGaps: boolean
@@ -101,9 +102,12 @@ class Change {
   readonly #id: MutationId | undefined
   /** The id as it is kept in `AppliedIds`. */
   readonly #listedId: MutationId | undefined
-  /** All parts that are still current. */
-  #parts: Part[]
-  #shares: readonly RepeatedShare[] = []
+  /** The stored parts, then the minted ones, whether replaced or not. */
+  readonly #parts: Part[]
+  /** The current parts of each field. A step reads only its own field, since a mutation may have one for each. */
+  readonly #fields: Map<string | undefined, Part[]>
+  /** The repeated increments in each total. */
+  #shares: ReadonlyMap<Part | undefined, readonly RepeatedShare[]> = new Map()
   readonly #replaced = new Set<Sibling>()
   readonly #added: Sibling[] = []
   /** Counter of the first dot. */
@@ -120,6 +124,7 @@ class Change {
     this.#id = mutation.id === undefined ? undefined : mutationIdOf(mutation.id)
     this.#listedId = hasEarlierHosts && this.#id !== undefined ? unpadded(this.#id) : this.#id
     this.#parts = partsOf(before.versions)
+    this.#fields = groupedBy(this.#parts, ({ entry }) => entry.field)
     this.#first = minter.next()
   }
 
@@ -129,7 +134,7 @@ class Change {
     const { nowMs } = this.#minter
     const { outdated, shares } = repeatsIn(this.#parts, this.#log)
     const hasExpired = expiryOf(this.#parts.map(({ version }) => version)) <= nowMs
-    this.#shares = shares
+    this.#shares = groupedBy(shares, ({ total }) => total)
     this.#replace(part => outdated.has(part) || (hasExpired && part.entry.kind !== 'log'))
     for (const version of this.#before.versions) if (version.tombstone) this.#replaced.add(version)
     const isTouch = this.#mutation.steps.length === 0
@@ -174,15 +179,15 @@ class Change {
   }
 
   #valueOf(field: string | undefined): unknown {
-    return contentOf(this.#parts.filter(({ entry }) => entry.field === field && this.#fits(entry)))
+    return contentOf(this.#partsIn(field).filter(({ entry }) => this.#fits(entry)))
   }
 
   #applyStep(step: Step): Fault | undefined {
     if (step.kind === 'increment') return this.#increment(step.field, step.by)
     if (step.kind === 'add') this.#addElements(step.field, step.elements)
     else if (step.kind === 'remove') this.#removeElements(step.field, textsOf(step.elements))
-    else
-      this.#replace(({ entry }) => isValue(entry) && this.#fits(entry) && (step.kind === 'clear' || entry.field === step.field))
+    else if (step.kind === 'clear') this.#replace(part => this.#isOwnValue(part))
+    else this.#replaceIn(step.field, part => this.#isOwnValue(part))
     if (step.kind === 'set') this.#set(step.field, step.value)
     return undefined
   }
@@ -191,18 +196,16 @@ class Change {
   #increment(field: string | undefined, by: number): Fault | undefined {
     const own = this.#own('total', field)
     const isKeptBy = (other: VnodeId): boolean => otherKeepsShare(other, this.#minter.vnode, this.#before.context)
-    const { sum, ids, since, undone } = this.#shares
-      .filter(({ total, counted }) => total === own && (counted.length === 0 || counted.some(({ vnode }) => isKeptBy(vnode))))
+    const { sum, ids, since, undone } = (this.#shares.get(own) ?? [])
+      .filter(({ counted }) => counted.length === 0 || counted.some(({ vnode }) => isKeptBy(vnode)))
       .reduce(withoutShare, own === undefined ? noTotal : totalOf(own.entry))
-    const keepers = this.#parts.filter(
-      ({ version, entry }) => entry.kind === 'total' && entry.field === field && isKeptBy(version.vnode)
-    )
+    const keepers = this.#partsIn(field).filter(({ version, entry }) => entry.kind === 'total' && isKeptBy(version.vnode))
     const { amount, rest } = repeatedIn(
       ids,
       keepers.map(({ entry }) => totalOf(entry).ids)
     )
     const id = this.#listedId
-    this.#replace(part => part === own)
+    this.#replaceIn(field, part => part === own)
     this.#mint(
       totalEntry(field, {
         sum: sum - amount + by,
@@ -221,7 +224,7 @@ class Change {
   }
 
   #removeElements(field: string | undefined, texts: ReadonlySet<string>): void {
-    this.#replace(({ entry }) => entry.kind === 'element' && entry.field === field && texts.has(JSON.stringify(entry.content)))
+    this.#replaceIn(field, ({ entry }) => entry.kind === 'element' && texts.has(JSON.stringify(entry.content)))
   }
 
   #set(field: string | undefined, value: unknown): void {
@@ -240,12 +243,17 @@ class Change {
     return fitsInto(this.#mutation.type, entry)
   }
 
+  #isOwnValue({ entry }: Part): boolean {
+    return isValue(entry) && this.#fits(entry)
+  }
+
   /** Names the type if the other parts do not show it: there are none, or they are of several types. */
   #markType(): void {
-    const isMixed = this.#parts.some(({ entry }) => !this.#fits(entry))
-    const isEmpty = !this.#parts.some(({ entry }) => isValue(entry))
+    const parts = this.#currentParts()
+    const isMixed = parts.some(({ entry }) => !this.#fits(entry))
+    const isEmpty = !parts.some(({ entry }) => isValue(entry))
     if (isMixed || !isEmpty) this.#replace(({ entry }) => entry.kind === 'empty')
-    if ((isMixed || isEmpty) && !this.#parts.some(({ entry }) => entry.kind === 'empty'))
+    if ((isMixed || isEmpty) && !this.#currentParts().some(({ entry }) => entry.kind === 'empty'))
       this.#mint({ kind: 'empty', field: undefined, content: this.#mutation.type })
   }
 
@@ -263,7 +271,7 @@ class Change {
   }
 
   #logAfter(): MutationLog {
-    const pinned = new Set(this.#shares.flatMap(({ all }) => all))
+    const pinned = new Set([...this.#shares.values()].flat().flatMap(({ all }) => all))
     if (this.#id === undefined) return trimmedLog(this.#log, pinned)
     const { steps } = this.#mutation
     const logged = {
@@ -281,7 +289,7 @@ class Change {
   /** Adds an `expiry` part if older parts would outlive this mutation's time to live, or if no other part carries it. */
   #setExpiry(): void {
     const { expiresMs } = this.#minter
-    const versions = this.#parts.map(({ version }) => version)
+    const versions = this.#currentParts().map(({ version }) => version)
     const isNeeded =
       versions.at(-1) === this.#added.at(-1)
         ? expiryOf(versions) > (expiresMs || Number.POSITIVE_INFINITY)
@@ -302,9 +310,11 @@ class Change {
 
   #written(): Siblings {
     const { vnode, hasNoGaps } = this.#minter
-    let { context } = this.#before
-    for (const { counter } of this.#added)
-      context = hasNoGaps ? contexts.withCounter(context, vnode, counter) : contexts.withDot(context, vnode, counter)
+    const last = this.#added.at(-1)
+    const context =
+      hasNoGaps && last !== undefined
+        ? contexts.withCounter(this.#before.context, vnode, last.counter)
+        : contexts.withDots(this.#before.context, this.#added)
     const versions = [...this.#before.versions, ...this.#added].filter(version => !this.#replaced.has(version))
     return { context, versions: versions.sort((a, b) => a.vnode - b.vnode || a.counter - b.counter) }
   }
@@ -313,12 +323,28 @@ class Change {
   #own(kind: 'total' | 'ids', field?: string): Part | undefined {
     const { vnode, hasNoGaps } = this.#minter
     if (!hasNoGaps) return undefined
-    return this.#parts.findLast(({ version, entry }) => version.vnode === vnode && entry.kind === kind && entry.field === field)
+    return this.#partsIn(field).findLast(({ version, entry }) => version.vnode === vnode && entry.kind === kind)
+  }
+
+  #currentParts(): readonly Part[] {
+    return this.#parts.filter(({ version }) => !this.#replaced.has(version))
+  }
+
+  #partsIn(field: string | undefined): readonly Part[] {
+    return this.#fields.get(field) ?? []
   }
 
   #replace(isReplaced: (part: Part) => boolean): void {
-    for (const part of this.#parts) if (isReplaced(part)) this.#replaced.add(part.version)
-    this.#parts = this.#parts.filter(({ version }) => !this.#replaced.has(version))
+    for (const [field, parts] of this.#fields) if (parts.some(isReplaced)) this.#replaceIn(field, isReplaced)
+  }
+
+  #replaceIn(field: string | undefined, isReplaced: (part: Part) => boolean): void {
+    const kept: Part[] = []
+    for (const part of this.#partsIn(field)) {
+      if (isReplaced(part)) this.#replaced.add(part.version)
+      else kept.push(part)
+    }
+    this.#fields.set(field, kept)
   }
 
   #mint(entry: Entry): void {
@@ -327,7 +353,9 @@ class Change {
     const { value, contentType } = storedEntry(entry)
     const version = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone: false }
     this.#added.push(version)
-    this.#parts.push({ version, entry })
+    const part = { version, entry }
+    this.#parts.push(part)
+    addToGroup(this.#fields, entry.field, part)
   }
 }
 

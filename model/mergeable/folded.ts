@@ -1,6 +1,7 @@
 import { hasBallot } from '../consistent/ballot.ts'
 import { heldIn } from '../consistent/held.ts'
 import { shownRecord } from '../consistent/shown-value.ts'
+import { groupedBy } from '../grouping.ts'
 import { live, type Sibling, type Siblings } from '../versions/siblings.ts'
 import { isPlainVersion } from '../versions/version-family.ts'
 import { countedTwice } from './applied-ids.ts'
@@ -28,7 +29,7 @@ export function shownVersions(siblings: Siblings, nowMs: number): readonly Sibli
 }
 
 function lastWriteOf(versions: readonly Sibling[]): number {
-  return Math.floor(Math.max(...versions.map(({ modifiedMs }) => modifiedMs)))
+  return Math.floor(versions.reduce((lastMs, { modifiedMs }) => Math.max(lastMs, modifiedMs), -never))
 }
 
 /** The mergeable value of a record as one version; none if it has expired or was deleted. @throws {MalformedValue} */
@@ -88,12 +89,7 @@ function folded(versions: readonly Sibling[]): unknown {
   const values = parts.filter(({ entry }) => isValue(entry))
   const whole = values.filter(({ entry }) => entry.field === undefined)
   if (whole.length > 0) return contentOf(whole)
-  const fields = new Map<string | undefined, Part[]>()
-  for (const part of values) {
-    const others = fields.get(part.entry.field)
-    if (others === undefined) fields.set(part.entry.field, [part])
-    else others.push(part)
-  }
+  const fields = groupedBy(values, ({ entry }) => entry.field)
   if (fields.size === 0) {
     const empty = parts.find(({ entry }) => entry.kind === 'empty')
     if (empty === undefined && versions.some(({ tombstone }) => tombstone)) return undefined

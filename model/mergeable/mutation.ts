@@ -63,7 +63,7 @@ export function mutationOf(body: Uint8Array, type: MergeableType): Mutation | Fa
   const { id } = given
   if (id !== undefined && (typeof id !== 'string' || id === '' || id.length > idCharactersMax))
     return fault('bad_request', `"id" is not a string of 1 to ${idCharactersMax} characters`)
-  const steps: Step[] = []
+  let steps: readonly Step[] = []
   for (const [name, argument] of Object.entries(given)) {
     if (name === 'id') continue
     const known = names.find(each => each === name)
@@ -71,7 +71,7 @@ export function mutationOf(body: Uint8Array, type: MergeableType): Mutation | Fa
     if (!allowed[type].includes(known)) return badMutation(type, `a ${type} has no operation ${shown(name)}`)
     const parsed = type === 'map' ? mapSteps(known, argument) : stepOf(known, undefined, argument, type)
     if (isFault(parsed)) return parsed
-    steps.push(...(Array.isArray(parsed) ? (parsed as readonly Step[]) : [parsed as Step]))
+    steps = steps.concat(parsed)
   }
   return steps.length === 0 ? badMutation(type, 'the body has no operation') : { type, id, steps }
 }

@@ -1,3 +1,4 @@
+import { groupedBy } from '../grouping.ts'
 import { withoutId } from './applied-ids.ts'
 import { isValue, type Part, type Total, totalEntry, totalOf } from './entry.ts'
 import { fieldHashOf, type LoggedMutation, loggedMax, type MutationLog, repeatedMutations } from './mutation-log.ts'
@@ -26,10 +27,13 @@ export interface RepeatedShare {
 const noRepeats: Repeats = Object.freeze({ outdated: new Set<Part>(), shares: [] })
 
 export function repeatsIn(parts: readonly Part[], log: MutationLog): Repeats {
-  if (log.length < 2) return noRepeats
+  const repeated = log.length < 2 ? [] : repeatedMutations(log)
+  if (repeated.length === 0) return noRepeats
+  const allTotals = parts.filter(({ entry }) => entry.kind === 'total')
+  const totalsByField = groupedBy(allTotals, ({ entry }) => fieldHashOf(entry.field))
   const outdated = new Set<Part>()
   const shares: RepeatedShare[] = []
-  for (const all of repeatedMutations(log)) {
+  for (const all of repeated) {
     const minted = all.map(mutation =>
       parts.filter(part => isMadeBy(part, mutation) && (isValue(part.entry) || part.entry.kind === 'empty'))
     )
@@ -38,7 +42,7 @@ export function repeatsIn(parts: readonly Part[], log: MutationLog): Repeats {
       if (part.entry.kind !== 'total' && !names.every(own => own.has(nameOf(part)))) outdated.add(part)
     const increments = all.find(mutation => mutation.increments.length > 0)?.increments ?? []
     for (let at = 0; at < increments.length; at += 2) {
-      const totals = parts.filter(({ entry }) => entry.kind === 'total' && fieldHashOf(entry.field) === increments[at])
+      const totals = totalsByField.get(increments[at]!) ?? []
       const holders = all.map(mutation => totals.find(total => hasSeen(total, mutation)))
       const held = all.flatMap((mutation, index) => {
         const total = holders[index]
@@ -60,9 +64,10 @@ export function repeatsIn(parts: readonly Part[], log: MutationLog): Repeats {
 export function withoutRepeats(parts: readonly Part[], log: MutationLog): readonly Part[] {
   const { outdated, shares } = repeatsIn(parts, log)
   if (outdated.size + shares.length === 0) return parts
+  const sharesByTotal = groupedBy(shares, ({ total }) => total)
   return parts.flatMap(part => {
     if (outdated.has(part)) return []
-    const spare = shares.filter(({ total, mutation, counted }) => total === part && mutation !== counted[0])
+    const spare = sharesByTotal.get(part)?.filter(({ mutation, counted }) => mutation !== counted[0]) ?? []
     if (spare.length === 0) return [part]
     return [{ version: part.version, entry: totalEntry(part.entry.field, spare.reduce(withoutShare, totalOf(part.entry))) }]
   })

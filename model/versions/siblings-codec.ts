@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { type CausalContext, covers, descends, isEmpty, readContext } from '../causal-context.ts'
+import { type CausalContext, covers, descends, holdsDot, isEmpty, readContext } from '../causal-context.ts'
 import {
   dotsLength,
   MalformedBytes,
@@ -226,11 +226,6 @@ function readVersionDots(cursor: Cursor, context: CausalContext, headerEnd: numb
       throw new MalformedBytes(`the context does not cover version ${dots[i]}:${dots[i + 1]}`, start)
   }
   return dots
-}
-
-function holdsDot(dots: readonly number[], vnode: number, counter: number): boolean {
-  for (let i = 0; i < dots.length; i += 2) if (dots[i] === vnode && dots[i + 1] === counter) return true
-  return false
 }
 
 /** Fields of the version that was read last. The object is reused, since most of them are needed only briefly. */

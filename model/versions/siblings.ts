@@ -3,7 +3,7 @@ import type { BucketProperties } from '../bucket-properties.ts'
 import type { CausalContext } from '../causal-context.ts'
 import { keepsSiblings } from './era.ts'
 import { isPlainVersion } from './version-family.ts'
-import { counterOf, type Dot, isSameDot, type Relation, type VnodeId } from './version-vector.ts'
+import { counterOf, type Dot, type Relation, type VnodeId } from './version-vector.ts'
 
 /** One value, with the dot that names it. */
 export interface Sibling extends Dot {
@@ -92,10 +92,11 @@ const wholeEntriesMax = 256
  */
 export function contextForClient({ context, versions }: Siblings): CausalContext {
   if (contexts.entriesOf(context) <= wholeEntriesMax) return context
-  return versions.reduce((short, { vnode, counter }) => {
+  const covering = versions.reduce((short, { vnode, counter }) => {
     const seen = counterOf(context.vector, vnode)
-    return seen >= counter ? contexts.withCounter(short, vnode, seen) : contexts.withDot(short, vnode, counter)
+    return seen >= counter ? contexts.withCounter(short, vnode, seen) : short
   }, contexts.emptyContext)
+  return contexts.withDots(covering, versions)
 }
 
 /**
@@ -205,8 +206,22 @@ export function newestFirst(a: Sibling, b: Sibling): number {
 }
 
 /** Whether one of the versions has this dot. */
-export function hasVersion({ versions }: Siblings, dot: Dot): boolean {
-  return versions.some(version => isSameDot(version, dot))
+export function hasVersion(siblings: Siblings, dot: Dot): boolean {
+  return versionAt(siblings, dot) !== undefined
+}
+
+/** The version with this dot. A set has a version for each element, so this is a binary search. */
+export function versionAt({ versions }: Siblings, dot: Dot): Sibling | undefined {
+  let low = 0
+  let high = versions.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    const step = order(versions[middle]!, dot)
+    if (step === 0) return versions[middle]
+    if (step > 0) high = middle
+    else low = middle + 1
+  }
+  return undefined
 }
 
 /** The values to return: no tombstones and, if `nowMs` is given, none that has expired by then. */
@@ -252,16 +267,9 @@ function winnerOf(siblings: Siblings): Sibling | undefined {
 function absorbs(a: Siblings, b: Siblings): boolean {
   if (!contexts.descends(a.context, b.context)) return false
   for (const version of a.versions) {
-    if (contexts.covers(b.context, version.vnode, version.counter) && !has(b.versions, version)) return false
+    if (contexts.covers(b.context, version.vnode, version.counter) && !hasVersion(b, version)) return false
   }
   return true
-}
-
-function has(versions: readonly Sibling[], dot: Dot): boolean {
-  for (const version of versions) {
-    if (version.vnode === dot.vnode && version.counter === dot.counter) return true
-  }
-  return false
 }
 
 function order(a: Dot, b: Dot): number {

@@ -9,7 +9,7 @@ import { holdsLog } from '../../../model/mergeable/entry.ts'
 import { deletedLogKeptMs } from '../../../model/mergeable/mutation-log.ts'
 import { owedEnd } from '../../../model/repair/owed.ts'
 import { joinPurges, purgedIn, purgeOf, type Purges, purgesUnder } from '../../../model/deletes/purges.ts'
-import { emptySiblings, type Siblings } from '../../../model/versions/siblings.ts'
+import { emptySiblings, hasVersion, type Siblings } from '../../../model/versions/siblings.ts'
 import { contextOfBytes, decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { counterOf, covers, descends, join } from '../../../model/versions/version-vector.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
@@ -41,7 +41,7 @@ export type ReceivedVersions = Map<number, number>
 /** Records the incoming versions that this replica did not have. */
 function noteReceived(received: ReceivedVersions, local: Siblings, incoming: Siblings): void {
   for (const { vnode, counter } of incoming.versions) {
-    if (local.versions.some(version => version.vnode === vnode && version.counter === counter)) continue
+    if (hasVersion(local, { vnode, counter })) continue
     received.set(vnode, Math.min(received.get(vnode) ?? Number.POSITIVE_INFINITY, counter))
   }
 }
