@@ -1,3 +1,8 @@
+// Once a call is optimized, Node 22.7 writes Latin-1 instead of UTF-8, even in `Buffer.from`. Every host, store and client loads
+// this module, so none of them runs there. See https://github.com/nodejs/node/issues/54521.
+if (process.versions.node.startsWith('22.7.'))
+  throw new Error('Carillon does not run on Node 22.7, which corrupts text that is not ASCII: install Node 22.8 or newer')
+
 const sizeAtFirst = 4096
 const singleByteOnly = /^[\0-\xff]*$/
 

@@ -207,3 +207,17 @@ t.test('node: the version is too old → one sentence says which is needed, exit
   t.equal(status, 1)
   t.match(stderr, 'Carillon needs Node 20.15, or 22.2 or newer')
 })
+
+t.test('node: 22.7, which corrupts text → the scripts and the client refuse it', async t => {
+  const script = join(t.testdir(), 'faulty.mjs')
+  writeFileSync(
+    script,
+    `Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '22.7.0' } })
+     await import(process.argv[2])`
+  )
+  for (const file of ['scripts/node-version.mjs', 'build/api/client/index.js']) {
+    const { status, stderr } = await runScript(script, [pathToFileURL(join(root, file)).href])
+    t.equal(status, 1, file)
+    t.match(stderr, /Carillon .* 22\.7/)
+  }
+})
