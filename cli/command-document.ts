@@ -28,7 +28,7 @@ KEY is text, or a line that \`carillon keys\` printed. Put a KEY or VALUE that b
 |---|---|
 | 0 | done |
 | 1 | failed: one sentence on standard error says why, with the code and figures of [errors.md](errors.md) |
-| 2 | invalid command line, such as an option that would have no effect: nothing was done. A host with invalid settings exits with 1 |
+| 2 | invalid command line, such as an option that would have no effect: nothing was done. A host with invalid settings exits with 1, unless \`CARILLON_INVALID_SETTINGS_STATUS\` is 2 |
 | 3 | \`carillon host\`: the host was removed, or had left before this start. Do not start it again with this directory |`
 
 const silentHosts = `A host is silent if it cannot be reached, or accepts the connection and does not answer. Commands then ask the next one, from

@@ -16,7 +16,8 @@ interface Flags {
 
 export const notes = {
   print: '--json prints {settings: [{key, value, source}]}.',
-  check: '--json prints {ok, problems: [{key, source, text}], ignored_variables}.'
+  check:
+    '--json prints {ok, problems: [{key, source, text}], ignored_variables}. If ok, file names the file that was read, or is null.'
 }
 
 /** `config print` and `config check`. */
@@ -48,14 +49,22 @@ export function define(command: Command, terminal: Terminal): void {
     if (json === true) {
       const problems = found instanceof ConfigurationError ? found.problems : []
       const ignored = found instanceof ConfigurationError ? [] : found.ignoredVariables
-      await terminal.output.write(`${JSON.stringify({ ok: problems.length === 0, problems, ignored_variables: ignored })}\n`)
+      const file = found instanceof ConfigurationError ? undefined : (found.file ?? null)
+      const report = { ok: problems.length === 0, problems, ignored_variables: ignored, file }
+      await terminal.output.write(`${JSON.stringify(report)}\n`)
     }
     if (found instanceof ConfigurationError) throw new CommandFailure(found.message)
     if (json === true) return
     const ignored =
       found.ignoredVariables.length === 0 ? '' : `; ignored variables that are not settings: ${found.ignoredVariables.join(', ')}`
-    await terminal.output.write(`the configuration of host ${found.settings.name} is valid${ignored}\n`)
+    await terminal.output.write(`the configuration of host ${found.settings.name} is valid${ignored}\n${whatWasRead(found)}\n`)
   })
+}
+
+/** An operator's shell lacks the variables of a service, so the check may have read less than the host does. */
+function whatWasRead({ file }: Configuration): string {
+  if (file !== undefined) return `checked ${file}, with the variables and flags of this command`
+  return 'no file was read, only defaults, variables and flags: to check a file, run this in the folder of carillon.yaml, or add --config FILE'
 }
 
 function checked(flags: HostFlags): Configuration | ConfigurationError {

@@ -1,8 +1,10 @@
 import type { Command } from 'commander'
 import { interruptible } from '../interruption.ts'
-import { CommandFailure, departed, type Terminal } from '../terminal.ts'
+import { CommandFailure, departed, type Terminal, UsageError } from '../terminal.ts'
 import type { FaultMessage } from '../../deploy/threads/fault-injection.ts'
 import { addHostOptions, configurationOf, type HostFlags } from './configuration.ts'
+import { ConfigurationError } from '../../deploy/configuration/configuration-error.ts'
+import type { Configuration } from '../../deploy/configuration/configuration.ts'
 import { tuneV8 } from '../../deploy/threads/v8-flags.ts'
 import type * as MainThread from '../../deploy/host.ts'
 import type { HostStartError } from '../../deploy/host-start-error.ts'
@@ -12,7 +14,10 @@ import { watchLauncher } from '../../deploy/machine/launcher-watch.ts'
 export const notes = `
 SIGINT and SIGTERM stop the host gracefully, with exit status 0. SIGHUP reloads its certificate. A host that completes its leave
 also ends with 0. Exit status 3 means that an operator removed it, or that it had left before this start: do not start it again
-with this directory.`
+with this directory.
+
+Invalid settings end it with status 1. With CARILLON_INVALID_SETTINGS_STATUS=2 they end it with 2, so that a service manager can
+tell them from failures that a restart may fix.`
 
 /** Runs until SIGINT or SIGTERM, then stops cleanly with exit status 0. */
 export function define(command: Command, terminal: Terminal): void {
@@ -20,7 +25,8 @@ export function define(command: Command, terminal: Terminal): void {
     'Run one host until SIGINT or SIGTERM. Every setting can also be set in carillon.yaml or the environment: see docs/configuration.md.'
   )
   addHostOptions(command).action(async (flags: HostFlags) => {
-    const configuration = configurationOf(flags)
+    const hangups = new Hangups()
+    const configuration = validConfiguration(flags)
     const { settings } = configuration
     const { HostStartError, removalOf, renamingOf, runMember } = await hostModule()
     const renaming = renamingOf(configuration)
@@ -31,20 +37,31 @@ export function define(command: Command, terminal: Terminal): void {
         throw error instanceof HostStartError ? startFailure(settings.name, error) : error
       })
       tuneV8(process.execArgv)
-      const forget = onHangup(() => void host.renewCertificate())
+      hangups.handle(() => void host.renewCertificate())
       const failure = await Promise.race([
         host.ended,
         aborted(signal),
         parentGone(message => host.inject(message)),
         launcherGone()
       ])
-      forget()
+      hangups.handle(undefined)
       await host.stop()
       if (failure !== undefined) throw new CommandFailure(`host ${host.name} ended: ${failure.message}`)
       const removal = signal.aborted ? undefined : removalOf(settings.data)
       if (removal !== undefined) throw new CommandFailure(`host ${host.name} ended: ${removal}`, departed)
     })
   })
+}
+
+/** A variable chooses the exit status, because a flag would keep the same unit from starting 0.4.0 and earlier. */
+function validConfiguration(flags: HostFlags): Configuration {
+  const status = process.env['CARILLON_INVALID_SETTINGS_STATUS'] || '1'
+  if (status !== '1' && status !== '2') throw new UsageError(`CARILLON_INVALID_SETTINGS_STATUS is "${status}": expected 1 or 2`)
+  try {
+    return configurationOf(flags)
+  } catch (error) {
+    throw error instanceof ConfigurationError && status === '2' ? new UsageError(error.message) : error
+  }
 }
 
 /** The host's main thread has a bundle like the others. It holds its own copy of each class. */
@@ -73,10 +90,26 @@ function launcherGone(): Promise<undefined> {
 }
 
 /** SIGHUP makes a service reload its files. At a terminal it means that the terminal is gone, and stops the host. */
-function onHangup(read: () => void): () => void {
-  if (process.stdin.isTTY || process.stdout.isTTY || process.stderr.isTTY) return () => {}
-  process.on('SIGHUP', read)
-  return () => process.off('SIGHUP', read)
+class Hangups {
+  #reload: (() => void) | undefined
+  #isPending = false
+
+  /** Listens until the process ends: without a listener, the signal would kill a host that starts or stops. */
+  constructor() {
+    if (process.stdin.isTTY || process.stdout.isTTY || process.stderr.isTTY) return
+    process.on('SIGHUP', () => {
+      this.#isPending = true
+      this.handle(this.#reload)
+    })
+  }
+
+  /** @param reload is also called for a signal during the start, which may have read the files before they changed */
+  handle(reload: (() => void) | undefined): void {
+    this.#reload = reload
+    if (!this.#isPending || reload === undefined) return
+    this.#isPending = false
+    reload()
+  }
 }
 
 function aborted(signal: AbortSignal): Promise<undefined> {

@@ -83,6 +83,8 @@ export interface ConfigurationSources {
 
 export interface Configuration {
   readonly settings: HostSettings
+  /** Absolute path of the file that was read, if any. */
+  readonly file: string | undefined
   /** `default`, the file's path, the variable's or the flag's name, or `given`. */
   readonly sources: Readonly<Record<SettingName, string>>
   /**
@@ -100,6 +102,7 @@ const otherVariables: readonly string[] = [
   'CARILLON_CREDS',
   'CARILLON_NKEY',
   'CARILLON_INBOX_PREFIX',
+  'CARILLON_INVALID_SETTINGS_STATUS',
   'CARILLON_SUPERVISOR_PID'
 ]
 
@@ -146,6 +149,7 @@ export function readConfiguration(from: ConfigurationSources): Configuration {
   checked.busServers = Object.freeze([...checked.busServers])
   return Object.freeze({
     settings: Object.freeze(checked),
+    file: from.file && resolve(from.workingDirectory, from.file.path),
     sources: Object.freeze(gathered.sources as Record<SettingName, string>),
     ignoredVariables: gathered.ignoredVariables
   })

@@ -1,6 +1,6 @@
 // test: own process
 import { spawn, spawnSync } from 'node:child_process'
-import { chmodSync, closeSync, mkdtempSync, openSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, closeSync, mkdtempSync, openSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -55,7 +55,10 @@ t.test('carillon process: help, version, an unknown command, an unreachable clus
 t.test(
   'config print and check: settings in a file, the environment and flags → values with sources; an invalid one → exit 1',
   async t => {
-    writeFileSync(join(folder, 'carillon.yaml'), 'name: from-file\nhttp:\n  port: 7171\n')
+    fits(t, await carillon(['config', 'check']), { status: 0, out: /\nno file was read.*--config FILE\n$/ })
+    t.equal(JSON.parse((await carillon(['config', 'check', '--json'])).out).file, null)
+    const file = join(realpathSync(folder), 'carillon.yaml')
+    writeFileSync(file, 'name: from-file\nhttp:\n  port: 7171\n')
     const environment = { CARILLON_TOKEN: 'a-secret-token', CARILLON_ZONE: 'z2' }
     const printed = await carillon(['config', 'print', '--json', '--zone', 'z3'], environment)
     t.equal(printed.status, 0)
@@ -69,7 +72,7 @@ t.test(
     fits(t, of('replicas'), { value: 3, source: 'default' })
     fits(t, await carillon(['config', 'check'], environment), {
       status: 0,
-      out: 'the configuration of host from-file is valid\n',
+      out: `the configuration of host from-file is valid\nchecked ${file}, with the variables and flags of this command\n`,
       err: ''
     })
 
@@ -89,6 +92,12 @@ t.test('host: bound to all addresses without TLS → refused with the reason, ex
   t.equal(status, 1)
   t.match(err, /^carillon: bind is "0\.0\.0\.0" \(--bind\): beyond loopback every port needs TLS and credentials/)
   fits(t, await carillon(['host', '--http-prot', '1']), { status: 2, err: /Did you mean --http-port\?/ })
+})
+
+t.test('host: invalid settings under a service manager → the exit status that it asked for', async t => {
+  const start = (status: string) => carillon(['host', '--replicas', 'many'], { CARILLON_INVALID_SETTINGS_STATUS: status })
+  fits(t, await start('2'), { status: 2, err: /^carillon: --replicas is "many"/ })
+  fits(t, await start('0'), { status: 2, err: /STATUS is "0": expected 1 or 2/ })
 })
 
 t.test('token: redirected to an empty file → only its owner can read it; appended to a log → the log keeps its mode', async t => {

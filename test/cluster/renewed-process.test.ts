@@ -1,5 +1,6 @@
 // test: seconds 120
 import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
@@ -11,7 +12,7 @@ import { askTls } from './secured-rig.ts'
 import { serialAt, serialOf } from './shown-certificate.ts'
 
 t.test(
-  'carillon host: its certificates are replaced → used within seconds, or at once after SIGHUP; their copies are deleted at the end',
+  'carillon host: its certificates are replaced → used within seconds, or at once after SIGHUP, which ends no start or stop; their copies are deleted at the end',
   async t => {
     const first = await issue(t, 'a.example', 40)
     const [second, third] = [await issue(t, 'a.example', 10, first), await issue(t, 'a.example', 30, first)]
@@ -27,6 +28,8 @@ t.test(
       ['host', '--name', 'a', '--data', data, '--threads', '1', ...ports, '--monitor-port', `${base + 751}`, ...tls],
       { CARILLON_TOKEN: token }
     )
+    await until('the start has begun', () => existsSync(data), 30_000)
+    host.child.kill('SIGHUP')
     await host.says(/the host runs/)
     const http = `https://127.0.0.1:${base + 1}`
     const shown = (): Promise<string[]> =>
@@ -52,7 +55,9 @@ t.test(
     t.comment(`${Math.round(performance.now() - signalledMs)} ms after SIGHUP`)
     const monitored = await fetch(`http://127.0.0.1:${base + 751}/varz`, { headers: { authorization: `Bearer ${token}` } })
     t.equal(monitored.status, 200, 'the monitor still works')
-    t.same(await host.signal('SIGTERM'), { status: 0, signal: null })
+    host.child.kill('SIGTERM')
+    await host.says(/the host stops/)
+    t.same(await host.signal('SIGHUP'), { status: 0, signal: null })
     t.notOk((await readdir(join(data, 'nats'))).some(name => name.startsWith('tls')))
   }
 )

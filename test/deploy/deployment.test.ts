@@ -97,7 +97,7 @@ t.test('systemd unit → valid for systemd 247, its settings exist, and it reads
   }
   t.equal(own.data, `/var/lib/${unit.get('Service.StateDirectory')?.[0]}`)
   t.same(unit.get('Service.Restart'), ['always'])
-  t.match(unit.get('Service.RestartPreventExitStatus')?.[0], /\b3\b/)
+  t.same(unit.get('Service.RestartPreventExitStatus'), [`${variables['CARILLON_INVALID_SETTINGS_STATUS']} 3`])
   t.match(unit.get('Service.RestrictAddressFamilies')?.[0], /\bAF_NETLINK\b/, 'nats-server lists the addresses of the machine')
   t.notMatch(text, /MemoryDenyWriteExecute=yes/, 'V8 needs executable memory')
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { bin: { carillon: string } }
@@ -109,6 +109,7 @@ t.test('systemd backup → valid for systemd 247; it backs up, then prunes the o
   t.same(unitOf(read('systemd/carillon-backup.timer')).get('Install.WantedBy'), ['timers.target'])
   t.same(unit.get('Service.Type'), ['oneshot'], 'a failed backup keeps the prune from running')
   t.same(unit.get('Service.Restart'), ['on-failure'], 'at boot, the timer may fire before the cluster serves')
+  t.match(unit.get('Service.ExecStartPost')?.[0], /\+\S+systemctl reset-failed %n$/, 'good runs do not use up the start limit')
   const [backup, prune] = unit.get('Service.ExecStart')!.map(line => line.split(' ').slice(2))
   t.same([await checkCommand(backup!), await checkCommand(prune!)], ['backup create', 'backup prune'])
   for (const words of [backup!, prune!]) t.ok(words.includes(unit.get('Service.ReadWritePaths')![0]!))

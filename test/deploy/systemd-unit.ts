@@ -14,6 +14,7 @@ const known: Readonly<Record<string, readonly string[]>> = {
       'RuntimeDirectoryMode',
       'ExecStartPre',
       'ExecStart',
+      'ExecStartPost',
       'ExecReload',
       'WorkingDirectory',
       'StateDirectory'
