@@ -13,7 +13,7 @@ const lockingFlags: Partial<Record<NodeJS.Platform, number>> = {
 }
 
 /** Linux's numbers of the file systems whose locks are known to exclude. */
-const localFileSystems = {
+export const localFileSystems = {
   ext4: 0xef53,
   xfs: 0x5846_5342,
   btrfs: 0x9123_683e,

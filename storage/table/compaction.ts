@@ -2,20 +2,15 @@ import { existsSync, rmSync, statfsSync, statSync } from 'node:fs'
 import { chmod, type FileHandle, open, rename, rm } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
+import { assert } from '../../model/assertion.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { flushFile, flushFolder } from '../directory/durable-file.ts'
 import { spacersBetween } from './spacers.ts'
-import {
-  openTableCopy,
-  type Table,
-  tableDirectory,
-  tableFiles,
-  type TableKey,
-  tablePrefixCharacters,
-  type TableSync
-} from './table.ts'
+import { openTableCopy, type Table, tableDirectory, tableFiles, type TableKey, tablePrefixCharacters } from './table.ts'
+import { changeBytes, TableCommits } from './table-commits.ts'
 import { TablePrefetcher } from './table-prefetcher.ts'
+import type { TableChange } from './table-summaries.ts'
 import type { StoreOrder } from './table-writer-protocol.ts'
 import { Turn } from './turn.ts'
 
@@ -31,15 +26,11 @@ const keptBytesMax = 256 * 1024 * 1024
 /** What a compaction needs from the table writer. */
 export interface CompactedTable {
   readonly directory: string
-  readonly sync: TableSync
   readonly table: Table
   /** Runs `work` between two segments. All earlier writes are committed, and later ones wait. */
   inOrder(work: () => Promise<void>): Promise<void>
   /** Repeats `work` until it succeeds or the writer is closed. */
   retry(work: () => Promise<void>, stalled: (why: Fault) => void): Promise<void>
-  track(commit: Promise<unknown>, commits: Set<Promise<unknown>>): void
-  /** @throws {Error} the cause of the first failure */
-  awaitCommits(commits: Set<Promise<unknown>>): Promise<void>
   /** From now on, the writer uses this table. */
   replace(table: Table): void
 }
@@ -79,8 +70,10 @@ export class Compaction {
   readonly #source: CompactedTable
   readonly #options: CompactionOptions
   readonly #prefetcher: TablePrefetcher
-  readonly #turn = new Turn(2)
-  readonly #commits = new Set<Promise<unknown>>()
+  readonly #turn = new Turn(1)
+  /** Entries that were read in this turn, and are not yet passed to the copy. */
+  readonly #unwritten: TableChange[] = []
+  #isWriterHeld = false
   /** Keys written since the round began. Some may not be committed yet. */
   #changed = new Set<TableKey>()
   #changedBytes = 0
@@ -127,21 +120,26 @@ export class Compaction {
   }
 
   async #run(): Promise<void> {
-    const { directory, sync, table } = this.#source
+    const { directory, table } = this.#source
     const files = tableFiles(directory)
     await this.#options.tellStores('empty-log')
     // Freeing a large file takes seconds. With this handle, that happens in Node's pool instead of the thread that closes LMDB.
     const old = await open(files.data, 'r')
     const unwatch = watchWrites(table, key => this.#noteChange(key))
     let copy: Table | undefined
+    let commits: TableCommits | undefined
     let reopened: Promise<unknown> | undefined
     try {
-      const target = (copy = openTableCopy(directory, sync))
+      // LMDB writes its lock file through a map, which kills the process on a full disk.
+      this.#checkRoom()
+      const target = (copy = openTableCopy(directory))
+      const writes = (commits = new TableCommits(target, files.copy))
       await chmod(files.copy, (await old.stat()).mode)
-      while (await this.#round(target)) await this.#options.reached?.('round')
+      while (await this.#round(writes)) await this.#options.reached?.('round')
       await this.#holdingWriter(async () => {
-        await this.#complete(target)
+        await this.#complete(target, writes)
         this.#replacedBytes = (await old.stat()).size
+        assert(this.#changed.size === 0 && writes.isIdle, 'the copy has every write before it replaces the table')
         await this.#rename()
         this.#source.replace(target)
         reopened = this.#options.tellStores('reopen')
@@ -150,6 +148,7 @@ export class Compaction {
     } finally {
       unwatch()
       await reopened
+      await commits?.ended()
       await this.#free(reopened === undefined ? copy : table, old)
     }
   }
@@ -161,8 +160,9 @@ export class Compaction {
     if (this.#changedBytes > changedBytesMax) this.abandon('the copy cannot keep up with the writes: try again under less load')
   }
 
-  /** Call only while the writer is held. Keys after the last copied one are left out, since their turn is still to come. */
+  /** Keys after the last copied one are left out, since their turn is still to come. */
   #takeChanged(isAll: boolean): TableKey[] {
+    assert(this.#isWriterHeld, 'changed keys are taken only while all of them are committed')
     const keys = [...this.#changed].filter(key => isAll || key <= this.#last)
     this.#changed = new Set()
     this.#changedBytes = 0
@@ -170,10 +170,14 @@ export class Compaction {
     return keys
   }
 
-  /** @returns whether entries are left */
-  async #round(copy: Table): Promise<boolean> {
+  #checkRoom(): void {
     const { freeBytes, keptBytes } = roomForCopy(this.#source.directory)
     if (freeBytes < keptBytes) throw new Error(`only ${freeBytes} bytes of the disk were left: free some space, and try again`)
+  }
+
+  /** @returns whether entries are left */
+  async #round(copy: TableCommits): Promise<boolean> {
+    this.#checkRoom()
     await this.#copyKeys(copy, await this.#holdingWriter(async () => this.#takeChanged(false)))
     const [began, copiedBefore] = [performance.now(), this.#copied]
     const hasMore = await this.#copyNext(copy)
@@ -190,21 +194,26 @@ export class Compaction {
       await new Promise<void>(done => this.#prefetcher.fetchScan(partition, after, entries, done))
   }
 
-  async #copyKeys(copy: Table, keys: TableKey[]): Promise<void> {
+  async #copyKeys(copy: TableCommits, keys: TableKey[]): Promise<void> {
     let bytes = 0
     for (const key of keys.sort()) {
-      bytes += this.#put(copy, key, this.#source.table.getBinary(key))
+      bytes += this.#put(key, this.#source.table.getBinary(key))
+      if (bytes > roundBytesDefault || this.#turn.isOver) {
+        await this.#write(copy)
+        await this.#turn.next()
+      }
       if (bytes > roundBytesDefault) {
         bytes = 0
-        await this.#source.awaitCommits(this.#commits)
-      } else if (this.#turn.isOver) await this.#turn.next()
+        await copy.committed()
+      }
       if (this.#abandoned !== undefined) throw this.#abandoned
     }
-    await this.#source.awaitCommits(this.#commits)
+    await this.#write(copy)
+    await copy.committed()
   }
 
   /** Each slice reads a new snapshot, since an open one would keep the writer from reusing pages. @returns as `#round` */
-  async #copyNext(copy: Table): Promise<boolean> {
+  async #copyNext(copy: TableCommits): Promise<boolean> {
     const { table } = this.#source
     let bytesLeft = this.#options.roundBytes ?? roundBytesDefault
     let hasMore = true
@@ -213,28 +222,34 @@ export class Compaction {
       hasMore = false
       for (const { key, value } of table.getRange({ start: `${this.#last}\0` })) {
         // Spacers get a page of their own only if they are written before their partition's pairs.
-        for (const spacer of spacersBetween(this.#last, key)) this.#put(copy, spacer, table.getBinary(spacer))
-        bytesLeft -= this.#put(copy, key, value)
+        for (const spacer of spacersBetween(this.#last, key)) this.#put(spacer, table.getBinary(spacer))
+        bytesLeft -= this.#put(key, value)
         this.#last = key
         this.#copied++
         hasMore = bytesLeft <= 0 || this.#turn.isOver
         if (hasMore) break
       }
+      await this.#write(copy)
     }
-    await this.#source.awaitCommits(this.#commits)
+    await copy.committed()
     return hasMore
   }
 
   /** @param value undefined: the table has no such entry @returns the size of the entry */
-  #put(copy: Table, key: TableKey, value: Buffer | undefined): number {
-    this.#source.track(value === undefined ? copy.remove(key) : copy.put(key, value), this.#commits)
-    return key.length + (value?.length ?? 0)
+  #put(key: TableKey, value: Buffer | undefined): number {
+    const change: TableChange = [key, value]
+    this.#unwritten.push(change)
+    return changeBytes(change)
+  }
+
+  async #write(copy: TableCommits): Promise<void> {
+    for (const changes of copy.slices(this.#unwritten.splice(0), changeBytes)) await copy.write(changes)
   }
 
   /** The last round. After it, the copy equals the table and is durable. */
-  async #complete(copy: Table): Promise<void> {
+  async #complete(copy: Table, writes: TableCommits): Promise<void> {
     const { directory, table } = this.#source
-    await this.#copyKeys(copy, this.#takeChanged(true))
+    await this.#copyKeys(writes, this.#takeChanged(true))
     copy.resetReadTxn()
     // LMDB silently skips the entries of a damaged page.
     if (entriesOf(copy) !== entriesOf(table))
@@ -251,6 +266,7 @@ export class Compaction {
    */
   async #rename(): Promise<void> {
     const { data, lock, copy, copyLock } = tableFiles(this.#source.directory)
+    assert(this.#isWriterHeld, 'the table is replaced only while its writer waits')
     await rename(copy, data)
     await this.#options.reached?.('renamed')
     // There is no way back. The writer must not delete another segment until the new file is durably in place.
@@ -268,15 +284,16 @@ export class Compaction {
         this.#interrupt = reject
         void this.#source.inOrder(() => (held(), released))
       })
+      this.#isWriterHeld = true
       return await work()
     } finally {
+      this.#isWriterHeld = false
       release()
     }
   }
 
   async #free(unused: Table | undefined, old: FileHandle): Promise<void> {
     const { copy, copyLock } = tableFiles(this.#source.directory)
-    await this.#source.awaitCommits(this.#commits).catch(() => {})
     await this.#prefetcher.close()
     await unused?.close()
     await Promise.all([old.close(), rm(copy, { force: true }), rm(copyLock, { force: true })])

@@ -36,9 +36,9 @@ export class Spacers {
   /**
    * Call before the first pair of a partition is written. A partition that already has pairs is left alone, because a spacer in
    * the middle of a page does harm.
-   * @returns the commits to wait for; empty if there was nothing to do
+   * @returns the spacers that the caller must write
    */
-  place(partition: number): Promise<unknown>[] {
+  missing(partition: number): [TableKey, Buffer][] {
     if (this.#checked.has(partition)) return []
     this.#checked.add(partition)
     const prefix = tablePrefix(partition)
@@ -46,7 +46,7 @@ export class Spacers {
     const keys = spacersOf(prefix)
     if (!this.#hasBase && !this.#table.doesExist(base)) keys.unshift(base)
     this.#hasBase = true
-    return keys.map(key => this.#table.put(key, Buffer.alloc(spacerBytes)))
+    return keys.map(key => [key, Buffer.alloc(spacerBytes)])
   }
 
   /** A commit failed that may have included spacers. */

@@ -3,7 +3,7 @@ import { openTableForReading } from './table.ts'
 /** The child process of `walkTable`. It reads every leaf page of the table, and crashes if one is broken. */
 const directory = process.argv[2]
 if (directory === undefined) throw new Error('the data directory is missing')
-const table = openTableForReading(directory, 'commit', true)
+const table = openTableForReading(directory, true)
 let pairs = 0
 for (const key of table.getKeys({ start: '\0' })) if (key.length > 0) pairs++
 const counted = (table.getStats() as { readonly entryCount: number }).entryCount

@@ -2,6 +2,8 @@ import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { open, rename, rm, statfs, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
+import { assert } from '../../model/assertion.ts'
+import { backoffMs } from '../../model/backoff.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Compression } from '../../model/versions/value-coding.ts'
@@ -15,11 +17,13 @@ import { plainFormat, type RecordFormat } from '../records/record.ts'
 import { placeLength, placeStart, readSegment, type SegmentContent } from '../log/segment-reader.ts'
 import { storageFault } from '../storage-fault.ts'
 import { checkTable } from './table-check.ts'
+import { TableCommits } from './table-commits.ts'
 import { TableCompression, type TableCompressionFigures } from './table-compression.ts'
 import { mapProblem, reusableBytes, type TableFigures } from './table-map.ts'
+import { bytesAfter } from './table-room.ts'
 import { ensureStamp, isStamp, SummaryWriter, type TableChange } from './table-summaries.ts'
 import type { RecoveryReport, TableWriterReply, TableWriterRequest } from './table-writer-protocol.ts'
-import { logDirectory, openTableForWriting, tableDirectory, tablePrefix, type Table, type TableSync } from './table.ts'
+import { logDirectory, openTableForWriting, tableDirectory, tableFiles, tablePrefix, type Table } from './table.ts'
 import { Turn } from './turn.ts'
 
 export interface TableWriterOptions {
@@ -27,12 +31,8 @@ export interface TableWriterOptions {
   readonly directory: string
   /** The generation that all stores of this run have. The next start refuses segments of any other. */
   readonly generation?: number
-  /** Delay before a failed attempt is retried. */
+  /** Delay before the first retry of a failed attempt. */
   readonly retryMs?: number
-  /** Default 'commit'. The stores of the host must be opened with the same value. */
-  readonly sync?: TableSync
-  /** Bytes passed to LMDB before waiting for the commit. Bounds the memory of one transaction. Default 32 MB. */
-  readonly commitBytesMax?: number
   /** `deflate`: compress records on the way to the table, within a time budget. Default 'none': store them unchanged. */
   readonly compression?: Compression
   /** How records are written; compressed ones are written again. Default: not encrypted. */
@@ -59,9 +59,10 @@ const uncompressed: TableCompressionFigures = Object.freeze({
 })
 
 const retryMsDefault = 1_000
-/** Records of one partition that are passed to LMDB in one turn. */
-const turnRecordsMax = 8_192
-const commitBytesMaxDefault = 32 * 1024 * 1024
+/** Pauses between attempts grow to this multiple of the first, since each attempt reads its whole segment. */
+const retryGrowthMax = 4
+/** Bytes passed to LMDB before waiting for the commit. Bounds the memory of one transaction. */
+const commitBytesMax = 32 * 1024 * 1024
 
 /**
  * Under a light load, a segment is moved in small commits with pauses. In a large table each pair has a page of its own, and the
@@ -81,10 +82,10 @@ type Reply = (reply: TableWriterReply) => void
 export class TableWriter {
   readonly #directory: string
   readonly #retryMs: number
-  readonly #sync: TableSync
-  readonly #commitBytesMax: number
   #table: Table
   #spacers: Spacers
+  /** The writes of the attempt that is running. Between attempts, no commit is in flight. */
+  #running: TableCommits | undefined
   #compaction: Compaction | undefined
   readonly #generation: number | undefined
   readonly #isTableNew: boolean
@@ -106,17 +107,14 @@ export class TableWriter {
   constructor(options: TableWriterOptions) {
     this.#directory = options.directory
     this.#retryMs = options.retryMs ?? retryMsDefault
-    this.#sync = options.sync ?? 'commit'
-    this.#commitBytesMax = options.commitBytesMax ?? commitBytesMaxDefault
     mkdirSync(tableDirectory(options.directory), { recursive: true })
     mkdirSync(logDirectory(options.directory), { recursive: true })
-    expectCommitFailures()
     this.#generation = options.generation
     this.#isTableNew = !existsSync(join(tableDirectory(options.directory), 'data.mdb'))
-    this.#table = openTableForWriting(options.directory, this.#sync)
+    this.#table = openTableForWriting(options.directory)
     this.#spacers = new Spacers(this.#table)
     this.#position = new LogPosition(options.directory, this.#table, async change => {
-      await this.#commitAndWait([change])
+      await this.#commits.write([change])
       await this.#awaitFlush()
     })
     this.#summaries = new SummaryWriter(ensureStamp(options.directory), options.format ?? plainFormat)
@@ -129,11 +127,7 @@ export class TableWriter {
     const isUnhurried = request.kind === 'seal' && request.recycle && request.bytes <= spread.segmentBytesMax
     if (isUnhurried) this.#unhurried++
     void this.#inOrder(() =>
-      this.#retryUntilDone(request.id, reply, async () => {
-        if (request.kind === 'seal') reply({ kind: 'applied', id: request.id, spare: await this.#seal(request) })
-        else if (request.kind === 'recount') reply(await this.#recount(request.id, request.partition))
-        else reply({ kind: 'recovered', id: request.id, report: await this.#recover(request.thread) })
-      }).finally(() => {
+      this.#retryUntilDone(request.id, reply, async () => reply(await this.#attempt(() => this.#serve(request)))).finally(() => {
         if (isUnhurried) this.#unhurried--
       })
     )
@@ -143,7 +137,7 @@ export class TableWriter {
   recover(): Promise<RecoveryReport> {
     return this.#inOrder(async () => {
       if (!this.#isTableNew) await this.#position.check()
-      return await this.#recover(undefined)
+      return await this.#attempt(() => this.#recover(undefined))
     })
   }
 
@@ -157,13 +151,11 @@ export class TableWriter {
     const compaction = new Compaction(
       {
         directory: this.#directory,
-        sync: this.#sync,
         table: this.#table,
         inOrder: work => this.#inOrder(work),
         retry: (work, stalled) => this.#retryUntilDone(0, reply => reply.kind === 'stalled' && stalled(reply.fault), work),
-        track: (commit, commits) => this.#track(commit, commits),
-        awaitCommits: commits => this.#awaitCommits(commits),
         replace: table => {
+          assert(this.#running === undefined, 'the table is replaced only between attempts')
           this.#table = table
           this.#spacers = new Spacers(table)
         }
@@ -175,9 +167,11 @@ export class TableWriter {
     return (this.#compaction = compaction)
   }
 
-  /** See `reusableBytes`. */
+  /** See `reusableBytes`. This includes the room after the last page: see `secureRoom`. */
   get reusableBytes(): number {
-    return this.#closed ? 0 : reusableBytes(this.#table.getStats() as unknown as Parameters<typeof reusableBytes>[0])
+    if (this.#closed) return 0
+    const figures = this.#table.getStats() as unknown as Parameters<typeof reusableBytes>[0]
+    return reusableBytes(figures) + bytesAfter(tableFiles(this.#directory).data, (figures.lastPageNumber + 1) * figures.pageSize)
   }
 
   compressionFigures(): TableCompressionFigures {
@@ -191,6 +185,7 @@ export class TableWriter {
     this.#compaction?.abandon('the host stops')
     await this.#compaction?.done.catch(() => {})
     await this.#tail
+    assert(this.#running === undefined, 'the table is closed only between attempts')
     await this.#table.close()
   }
 
@@ -204,21 +199,46 @@ export class TableWriter {
     return done
   }
 
+  async #serve(request: TableWriterRequest): Promise<TableWriterReply> {
+    const { id } = request
+    if (request.kind === 'seal') return { kind: 'applied', id, spare: await this.#seal(request) }
+    if (request.kind === 'recount') return await this.#recount(id, request.partition)
+    return { kind: 'recovered', id, report: await this.#recover(request.thread) }
+  }
+
+  /** Runs work that writes to the table. Even if it fails, its commits end before the next attempt reads the summaries. */
+  async #attempt<T>(work: () => Promise<T>): Promise<T> {
+    assert(this.#running === undefined, 'the table writer makes one attempt at a time')
+    const commits = (this.#running = new TableCommits(this.#table, tableFiles(this.#directory).data))
+    try {
+      return await work()
+    } finally {
+      await commits.ended()
+      this.#running = undefined
+    }
+  }
+
+  get #commits(): TableCommits {
+    assert(this.#running !== undefined, 'the table is written only within an attempt')
+    return this.#running
+  }
+
   /** Retries the work until it succeeds or the writer is closed, and reports each failure. */
   async #retryUntilDone(id: number, reply: Reply, work: () => Promise<void>): Promise<void> {
-    while (!this.#closed) {
+    for (let pauses = 0; !this.#closed; pauses++) {
       try {
         return await work()
       } catch (error) {
         this.#failures++
         this.#compaction?.abandon('a write to the table failed: see the log of the host')
         this.#summaries.forget()
+        this.#spacers.forget()
         reply({
           kind: 'stalled',
           id,
           fault: storageFault(await this.#explained(error), 'moving the commit log to the table', false)
         })
-        await this.#pause()
+        await this.#pause(backoffMs(pauses, this.#retryMs, retryGrowthMax * this.#retryMs))
       }
     }
   }
@@ -292,7 +312,8 @@ export class TableWriter {
     const problem = mapProblem(figures, total, content.bytes.length)
     if (problem !== undefined) throw new Error(problem)
     const turn = new Turn()
-    const commits = new Set<Promise<unknown>>()
+    const commits = this.#commits
+    const pairsBefore = this.#pairs
     let bytes = 0
     let pausedAt = this.#pairs
     for (const partition of [...content.partitions.keys()].sort((a, b) => a - b)) {
@@ -303,23 +324,24 @@ export class TableWriter {
         bytes += packed.length
         return compression?.toStore(packed, partition, key) ?? packed
       }
-      for (const commit of this.#spacers.place(partition)) this.#track(commit, commits)
-      const keys = [...pairs.keys()].sort()
-      for (let from = 0; from < keys.length; from += turnRecordsMax) {
-        this.#commit(await this.#changesOf(partition, keys.slice(from, from + turnRecordsMax), recordOf, turn), commits)
+      await commits.write(this.#spacers.missing(partition))
+      let left = pairs.size
+      for (const keys of commits.slices([...pairs.keys()].sort(), key => key.length + placeLength(pairs.get(key)!))) {
+        await commits.write(await this.#changesOf(partition, keys, recordOf, turn))
+        left -= keys.length
         // The rest of the partition builds on the summary of this part, so this part must not fail after it.
-        if (bytes <= this.#commitBytesMax && from + turnRecordsMax >= keys.length) continue
+        if (bytes <= commitBytesMax && left === 0) continue
         bytes = 0
-        await this.#awaitCommits(commits)
+        await commits.committed()
       }
       // The more segments wait, the fewer pauses each of them gets.
       const isDue = this.#pairs - pausedAt >= Math.max(spread.pairsMin, (total * this.#queued) / spread.commitsMax)
       if (!isDue || this.#unhurried < this.#queued || figures.treeLeafPageCount < spread.leavesMin || this.#closed) continue
       pausedAt = this.#pairs
-      await this.#awaitCommits(commits)
+      await commits.committed()
       await wait(spread.pauseMs)
     }
-    await this.#awaitCommits(commits)
+    assert(this.#pairs - pairsBefore === total, 'each pair of a segment is written once')
     await this.#awaitFlush()
     this.#segments++
   }
@@ -339,23 +361,12 @@ export class TableWriter {
     return changes.concat(summary.changes())
   }
 
-  /** LMDB gets the writes of one turn in one transaction, so these are committed together or not at all. */
-  #commit(changes: readonly TableChange[], commits: Set<Promise<unknown>>): void {
-    for (const [key, bytes] of changes)
-      this.#track(bytes === undefined ? this.#table.remove(key) : this.#table.put(key, bytes), commits)
-  }
-
-  async #commitAndWait(changes: readonly TableChange[]): Promise<void> {
-    const commits = new Set<Promise<unknown>>()
-    this.#commit(changes, commits)
-    await this.#awaitCommits(commits)
-  }
-
   /** A failure is not retried here, because segments would wait behind it. */
   async #recount(id: number, partition: number): Promise<TableWriterReply> {
     try {
       const [outcome, changes] = this.#summaries.recount(this.#table, partition)
-      await this.#commitAndWait(changes)
+      await this.#commits.write(changes)
+      await this.#commits.committed()
       return { kind: 'recounted', id, outcome, after: this.#summaries.positionOf(partition) }
     } catch {
       this.#failures++
@@ -363,31 +374,11 @@ export class TableWriter {
     }
   }
 
-  #track(commit: Promise<unknown>, commits: Set<Promise<unknown>>): void {
-    if (commits.has(commit)) return
-    commits.add(commit)
-    commit.catch(markHandled)
-  }
-
-  /** Waits for all commits before reporting a failure. */
-  async #awaitCommits(commits: Set<Promise<unknown>>): Promise<void> {
-    const outcomes = await Promise.allSettled(commits)
-    commits.clear()
-    for (const outcome of outcomes) {
-      if (outcome.status === 'fulfilled') continue
-      // lmdb-js rejects the put without the reason, and also rejects a second promise that has no handler yet.
-      this.#spacers.forget()
-      const reason: unknown = outcome.reason
-      const cause = isCommitFailure(reason) ? await causeOf(reason.commitError) : reason
-      throw cause instanceof Error ? cause : new Error(String(cause))
-    }
-  }
-
-  /** Waits until everything committed is durable. */
+  /** Waits until all writes so far are committed and durable. */
   async #awaitFlush(): Promise<void> {
-    if (this.#sync === 'overlapping') await this.#table.flushed
-    // In the other modes LMDB writes its meta page with O_DSYNC, which is not enough on every system.
-    if (this.#sync !== 'data' && directFlag !== 0) return
+    await this.#commits.committed()
+    // LMDB writes its meta page with O_DSYNC, which is not enough on every system.
+    if (directFlag !== 0) return
     const file = await open(join(tableDirectory(this.#directory), 'data.mdb'), 'r+')
     try {
       await file.datasync()
@@ -398,6 +389,7 @@ export class TableWriter {
 
   /** Makes the removal durable before the next segment starts, so that an older segment never outlives a newer one. */
   async #remove(path: string, keptAs: string | undefined): Promise<void> {
+    assert(this.#commits.isIdle, 'a segment is removed only after its commits')
     await (keptAs === undefined ? unlink(path) : rename(path, keptAs)).catch((error: NodeJS.ErrnoException) => {
       // An earlier attempt already removed the file, but did not flush the directory.
       if (error.code !== 'ENOENT') throw error
@@ -405,10 +397,10 @@ export class TableWriter {
     await flushFolder(dirname(path))
   }
 
-  #pause(): Promise<void> {
+  #pause(ms: number): Promise<void> {
     if (this.#closed) return Promise.resolve()
     return new Promise(resolve => {
-      const timer = setTimeout(resolve, this.#retryMs)
+      const timer = setTimeout(resolve, ms)
       this.#wakeRetry = () => {
         clearTimeout(timer)
         resolve()
@@ -421,45 +413,6 @@ function pairsIn({ partitions }: SegmentContent): number {
   let pairs = 0
   for (const { size } of partitions.values()) pairs += size
   return pairs
-}
-
-/**
- * Marks a rejection as handled, because commits are awaited later. The same applies to the second promise that lmdb-js rejects.
- */
-function markHandled(error: unknown): void {
-  if (isCommitFailure(error)) Promise.resolve(error.commitError).catch(markHandled)
-}
-
-function isCommitFailure(error: unknown): error is Error & { readonly commitError: unknown } {
-  return error instanceof Error && 'commitError' in error
-}
-
-let expecting = false
-
-/**
- * When a commit fails, lmdb-js also rejects an internal promise that no caller can handle. Without this, a full disk would end
- * the process. All other unhandled rejections behave as before.
- */
-function expectCommitFailures(): void {
-  if (expecting) return
-  expecting = true
-  const onUnhandled = (reason: unknown): void => {
-    if (isCommitFailure(reason)) return markHandled(reason)
-    if (process.listenerCount('unhandledRejection') === 1) throw reason
-  }
-  process.on('unhandledRejection', onUnhandled)
-}
-
-/** Waits for lmdb-js's second rejection, which contains the reason. Limited in time, since it may not come. */
-async function causeOf(commitError: unknown): Promise<unknown> {
-  const unknownCause = new Error('LMDB did not commit, and reported no reason')
-  return await Promise.race([
-    Promise.resolve(commitError).then(
-      () => unknownCause,
-      (error: unknown) => error
-    ),
-    new Promise(resolve => setTimeout(resolve, 1_000, unknownCause).unref())
-  ])
 }
 
 export interface StartedTableWriter {

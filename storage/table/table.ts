@@ -53,35 +53,25 @@ const keyEncoder = {
   }
 }
 
-/**
- * When LMDB's pages become durable. In all modes, the table writer keeps a log segment until its content is durable in the table.
- * Two of LMDB's modes are not offered: without sync, a power failure can make the table unreadable; with writemap, a full disk
- * kills the process.
- * - `commit`: a commit ends when its pages, and then the meta page, are durable
- * - `overlapping`: the next commit may start while the last one is being flushed
- * - `data`: a commit ends when its pages are durable; the meta page is flushed once, after the last commit of a segment
- */
-export type TableSync = 'commit' | 'overlapping' | 'data'
-
 /** Opens the table for the only thread that writes. */
-export function openTableForWriting(directory: string, sync: TableSync = 'commit'): Table {
-  return openTable(directory, false, sync)
+export function openTableForWriting(directory: string): Table {
+  return openTable(directory, false)
 }
 
 /** Creates the file that will replace the table. */
-export function openTableCopy(directory: string, sync: TableSync): Table {
-  return openTable(directory, false, sync, tableFiles(directory).copy)
+export function openTableCopy(directory: string): Table {
+  return openTable(directory, false, tableFiles(directory).copy)
 }
 
 /**
  * Opens the table for threads that read. It uses no write transaction, so a thread that dies leaves no lock behind.
  * @param readsAll for a process that walks the whole table, and so gains from the kernel's read-ahead
  */
-export function openTableForReading(directory: string, sync: TableSync = 'commit', readsAll = false): Table {
+export function openTableForReading(directory: string, readsAll = false): Table {
   if (!existsSync(join(tableDirectory(directory), 'data.mdb'))) {
     throw new Error(`there is no table in ${directory}: the table writer must be started before the stores are opened`)
   }
-  return openTable(directory, true, sync, undefined, readsAll)
+  return openTable(directory, true, undefined, readsAll)
 }
 
 /** The map that would be chosen now. */
@@ -90,7 +80,7 @@ export function tableMapOf(directory: string): TableMap {
   return tableMapFor(left, left === Number.POSITIVE_INFINITY ? 0 : bytesIn([tableDirectory(directory), logDirectory(directory)]))
 }
 
-function openTable(directory: string, readOnly: boolean, sync: TableSync, file?: string, readsAll = false): Table {
+function openTable(directory: string, readOnly: boolean, file?: string, readsAll = false): Table {
   const map = tableMapOf(directory)
   const options = {
     path: file ?? tableDirectory(directory),
@@ -98,8 +88,9 @@ function openTable(directory: string, readOnly: boolean, sync: TableSync, file?:
     keyEncoder,
     readOnly,
     noSubdir: file !== undefined,
-    overlappingSync: sync === 'overlapping',
-    ...(sync === 'data' ? { noMetaSync: true } : {}),
+    // A commit ends when its pages, and then the meta page, are durable. Without sync, a power failure could make the table
+    // unreadable. With a writable map, a full disk would kill the process.
+    overlappingSync: false,
     // Threads of one process share the map of the first one, whatever the others request.
     mapSize: map.bytes,
     remapChunks: map.inPieces,
@@ -123,3 +114,6 @@ export function tableRecord(table: Table, partition: number, key: Key, view?: Ge
     lookedUp = -1
   }
 }
+
+/** The table has one way to sync, so the option `tableSync` of a store takes no value. */
+export type TableSync = never

@@ -143,7 +143,7 @@ void t.test(
   }
 )
 
-const smallDiskBytes = 12 * 1024 * 1024
+const smallDiskBytes = 32 * 1024 * 1024
 const isRoot = process.getuid?.() === 0
 void t.test(
   'I3: the disk is full → log and table refuse writes, reads continue, and writes resume once there is space',
@@ -160,7 +160,8 @@ void t.test(
       rmSync(mount, { recursive: true, force: true })
     })
     const ballast = join(mount, 'ballast')
-    writeFileSync(ballast, Buffer.alloc(smallDiskBytes / 3))
+    // The log may take all the rest, and its records need twice that in the table.
+    writeFileSync(ballast, Buffer.alloc(0.75 * smallDiskBytes))
     const store = await harness.open()
     const acknowledged = new Set<string>()
     let fault: Fault | undefined

@@ -107,26 +107,21 @@ void t.test('log files: writes continue → several are kept for reuse; everythi
   t.match(Buffer.from(store.read(1, key)!).toString(), /^-1:/, 'writes still work')
 })
 
-for (const sync of ['commit', 'overlapping', 'data'] as const) {
-  void t.test(`table synced by ${sync}: all segments were applied, then the process died → the table has every pair`, async t => {
-    const harness = new LmdbHarness({ segmentBytes: 2_000, sealAfterMs: 5, tableSync: sync }, undefined, {
-      sync,
-      commitBytesMax: 500
-    })
-    t.teardown(() => harness.end())
-    const store = await harness.open()
-    const keys = Array.from({ length: 60 }, (_, number) => keyOfText('b', `k${String(number).padStart(3, '0')}`))
-    for (const key of keys) t.equal(await put(store, 1, key, Buffer.from(key.padEnd(150, '.'))), undefined)
-    await harness.settled(store)
-    await harness.kill()
-    const reopened = await harness.open()
-    t.equal(harness.report!.segments, 0)
-    t.same(
-      scanAll(reopened, 1, 100).map(([key]) => key),
-      keys
-    )
-  })
-}
+void t.test('table: all segments were applied, then the process died → the table has every pair', async t => {
+  const harness = new LmdbHarness({ segmentBytes: 2_000, sealAfterMs: 5 })
+  t.teardown(() => harness.end())
+  const store = await harness.open()
+  const keys = Array.from({ length: 60 }, (_, number) => keyOfText('b', `k${String(number).padStart(3, '0')}`))
+  for (const key of keys) t.equal(await put(store, 1, key, Buffer.from(key.padEnd(150, '.'))), undefined)
+  await harness.settled(store)
+  await harness.kill()
+  const reopened = await harness.open()
+  t.equal(harness.report!.segments, 0)
+  t.same(
+    scanAll(reopened, 1, 100).map(([key]) => key),
+    keys
+  )
+})
 
 void t.test('table writer: a small segment for a large table → many small commits', async t => {
   const harness = new LmdbHarness({ sealAfterMs: 500 })

@@ -1,0 +1,170 @@
+import { assert } from '../../model/assertion.ts'
+import type { TableFigures } from './table-map.ts'
+import { ampleRoom, commitRoom, secureRoom } from './table-room.ts'
+import type { TableChange } from './table-summaries.ts'
+import type { Table } from './table.ts'
+
+/** Pages that a change may need besides its bytes: its leaf and two levels above it, each with a neighbour or a split. */
+const changePages = 6
+/** Pages that a transaction may need for the upper levels of its trees. */
+const transactionPages = 16
+/** A transaction also rewrites the part of the list of free pages that LMDB has loaded, which is smaller than this. */
+const freeListBytesMax = 1024 * 1024
+/** Entries that are passed to LMDB in one turn. */
+const sliceEntriesMax = 8_192
+
+interface Figures extends TableFigures {
+  readonly free: { readonly treeLeafPageCount: number; readonly overflowPages: number }
+}
+
+/**
+ * A series of writes to a table, and the only way to write to one. LMDB gets no commit that may not fit on the disk: lmdb 3.5.6
+ * overruns a buffer when it describes a failed write, which can abort the process. After a failure the series passes nothing more
+ * to LMDB, so each attempt needs a new one.
+ */
+export class TableCommits {
+  readonly #table: Table
+  readonly #path: string
+  #figures: Figures
+  /** Resolves when all writes so far are passed to LMDB or refused. */
+  #passed: Promise<void> = Promise.resolve()
+  readonly #inFlight = new Set<Promise<unknown>>()
+  /** The most that the commits in flight can take of the disk. */
+  #inFlightBytes = 0
+  /** What is left of the last `secureRoom`, if each write since has taken the most that it can. */
+  #securedBytes = 0
+  /** The first failure. */
+  #failure: unknown
+
+  /** @param path the table's file */
+  constructor(table: Table, path: string) {
+    expectCommitFailures()
+    this.#table = table
+    this.#path = path
+    this.#figures = table.getStats() as unknown as Figures
+  }
+
+  get isIdle(): boolean {
+    return this.#inFlight.size === 0
+  }
+
+  /** Splits entries into parts for one `write` each. The fuller the disk is, the smaller they are. */
+  *slices<T>(entries: readonly T[], bytesOf: (entry: T) => number): Generator<T[]> {
+    for (let from = 0, to = 0; from < entries.length; from = to) {
+      const end = Math.min(entries.length, from + sliceEntriesMax)
+      for (let room = commitRoom(this.#path); room > 0 && to < end; to++) room -= this.#roomFor(bytesOf(entries[to]!))
+      yield entries.slice(from, to)
+    }
+  }
+
+  /**
+   * Passes changes to LMDB after all earlier ones. They are committed together or not at all; `committed` waits for that.
+   * @throws {Error} the cause of the first failure
+   */
+  async write(changes: readonly TableChange[]): Promise<void> {
+    if (changes.length === 0) return
+    this.#passed = this.#passed.then(() => this.#pass(changes)).catch(this.#fail)
+    await this.#passed
+    if (this.#failure !== undefined) await this.committed()
+  }
+
+  /** Waits until all writes so far have ended, in whatever way. */
+  async ended(): Promise<void> {
+    await this.#passed
+    await Promise.allSettled(this.#inFlight)
+  }
+
+  /** As `ended`. @throws {Error} the cause of the first failure */
+  async committed(): Promise<void> {
+    await this.ended()
+    if (this.#failure === undefined) return
+    const cause = isCommitFailure(this.#failure) ? await causeOf(this.#failure.commitError) : this.#failure
+    throw cause instanceof Error ? cause : new Error(String(cause))
+  }
+
+  async #pass(changes: readonly TableChange[]): Promise<void> {
+    const { pageSize, free } = this.#figures
+    let bytes = transactionPages * pageSize + Math.min(freeListBytesMax, (free.treeLeafPageCount + free.overflowPages) * pageSize)
+    for (const change of changes) bytes += this.#roomFor(changeBytes(change))
+    if (!this.#hasRoom(bytes)) await this.#makeRoom(bytes)
+    if (this.#failure !== undefined) return
+    this.#securedBytes -= bytes
+    this.#inFlightBytes += bytes
+    // LMDB gets the writes of one turn in one transaction.
+    for (const [key, value] of changes) this.#track(value === undefined ? this.#table.remove(key) : this.#table.put(key, value))
+  }
+
+  #roomFor(entryBytes: number): number {
+    return entryBytes + changePages * this.#figures.pageSize
+  }
+
+  #hasRoom(bytes: number): boolean {
+    return bytes <= this.#securedBytes || this.#inFlightBytes + bytes <= ampleRoom(this.#path)
+  }
+
+  async #makeRoom(bytes: number): Promise<void> {
+    // Commits usually take far less than they may.
+    await Promise.allSettled(this.#inFlight)
+    if (this.#hasRoom(bytes)) return
+    assert(this.isIdle, 'the table is extended only between commits')
+    this.#figures = this.#table.getStats() as unknown as Figures
+    this.#securedBytes = await secureRoom(this.#path, (this.#figures.lastPageNumber + 1) * this.#figures.pageSize, bytes)
+  }
+
+  #track(commit: Promise<unknown>): void {
+    if (this.#inFlight.has(commit)) return
+    this.#inFlight.add(commit)
+    const end = (): void => {
+      this.#inFlight.delete(commit)
+      if (this.isIdle) this.#inFlightBytes = 0
+    }
+    commit.catch(this.#fail)
+    commit.then(end, end)
+  }
+
+  readonly #fail = (error: unknown): void => {
+    markHandled(error)
+    this.#failure ??= error
+  }
+}
+
+export function changeBytes([key, value]: TableChange): number {
+  return key.length + (value?.length ?? 0)
+}
+
+/** lmdb-js rejects a put without the reason, and also rejects a second promise that has no handler yet. */
+function markHandled(error: unknown): void {
+  if (isCommitFailure(error)) Promise.resolve(error.commitError).catch(markHandled)
+}
+
+function isCommitFailure(error: unknown): error is Error & { readonly commitError: unknown } {
+  return error instanceof Error && 'commitError' in error
+}
+
+let expecting = false
+
+/**
+ * When a commit fails, lmdb-js also rejects an internal promise that no caller can handle. Without this, a failing disk would end
+ * the process. All other unhandled rejections behave as before.
+ */
+function expectCommitFailures(): void {
+  if (expecting) return
+  expecting = true
+  const onUnhandled = (reason: unknown): void => {
+    if (isCommitFailure(reason)) return markHandled(reason)
+    if (process.listenerCount('unhandledRejection') === 1) throw reason
+  }
+  process.on('unhandledRejection', onUnhandled)
+}
+
+/** Waits for lmdb-js's second rejection, which contains the reason. Limited in time, since it may not come. */
+async function causeOf(commitError: unknown): Promise<unknown> {
+  const unknownCause = new Error('LMDB did not commit, and reported no reason')
+  return await Promise.race([
+    Promise.resolve(commitError).then(
+      () => unknownCause,
+      (error: unknown) => error
+    ),
+    new Promise(resolve => setTimeout(resolve, 1_000, unknownCause).unref())
+  ])
+}
