@@ -7,7 +7,7 @@ import type { BucketStep } from '../../ops/backup/bucket-restore.ts'
 import { chooseCut } from '../../ops/backup/cut-choice.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
-import type { RestoreOutcome } from '../../ops/backup/restore-outcome.ts'
+import { differing, type RestoreOutcome } from '../../ops/backup/restore-outcome.ts'
 import { misfitOf, type NotRestored, type RestoreOptions, RestoreRun } from '../../ops/backup/restore-run.ts'
 import { VerifyRun } from '../../ops/backup/verify-run.ts'
 import type { UsersRestored } from '../../ops/users/users.ts'
@@ -44,8 +44,8 @@ export const notes = `
 Standard error names the first hundred keys of each kind that were not restored, or that a mirror overwrites or deletes. The exit
 status is 1 if a record failed or is doubtful, the backup is damaged, a mirror was not confirmed, or the command was interrupted.
 
---json prints {cut, bucket, dry_run, records, bytes, merged, known, deleted, obsolete, doubtful, minted, replaced, removed, failed,
-new, buckets_set, buckets_kept, unreached, away_datacenters, users: {restored, known, taken, unneeded}}, or with --close
+--json prints {cut, bucket, dry_run, records, bytes, merged, known, deleted, obsolete, doubtful, kept, minted, replaced, removed,
+failed, new, buckets_set, buckets_kept, unreached, away_datacenters, users: {restored, known, taken, unneeded}}, or with --close
 {closed, unreached}. Buckets with jobs add jobs: [{bucket, pointers, empty, stale}]; if their repair fails, the status is 1.`
 
 /** Counts go to standard output; keys that are not restored and progress go to standard error. */
@@ -58,7 +58,7 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--cut <ID>', 'backup to restore (default: the latest that holds all buckets, or the one named)')
     .option('--dry-run', 'report what would happen to each record, and write nothing')
     .option('--as-new', 'write keys that were deleted since the backup as new values, unless they have a value now')
-    .option('--keep-deleted', 'leave out keys that may have been deleted or lost, instead of failing')
+    .option('--keep-deleted', 'leave doubtful keys as they are, instead of failing')
     .option(
       '--mirror',
       'also undo later writes and properties, and delete keys that the backup lacks; shows these and asks first'
@@ -218,7 +218,7 @@ async function restore(
     )
   if (figures.doubtful > 0)
     throw new CommandFailure(
-      `the cluster cannot tell whether the values of ${counted(figures.doubtful, 'key')} were deleted or lost: run it again with --as-new to bring back all keys without a later value, with --keep-deleted to leave them out, or with --mirror to undo all changes since the backup. See docs/recovery.md#decide-for-a-restore`
+      `the cluster cannot tell whether it or the backup is right about ${counted(figures.doubtful, 'key')}: run it again with --as-new to bring back all keys without a value, with --keep-deleted to leave them as they are, or with --mirror to make all keys equal to the backup. See docs/recovery.md#decide-for-a-restore`
     )
   return run
 }
@@ -258,7 +258,8 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, run: Resto
   const deleted = rest.deleted + rest.obsolete
   if (deleted > 0)
     lines.push(`${deleted} not brought back, because they were deleted since: --as-new writes such keys as new values`)
-  if (rest.doubtful > 0) lines.push(`${rest.doubtful} not brought back, although they may have been lost and not deleted`)
+  if (rest.doubtful > 0) lines.push(`${rest.doubtful} not brought back, although the cluster may have lost them or have older values`)
+  if (rest.kept > 0) lines.push(`${rest.kept} left with other values than in the backup: --mirror overwrites such keys`)
   if (rest.failed > 0) lines.push(`${rest.failed} failed`)
   if (bucketsSet > 0) lines.push(`properties of ${counted(bucketsSet, 'bucket')} ${would}restored`)
   if (bucketsKept > 0) lines.push(`properties of ${counted(bucketsKept, 'bucket')} ${would}left as they are`)
@@ -309,5 +310,6 @@ function refusalText({ key, outcome, why }: NotRestored, isJson: boolean, isDry:
   const name = keyText(keyBytesOf(key))
   if (isJson) return JSON.stringify({ bucket, key: name, outcome, ...(why === '' ? {} : { why }) })
   const would = isDry && (outcome === 'replaced' || outcome === 'removed') ? 'would be ' : ''
-  return `${would}${outcome}: ${bucket} ${printable(name)}: ${reasons[outcome] ?? printable(why)}`
+  const reason = why === differing.why ? 'it differs from the backup, and may be older or newer' : reasons[outcome]
+  return `${would}${outcome}: ${bucket} ${printable(name)}: ${reason ?? printable(why)}`
 }

@@ -20,7 +20,7 @@ import { cutPage } from './cut-page.ts'
 import { groupsPage, restoreGroup } from './group-backup.ts'
 import { leaveReceipt } from './receipts.ts'
 import { closeRestore, historyOf, openRestore, restoreRecords } from './restore.ts'
-import type { CutHistory, RestoreRecord } from './restore-outcome.ts'
+import { type CutHistory, doubtsEverywhere, type RestoreRecord } from './restore-outcome.ts'
 
 const hintSourcesMax = 4_096
 /** How long a host may take to record a backup. Earlier releases never answer. */
@@ -113,7 +113,8 @@ export class BackupAdmin {
   async history(request: Members): Promise<CutHistory> {
     const [cut, buckets] = [cutOf(request), stringsOf(request, 'buckets').map(bucketNamed)]
     const { began_ms: beganMs } = request
-    return historyOf(this.#core, await this.#describe(), cut, typeof beganMs === 'number' ? beganMs : 0, buckets)
+    const history = await historyOf(this.#core, await this.#describe(), cut, typeof beganMs === 'number' ? beganMs : 0, buckets)
+    return { ...doubtsEverywhere, ...history }
   }
 
   async openRestore(request: Members): Promise<object> {
@@ -133,7 +134,6 @@ export class BackupAdmin {
       isMirror,
       forms: stringsOf(request, 'forms'),
       held: stringsOf(request, 'held'),
-      onceHeld: stringsOf(request, 'once_held'),
       hasHistory: request['held'] !== undefined,
       endedMs: typeof endedMs === 'number' ? endedMs : Number.POSITIVE_INFINITY
     }

@@ -14,7 +14,7 @@ import { WorkFailure } from '../work-failure.ts'
 import type { CutBegun, PartitionOpened } from './backup.ts'
 import type { Manifest } from './manifest.ts'
 import type { PartRecord } from './part-records.ts'
-import type { CutHistory, RestoredRecord, RestoreOutcome, RestoreTerms } from './restore-outcome.ts'
+import { type CutHistory, doubtsEverywhere, type RestoredRecord, type RestoreOutcome, type RestoreTerms } from './restore-outcome.ts'
 
 const requestMs = 30_000
 export const attemptsMax = 6
@@ -207,7 +207,7 @@ export class CutRequests {
 
   /** Outcomes are in the order of the pairs. */
   async restore(pairs: readonly PartRecord[], terms: RestoreTerms): Promise<readonly RestoredRecord[]> {
-    const { isDry, asNew, isForeign, buckets, forms, held, onceHeld, endedMs } = terms
+    const { isDry, asNew, isForeign, buckets, forms, held, endedMs } = terms
     const request = {
       pairs: pairs.flatMap(({ key, record }) => [keyBase64Of(key), Buffer.from(record).toString('base64')]),
       dry: isDry,
@@ -216,7 +216,7 @@ export class CutRequests {
       buckets,
       forms,
       held,
-      once_held: onceHeld,
+      ...doubtsEverywhere,
       ended_ms: endedMs
     }
     const name = terms.isMirror ? 'restore-mirror' : 'restore-records'

@@ -90,8 +90,9 @@ export class KeyOwners {
     return known.map(({ floor }) => floor).reduce(join, emptyVector)
   }
 
-  /** Whether tombstones of the key's bucket may have been purged in its partition. */
+  /** Whether tombstones of the key's bucket may have been purged in its partition. Call it after `read`. */
   async hasPurged(): Promise<boolean> {
+    if (wireOfAll(this.#hosts) < wireOfRecovery) return this.#answers.some(answer => (answer?.floor?.length ?? 0) > 0)
     const replies = await this.#ask(this.#hosts, { kind: 'read-purges', key: this.#key })
     if (!isQuorum(this.#set, slot => replies[slot]?.kind === 'purges')) throw tooFew(this.#hosts, replies)
     return replies.some(reply => reply?.kind === 'purges' && reply.purged.length > 0)

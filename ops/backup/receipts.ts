@@ -28,12 +28,12 @@ export async function leaveReceipt(core: StoreCore, described: RingKeeperReply, 
   return replies.filter(reply => reply?.kind === 'stored').length >= needed
 }
 
-/** The buckets of a cut for which enough hosts still have a receipt, and those for which any host has. */
+/** The buckets of a cut for which enough hosts still have a receipt. */
 export async function heldBuckets(
   core: StoreCore,
   described: RingKeeperReply,
   cut: string
-): Promise<Pick<CutHistory, 'held' | 'once_held'>> {
+): Promise<CutHistory['held']> {
   const { view } = described
   const lostNow = (view.lost ?? 0) + view.hosts.filter(host => host.isReplaced || host.isRemoving).length
   const replies = await askAll(core, view, { kind: 'list-receipts', cut })
@@ -46,7 +46,7 @@ export async function heldBuckets(
     // Records may have moved to hosts that never had the receipt, and have been lost there.
     if (count >= needed && lostNow - lost < leastW(described)) held.add(bucket)
   }
-  return { held: [...held], once_held: [...new Set(receipts.map(({ bucket }) => bucket))] }
+  return [...held]
 }
 
 function askAll(core: StoreCore, { hosts }: RingView, message: WithoutReplyTo<RestoreMessage>) {

@@ -1,6 +1,6 @@
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { counterSeen, covers } from '../../model/causal-context.ts'
-import { hasBallot } from '../../model/consistent/ballot.ts'
+import { hasBallot, isIntent } from '../../model/consistent/ballot.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import { shownContext } from '../../model/consistent/shown-value.ts'
 import { isErased } from '../../model/deletes/erasure.ts'
@@ -10,17 +10,20 @@ import { hasValue } from '../../model/mergeable/folded.ts'
 import { emptySiblings, hasVersion, isDeleted, merge, newest, relation, type Siblings } from '../../model/versions/siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
 import {
+  areSame,
   deleteSeen,
   fitsType,
   isHalfWritten,
-  isOnlyReserved,
+  isBareEnvelope,
   keptValuesOf,
+  readRecord,
   replaceSeen,
   restoreByValue,
   restoreIfLater,
   restoreWithJobs
 } from './restore-as-new.ts'
 import {
+  differing,
   done,
   isHeld,
   type RestoredRecord,
@@ -29,6 +32,9 @@ import {
   type RestoreTerms
 } from './restore-outcome.ts'
 
+/** A value that is written again expires a little later: its time to live is rounded up, and begins when the write arrives. */
+const expirySlackMs = 5_000
+
 /**
  * Merges one record of a backup with what the owners of its key hold.
  * @see docs/decisions/0044-restores-need-evidence.md
@@ -36,17 +42,21 @@ import {
 export async function mergeRecord(
   core: StoreCore,
   owners: KeyOwners,
-  { key, siblings }: RestoreRecord,
+  record: RestoreRecord,
   terms: RestoreTerms
 ): Promise<RestoredRecord> {
-  const { type, jobs } = owners.properties
+  const { key, siblings } = record
+  const { type } = owners.properties
   const values = () => keptValuesOf(siblings, owners.properties, core.wallMs())
-  const byValue = () => (jobs === 'on' ? restoreWithJobs : restoreByValue)(core, key, values(), terms.isDry)
-  const isLive = hasValue(siblings, core.wallMs())
-  const leftOut = (outcome: RestoreOutcome) => (terms.asNew ? byValue() : done(isLive ? outcome : 'known'))
+  const isBare = isBareEnvelope(siblings, owners.properties, core.wallMs())
+  const isLive = hasValue(siblings, core.wallMs()) && !isBare
+  const leftOut = (outcome: RestoreOutcome) =>
+    terms.asNew ? writeAsNew(core, owners, record, terms) : done(isLive ? outcome : 'known')
   const before = await owners.read()
   if (terms.asNew && isHalfWritten(before, values())) return replaceSeen(core, key, values(), before.context, terms.isDry)
-  const isReserved = isOnlyReserved(before, owners.properties, core.wallMs())
+  const isReserved = isBareEnvelope(before, owners.properties, core.wallMs())
+  const isPresent = hasValue(before, core.wallMs()) && !isReserved
+  if (isBare && !isPresent) return done('known')
   const how = relation(siblings, before)
   const wasHeld = isHeld(terms.held, bucketOf(key))
   const mayHide = !wasHeld && !terms.isForeign && mayHideParts(before, siblings)
@@ -63,8 +73,8 @@ export async function mergeRecord(
     return isInDoubt ? leftOut('obsolete') : done('known')
   }
   // The rounds of two clusters are unrelated: a higher one would replace what the owners here have voted for.
-  const isByValue = (terms.isForeign && type === 'consistent') || !fitsType(siblings, type)
-  if (isByValue && wasHeld) return leftOut('obsolete')
+  if ((terms.isForeign && type === 'consistent') || !fitsType(siblings, type))
+    return wasHeld ? leftOut('obsolete') : mergeByValue(core, owners, record, before, terms)
   const merged = merge(before, siblings)
   // An id that went on minting after a return to a snapshot may have reused counters that the backup's context covers.
   const lastMs = Math.max(terms.endedMs, newest(siblings)?.modifiedMs ?? 0)
@@ -74,23 +84,49 @@ export async function mergeRecord(
   if (mayHide && type !== 'counter' && dropped.length > 0) return leftOut('obsolete')
   const store = await wayToStore(owners, merged)
   // Floors refuse the backup's tombstone, but the cluster still has what it replaced.
-  if (store === undefined && isDeleted(merged) && !isByValue && hasValue(before, core.wallMs())) {
+  if (store === undefined && isDeleted(merged) && isPresent) {
     if (!terms.isDry) await deleteSeen(core, key, seen)
     return done('merged')
   }
   if (store === undefined) return leftOut('obsolete')
-  if (isByValue) {
-    // An earlier restore wrote the value under a new dot, so its delete does not cover the backup's version.
-    const isMissed = isHeld(terms.onceHeld, bucketOf(key)) && (isReserved || !hasValue(before, core.wallMs()))
-    return isMissed && (before !== emptySiblings || (await owners.hasPurged())) ? leftOut('obsolete') : byValue()
-  }
   // The rounds before and after a return to a snapshot are unrelated, too. A read of a missing key may leave a tombstone.
   if (type === 'consistent' && how === 'concurrent')
-    return hasValue(before, core.wallMs()) && !isReserved
+    return isPresent
       ? restoreIfLater(core, key, heldIn(siblings).value, owners.properties, terms.isDry)
       : leftOut('obsolete')
   if (!terms.isDry) await store()
   return isInDoubt ? leftOut('obsolete') : done(before === emptySiblings ? 'new' : 'merged')
+}
+
+/**
+ * Restores a record whose versions cannot be stored here. An earlier restore may have written it under a new dot. So any delete
+ * may have been meant for it, and nothing tells whether another value is older or newer.
+ * @param before what the owners hold
+ */
+async function mergeByValue(
+  core: StoreCore,
+  owners: KeyOwners,
+  record: RestoreRecord,
+  before: Siblings,
+  terms: RestoreTerms
+): Promise<RestoredRecord> {
+  const valuesIn = (siblings: Siblings) => keptValuesOf(siblings, owners.properties, core.wallMs())
+  const read = async () => valuesIn(await readRecord(core, record.key))
+  const wanted = valuesIn(record.siblings)
+  // Only a client's read shows what is decided. For a missing key it may leave a tombstone, which the next run would doubt.
+  let present = valuesIn(before).length === 0 ? [] : await read()
+  if (present.length === 0 && wanted.length > 0) {
+    if (!terms.asNew && (!before.versions.every(isIntent) || (await owners.hasPurged()))) return done('obsolete')
+    const written = terms.isDry ? done('minted') : await writeAsNew(core, owners, record, terms)
+    if (written.outcome === 'minted') return written
+    present = await read()
+  }
+  return areSame(present, wanted, expirySlackMs) ? done('known') : differing
+}
+
+function writeAsNew(core: StoreCore, { properties }: KeyOwners, { key, siblings }: RestoreRecord, { isDry }: RestoreTerms): Promise<RestoredRecord> {
+  const restore = properties.jobs === 'on' ? restoreWithJobs : restoreByValue
+  return restore(core, key, keptValuesOf(siblings, properties, core.wallMs()), isDry)
 }
 
 /**

@@ -8,7 +8,7 @@ import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { keptBy, merge, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
 import { spread, wayToStore } from './record-merge.ts'
-import { deleteSeen, holdsWork, putValue, readRecord, valuesOf, writableIn } from './restore-as-new.ts'
+import { areSame, deleteSeen, holdsWork, putValue, readRecord, valuesOf, writableIn } from './restore-as-new.ts'
 import { done, type RestoredRecord, type RestoreRecord } from './restore-outcome.ts'
 
 /** A write names a time to live, which the host that takes it counts from its own clock. So an expiry is only this exact. */
@@ -35,7 +35,7 @@ export async function mirrorRecord(
     const values = keptBy(resolver, { context: withoutEra(record.context), versions: valuesOf(record, core.wallMs()) }).versions
     return isVoted || isMergeable(type) ? values.slice(-1).map(value => writableIn(owners.properties, value)) : values
   }
-  const isMirrored = (record: Siblings): boolean => areSame(shown(record), shown(siblings))
+  const isMirrored = (record: Siblings): boolean => areSame(shown(record), shown(siblings), expirySlackMs)
   let present = await read()
   if (!isDry && !isVoted) await spread(owners, present)
   if (isMirrored(present)) return done('known')
@@ -66,21 +66,4 @@ export async function mirrorRecord(
 
 function lastExpiryOf(values: readonly Sibling[]): number {
   return Math.max(0, ...values.map(({ expiresMs }) => expiresMs))
-}
-
-/** Compares values, content types and expiry, in any order. */
-function areSame(a: readonly Sibling[], b: readonly Sibling[], slackMs = expirySlackMs): boolean {
-  const others = b.toSorted(byContent)
-  return (
-    a.length === b.length &&
-    a.toSorted(byContent).every(({ value, contentType, expiresMs }, at) => {
-      const other = others[at]!
-      const expiresAlike = (expiresMs === 0) === (other.expiresMs === 0) && Math.abs(expiresMs - other.expiresMs) <= slackMs
-      return expiresAlike && contentType === other.contentType && Buffer.compare(value, other.value) === 0
-    })
-  )
-}
-
-function byContent(a: Sibling, b: Sibling): number {
-  return Buffer.compare(a.value, b.value) || a.contentType.localeCompare(b.contentType) || a.expiresMs - b.expiresMs
 }

@@ -2,7 +2,7 @@ import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import { hasBallot } from '../../model/consistent/ballot.ts'
 import { shownRecord } from '../../model/consistent/shown-value.ts'
-import { hasWork, isEmpty } from '../../model/jobs/job-record.ts'
+import { hasWork } from '../../model/jobs/job-record.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'
@@ -37,6 +37,7 @@ export function keptValuesOf(
   { type = 'plain', resolver, jobs }: BucketProperties,
   nowMs: number
 ): readonly Sibling[] {
+  if (isBareEnvelope(siblings, { jobs }, nowMs)) return []
   return valuesOf(siblings, nowMs)
     .slice(type === 'plain' && resolver === 'siblings' ? 0 : -1)
     .map(value => writableIn({ jobs }, value))
@@ -76,11 +77,11 @@ export async function restoreByValue(
   }
 }
 
-/** Whether the key has only the empty record that a writer of jobs creates first. For a restore, that is no value. */
-export function isOnlyReserved(siblings: Siblings, { jobs }: Pick<BucketProperties, 'jobs'>, nowMs: number): boolean {
+/** Whether the key is only reserved by a writer of jobs, or was deleted while a job ran. It then has no value. */
+export function isBareEnvelope(siblings: Siblings, { jobs }: JobsProperty, nowMs: number): boolean {
   const shown = jobs === 'on' ? valuesOf(siblings, nowMs).at(-1) : undefined
   const record = shown && recordIn(shown.value)
-  return record !== undefined && isEmpty(record)
+  return record !== undefined && record.value === undefined && record.jobs.length === 0
 }
 
 /** As `restoreByValue`, in a bucket with jobs. @throws {StoreError} precondition_failed if the key changes meanwhile */
@@ -93,7 +94,7 @@ export async function restoreWithJobs(
   const restored = await restoreByValue(core, key, values, isDry)
   if (restored.outcome !== 'known' || values.length === 0) return restored
   const [present, nowMs] = [await readRecord(core, key), core.wallMs()]
-  if (hasValue(present, nowMs) && !isOnlyReserved(present, { jobs: 'on' }, nowMs)) return restored
+  if (hasValue(present, nowMs) && !isBareEnvelope(present, { jobs: 'on' }, nowMs)) return restored
   return replaceSeen(core, key, values, present.context, isDry)
 }
 
@@ -143,6 +144,23 @@ export async function restoreIfLater(
 /** What a reader sees of a record, the oldest value first. */
 export function valuesOf(siblings: Siblings, nowMs: number): readonly Sibling[] {
   return plainVersions(shownVersions(siblings, nowMs)).toSorted((a, b) => newestFirst(b, a))
+}
+
+/** Compares values, content types and expiry, in any order. */
+export function areSame(a: readonly Sibling[], b: readonly Sibling[], slackMs: number): boolean {
+  const others = b.toSorted(byContent)
+  return (
+    a.length === b.length &&
+    a.toSorted(byContent).every(({ value, contentType, expiresMs }, at) => {
+      const other = others[at]!
+      const expiresAlike = (expiresMs === 0) === (other.expiresMs === 0) && Math.abs(expiresMs - other.expiresMs) <= slackMs
+      return expiresAlike && contentType === other.contentType && Buffer.compare(value, other.value) === 0
+    })
+  )
+}
+
+function byContent(a: Sibling, b: Sibling): number {
+  return Buffer.compare(a.value, b.value) || a.contentType.localeCompare(b.contentType) || a.expiresMs - b.expiresMs
 }
 
 export async function readRecord(core: StoreCore, key: Key): Promise<Siblings> {

@@ -23,7 +23,6 @@ export interface RestoreTerms {
   /** Likewise the `formOf` of each bucket that the caller has changed. */
   readonly forms: readonly string[]
   readonly held: CutHistory['held']
-  readonly onceHeld: CutHistory['held']
   /** False if the command is of an earlier release, which sends no `held` and reports no doubts. */
   readonly hasHistory?: boolean
   /** When the cut ended, in milliseconds since 1970. */
@@ -39,13 +38,14 @@ export function formOf(bucket: string, { type, resolver }: Partial<BucketPropert
 export interface CutHistory {
   /** Buckets whose records of this cut the cluster has held, without a loss since; '' stands for all. */
   readonly held: readonly string[]
-  /** The same, but data may have been lost since. Releases before 0.4.0 leave it out. */
-  readonly once_held?: readonly string[]
   /** Buckets whose type or whole properties were removed. */
   readonly removed: readonly string[]
   /** Those of either list that have keys, but no properties. */
   readonly in_use: readonly string[]
 }
+
+/** Release 0.4.0 doubts a missing value only in the buckets that this member names. So requests and histories name all. */
+export const doubtsEverywhere = Object.freeze({ once_held: [''] })
 
 export function isHeld(held: CutHistory['held'], bucket: string): boolean {
   return held.includes('') || held.includes(bucket)
@@ -58,7 +58,8 @@ export function isHeld(held: CutHistory['held'], bucket: string): boolean {
  * - `known`: it adds nothing.
  * - `deleted`: it adds nothing, because the key was deleted later.
  * - `obsolete`: the key was deleted and its tombstone has been purged.
- * - `doubtful`: the key was either deleted or lost. A host says `obsolete`, but the cluster has no receipt for the cut.
+ * - `doubtful`: the key was either deleted or lost, or is `differing`. A host says `obsolete`, but the cut has no receipt.
+ * - `kept`: the key is `differing`, and the operator has chosen to keep the cluster's values.
  * - `minted`: the record was written as a new value, because the key was `deleted` or `obsolete`, or its bucket has another type.
  * - `replaced`, `removed`: a mirror has overwritten or deleted what the key held.
  * - `failed`: too few owners accepted it.
@@ -70,6 +71,7 @@ export type RestoreOutcome =
   | 'deleted'
   | 'obsolete'
   | 'doubtful'
+  | 'kept'
   | 'minted'
   | 'replaced'
   | 'removed'
@@ -77,7 +79,7 @@ export type RestoreOutcome =
 
 export interface RestoredRecord {
   readonly outcome: RestoreOutcome
-  /** Reason for a failure; '' otherwise. */
+  /** Reason for a failure, or that of `differing`; '' otherwise. */
   readonly why: string
   /** Whether a retry may succeed. */
   readonly mayRetry: boolean
@@ -86,3 +88,6 @@ export interface RestoredRecord {
 export function done(outcome: RestoreOutcome): RestoredRecord {
   return { outcome, why: '', mayRetry: false }
 }
+
+/** The key has another value, which may be older or newer. Hosts send it as `obsolete`, which commands of 0.4.0 doubt too. */
+export const differing: RestoredRecord = Object.freeze({ outcome: 'obsolete', why: 'differs', mayRetry: false })

@@ -14,7 +14,7 @@ import { type BucketStep, mergeSteps, mirrorSteps, setsProperties, takeStep } fr
 import { attemptsMax, type CutRequests, pauseBetween, withRetries } from './cut-requests.ts'
 import { BadManifest, type Manifest } from './manifest.ts'
 import { type PartRecord, recordsOfPart } from './part-records.ts'
-import { formOf, isHeld, type RestoredRecord, type RestoreOutcome, type RestoreTerms } from './restore-outcome.ts'
+import { differing, formOf, isHeld, type RestoredRecord, type RestoreOutcome, type RestoreTerms } from './restore-outcome.ts'
 import { checkReadable, surplusKeys } from './surplus-keys.ts'
 import { unseenIn } from './write-survey.ts'
 
@@ -23,7 +23,7 @@ export interface RestoreOptions {
   readonly asNew: boolean
   /** Whether the cluster ends equal to the cut: later values are replaced, and other keys deleted. */
   readonly isMirror?: boolean
-  /** Whether keys that may have been deleted count as `obsolete`, and not as `doubtful`. */
+  /** Whether keys that may have been deleted count as `obsolete`, and those that differ as `kept`, and not as `doubtful`. */
   readonly keepsDeleted?: boolean
   readonly bucket: string | undefined
   /** Whether a restore of all buckets includes the users. */
@@ -51,7 +51,7 @@ export interface NotRestored {
 }
 
 const batchBytesMax = 256 * 1024
-const reported: ReadonlySet<RestoreOutcome> = new Set(['failed', 'obsolete', 'doubtful', 'deleted', 'replaced', 'removed'])
+const reported: ReadonlySet<RestoreOutcome> = new Set(['failed', 'obsolete', 'doubtful', 'kept', 'deleted', 'replaced', 'removed'])
 /** Stands for a key that the cut lacks. */
 const noRecord = encodeSiblings(emptySiblings)
 
@@ -71,6 +71,7 @@ export class RestoreRun {
     deleted: 0,
     obsolete: 0,
     doubtful: 0,
+    kept: 0,
     minted: 0,
     replaced: 0,
     removed: 0,
@@ -210,7 +211,6 @@ export class RestoreRun {
       isMirror,
       isForeign,
       held: isForeign && !isMirror ? [...history.held, ...(await this.#heldOfLater(cut))] : history.held,
-      onceHeld: history.once_held ?? [],
       endedMs: Date.parse(cut.ended),
       buckets: [],
       forms: []
@@ -307,14 +307,20 @@ export class RestoreRun {
   }
 
   #count({ key, record }: PartRecord, restored: RestoredRecord, { held }: RestoreTerms): void {
-    const isCertain = restored.outcome !== 'obsolete' || this.#options.keepsDeleted === true || isHeld(held, bucketOf(key))
-    const outcome = isCertain ? restored.outcome : 'doubtful'
+    const outcome = this.#outcomeOf(restored, isHeld(held, bucketOf(key)))
     if (record !== noRecord) {
       this.figures.records++
       this.figures.bytes += key.length + record.length
     } else if (outcome === 'known') return
     this.figures[outcome]++
     if (reported.has(outcome)) this.#onRefusal({ key, outcome, why: restored.why })
+  }
+
+  #outcomeOf({ outcome, why }: RestoredRecord, hasReceipt: boolean): RestoreOutcome {
+    const { asNew, keepsDeleted = false } = this.#options
+    if (outcome !== 'obsolete') return outcome
+    if (why === differing.why) return asNew || keepsDeleted ? 'kept' : 'doubtful'
+    return keepsDeleted || hasReceipt ? outcome : 'doubtful'
   }
 
   #retried<T>(ask: () => Promise<T>): Promise<T> {

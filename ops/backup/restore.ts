@@ -24,7 +24,7 @@ import { askMs, isQuorum, KeyOwners, storeOwing, tooFew } from './key-owners.ts'
 import { heldBuckets } from './receipts.ts'
 import { mergeRecord } from './record-merge.ts'
 import { mirrorRecord } from './record-mirror.ts'
-import { fitsType, isOnlyReserved } from './restore-as-new.ts'
+import { fitsType, isBareEnvelope } from './restore-as-new.ts'
 import {
   type CutHistory,
   done,
@@ -62,26 +62,22 @@ export async function restoreRecords(
     if (type === 'consistent' && (isForeign || isMirror)) return false
     return fitsType(record.siblings, type) && !(isMirror && isForeign && writerAmong(view, record) !== undefined)
   }
-  const reserved = new Set(
+  const bare = new Set(
     records.filter(({ key, siblings }) =>
-      isOnlyReserved(siblings, entryOf(table, bucketOf(key))?.properties ?? {}, core.wallMs())
+      isBareEnvelope(siblings, entryOf(table, bucketOf(key))?.properties ?? {}, core.wallMs())
     )
   )
   const offered = records.filter(
-    record => mayMerge(record) && !reserved.has(record) && (!isMirror || hasValue(record.siblings, core.wallMs()))
+    record => mayMerge(record) && !bare.has(record) && (!isMirror || hasValue(record.siblings, core.wallMs()))
   )
   const restored = new Map<RestoreRecord, RestoredRecord>()
   if (wireOfAll(view.hosts) >= wireOfParcels)
     await Promise.all(parcelsOf(described, offered).map(parcel => restoreParcel(core, parcel, isDry, restored)))
   const restoreRecord = async (record: RestoreRecord): Promise<RestoredRecord> => {
     const owners = new KeyOwners(core, described, record.key)
-    if (reserved.has(record))
-      return isMirror
-        ? mirrorRecord(core, owners, { ...record, siblings: emptySiblings }, { isDry, mayMerge: false })
-        : done('known')
-    return isMirror
-      ? mirrorRecord(core, owners, record, { isDry, mayMerge: mayMerge(record) })
-      : mergeRecord(core, owners, record, terms)
+    if (!isMirror) return mergeRecord(core, owners, record, terms)
+    const wanted = bare.has(record) ? { ...record, siblings: emptySiblings } : record
+    return mirrorRecord(core, owners, wanted, { isDry, mayMerge: mayMerge(record) })
   }
   return Promise.all(records.map(async record => restored.get(record) ?? restoreRecord(record).catch(failureOf)))
 }
@@ -126,18 +122,18 @@ export async function historyOf(
   buckets: readonly string[]
 ): Promise<CutHistory> {
   const { table, defaults } = described
-  const receipts = await heldBuckets(core, described, cut)
+  const held = await heldBuckets(core, described, cut)
   const [removed, inUse]: [string[], string[]] = [[], []]
   for (const bucket of buckets) {
     const entry = entryOf(table, bucket)
-    const isReset = entry === undefined ? isHeld(receipts.held, bucket) : entry.removal !== undefined
+    const isReset = entry === undefined ? isHeld(held, bucket) : entry.removal !== undefined
     if (isReset && (await hasKeys(core, { table, defaults }, bucket))) inUse.push(bucket)
     // A snapshot may bring back a drop from before the cut. Only clocks tell, so this must not affect any key.
     else if (isReset && entry?.changed !== undefined && entry.version < beganMs) continue
     const hasLostType = entry?.properties.type === undefined && changedAt(entry, 'type') > 0
     if (hasLostType || entry?.removal !== undefined) removed.push(bucket)
   }
-  return { ...receipts, removed, in_use: inUse }
+  return { held, removed, in_use: inUse }
 }
 
 /** Records of one partition and bucket, which therefore have the same owners. */

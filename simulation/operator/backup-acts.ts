@@ -104,7 +104,7 @@ async function restore(operator: Operator, backup: Backup, bucket: string | unde
     ports.say(text)
     if (attempt === restoresMax) throw new DeadEnd(`after ${attempt} restores, ${text}`)
     if (open.outcome === 'failed') continue
-    if (expected.keys.get(open.key)?.seen.length === 0 && !operator.hasForgotten)
+    if (!expected.mayDoubt(backup.expected, open.key, isForeign) && !operator.hasForgotten)
       ports.check.report('I36', open.key, `this cluster never had the key, but ${text}`)
     way = pick(['--as-new', '--keep-deleted', '--mirror'], operator.dice)
   }

@@ -123,6 +123,14 @@ export class Expected {
     return this.buckets.has(bucket) && (this.properties(bucket).type ?? 'plain') !== (backup.properties(bucket).type ?? 'plain')
   }
 
+  /** A key that the cluster never had is doubtful only if it needs a new version, in a bucket that may have had deletes. */
+  mayDoubt(backup: Expected, key: Key, isForeign: boolean): boolean {
+    if (this.keys.get(key)?.seen.length !== 0) return true
+    const bucket = bucketOf(key)
+    const isByValue = (isForeign && this.properties(bucket).type === 'consistent') || this.hasOtherType(backup, bucket)
+    return isByValue && this.#keysWith(backup, bucket).some(each => this.entry(each).seen.length > 0)
+  }
+
   #keysWith(other: Expected, bucket: string): Key[] {
     return union([...this.keys.keys()], [...other.keys.keys()]).filter(key => bucketOf(key) === bucket)
   }

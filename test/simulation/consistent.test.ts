@@ -156,8 +156,8 @@ t.test('consistent bucket: a backup is restored → what owners have voted for s
   makeConsistent(cluster, 'locks')
   t.equal(codeOf(client.put('h1', changed, 'own')), 'written')
   const other = new BackupOperator(cluster)
-  fits(t, await other.restore(directory, cut, { isDry: true }), { minted: 2, known: 1 })
-  fits(t, await other.restore(directory, cut), { minted: 2, known: 1, failed: 0 })
+  fits(t, await other.restore(directory, cut, { isDry: true }), { minted: 2, doubtful: 1 })
+  fits(t, await other.restore(directory, cut), { minted: 2, doubtful: 1, failed: 0 })
   for (const host of ['h1', 'h2', 'h3']) {
     t.same(client.values(host, changed), ['own'], host)
     t.same(client.values(host, old), ['third'])

@@ -114,13 +114,13 @@ t.test('a backup with jobs and an empty record', async t => {
     }
   })
 
-  await t.test('another cluster has an empty record → the value is restored, and real values stay', async t => {
+  await t.test('another cluster has an empty record, which may hide a delete → restored only as new, and real values stay', async t => {
     const rig = await new JobRig(5).setUp()
     await rig.put('late')
     for (const key of ['empty', 'parked']) await rig.put(key, { value: '2', jobs: [], lease: undefined })
-    fits(t, await rig.restore(backup, { isDry: true }), { minted: 2, known: 2 })
+    fits(t, await rig.restore(backup, { isDry: true }), { minted: 1, doubtful: 3 })
     t.same((await rig.stored()).pointed, [])
-    fits(t, await rig.restore(backup), { minted: 2, known: 2 })
+    fits(t, await rig.restore(backup, { asNew: true }), { minted: 2, kept: 2 })
     t.same(await rig.stored(), { records: ['empty', ...all.records], pointed: ['late', 'waiting'] })
     fits(t, await rig.restore(backup, { isMirror: true }), { removed: 1, replaced: 1 })
     t.same(await rig.stored(), all)
@@ -168,6 +168,23 @@ t.test('a backup with jobs and an empty record', async t => {
       t.same(await source.stored(), all)
     }
   )
+})
+
+t.test('a key is deleted while its job runs → restores take it for deleted, in the cluster and in a backup', async t => {
+  const [source, target] = [await new JobRig(21, { hosts: 1 }).setUp(), new JobRig(22, { hosts: 1 })]
+  const record = source.record('late')
+  await source.put('k', record)
+  const earlier = await source.backUp(t)
+  const lease = { job: 'mail', pointer: record.jobs[0]!.pointer, token: 't', untilMs: 4e12, isLast: false }
+  await source.put('k', { value: undefined, jobs: [], lease })
+  const later = await source.backUp(t)
+  fits(t, await source.restore(earlier), { deleted: 1 })
+  fits(t, await source.restore(earlier, { asNew: true }), { minted: 1 })
+  fits(t, await target.restore(earlier), { minted: 1 })
+  fits(t, await target.restore(later), { doubtful: 1 })
+  fits(t, await target.restore(later, { isMirror: true }), { removed: 1 })
+  fits(t, await target.restore(later, { asNew: true }), { known: 1 })
+  t.same((await target.stored()).records, [])
 })
 
 t.test('import into a bucket with the longest name, and then one host grows into three → each job has its pointer', async t => {

@@ -259,3 +259,41 @@ t.test(
     fits(t, await operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 })
   }
 )
+
+for (const type of ['consistent', 'register'])
+  t.test(`consistent keys are restored into a ${type} bucket of another cluster`, async t => {
+    const [source, target, directory] = [new Site(472, 8, 1), new Site(473), backupDirectory(t)]
+    const { operator } = target
+    await source.operator.setBucket('invoices', { type: 'consistent' })
+    await operator.setBucket('invoices', { type })
+    for (const name of invoices) source.put(name, '1', { ttlSeconds: 5_000 })
+    const first = await source.operator.backUp(directory)
+
+    await t.test('the restore is interrupted, and keys are deleted → the next run doubts those, and restores the rest', async t => {
+      const stop = new AbortController()
+      operator.before = name => (name === 'restore-records' ? stop.abort() : undefined)
+      const { minted } = await operator.restore(directory, first, { inFlightMax: 1 }, stop.signal)
+      const at = target.read(invoices).indexOf('1')
+      target.client.delete('h1', keyNamed(invoices[at]!))
+      for (const isDry of [true, false])
+        fits(t, await operator.restore(directory, first, { isDry }), { doubtful: 1, known: minted - 1, minted: 24 - minted })
+      t.same(target.read(invoices), all('1').with(at, ''))
+      fits(t, await operator.restore(directory, first, { asNew: true }), { minted: 1, known: 23 })
+    })
+
+    await t.test('a later cut has another value, another expiry and a delete → doubtful until the operator decides', async t => {
+      await source.operator.restore(directory, first, { staysOpen: true })
+      source.put(invoices[0]!, '2', { ttlSeconds: 5_000 })
+      source.put(invoices[1]!, '', { mode: 'touch', ttlSeconds: 9_000 })
+      source.client.delete('h1', keyNamed(invoices[2]!))
+      const later = await source.operator.backUp(directory)
+      fits(t, await operator.restore(directory, later), { known: 21, doubtful: 3 })
+      for (const way of [{ asNew: true }, { keepsDeleted: true }]) {
+        fits(t, await operator.restore(directory, later, { isDry: true, ...way }), { known: 21, kept: 3 })
+        t.same(operator.refusals.sort(), ['kept k0', 'kept k1', 'kept k2'])
+      }
+      t.same(target.read(invoices), all('1'))
+      await operator.restore(directory, later, { isMirror: true })
+      t.same(target.read(invoices), source.read(invoices))
+    })
+  })

@@ -343,7 +343,7 @@ t.test('a bucket had other properties before it became consistent → a restore 
 })
 
 t.test(
-  'a consistent key of another cluster is deleted, and two hosts lose the receipt → doubtful in a second restore',
+  'a consistent key of another cluster is deleted, and all hosts lose the receipt → doubtful in a second restore',
   async t => {
     const [source, target] = [new TypedCluster(451), new TypedCluster(452)]
     const buckets = ['kept', 'lost', 'purged', 'deleted']
@@ -362,7 +362,7 @@ t.test(
     const lost = keyOfText('lost', 'k')
     for (const { name, disk } of cluster.machines) {
       cluster.kill(name, false)
-      const receipts = [...disk.pairs(0)!.keys()].filter(key => name !== 'h1' && key.includes(cut.id))
+      const receipts = [...disk.pairs(0)!.keys()].filter(key => key.includes(cut.id))
       disk.write(receipts.map(key => ({ partition: 0, key, record: undefined })))
       disk.write([{ partition: partitionOf(positionOf(lost), partitions), key: lost, record: undefined }])
       disk.flush()
