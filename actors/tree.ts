@@ -14,6 +14,8 @@ import { changeListerName, feedServerName } from './feed/feed-protocol.ts'
 import { feedServer } from './feed/feed-server.ts'
 import { gossipAgent } from './membership/gossip-agent.ts'
 import { handoffAgent } from './repair/handoff-agent.ts'
+import { pieceKeeper } from './moves/piece-keeper.ts'
+import { pieceKeeperName } from './moves/piece-keeper-protocol.ts'
 import { strayAgent } from './moves/stray-agent.ts'
 import { recordRepairer } from './repair/record-repairer.ts'
 import { ringKeeper } from './membership/ring-keeper.ts'
@@ -140,6 +142,7 @@ export function systemTree(behaviours: WorkBehaviours = workBehaviours, more: re
         { type: 'actor', name: 'transfer-agent', behaviour: transferAgent },
         { type: 'actor', name: exchangeResponderName, behaviour: exchangeResponder },
         { type: 'actor', name: floorAgentName, behaviour: floorAgent },
+        { type: 'actor', name: pieceKeeperName, behaviour: pieceKeeper },
         patientSupervisor('repair', 'rest-for-one', [
           { type: 'actor', name: 'work-keeper', behaviour: workKeeper, args: work },
           {

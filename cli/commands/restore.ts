@@ -258,7 +258,8 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, run: Resto
   const deleted = rest.deleted + rest.obsolete
   if (deleted > 0)
     lines.push(`${deleted} not brought back, because they were deleted since: --as-new writes such keys as new values`)
-  if (rest.doubtful > 0) lines.push(`${rest.doubtful} not brought back, although the cluster may have lost them or have older values`)
+  if (rest.doubtful > 0)
+    lines.push(`${rest.doubtful} not brought back, although the cluster may have lost them or have older values`)
   if (rest.kept > 0) lines.push(`${rest.kept} left with other values than in the backup: --mirror overwrites such keys`)
   if (rest.failed > 0) lines.push(`${rest.failed} failed`)
   if (bucketsSet > 0) lines.push(`properties of ${counted(bucketsSet, 'bucket')} ${would}restored`)

@@ -9,7 +9,7 @@ const restore = { right: 'admin', effect: 'idempotent', audit: 'counted', checks
 export const backupOperations = {
   'backup-begin': operation({
     ...backup,
-    summary: 'Begin `carillon backup`, which also sends the next seven',
+    summary: 'Begin `carillon backup`, which also sends the next eight',
     // It exports all data.
     audit: 'always',
     handle: admin => admin.backup.begin()
@@ -24,6 +24,11 @@ export const backupOperations = {
     ...backup,
     summary: 'A page of its records',
     handle: (admin, _, { body }) => admin.backup.page(body)
+  }),
+  'backup-piece': operation({
+    ...backup,
+    summary: 'A piece of a large record',
+    handle: (admin, _, { body }) => admin.backup.takePiece(body)
   }),
   'backup-users': operation({
     ...backup,
@@ -49,7 +54,7 @@ export const backupOperations = {
   }),
   'restore-open': operation({
     ...restore,
-    summary: 'Open partitions for `carillon restore`, which also sends the next six',
+    summary: 'Open partitions for `carillon restore`, which also sends the next seven',
     handle: (admin, _, { body }) => admin.backup.openRestore(body)
   }),
   'restore-history': operation({
@@ -57,6 +62,12 @@ export const backupOperations = {
     summary: 'Whether the cluster has held a backup, and which properties were removed',
     effect: 'reads',
     handle: (admin, _, { body }) => admin.backup.history(body)
+  }),
+  'restore-piece': operation({
+    ...restore,
+    summary: 'Keep a piece of a large record for one of the next two',
+    audit: 'never',
+    handle: (admin, _, { body }) => admin.backup.keepPiece(body)
   }),
   'restore-records': operation({
     ...restore,

@@ -1,4 +1,5 @@
 import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { type PieceKept, pieceKeeperOf, type PieceTaken } from '../../actors/moves/piece-keeper-protocol.ts'
 import { isOnRing } from '../../actors/ring/participants.ts'
 import { hostsOfAll, isReachable, isReachableDirectly } from '../../actors/ring/ring-view.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
@@ -15,10 +16,21 @@ import type { StoreCore } from '../../api/client/store-core.ts'
 import { answered, askHost } from '../host-questions.ts'
 import { flagOf, type Members, requiredTextOf, textOf, valid } from '../../api/request-members.ts'
 import type { UserAdmin, UsersRestored } from '../users/users.ts'
-import { beginCut, childrenOf, type CutBegun, openPartition, type PartitionOpened, placementOf } from './backup.ts'
+import { beginCut, childrenOf, type CutBegun, hostNamed, openPartition, type PartitionOpened, placementOf } from './backup.ts'
 import { cutPage } from './cut-page.ts'
 import { groupsPage, restoreGroup } from './group-backup.ts'
 import { leaveReceipt } from './receipts.ts'
+import {
+  isPiecePlace,
+  isSentRecord,
+  lostPiece,
+  pieceBytesMax,
+  type PiecePlace,
+  receiveRecord,
+  recordBytesMax,
+  sendRecord,
+  type SentRecord
+} from './record-pieces.ts'
 import { closeRestore, historyOf, openRestore, restoreRecords } from './restore.ts'
 import { type CutHistory, doubtsEverywhere, type RestoreRecord } from './restore-outcome.ts'
 
@@ -26,10 +38,11 @@ const hintSourcesMax = 4_096
 /** How long a host may take to record a backup. Earlier releases never answer. */
 const noteMs = 2_000
 const describeMs = 5_000
+const pieceMs = 10_000
 
 /**
  * A host's part in `carillon backup` and `carillon restore`. It keeps no state between requests, so any host can answer the next
- * one. Keys and records are sent as base64.
+ * one. Keys are sent as base64, and records as `SentRecord`.
  */
 export class BackupAdmin {
   readonly #core: StoreCore
@@ -74,19 +87,34 @@ export class BackupAdmin {
       hints: listOf(request, 'hints').map(hintOf),
       owing: stringsOf(request, 'owing'),
       bucket: request['bucket'] === undefined ? undefined : stringOf(request, 'bucket'),
-      below: wordsOf(request, 'below')
+      below: wordsOf(request, 'below'),
+      recordBytesMax: flagOf(request, 'pieces') ? recordBytesMax : limits.backupRecordBytesMax
     }
     const placement = stringOf(request, 'epoch')
     const page = await cutPage(this.#core, await this.#unmoved(query.partition, placement), query)
     // A former owner may have erased its records before it read the page.
     await this.#unmoved(query.partition, placement)
+    const pairs: SentRecord[] = []
+    for (const { key, siblings } of page.pairs)
+      pairs.push(keyBase64Of(key), await sendRecord(siblings, piece => this.#keep(piece)))
     return {
-      pairs: page.pairs.flatMap(({ key, siblings }) => [keyBase64Of(key), Buffer.from(siblings).toString('base64')]),
+      pairs,
       next: page.next === undefined ? null : keyBase64Of(page.next),
       corrupt: page.corrupt,
       ...(query.owing.length > 0 && { owing: query.owing }),
       oversized: page.oversized.map(keyBase64Of)
     }
+  }
+
+  async takePiece({ place }: Members): Promise<{ readonly piece: string }> {
+    if (!isPiecePlace(place)) throw badRequest('"place" is not valid: expected [host, id]')
+    return { piece: Buffer.from(await this.#take(place)).toString('base64') }
+  }
+
+  async keepPiece(request: Members): Promise<{ readonly place: PiecePlace }> {
+    const piece = Buffer.from(stringOf(request, 'piece'), 'base64')
+    if (piece.length <= pieceBytesMax) return { place: await this.#keep(piece) }
+    throw badRequest(`"piece" is ${piece.length} bytes, over the limit of ${pieceBytesMax}: split it`)
   }
 
   async users(request: Members) {
@@ -125,7 +153,8 @@ export class BackupAdmin {
 
   async restoreRecords(request: Members, isMirror: boolean) {
     const { ended_ms: endedMs } = request
-    const records = recordsOf(request)
+    const records: RestoreRecord[] = []
+    for (const [key, sent] of pairsOf(request)) records.push(recordOf(key, await receiveRecord(sent, place => this.#take(place))))
     const terms = {
       isDry: request['dry'] === true,
       asNew: request['as_new'] === true,
@@ -162,6 +191,19 @@ export class BackupAdmin {
     const [id, partitions] = [stringOf(request, 'id'), partitionsOf(request)]
     const { view } = await this.#described(partitions)
     return { unreached: await closeRestore(this.#core, view, id, partitions) }
+  }
+
+  async #keep(value: Uint8Array): Promise<PiecePlace> {
+    const message = { kind: 'keep-piece', value }
+    return [this.#host, (await this.#core.ask<PieceKept>(pieceKeeperOf(this.#host), message, pieceMs)).id]
+  }
+
+  async #take([host, id]: PiecePlace): Promise<Uint8Array> {
+    const { name } = hostNamed((await this.#describe()).view, host)
+    const message = { kind: 'take-piece', id }
+    const reply = await this.#core.ask<PieceTaken>(pieceKeeperOf(name), message, pieceMs)
+    if (reply.kind === 'piece-gone') throw errorOf(lostPiece)
+    return reply.value
   }
 
   /**
@@ -267,21 +309,21 @@ function keyOfText(encoded: string): Key {
   return key
 }
 
-function recordsOf(request: Members): readonly RestoreRecord[] {
+function pairsOf(request: Members): readonly (readonly [key: string, record: SentRecord])[] {
   const pairs = request['pairs']
-  const isValid = Array.isArray(pairs) && pairs.length % 2 === 0 && pairs.every(text => typeof text === 'string')
+  const isValid =
+    Array.isArray(pairs) &&
+    pairs.length % 2 === 0 &&
+    pairs.every((each, at) => (at % 2 === 0 ? typeof each === 'string' : isSentRecord(each)))
   if (!isValid || pairs.length > 2 * limits.restoreRecordsMax)
     throw badRequest(`"pairs" is not valid: expected a list of at most ${limits.restoreRecordsMax} keys and records`)
-  const records: RestoreRecord[] = []
-  for (let at = 0; at < pairs.length; at += 2) records.push(recordOf(pairs[at]!, pairs[at + 1]!))
-  return records
+  return Array.from({ length: pairs.length / 2 }, (_, at) => [pairs[2 * at] as string, pairs[2 * at + 1] as SentRecord])
 }
 
-function recordOf(keyText: string, recordText: string): RestoreRecord {
+function recordOf(keyText: string, bytes: Uint8Array): RestoreRecord {
   const key = keyOfText(keyText)
   const wrong = ordinaryBucketFault(bucketOf(key)) ?? keyFault(keyLengthOf(key))
   if (isFault(wrong)) throw badRequest(wrong.detail)
-  const bytes = Buffer.from(recordText, 'base64')
   try {
     return { key, bytes, siblings: decodeSiblings(bytes) }
   } catch (error) {

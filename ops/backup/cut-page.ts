@@ -7,7 +7,6 @@ import { type LookedUpFloor, vectorIn, withLookup } from '../../actors/vnode/del
 import { fault } from '../../model/fault.ts'
 import { type FloorAnswer, withoutPurged } from '../../model/deletes/floor.ts'
 import { bucketOf, isReservedBucket, type Key, systemKeysEnd } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
 import { owedTagOf } from '../../model/repair/owed.ts'
 import { emptySiblings, merge, resolveLastWriteWins } from '../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
@@ -30,6 +29,8 @@ export interface CutPageQuery {
   readonly bucket: string | undefined
   /** Restricts the page to keys below these nodes. */
   readonly below: readonly number[] | undefined
+  /** Larger records are only named. */
+  readonly recordBytesMax: number
 }
 
 export interface CutPage {
@@ -38,7 +39,7 @@ export interface CutPage {
   readonly next: Key | undefined
   /** Hosts that have a damaged record for some key of this page. */
   readonly corrupt: readonly string[]
-  /** Keys whose records are too large for a message. */
+  /** Keys whose records exceed `recordBytesMax`. */
   readonly oversized: readonly Key[]
 }
 
@@ -91,7 +92,7 @@ export async function cutPage(core: StoreCore, described: RingKeeperReply, query
     // A restored lock would have no holder.
     const siblings = isReservedBucket(bucketOf(key)) ? undefined : merger.recordOf(key)
     if (siblings === undefined) continue
-    if (siblings.length > limits.backupRecordBytesMax) {
+    if (siblings.length > query.recordBytesMax) {
       oversized.push(key)
       continue
     }

@@ -14,7 +14,14 @@ import { WorkFailure } from '../work-failure.ts'
 import type { CutBegun, PartitionOpened } from './backup.ts'
 import type { Manifest } from './manifest.ts'
 import type { PartRecord } from './part-records.ts'
-import { type CutHistory, doubtsEverywhere, type RestoredRecord, type RestoreOutcome, type RestoreTerms } from './restore-outcome.ts'
+import { type PiecePlace, receiveRecord, sendRecord, type SentRecord } from './record-pieces.ts'
+import {
+  type CutHistory,
+  doubtsEverywhere,
+  type RestoredRecord,
+  type RestoreOutcome,
+  type RestoreTerms
+} from './restore-outcome.ts'
 
 const requestMs = 30_000
 export const attemptsMax = 6
@@ -37,6 +44,8 @@ export interface PageWanted {
   readonly owing: readonly string[]
   readonly bucket: string | undefined
   readonly below: readonly number[] | undefined
+  /** Whether records that exceed a message are read too. If not, or at a host of 0.4.0 or older, they are `oversized`. */
+  readonly pieces?: boolean
 }
 
 /** Repeats a request while its errors may be temporary, up to a limit. */
@@ -92,7 +101,7 @@ export class CutRequests {
       ...(below === undefined ? {} : { below: wordsText(below) }),
       ...(bucket === undefined ? {} : { bucket })
     }
-    const reply = shaped<{ pairs: string[]; next: string | null; corrupt: string[]; oversized: string[] }>(
+    const reply = shaped<{ pairs: SentRecord[]; next: string | null; corrupt: string[]; oversized: string[] }>(
       await this.#cluster.admin('backup-page', request, requestMs),
       'pairs',
       'backup-page'
@@ -100,10 +109,23 @@ export class CutRequests {
     if (wanted.owing.length > 0 && !('owing' in reply))
       throw errorOf(fault('unavailable', 'a host of an earlier release cannot read what other datacenters owe: upgrade it'))
     const pairs: PartRecord[] = []
-    for (let at = 0; at < reply.pairs.length; at += 2)
-      pairs.push({ key: keyOf(reply.pairs[at]!), record: Buffer.from(reply.pairs[at + 1]!, 'base64') })
+    for (let at = 0; at < reply.pairs.length; at += 2) {
+      const record = await receiveRecord(reply.pairs[at + 1]!, place => this.#takePiece(place))
+      pairs.push({ key: keyOf(reply.pairs[at] as string), record })
+    }
     const { corrupt, oversized, next } = reply
     return { pairs, next: next === null ? undefined : keyOf(next), corrupt, oversized: oversized.map(keyOf) }
+  }
+
+  async #takePiece(place: PiecePlace): Promise<Uint8Array> {
+    const reply = await this.#cluster.admin('backup-piece', { place }, requestMs).catch(withoutPieces)
+    return Buffer.from(shaped<{ piece: string }>(reply, 'piece', 'backup-piece').piece, 'base64')
+  }
+
+  async #keepPiece(bytes: Uint8Array): Promise<PiecePlace> {
+    const piece = Buffer.from(bytes).toString('base64')
+    const reply = await this.#cluster.admin('restore-piece', { piece }, requestMs).catch(withoutPieces)
+    return shaped<{ place: PiecePlace }>(reply, 'place', 'restore-piece').place
   }
 
   /** A host of an earlier release has none. */
@@ -208,8 +230,10 @@ export class CutRequests {
   /** Outcomes are in the order of the pairs. */
   async restore(pairs: readonly PartRecord[], terms: RestoreTerms): Promise<readonly RestoredRecord[]> {
     const { isDry, asNew, isForeign, buckets, forms, held, endedMs } = terms
+    const sent: SentRecord[] = []
+    for (const { key, record } of pairs) sent.push(keyBase64Of(key), await sendRecord(record, piece => this.#keepPiece(piece)))
     const request = {
-      pairs: pairs.flatMap(({ key, record }) => [keyBase64Of(key), Buffer.from(record).toString('base64')]),
+      pairs: sent,
       dry: isDry,
       as_new: asNew,
       foreign: isForeign,
@@ -243,6 +267,14 @@ function nameOf({ id, cluster_id }: Manifest): string {
 function unlessUnknown(error: unknown): undefined {
   if (error instanceof StoreError && error.code === 'not_found') return undefined
   throw error
+}
+
+/** Explains the error of a host that knows no pieces. Another host may answer the next attempt. */
+function withoutPieces(error: unknown): never {
+  unlessUnknown(error)
+  throw errorOf(
+    fault('unavailable', `hosts of 0.4.0 or older transfer no record over ${limits.backupRecordBytesMax} bytes: upgrade them`)
+  )
 }
 
 /** See `Retried`. */

@@ -24,10 +24,10 @@ export const askMs = 10_000
 
 /** The owners of one key, as a restore reads and writes them. Methods reject with a `StoreError` if too few answer. */
 export class KeyOwners {
+  readonly key: Key
   readonly properties: ServedProperties
   readonly #core: StoreCore
   readonly #view: RingView
-  readonly #key: Key
   readonly #partition: number
   readonly #set: ReplicaSet
   readonly #hosts: readonly HostView[]
@@ -37,7 +37,7 @@ export class KeyOwners {
   constructor(core: StoreCore, { view, table, defaults }: RingKeeperReply, key: Key) {
     this.#core = core
     this.#view = view
-    this.#key = key
+    this.key = key
     this.#partition = partitionOf(positionOf(key), view.partitions)
     this.properties = propertiesOf(table, bucketOf(key), defaults)
     this.#set = new RingIndex(view, '').replicasOf(this.#partition, this.properties)
@@ -46,7 +46,7 @@ export class KeyOwners {
 
   /** The merged knowledge of all owners that answer. */
   async read(): Promise<Siblings> {
-    const replies = await this.#ask(this.#hosts, { kind: 'read', key: this.#key })
+    const replies = await this.#ask(this.#hosts, { kind: 'read', key: this.key })
     if (!isQuorum(this.#set, slot => replies[slot]?.kind === 'record')) throw tooFew(this.#hosts, replies)
     this.#answers = replies.map(reply =>
       reply?.kind === 'record' ? { siblings: decodeSiblingsOrEmpty(reply.siblings), floor: reply.floor } : undefined
@@ -83,7 +83,7 @@ export class KeyOwners {
   async floorUnlessPurged(versions: readonly Sibling[]): Promise<Floor | undefined> {
     const hosts = this.#everywhere()
     if (wireOfAll(hosts) < wireOfRecovery) return undefined
-    const replies = await this.#ask(hosts, { kind: 'read-purges', key: this.#key })
+    const replies = await this.#ask(hosts, { kind: 'read-purges', key: this.key })
     const known = replies.filter(reply => reply?.kind === 'purges')
     if (known.some(({ purged }) => versions.some(({ vnode, counter }) => covers(purged, vnode, counter)))) return undefined
     if (known.length < hosts.length) throw tooFew(hosts, replies)
@@ -93,7 +93,7 @@ export class KeyOwners {
   /** Whether tombstones of the key's bucket may have been purged in its partition. Call it after `read`. */
   async hasPurged(): Promise<boolean> {
     if (wireOfAll(this.#hosts) < wireOfRecovery) return this.#answers.some(answer => (answer?.floor?.length ?? 0) > 0)
-    const replies = await this.#ask(this.#hosts, { kind: 'read-purges', key: this.#key })
+    const replies = await this.#ask(this.#hosts, { kind: 'read-purges', key: this.key })
     if (!isQuorum(this.#set, slot => replies[slot]?.kind === 'purges')) throw tooFew(this.#hosts, replies)
     return replies.some(reply => reply?.kind === 'purges' && reply.purged.length > 0)
   }
@@ -115,7 +115,7 @@ export class KeyOwners {
   }
 
   async #replicate(hosts: readonly HostView[], record: Siblings, floor: Floor | undefined): Promise<Replies> {
-    const [key, siblings, { resolver }] = [this.#key, encodeSiblings(record), this.properties]
+    const [key, siblings, { resolver }] = [this.key, encodeSiblings(record), this.properties]
     const message = { kind: 'replicate', key, siblings, resolver, durability: 'flushed', floor } as const
     // With a floor, the hosts include the owners in all datacenters.
     const replies = await (floor === undefined

@@ -180,6 +180,7 @@ async function readPart(
         after,
         from,
         bucket,
+        pieces: true,
         below: base?.below,
         ...undelivered
       })
@@ -217,7 +218,9 @@ async function readPart(
 function checkPage({ isPartial }: PartTerms, oversized: readonly Key[]): void {
   if (oversized.length === 0 || isPartial) return
   const names = oversized.map(key => JSON.stringify(printable(key.slice(0, 80)))).join(', ')
-  throw new WorkFailure(`the records of ${names} are too large to transfer: merge their siblings, or use --partial`)
+  throw new WorkFailure(
+    `the records of ${names} are too large to transfer: upgrade hosts that run 0.4.0 or older, merge their siblings, or use --partial`
+  )
 }
 
 /** The parent's records, and which keys may have changed. @param opened undefined if any key may have changed */

@@ -29,11 +29,7 @@ export async function leaveReceipt(core: StoreCore, described: RingKeeperReply, 
 }
 
 /** The buckets of a cut for which enough hosts still have a receipt. */
-export async function heldBuckets(
-  core: StoreCore,
-  described: RingKeeperReply,
-  cut: string
-): Promise<CutHistory['held']> {
+export async function heldBuckets(core: StoreCore, described: RingKeeperReply, cut: string): Promise<CutHistory['held']> {
   const { view } = described
   const lostNow = (view.lost ?? 0) + view.hosts.filter(host => host.isReplaced || host.isRemoving).length
   const replies = await askAll(core, view, { kind: 'list-receipts', cut })

@@ -53,7 +53,7 @@ export async function mergeRecord(
   const leftOut = (outcome: RestoreOutcome) =>
     terms.asNew ? writeAsNew(core, owners, record, terms) : done(isLive ? outcome : 'known')
   const before = await owners.read()
-  if (terms.asNew && isHalfWritten(before, values())) return replaceSeen(core, key, values(), before.context, terms.isDry)
+  if (terms.asNew && isHalfWritten(before, values())) return replaceSeen(core, owners, values(), before.context, terms.isDry)
   const isReserved = isBareEnvelope(before, owners.properties, core.wallMs())
   const isPresent = hasValue(before, core.wallMs()) && !isReserved
   if (isBare && !isPresent) return done('known')
@@ -64,7 +64,7 @@ export async function mergeRecord(
   const seen = type === 'consistent' ? shownContext(heldIn(before).value) : before.context
   if (isLive && !wasHeld && !terms.isForeign && hidesLaterValue(before, siblings))
     return terms.asNew && hasValue(before, core.wallMs())
-      ? replaceSeen(core, key, values(), seen, terms.isDry)
+      ? replaceSeen(core, owners, values(), seen, terms.isDry)
       : leftOut('obsolete')
   // If the cluster has held the cut, whatever it has now came later, even under dots that do not show it.
   if (how === 'equal' || how === 'before' || (wasHeld && before !== emptySiblings)) {
@@ -91,9 +91,7 @@ export async function mergeRecord(
   if (store === undefined) return leftOut('obsolete')
   // The rounds before and after a return to a snapshot are unrelated, too. A read of a missing key may leave a tombstone.
   if (type === 'consistent' && how === 'concurrent')
-    return isPresent
-      ? restoreIfLater(core, key, heldIn(siblings).value, owners.properties, terms.isDry)
-      : leftOut('obsolete')
+    return isPresent ? restoreIfLater(core, key, heldIn(siblings).value, owners.properties, terms.isDry) : leftOut('obsolete')
   if (!terms.isDry) await store()
   return isInDoubt ? leftOut('obsolete') : done(before === emptySiblings ? 'new' : 'merged')
 }
@@ -124,9 +122,14 @@ async function mergeByValue(
   return areSame(present, wanted, expirySlackMs) ? done('known') : differing
 }
 
-function writeAsNew(core: StoreCore, { properties }: KeyOwners, { key, siblings }: RestoreRecord, { isDry }: RestoreTerms): Promise<RestoredRecord> {
-  const restore = properties.jobs === 'on' ? restoreWithJobs : restoreByValue
-  return restore(core, key, keptValuesOf(siblings, properties, core.wallMs()), isDry)
+function writeAsNew(
+  core: StoreCore,
+  owners: KeyOwners,
+  { siblings }: RestoreRecord,
+  { isDry }: RestoreTerms
+): Promise<RestoredRecord> {
+  const restore = owners.properties.jobs === 'on' ? restoreWithJobs : restoreByValue
+  return restore(core, owners, keptValuesOf(siblings, owners.properties, core.wallMs()), isDry)
 }
 
 /**

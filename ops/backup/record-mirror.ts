@@ -6,6 +6,7 @@ import { envelopeOf } from '../../model/jobs/envelope.ts'
 import { emptyRecord } from '../../model/jobs/job-record.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { keptBy, merge, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
+import { areExcess, rewritten } from './excess-siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
 import { spread, wayToStore } from './record-merge.ts'
 import { areSame, deleteSeen, holdsWork, putValue, readRecord, valuesOf, writableIn } from './restore-as-new.ts'
@@ -56,8 +57,9 @@ export async function mirrorRecord(
     if (busy !== undefined && !wanted.some(value => holdsWork(owners.properties, value)))
       await putValue(core, key, { ...busy, value: envelopeOf(emptyRecord) }, { mode: 'put' })
     if (wanted.length === 0) await deleteSeen(core, key, seen)
+    if (areExcess(wanted)) await owners.store(rewritten(key, wanted, present.context, core.wallMs()))
     // All have seen the same, so they become siblings, even in a bucket whose writes replace.
-    for (const version of wanted) await putValue(core, key, version, { mode: 'put', context: seen, aheadMs })
+    else for (const version of wanted) await putValue(core, key, version, { mode: 'put', context: seen, aheadMs })
     present = await read()
     if (areSame(shown(present), wanted, Number.POSITIVE_INFINITY)) aheadMs = lastExpiryOf(shown(present)) - lastExpiryOf(wanted)
   }

@@ -13,6 +13,8 @@ import { live, newest, newestFirst, type Sibling, type Siblings } from '../../mo
 import { decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
 import { plainVersions } from '../../model/versions/value-coding.ts'
 import { isSameDot } from '../../model/versions/version-vector.ts'
+import { areExcess, rewritten } from './excess-siblings.ts'
+import type { KeyOwners } from './key-owners.ts'
 import { done, type RestoredRecord } from './restore-outcome.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
@@ -59,17 +61,17 @@ export function writableIn(properties: JobsProperty, value: Sibling): Sibling {
 /** Writes values as new ones, with dots of this cluster, unless the key has a value. A concurrent write is never replaced. */
 export async function restoreByValue(
   core: StoreCore,
-  key: Key,
+  owners: KeyOwners,
   values: readonly Sibling[],
   isDry: boolean
 ): Promise<RestoredRecord> {
   if (values.length === 0) return done('known')
   if (isDry || values.length > 1) {
-    const present = await readRecord(core, key)
-    return hasValue(present, core.wallMs()) ? done('known') : replaceSeen(core, key, values, present.context, isDry)
+    const present = await readRecord(core, owners.key)
+    return hasValue(present, core.wallMs()) ? done('known') : replaceSeen(core, owners, values, present.context, isDry)
   }
   try {
-    await putValue(core, key, values[0]!, { mode: 'create' })
+    await putValue(core, owners.key, values[0]!, { mode: 'create' })
     return done('minted')
   } catch (error) {
     if (error instanceof StoreError && error.code === 'key_exists') return done('known')
@@ -87,15 +89,15 @@ export function isBareEnvelope(siblings: Siblings, { jobs }: JobsProperty, nowMs
 /** As `restoreByValue`, in a bucket with jobs. @throws {StoreError} precondition_failed if the key changes meanwhile */
 export async function restoreWithJobs(
   core: StoreCore,
-  key: Key,
+  owners: KeyOwners,
   values: readonly Sibling[],
   isDry: boolean
 ): Promise<RestoredRecord> {
-  const restored = await restoreByValue(core, key, values, isDry)
+  const restored = await restoreByValue(core, owners, values, isDry)
   if (restored.outcome !== 'known' || values.length === 0) return restored
-  const [present, nowMs] = [await readRecord(core, key), core.wallMs()]
+  const [present, nowMs] = [await readRecord(core, owners.key), core.wallMs()]
   if (hasValue(present, nowMs) && !isBareEnvelope(present, { jobs: 'on' }, nowMs)) return restored
-  return replaceSeen(core, key, values, present.context, isDry)
+  return replaceSeen(core, owners, values, present.context, isDry)
 }
 
 /**
@@ -104,12 +106,17 @@ export async function restoreWithJobs(
  */
 export async function replaceSeen(
   core: StoreCore,
-  key: Key,
+  owners: KeyOwners,
   values: readonly Sibling[],
   context: CausalContext,
   isDry: boolean
 ): Promise<RestoredRecord> {
   if (isDry) return done('minted')
+  const { key } = owners
+  if (areExcess(values)) {
+    await owners.store(rewritten(key, values, context, core.wallMs()))
+    return done('minted')
+  }
   const last = values.length > 1 ? await deleteSeen(core, key, context) : context
   for (const value of values) await putValue(core, key, value, { mode: 'put', context: value === values.at(-1) ? last : context })
   return done('minted')

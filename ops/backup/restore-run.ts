@@ -51,7 +51,15 @@ export interface NotRestored {
 }
 
 const batchBytesMax = 256 * 1024
-const reported: ReadonlySet<RestoreOutcome> = new Set(['failed', 'obsolete', 'doubtful', 'kept', 'deleted', 'replaced', 'removed'])
+const reported: ReadonlySet<RestoreOutcome> = new Set([
+  'failed',
+  'obsolete',
+  'doubtful',
+  'kept',
+  'deleted',
+  'replaced',
+  'removed'
+])
 /** Stands for a key that the cut lacks. */
 const noRecord = encodeSiblings(emptySiblings)
 

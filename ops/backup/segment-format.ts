@@ -3,6 +3,7 @@ import type { Key } from '../../model/key.ts'
 import { keyFault, keyLengthOf, bucketFault, bucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { WorkFailure } from '../work-failure.ts'
+import { recordBytesMax } from './record-pieces.ts'
 
 /**
  * A segment: records of one partition, ascending by key. All numbers are little-endian.
@@ -30,7 +31,7 @@ const formatVersion = 1
 const endMark = 0xffff_ffff
 const bodyHeadBytes = 3
 /** Larger than any body that is written. */
-const bodyBytesMax = bodyHeadBytes + limits.bucketNameCharactersMax + 1 + limits.keyBytesMax + limits.backupRecordBytesMax
+const bodyBytesMax = bodyHeadBytes + limits.bucketNameCharactersMax + 1 + limits.keyBytesMax + recordBytesMax
 
 export interface SegmentHeader {
   readonly isDelta: boolean

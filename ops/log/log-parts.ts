@@ -26,6 +26,7 @@ const partOfActors: Readonly<Record<string, LogPart>> = Object.freeze({
   'transfer-agent': 'moves',
   'transfer-check': 'moves',
   'stray-agent': 'moves',
+  'piece-keeper': 'moves',
   autoscaler: 'moves',
   'nats-door': 'nats',
   'event-publisher': 'nats',

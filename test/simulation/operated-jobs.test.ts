@@ -114,17 +114,20 @@ t.test('a backup with jobs and an empty record', async t => {
     }
   })
 
-  await t.test('another cluster has an empty record, which may hide a delete → restored only as new, and real values stay', async t => {
-    const rig = await new JobRig(5).setUp()
-    await rig.put('late')
-    for (const key of ['empty', 'parked']) await rig.put(key, { value: '2', jobs: [], lease: undefined })
-    fits(t, await rig.restore(backup, { isDry: true }), { minted: 1, doubtful: 3 })
-    t.same((await rig.stored()).pointed, [])
-    fits(t, await rig.restore(backup, { asNew: true }), { minted: 2, kept: 2 })
-    t.same(await rig.stored(), { records: ['empty', ...all.records], pointed: ['late', 'waiting'] })
-    fits(t, await rig.restore(backup, { isMirror: true }), { removed: 1, replaced: 1 })
-    t.same(await rig.stored(), all)
-  })
+  await t.test(
+    'another cluster has an empty record, which may hide a delete → restored only as new, and real values stay',
+    async t => {
+      const rig = await new JobRig(5).setUp()
+      await rig.put('late')
+      for (const key of ['empty', 'parked']) await rig.put(key, { value: '2', jobs: [], lease: undefined })
+      fits(t, await rig.restore(backup, { isDry: true }), { minted: 1, doubtful: 3 })
+      t.same((await rig.stored()).pointed, [])
+      fits(t, await rig.restore(backup, { asNew: true }), { minted: 2, kept: 2 })
+      t.same(await rig.stored(), { records: ['empty', ...all.records], pointed: ['late', 'waiting'] })
+      fits(t, await rig.restore(backup, { isMirror: true }), { removed: 1, replaced: 1 })
+      t.same(await rig.stored(), all)
+    }
+  )
 
   await t.test('the bucket has other data → a restore refuses, and mirrors turn jobs on and off', async t => {
     const rig = await new JobRig(6, { hosts: 1 }).setUp({ type: 'consistent' })

@@ -269,17 +269,20 @@ for (const type of ['consistent', 'register'])
     for (const name of invoices) source.put(name, '1', { ttlSeconds: 5_000 })
     const first = await source.operator.backUp(directory)
 
-    await t.test('the restore is interrupted, and keys are deleted → the next run doubts those, and restores the rest', async t => {
-      const stop = new AbortController()
-      operator.before = name => (name === 'restore-records' ? stop.abort() : undefined)
-      const { minted } = await operator.restore(directory, first, { inFlightMax: 1 }, stop.signal)
-      const at = target.read(invoices).indexOf('1')
-      target.client.delete('h1', keyNamed(invoices[at]!))
-      for (const isDry of [true, false])
-        fits(t, await operator.restore(directory, first, { isDry }), { doubtful: 1, known: minted - 1, minted: 24 - minted })
-      t.same(target.read(invoices), all('1').with(at, ''))
-      fits(t, await operator.restore(directory, first, { asNew: true }), { minted: 1, known: 23 })
-    })
+    await t.test(
+      'the restore is interrupted, and keys are deleted → the next run doubts those, and restores the rest',
+      async t => {
+        const stop = new AbortController()
+        operator.before = name => (name === 'restore-records' ? stop.abort() : undefined)
+        const { minted } = await operator.restore(directory, first, { inFlightMax: 1 }, stop.signal)
+        const at = target.read(invoices).indexOf('1')
+        target.client.delete('h1', keyNamed(invoices[at]!))
+        for (const isDry of [true, false])
+          fits(t, await operator.restore(directory, first, { isDry }), { doubtful: 1, known: minted - 1, minted: 24 - minted })
+        t.same(target.read(invoices), all('1').with(at, ''))
+        fits(t, await operator.restore(directory, first, { asNew: true }), { minted: 1, known: 23 })
+      }
+    )
 
     await t.test('a later cut has another value, another expiry and a delete → doubtful until the operator decides', async t => {
       await source.operator.restore(directory, first, { staysOpen: true })

@@ -33,6 +33,9 @@ const asked: readonly (readonly [name: string, members: object])[] = [
   ['backup-receipt', { cut: '20260101T000000Z-0000-c1', bucket: 'users' }],
   ['restore-history', { cut: '20260101T000000Z-0000-c1', buckets: ['users'] }],
   ['restore-mirror', { pairs: [], dry: true, forms: ['users plain '], held: [''], ended_ms: 1 }],
+  ['backup-piece', { place: ['h1', 1] }],
+  ['restore-piece', { piece: 'YQ==' }],
+  ['restore-records', { pairs: ['YgBr', { pieces: [['h1', 1]], checksum: 1 }], dry: true }],
   ['buckets', {}],
   ['ring', {}]
 ]
