@@ -279,7 +279,7 @@ export const limits = Object.freeze({
   recentKeys: 32_768,
   /** Bytes of records in one message of an exchange. The last record may exceed it. */
   exchangeBatchBytes: 128 * 1024,
-  /** Largest record in a page of a backup or a request of a restore. Encoded as base64, it fits a bus message. */
+  /** Largest record that a backup or restore sends in one piece. Encoded as base64, it fits a bus message. */
   backupRecordBytesMax: 700_000,
   /** Records in one request of a restore. */
   restoreRecordsMax: 256,

@@ -16,6 +16,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'actors/vnode/repair/vnode-repair.ts': own,
   'actors/wire.ts': parts,
   'model/sorted-keys.ts': own,
+  'ops/backup/excess-siblings.ts': 'reads only a hash that it has computed',
   'ops/local-store.ts': own,
   'ops/log/log.ts': own,
   'api/adapters/keyv.ts': 'it returns the error of JSON.parse to the program that reads the value',
