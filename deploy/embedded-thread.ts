@@ -58,6 +58,7 @@ export type EmbeddedNews =
   | Opened
   /** The members of a `HostStartError`, which would lose its class on the way. */
   | { readonly kind: 'refused'; readonly code: HostStartCode; readonly message: string }
+  | { readonly kind: 'warning'; readonly code: string; readonly text: string }
   | { readonly kind: 'log'; readonly level: LogLevel; readonly fields: LogFields; readonly text: string }
 
 const { settings, isNamed, isCommand, isShared, sendsLog, program, ended, readCache } = workerData as EmbeddedStart
@@ -74,6 +75,7 @@ async function start(): Promise<void> {
     const { name, cluster } = (await under('data_refused', () => identityIn(settings.data))) ?? settings
     host = await runHost({ ...settings, name: isNamed ? settings.name : name, cluster }, output, isCommand ? 'flag' : 'name', {
       exchange,
+      warn: (code, text) => tell({ kind: 'warning', code, text }),
       readCache
     })
     void host.ended.then(stop)

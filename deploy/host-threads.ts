@@ -111,6 +111,9 @@ export class HostThreads {
   /** The start of the threads, or their start under a new identity. A stop waits for it. */
   #starting: Promise<void> | undefined
   #isEnding = false
+  /** The host has a new uid, and its threads have yet to start under it. */
+  #isRenewing = false
+  readonly #fail: HostThreadEvents['fail']
   #place: HostPlace | undefined
   #relays: HostRelays | undefined
   #renewedTls: TlsMaterial | undefined
@@ -134,6 +137,7 @@ export class HostThreads {
     this.#readCache = embedding?.readCache && observedReadCache(embedding.readCache, this.#metrics)
     this.opening = embedding && (continuedOpening(host.data) ?? embedding.exchange.id)
     this.#host = host
+    this.#fail = fail
     this.#threads = threads
     this.#identity = identity
     this.#log = log
@@ -144,7 +148,7 @@ export class HostThreads {
     const onTold = (name: string, argument: unknown): void => {
       if (name === auditNote) noted(argument as AuditNote)
       else if (name === usersChanged) takeUsers(argument as UserTable)
-      else if (name === runOutdated) this.#starting = this.#starting?.then(() => this.#startOver()).catch(fail)
+      else if (name === runOutdated) this.#afterStart(() => this.renew('old-copy'))
       else if (name === epochsSettled) settleEpochs(this.#identity, log)
       else if (name === runRefused) fail(new HostStartError('data_refused', argument as string))
     }
@@ -174,7 +178,10 @@ export class HostThreads {
       {
         ...options,
         onEnding: name => this.#relays?.ending(name),
-        beforeReplace: end => this.#recover(end.name),
+        beforeReplace: async ({ name }) => {
+          await this.#recover(name)
+          if (this.#isRenewing) throw new Error(`${name} must not serve before all threads have the host's new identity`)
+        },
         onReplaced: name => this.#replaced(name)
       }
     )
@@ -197,12 +204,23 @@ export class HostThreads {
     this.httpPort = (await this.#group.thread('api')?.command('port', undefined)) as number
   }
 
-  /** The directory is an old copy. The threads start again under a new uid, with the same data. */
+  /** The directory has lost writes. The new uid is durable on return. Threads that run start again under it, with the same data. */
+  renew(why: 'old-copy' | 'damaged-log'): void {
+    this.#identity.renew(why)
+    if (this.#starting === undefined || this.#isRenewing) return
+    this.#isRenewing = true
+    this.#afterStart(() => this.#startOver())
+  }
+
+  #afterStart(step: () => Promise<void> | void): void {
+    this.#starting = this.#starting?.then(step).catch(this.#fail)
+  }
+
   async #startOver(): Promise<void> {
-    this.#identity.renew()
     if (this.#isEnding) return
     await this.#group.stop()
     for (const name of this.names) await this.#recover(name)
+    this.#isRenewing = false
     await this.#startGroup()
     for (const name of this.names) this.#replaced(name)
   }

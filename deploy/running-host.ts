@@ -33,6 +33,7 @@ import { HostRoutes } from './nats/host-routes.ts'
 import { HostStartError, under } from './host-start-error.ts'
 import { withCertificates } from './security/host-secrets.ts'
 import { HostStore } from './host-store.ts'
+import { LogDamage } from './disk/log-damage.ts'
 import { HostTable } from './disk/host-table.ts'
 import { type HostThreadEvents, HostThreads } from './host-threads.ts'
 import { HostUsers } from './security/host-users.ts'
@@ -99,6 +100,7 @@ export class RunningHost implements Host {
   readonly #store: HostStore
   readonly #users: HostUsers
   readonly #audit: HostAudit
+  readonly #logDamage: LogDamage
   readonly #natsLives = new ServerLives()
   #nats: NatsServer | undefined
   #monitor: MonitorDoor | undefined
@@ -141,6 +143,13 @@ export class RunningHost implements Host {
     const reload = (users: readonly User[]) => this.#nats?.reload({ users: withCertificates(settings, users) })
     const use = (users: readonly User[]) => Promise.all([this.#threads?.renewUsers(users), reload(users)])
     this.#users = new HostUsers({ ...common, settings, use, accepted: async table => this.#threads?.confirmUsers(table) })
+    this.#logDamage = new LogDamage({
+      data: settings.data,
+      log: logOf(log, 'storage'),
+      metrics: this.#metrics,
+      renew: () => this.#threads!.renew('damaged-log'),
+      warn: text => embedding?.warn('CARILLON_LOG_DAMAGED', text)
+    })
     this.#lock = lock
     this.#identity = identity
     this.#store = new HostStore(settings, () => ({
@@ -206,7 +215,15 @@ export class RunningHost implements Host {
       )
       this.#encryption = encryption
       const table = await under('data_refused', () =>
-        HostTable.open(data, this.#identity.generation, storageCompression, encryption?.cipher, this.#log, this.#metrics)
+        HostTable.open(
+          data,
+          this.#identity.generation,
+          storageCompression,
+          encryption?.cipher,
+          this.#log,
+          this.#metrics,
+          this.#logDamage
+        )
       )
       this.#table = table
       const common = this.#common()
@@ -404,6 +421,7 @@ export class RunningHost implements Host {
       routes: () => this.#routes,
       disk: () => this.#disk,
       certificateExpiresMs: () => this.#certificate?.expiresMs ?? null,
+      logDamage: this.#logDamage,
       natsServerVersion: this.#nats?.version,
       leave: () => void this.stop()
     })

@@ -14,6 +14,15 @@ export interface MachineFacts {
   readonly kernel: KernelFacts
   /** Version of the nats-server that the host runs. Missing if it runs none, and in earlier releases. */
   readonly nats_server_version?: string | undefined
+  /** Releases up to 0.4.0 leave it out. */
+  readonly log_damage?: LogDamageFacts
+}
+
+export interface LogDamageFacts {
+  /** Segments of the commit log that have lost flushed writes, and are still kept in the data directory. */
+  readonly files: number
+  /** Damaged segments of this run that lost no write. */
+  readonly repairs: number
 }
 
 /** What a host's own files take. */

@@ -55,8 +55,6 @@ export interface LmdbStoreOptions {
   readonly tableWriter: TableWriterPort
   readonly segmentBytes?: number
   readonly batchBytesMax?: number
-  /** Default: as many as fit `batchBytesMax`. */
-  readonly batchRecordsMax?: number
   /** Number of log files kept for reuse; further ones are deleted. */
   readonly sparesMax?: number
   /** Must be the same as the table writer's. */
@@ -194,7 +192,6 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
         generation: options.generation,
         segmentBytes: options.segmentBytes ?? limits.logSegmentBytes,
         batchBytesMax: options.batchBytesMax ?? limits.logBatchBytesMax,
-        batchRecordsMax: options.batchRecordsMax ?? Number.POSITIVE_INFINITY,
         sealAfterMs: options.sealAfterMs ?? sealAfterMsDefault,
         lazyFlushMs: options.lazyFlushMs ?? lazyFlushMsDefault,
         files: options.files ?? diskOperations,

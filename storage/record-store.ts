@@ -69,6 +69,10 @@ export interface Prefetcher {
  *
  * Reads immediately see all writes made through the same store, durable or not. They are synchronous: first the memory table,
  * then the memory-mapped file.
+ *
+ * A crash or a power cut leaves a prefix of the store's writes and erasures, in the order of the calls and across partitions. So a
+ * write that depends on another only has to be made after it. A disk that fails can break this order: see `failures`, and
+ * docs/storage.md#a-damaged-log.
  */
 export interface RecordStore {
   readonly prefetcher: Prefetcher

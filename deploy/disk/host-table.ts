@@ -4,6 +4,7 @@ import type { Compression } from '../../model/versions/value-coding.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { addressSpaceLeft, spareAddressSpace } from '../../storage/table/address-space.ts'
+import type { DamageListener } from '../../storage/log/sealed-segments.ts'
 import type { RecordCipher } from '../../storage/records/record-cipher.ts'
 import { tableMapOf } from '../../storage/table/table.ts'
 import type { RecoveryReport, StoreOrder, TableWriterRequest } from '../../storage/table/table-writer-protocol.ts'
@@ -40,7 +41,8 @@ export class HostTable {
     compression: Compression,
     cipher: RecordCipher | undefined,
     hostLog: Log,
-    metrics: Metrics
+    metrics: Metrics,
+    onDamage: DamageListener
   ): Promise<HostTable> {
     const log = logOf(hostLog, 'storage')
     spareAddressSpace()
@@ -50,9 +52,8 @@ export class HostTable {
         { left: addressSpaceLeft() },
         'address space is short, so the table is mapped in pieces and reads are slow: raise the limit (ulimit -v)'
       )
-    const { writer, report } = await startTableWriter({ directory, generation, compression, format: cipher })
+    const { writer, report } = await startTableWriter({ directory, generation, compression, format: cipher, onDamage })
     if (report.segments > 0) log.info({ ...report }, 'the commit log of the last run was moved to the table')
-    for (const damage of report.damage) log.error({ damage }, 'a part of the commit log is damaged')
     reportCompression(writer, metrics)
     return new HostTable(directory, writer, log, metrics)
   }

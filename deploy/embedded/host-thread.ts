@@ -105,6 +105,8 @@ export class HostThread {
         return this.#open(news)
       case 'log':
         return this.#log?.[news.level](news.fields, news.text)
+      case 'warning':
+        return process.emitWarning(news.text, { code: news.code })
       case 'refused':
         this.#failure ??= new HostStartError(news.code, news.message)
         void this.stop()

@@ -18,6 +18,7 @@ import { prometheusText } from '../../runtime/metrics/prometheus.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import type { DiskWatch } from '../disk/disk-watch.ts'
+import type { LogDamage } from '../disk/log-damage.ts'
 import type { TableSpace } from '../disk/table-space.ts'
 import type { HostThreads } from '../host-threads.ts'
 import { machineFacts } from '../machine/machine-facts.ts'
@@ -74,6 +75,7 @@ export interface ReportedParts {
   readonly settings: HostSettings
   readonly threads: HostThreads
   readonly space: TableSpace
+  readonly logDamage: LogDamage
   readonly actuator: Actuator
   readonly audit: HostAudit
   readonly log: HostLog
@@ -156,6 +158,7 @@ export class HostReports {
           growth: history.diskGrowth,
           ...space.bytes()
         }),
+        log_damage: this.#parts.logDamage.facts(),
         nats_server_version: this.#parts.natsServerVersion
       }),
       load: reply => void threads.metrics().then(snapshots => reply(loadSampleOf(snapshots, data, systemClock.now()))),

@@ -14,6 +14,8 @@ import type { HostSettings } from '../configuration/configuration-schema.ts'
 export interface Embedding {
   /** The bus between the threads. */
   readonly exchange: PortExchange
+  /** Emits a process warning on the program's thread. */
+  warn(code: string, text: string): void
   /** The memory of a `ReadCache`, which the host's only data thread writes; undefined if there is none. */
   readonly readCache: SharedArrayBuffer | undefined
 }

@@ -1,6 +1,7 @@
 import { bytesText, durationText } from '../../api/wording.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { Finding } from './finding.ts'
+import { logFindings } from './log-findings.ts'
 import { natsFindings } from './nats-findings.ts'
 
 /** Thresholds at which the use of a resource becomes a warning or a problem. */
@@ -28,6 +29,7 @@ export type MachineFinding = Omit<Finding, 'hosts'>
 /** What is wrong with one machine. */
 export function machineFindings(machine: MachineFacts, nowMs: number, host = 'NAME'): readonly MachineFinding[] {
   return [
+    ...logFindings(machine.log_damage),
     ...diskFindings(machine),
     ...spaceFindings(machine, host),
     ...certificateFindings(machine, nowMs),

@@ -161,7 +161,10 @@ export class HostIdentity {
     return this.#file.generation
   }
 
-  /** The generation since which all runs have kept lists of changes, on the same number of threads. */
+  /**
+   * The generation since which all runs have kept lists of changes, on the same number of threads. An era that began with a damaged
+   * log has a negative number instead, since it may begin within a run.
+   */
   get listEra(): number {
     return this.#file.lists!.era
   }
@@ -204,9 +207,14 @@ export class HostIdentity {
     this.#write({ ...this.#file, kept })
   }
 
-  /** Takes a new uid, because the directory has turned out to be an old copy. All threads must then start over. */
-  renew(): void {
-    this.#write({ ...this.#file, ...this.#newSelf() })
+  /**
+   * Takes a new uid, because the directory has lost writes. All threads must then start over.
+   * @param why an old copy keeps its lists of changes. After a damaged log they may lack changes of records that were kept
+   */
+  renew(why: 'old-copy' | 'damaged-log' = 'old-copy'): void {
+    const self = this.#newSelf()
+    const lists = this.#file.lists!
+    this.#write({ ...this.#file, ...self, lists: why === 'old-copy' ? lists : { ...lists, era: -1 - self.uid } })
     this.#isUidNew = true
     this.#resumable.clear()
   }

@@ -10,10 +10,9 @@ export interface CommitLogOptions {
   readonly generation: number
   readonly segmentBytes: number
   readonly batchBytesMax: number
-  readonly batchRecordsMax: number
   /** A segment that contains anything is sealed after this long, however small it is. */
   readonly sealAfterMs: number
-  /** Committed data is flushed after this long, even if no write waits for it. */
+  /** Committed data is flushed after this long, even if no write waits for it. A log that is idle this long gets an end mark. */
   readonly lazyFlushMs: number
   readonly files: FileOperations
   readonly format: RecordFormat
@@ -25,6 +24,8 @@ export interface SealedSegment {
   readonly number: number
   /** Size of header and batches. Anything after that is left from an earlier use of the file. */
   readonly bytes: number
+  /** Encodes the segment again from the memory table, in case its file is damaged. */
+  readonly copy: () => Uint8Array
 }
 
 export interface CommitLogOwner {

@@ -24,10 +24,12 @@ const buffersKept = 4
  * ones. The log is then truncated after its last good batch, or continues in a new segment.
  *
  * Invariants:
- * - Batches are written one at a time, in order, each to the open segment. So a crash leaves a prefix of the writes.
+ * - Batches are written one at a time, in order, each to the open segment.
+ * - Each batch says how far its file was flushed. A power cut can leave holes only beyond that. Recovery stops at the first, and so
+ *   finds a prefix of the writes.
  * - One flush runs at a time, and acknowledges only batches that were written before it began.
  * - A write that flushes itself follows only durable ones, so nothing is acknowledged as flushed before its predecessors are.
- * - A segment is sealed with all its writes settled, before the next one is opened.
+ * - A segment is sealed with all its writes flushed, before the next one is opened. If it has no end mark, a new series follows.
  * - Segments are numbered without gaps, except before a new series. Recovery takes any other gap for a missing file.
  * - A failure is handled only when no write or flush is in flight.
  * @see Gray and Reuter, Transaction Processing (1993), section 9.4, group commit
@@ -50,13 +52,17 @@ export class CommitLog {
   #writtenBytes = 0
   /** Written batches with entries that wait for the flush. */
   #unflushed: Batch[] = []
+  /** What the running flush covers: a number of those batches, and bytes of the file. */
   #flushCovers = 0
+  #flushCoversBytes = 0
   #flushing = false
   /** A file operation is in progress, and no other may start. */
   #busy = false
   #scheduled = false
   #failure: Failure | undefined
   #lazyFlush: NodeJS.Timeout | undefined
+  /** Starts over with each flush. */
+  readonly #idleTimer: NodeJS.Timeout
   #sealTimer: NodeJS.Timeout | undefined
   #closed: (() => void) | undefined
   /** Numbers of the segments that were planned and opened last. */
@@ -68,7 +74,15 @@ export class CommitLog {
     this.#options = options
     this.#owner = owner
     this.#files = options.files
-    this.#handOver = new SegmentHandOver(options.files, options.lazyFlushMs, segment => owner.sealed(segment))
+    this.#handOver = new SegmentHandOver(options.files, options.lazyFlushMs, segment =>
+      owner.sealed({
+        path: segment.path,
+        number: segment.name.number,
+        bytes: segment.bytes,
+        copy: () => segment.copy(options.format)
+      })
+    )
+    this.#idleTimer = setTimeout(this.#markIdle, options.lazyFlushMs).unref()
     this.#planned = this.#plan()
     this.#gathering = this.#newBatch()
   }
@@ -88,7 +102,7 @@ export class CommitLog {
     let batch = this.#gathering
     if (batch.entries.length > 0) {
       if (this.#planned.plannedBytes + bytes > this.#options.segmentBytes) batch = this.#nextSegment()
-      else if (batch.isFull(bytes, this.#options)) batch = this.#nextBatch()
+      else if (batch.isFull(bytes, this.#options.batchBytesMax)) batch = this.#nextBatch()
     } else if (
       this.#planned.plannedBytes > segmentHeaderBytes + batchHeaderBytes &&
       this.#planned.plannedBytes + bytes > this.#options.segmentBytes
@@ -145,7 +159,7 @@ export class CommitLog {
     const segment = this.#segment
     if (segment !== undefined && (batch === undefined ? segment !== this.#planned : batch.segment !== segment)) {
       if (this.#flushing) return
-      if (this.#unflushed.length > 0) return this.#flush()
+      if (segment.dirty) return this.#flush()
       return this.#seal(segment)
     }
     if (batch === undefined) return this.#advanceClose()
@@ -158,6 +172,7 @@ export class CommitLog {
     if (this.#closed === undefined || this.#flushing) return
     clearTimeout(this.#lazyFlush)
     clearTimeout(this.#sealTimer)
+    clearTimeout(this.#idleTimer)
     this.dropSpares(0)
     this.#handOver.stop()
     const done = this.#closed
@@ -232,9 +247,29 @@ export class CommitLog {
     clearTimeout(this.#lazyFlush)
     this.#lazyFlush = undefined
     this.#busy = true
-    segment.seal(this.#files, () => {
+    segment.markEnd(this.#files, error => {
       this.#busy = false
+      segment.close(this.#files)
+      if (error) {
+        // This starts a new series, so that recovery does not take the missing mark for lost writes.
+        this.#refuse({ error, doing: `sealing log segment ${segment.path}`, inFlush: false })
+        this.#owner.abandoned(segment.name.number + 1)
+        this.#planned = this.#plan()
+        this.#gathering = this.#newBatch()
+      }
       this.#handOver.add(segment)
+      this.#advance()
+    })
+  }
+
+  /** No batch has followed the last flush, so an end mark records it. If that fails, the next batch or the seal does. */
+  readonly #markIdle = (): void => {
+    const segment = this.#segment
+    if (segment === undefined || this.#busy || this.#flushing || this.#failure !== undefined) return
+    if (segment.dirty) return this.#flush()
+    this.#busy = true
+    segment.markEnd(this.#files, () => {
+      this.#busy = false
       this.#advance()
     })
   }
@@ -247,7 +282,7 @@ export class CommitLog {
     if (batch === this.#gathering) this.#gathering = this.#newBatch()
     else this.#queue.shift()
     const segment = batch.segment
-    sealBatch(batch.buffer, batch.end, segment.seed, segment.sequence++)
+    sealBatch(batch.buffer, batch.end, segment.seed, segment.flushedBytes)
     this.#busy = true
     this.#writing = batch
     this.#writtenBytes = 0
@@ -280,6 +315,7 @@ export class CommitLog {
     if (this.#buffers.length < buffersKept) this.#buffers.push(batch.buffer)
     if (this.#writingDirect) {
       this.flushes++
+      this.#flushedTo(batch.segment.bytes)
       this.#durable(batch)
     } else {
       batch.segment.dirty = true
@@ -307,6 +343,7 @@ export class CommitLog {
     const segment = this.#segment!
     this.#flushing = true
     this.#flushCovers = this.#unflushed.length
+    this.#flushCoversBytes = segment.bytes
     // If a batch is being written meanwhile, its end marks the segment as dirty again.
     segment.dirty = false
     this.#files.fdatasync(segment.fd, this.#flushed)
@@ -321,10 +358,16 @@ export class CommitLog {
       this.#failure = { error, doing: 'flushing the commit log', inFlush: true }
       return this.#advance()
     }
+    this.#flushedTo(this.#flushCoversBytes)
     const batches = this.#unflushed.splice(0, this.#flushCovers)
     if (this.#unflushed.length > 0) this.#flush()
     for (const batch of batches) this.#durable(batch)
     this.#advance()
+  }
+
+  #flushedTo(bytes: number): void {
+    this.#segment!.flushedBytes = bytes
+    this.#idleTimer.refresh()
   }
 
   #durable(batch: Batch): void {
@@ -387,7 +430,7 @@ export class CommitLog {
     for (const pairs of memory.partitions) {
       for (const entry of pairs?.values() ?? []) {
         const bytes = entryBytes(entry.key, entry.record, this.#options.format)
-        const full = this.#gathering.entries.length > 0 && this.#gathering.isFull(bytes, this.#options)
+        const full = this.#gathering.entries.length > 0 && this.#gathering.isFull(bytes, this.#options.batchBytesMax)
         const batch = full ? this.#nextBatch() : this.#gathering
         if (!batch.carries) {
           batch.carries = true

@@ -1,5 +1,4 @@
 import type { Fault } from '../../model/fault.ts'
-import type { CommitLogOptions } from './commit-log-owner.ts'
 import type { LogFile } from './log-file.ts'
 import { batchHeaderBytes, writeEntry } from './log-segment.ts'
 import type { Entry } from '../memory-table.ts'
@@ -24,12 +23,9 @@ export class Batch {
     this.buffer = buffer
   }
 
-  /** Whether one more entry of this size would exceed the limits. */
-  isFull(
-    bytes: number,
-    { batchBytesMax, batchRecordsMax }: Pick<CommitLogOptions, 'batchBytesMax' | 'batchRecordsMax'>
-  ): boolean {
-    return this.end + bytes > batchBytesMax || this.entries.length >= batchRecordsMax
+  /** Whether one more entry of this size would exceed the limit. */
+  isFull(bytes: number, bytesMax: number): boolean {
+    return this.end + bytes > bytesMax
   }
 
   /** @param bytes the result of `entryBytes` */

@@ -1,8 +1,21 @@
 import { constants } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { assert } from '../../model/assertion.ts'
 import { directFlag, syncDirectory, type FileOperations, writeWhole } from '../file-operations.ts'
-import { endMark, segmentFile, segmentHeader, segmentHeaderBytes, segmentSeed, type SegmentName } from './log-segment.ts'
+import {
+  batchHeaderBytes,
+  endMark,
+  entryBytes,
+  sealBatch,
+  segmentFile,
+  segmentHeader,
+  segmentHeaderBytes,
+  segmentSeed,
+  type SegmentName,
+  writeEntry
+} from './log-segment.ts'
 import type { Generation } from '../memory-table.ts'
+import type { RecordFormat } from '../records/record.ts'
 
 const openFlags = constants.O_RDWR | constants.O_CREAT
 
@@ -21,10 +34,10 @@ export class LogFile {
   fd = -1
   /** The same file, opened with O_DSYNC: one call instead of write and fdatasync. */
   directFd = -1
-  /** Number of the next batch. */
-  sequence = 0
   /** Bytes written so far. */
   bytes = 0
+  /** How many of them are durable. */
+  flushedBytes = 0
   /** `bytes`, plus the batches that are still gathering. */
   plannedBytes = segmentHeaderBytes
   /** Something has been written but not flushed. */
@@ -55,9 +68,7 @@ export class LogFile {
         if (spare === undefined) return this.#reopen(files, done)
         files.rename(spare, this.path, renameError => (renameError ? done(renameError) : this.#reopen(files, done)))
       }
-      writeWhole(files, directFd, segmentHeader(this.name), 0, writeError =>
-        writeError || canWriteDirectly ? durable(writeError) : files.fdatasync(directFd, durable)
-      )
+      this.#writeDurably(files, segmentHeader(this.name), 0, durable)
     })
   }
 
@@ -66,27 +77,32 @@ export class LogFile {
       if (error) return done(error)
       this.fd = fd
       syncDirectory(files, dirname(this.path), syncError => {
-        if (syncError === null) this.bytes = segmentHeaderBytes
+        if (syncError === null) this.bytes = this.flushedBytes = segmentHeaderBytes
         done(syncError)
       })
     })
   }
 
-  /**
-   * Marks the segment as complete, flushes and closes it, so that it is durable before the next one begins. If that fails, the
-   * segment merely looks incomplete to recovery.
-   */
-  seal(files: FileOperations, done: () => void): void {
-    const mark = endMark(this.seed, this.sequence)
-    const sealed = (): void => {
-      this.close(files)
-      done()
-    }
-    const flushApart = this.dirty || !canWriteDirectly
-    writeWhole(files, flushApart ? this.fd : this.directFd, mark, this.bytes, () => {
-      if (flushApart) files.fdatasync(this.fd, sealed)
-      else sealed()
-    })
+  /** Puts a durable end mark after the batches. */
+  markEnd(files: FileOperations, done: Done): void {
+    assert(this.flushedBytes === this.bytes, 'an end mark follows only durable batches')
+    this.#writeDurably(files, endMark(this.seed, this.flushedBytes), this.bytes, done)
+  }
+
+  #writeDurably(files: FileOperations, bytes: Buffer, position: number, done: Done): void {
+    writeWhole(files, this.directFd, bytes, position, error =>
+      error || canWriteDirectly ? done(error) : files.fdatasync(this.directFd, done)
+    )
+  }
+
+  /** A segment with the same effect, as one batch. Call it once all entries are settled. */
+  copy(format: RecordFormat): Buffer {
+    const entries = this.memory.partitions.flatMap(pairs => [...(pairs?.values() ?? [])])
+    const batch = Buffer.alloc(entries.reduce((sum, { key, record }) => sum + entryBytes(key, record, format), batchHeaderBytes))
+    let end = batchHeaderBytes
+    for (const { partition, key, record } of entries) end = writeEntry(batch, end, partition, key, record, format)
+    sealBatch(batch, end, this.seed, segmentHeaderBytes)
+    return Buffer.concat([segmentHeader(this.name), batch])
   }
 
   /** @param done called after each deletion was tried; files that could not be deleted stay in `replaces` */

@@ -12,7 +12,7 @@ import {
   spareExtension,
   startsSeries
 } from './log-segment.ts'
-import { readSegment } from './segment-reader.ts'
+import { readSegment, type SegmentContent } from './segment-reader.ts'
 import { summariesStart, type TableChange } from '../table/table-summaries.ts'
 import { logDirectory, type Table } from '../table/table.ts'
 
@@ -26,6 +26,8 @@ interface Position {
   readonly numbers: Readonly<Record<number, number>>
   /** The segment that was begun last. */
   readonly last?: { readonly name: SegmentName; readonly entries: number; readonly isDone: boolean }
+  /** The first segment that has lost writes in the log that is being recovered. */
+  readonly loss?: SegmentName | undefined
 }
 
 const firstPosition: Position = { step: 1, numbers: {} }
@@ -98,13 +100,26 @@ export class LogPosition {
     if (steps.length === 1 && this.#position !== undefined) this.#marked = steps[0]
   }
 
+  /** Reads a segment whose thread has ended. @param next the one after it in `segmentsIn` */
+  async readLeftover(name: SegmentName, next: SegmentName | undefined): Promise<SegmentContent> {
+    const isEnded = next !== undefined && isBefore(name, next) && !startsSeries(next)
+    const path = join(logDirectory(this.#directory), segmentFile(name))
+    return await readSegment(path, name, { isEnded, followsLoss: this.#lossBefore(name) !== undefined })
+  }
+
+  #lossBefore(name: SegmentName): SegmentName | undefined {
+    const loss = this.#position?.loss
+    return loss !== undefined && isBefore(loss, name) ? loss : undefined
+  }
+
   /** Moves a durable segment to the table. Its file may be removed afterwards. @param apply commits its records */
-  async advance(name: SegmentName, entries: number, apply: () => Promise<void>): Promise<void> {
+  async advance(name: SegmentName, { entries, damage }: SegmentContent, apply: () => Promise<void>): Promise<void> {
     await this.#moveMark()
     // A failed segment that this one replaces must not come back after a power loss.
     if (startsSeries(name)) await flushFolder(logDirectory(this.#directory))
     const before = this.#position ?? firstPosition
-    const begun = { ...before, numbers: { ...before.numbers, [name.thread]: name.number } }
+    const loss = this.#lossBefore(name) ?? (damage.length > 0 ? name : undefined)
+    const begun = { ...before, loss, numbers: { ...before.numbers, [name.thread]: name.number } }
     // The note shares the commit of the first records. A retry must not start before both have ended.
     const commits = [this.#save({ ...begun, last: { name, entries, isDone: false } }), apply()]
     await Promise.allSettled(commits)
@@ -147,7 +162,7 @@ export class LogPosition {
       return `the table is at step ${step}, the log at ${steps.join(' and ') || 'none'}`
     if (hasLast) {
       const file = segmentFile(last.name)
-      const { entries, damage } = await readSegment(join(logDirectory(this.#directory), file), last.name, undefined)
+      const { entries, damage } = await readSegment(join(logDirectory(this.#directory), file), last.name)
       if (entries < last.entries && damage.length === 0) return `${file} is older than the table`
     } else if (last?.isDone === false) return `the table holds only a part of ${segmentFile(last.name)}, which is missing`
     return gapIn(segments, this.#position)
@@ -189,6 +204,11 @@ export class LogPosition {
     const file = segmentFile({ generation: 0, thread: markThread, number: step })
     return join(logDirectory(this.#directory), file.replace(logExtension, spareExtension))
   }
+}
+
+/** Whether `a` comes before `b` in the log of one thread. */
+function isBefore(a: SegmentName, b: SegmentName): boolean {
+  return a.generation === b.generation && a.thread === b.thread && a.number < b.number
 }
 
 /** @returns why the segments do not continue the table; undefined if they do */

@@ -6,12 +6,15 @@ import { plainFormat, type RecordFormat, writeKey } from '../records/record.ts'
  * One file of the commit log. All numbers are little endian.
  *
  *     header, 64 bytes        u32 magic, u16 version, u16 thread, u32 generation, f64 number, u32 CRC-32 of these, zeros
- *     batch, any number       u32 magic, u32 CRC-32 of what follows, u32 bytes of payload, u32 sequence (0, 1, …), payload
- *                             of 0 bytes: the end mark, written when the segment is sealed
+ *     batch, any number       u32 magic, u32 CRC-32 of what follows, u32 bytes of payload, u32 2^31 + flushed bytes, payload
+ *                             of 0 bytes: the end mark, written when the segment is sealed or idle. A further batch replaces it
  *     payload                 entries: u8 kind (0 put, 1 erase), u16 partition, u16 bytes of key, u32 bytes of record, key, record
  *
  * A batch's CRC is seeded with the segment's identity. Files are reused, so this keeps batches of an earlier segment
  * from being mistaken for those of the current one.
+ *
+ * The flushed bytes say how much of the file was durable when the batch was written. Releases up to 0.4.0 write the batch's number
+ * in their place, and never read it.
  */
 export interface SegmentName {
   /** Number of host starts when the segment was written. */
@@ -29,10 +32,13 @@ const segmentVersion = 1
 const batchMagic = 0x48435442
 const batchMagicBytes = Buffer.from([0x42, 0x54, 0x43, 0x48])
 const checkedHeaderBytes = 20
+const flushedBase = 2 ** 31
 
 export const logExtension = '.log'
 /** An obsolete file, kept for reuse. */
 export const spareExtension = '.spare'
+/** Added to the name of a segment that has lost writes. The file stays until an operator removes it. */
+export const damagedExtension = '.damaged'
 
 export function segmentFile(name: SegmentName): string {
   return `${pad(name.generation, 10)}-${pad(name.thread, 5)}-${pad(name.number, 12)}${logExtension}`
@@ -124,18 +130,24 @@ export function writeEntry(
 }
 
 /** Fills in the header of a batch that occupies `batch` from 0 to `end`. */
-export function sealBatch(batch: Buffer, end: number, seed: number, sequence: number): void {
+export function sealBatch(batch: Buffer, end: number, seed: number, flushedBytes: number): void {
   batch.writeUInt32LE(batchMagic, 0)
   batch.writeUInt32LE(end - batchHeaderBytes, 8)
-  batch.writeUInt32LE(sequence, 12)
+  batch.writeUInt32LE(flushedBase + flushedBytes, 12)
   batch.writeUInt32LE(crc32(batch.subarray(8, end), seed), 4)
 }
 
-/** The empty batch that marks the segment as complete. */
-export function endMark(seed: number, sequence: number): Buffer {
+/** The empty batch that ends a segment. Without it, nothing would show that the last batch was flushed. */
+export function endMark(seed: number, flushedBytes: number): Buffer {
   const mark = Buffer.alloc(batchHeaderBytes)
-  sealBatch(mark, batchHeaderBytes, seed, sequence)
+  sealBatch(mark, batchHeaderBytes, seed, flushedBytes)
   return mark
+}
+
+/** How much of the file was durable when the intact batch at `at` was written. If it does not say, all before it may have been. */
+export function flushedBefore(bytes: Buffer, at: number): number {
+  const field = bytes.readUInt32LE(at + 12)
+  return field < flushedBase ? at : field - flushedBase
 }
 
 /** Whether the bytes at `at` start like a batch. */
@@ -151,12 +163,9 @@ export function batchEnd(bytes: Buffer, at: number, seed: number): number {
   return crc32(bytes.subarray(at + 8, end), seed) === bytes.readUInt32LE(at + 4) ? end : -1
 }
 
-/** @returns the start of the next intact batch, at `from` or later; -1 if there is none */
-export function nextBatch(bytes: Buffer, from: number, seed: number): number {
-  for (let at = bytes.indexOf(batchMagicBytes, from); at >= 0; at = bytes.indexOf(batchMagicBytes, at + 1)) {
-    if (batchEnd(bytes, at, seed) >= 0) return at
-  }
-  return -1
+/** @returns where a batch may start, at `from` or later; -1 if nowhere */
+export function nextBatchStart(bytes: Buffer, from: number): number {
+  return bytes.indexOf(batchMagicBytes, from)
 }
 
 /** One decoded entry. It is reused for the next one, so that reading a segment creates no garbage. */

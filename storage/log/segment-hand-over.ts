@@ -1,4 +1,3 @@
-import type { SealedSegment } from './commit-log-owner.ts'
 import type { FileOperations } from '../file-operations.ts'
 import type { LogFile } from './log-file.ts'
 
@@ -9,14 +8,14 @@ import type { LogFile } from './log-file.ts'
 export class SegmentHandOver {
   readonly #files: FileOperations
   readonly #retryMs: number
-  readonly #sealed: (segment: SealedSegment) => void
+  readonly #sealed: (segment: LogFile) => void
   /** Oldest first. Their records are in the memory table, whose limit also bounds this list. */
   readonly #waiting: LogFile[] = []
   #isRemoving = false
   #timer: NodeJS.Timeout | undefined
 
   /** @param retryMs delay after a failed deletion */
-  constructor(files: FileOperations, retryMs: number, sealed: (segment: SealedSegment) => void) {
+  constructor(files: FileOperations, retryMs: number, sealed: (segment: LogFile) => void) {
     this.#files = files
     this.#retryMs = retryMs
     this.#sealed = sealed
@@ -43,7 +42,7 @@ export class SegmentHandOver {
     for (let segment = this.#waiting[0]; segment !== undefined; segment = this.#waiting[0]) {
       if (segment.replaces.length > 0) return this.#remove(segment)
       this.#waiting.shift()
-      this.#sealed({ path: segment.path, number: segment.name.number, bytes: segment.bytes })
+      this.#sealed(segment)
     }
   }
 

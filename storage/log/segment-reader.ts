@@ -2,16 +2,19 @@ import { open } from 'node:fs/promises'
 import {
   batchEnd,
   batchHeaderBytes,
+  flushedBefore,
   headerDamage,
   isBatchBegun,
-  nextBatch,
+  nextBatchStart,
   readEntry,
   segmentHeaderBytes,
   segmentSeed,
   type EntryView,
   type SegmentName
 } from './log-segment.ts'
-import type { Key } from '../../model/key.ts'
+import { type Key, systemKeysEnd } from '../../model/key.ts'
+import { hintsStart } from '../../model/repair/hint.ts'
+import { owedStart } from '../../model/repair/owed.ts'
 import { Turn } from '../table/turn.ts'
 
 /** The newest record of each key in one segment. */
@@ -21,11 +24,27 @@ export interface SegmentContent {
   readonly bytes: Buffer
   readonly batches: number
   readonly entries: number
-  /** The segment was sealed, so nothing is missing at its end. */
-  readonly complete: boolean
-  /** The last batch is incomplete, or remains from an earlier use of the file. */
+  /** Something was left out after the flushed part: unflushed batches, or remains from an earlier use of the file. */
   readonly tornTail: boolean
+  /** Damage that loses no write: the header only repeats the file's name. */
+  readonly flaws: readonly string[]
+  /** Where flushed writes are lost. */
   readonly damage: readonly string[]
+}
+
+/** What is known of a segment without reading it. */
+export interface SegmentFacts {
+  /** Size of its header and batches, if its thread has sealed it and said so. */
+  readonly sealedBytes?: number
+  /** A later segment shows that this one was flushed with an end mark. */
+  readonly isEnded?: boolean
+  /** An earlier segment of the same log has lost writes. */
+  readonly followsLoss?: boolean
+}
+
+interface Span {
+  readonly start: number
+  readonly end: number
 }
 
 /** Encodes a record's position as one number below 2^53: offsets are below 2^27, and records below 2^26 bytes. */
@@ -60,59 +79,77 @@ async function readWhole(path: string, length: number | undefined): Promise<Buff
 }
 
 /**
- * Reads and verifies a segment, in slices that do not block the event loop.
- * @param length end of a sealed segment; undefined for one that was left over. In that case, anything after its last intact batch
- * is a torn tail or remains from earlier use, and gaps between intact batches are damage
+ * Reads and verifies a segment, in slices that do not block the event loop. A hole in the part that is known to have been flushed
+ * is damage. Any other hole is what a power cut leaves, and ends the segment.
  */
-export async function readSegment(path: string, name: SegmentName, length: number | undefined): Promise<SegmentContent> {
-  return segmentContent(await readWhole(path, length), path, name, length !== undefined)
+export async function readSegment(path: string, name: SegmentName, facts: SegmentFacts = {}): Promise<SegmentContent> {
+  return segmentContent(await readWhole(path, facts.sealedBytes), path, name, facts)
 }
 
-/** Like `readSegment`, for bytes that are already in memory. @param isSealed whether `bytes` end where the segment does */
-export async function segmentContent(bytes: Buffer, path: string, name: SegmentName, isSealed: boolean): Promise<SegmentContent> {
-  const seed = segmentSeed(name)
+/** Like `readSegment`, for bytes that are already in memory. */
+export async function segmentContent(
+  bytes: Buffer,
+  path: string,
+  name: SegmentName,
+  facts: SegmentFacts = {}
+): Promise<SegmentContent> {
+  const turn = new Turn()
+  const intact = await intactBatches(bytes, segmentSeed(name), turn)
+  // The header is durable before the first batch is written.
+  const header = bytes.length > segmentHeaderBytes ? headerDamage(bytes, name) : undefined
+  const flushedBytes = facts.sealedBytes ?? intact.reduce((most, { start }) => Math.max(most, flushedBefore(bytes, start)), 0)
   const partitions = new Map<number, Map<Key, number>>()
   const damage: string[] = []
   const view: EntryView = { partition: 0, key: '' as Key, recordStart: 0, recordEnd: 0 }
-  const turn = new Turn()
   let batches = 0
   let entries = 0
-  let complete = false
-  let tornTail = false
-  const header = bytes.length === 0 ? undefined : headerDamage(bytes, name)
-  if (header !== undefined && nextBatch(bytes, 0, seed) >= 0)
-    damage.push(`${path}: ${header}; its batches are intact and were applied`)
-  for (let at = segmentHeaderBytes; at < bytes.length; ) {
-    const end = batchEnd(bytes, at, seed)
-    if (end < 0) {
-      const next = nextBatch(bytes, at + 1, seed)
-      if (next < 0) {
-        tornTail = isBatchBegun(bytes, at)
-        if (isSealed) damage.push(`${path}: damaged from byte ${at} to its end at ${bytes.length}`)
-        break
-      }
-      damage.push(`${path}: damaged from byte ${at} to ${next}, ${next - at} bytes were left out`)
-      at = next
-      continue
+  let hasEndMark = false
+  let at = segmentHeaderBytes
+  for (const { start, end } of intact) {
+    if (start > at) {
+      if (at >= flushedBytes) break
+      damage.push(`${path}: damaged from byte ${at} to ${start}`)
     }
-    if (end === at + batchHeaderBytes) {
-      complete = true
-      break
-    }
-    batches++
-    for (let from = at + batchHeaderBytes; from < end; ) {
+    hasEndMark = end === start + batchHeaderBytes
+    if (!hasEndMark) batches++
+    const followsLoss = facts.followsLoss === true || damage.length > 0
+    for (let from = start + batchHeaderBytes; from < end; ) {
       const entryEnd = readEntry(bytes, from, end, view)
       if (entryEnd < 0) {
         damage.push(`${path}: the entry at byte ${from} is longer than its batch, ${end - from} bytes were left out`)
         break
       }
       from = entryEnd
+      if ((++entries & 0xff) === 0 && turn.isOver) await turn.next()
+      if (followsLoss && !standsAlone(view)) continue
       let pairs = partitions.get(view.partition)
       if (pairs === undefined) partitions.set(view.partition, (pairs = new Map()))
       pairs.set(view.key, view.recordStart * placeUnit + (view.recordEnd - view.recordStart))
-      if ((++entries & 0xff) === 0 && turn.isOver) await turn.next()
     }
     at = end
   }
-  return { partitions, bytes, batches, entries, complete, tornTail, damage }
+  if (at < flushedBytes || (header !== undefined && intact.length === 0))
+    damage.push(`${path}: damaged from byte ${at} to its end`)
+  else if (facts.isEnded === true && !hasEndMark) damage.push(`${path}: its end is missing, though segments follow it`)
+  const tornTail = at < (intact.at(-1)?.end ?? 0) || (!hasEndMark && isBatchBegun(bytes, at))
+  return { partitions, bytes, batches, entries, tornTail, flaws: header === undefined ? [] : [`${path}: ${header}`], damage }
+}
+
+async function intactBatches(bytes: Buffer, seed: number, turn: Turn): Promise<Span[]> {
+  const intact: Span[] = []
+  for (let start = segmentHeaderBytes; start >= 0; ) {
+    const end = batchEnd(bytes, start, seed)
+    if (end >= 0) intact.push({ start, end })
+    start = end >= 0 ? end : nextBatchStart(bytes, start + 1)
+    if (turn.isOver) await turn.next()
+  }
+  return intact
+}
+
+/**
+ * Whether an entry is still right if earlier ones are lost. Versions of users' keys are, since replicas may get them in any order.
+ * Erasures and notes such as floors rest on what was written before: a floor would declare the lost versions obsolete.
+ */
+function standsAlone({ key, recordStart, recordEnd }: EntryView): boolean {
+  return recordEnd > recordStart && (key > systemKeysEnd || key.startsWith(hintsStart) || key.startsWith(owedStart))
 }

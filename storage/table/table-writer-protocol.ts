@@ -7,6 +7,8 @@ import type { Recount } from '../record-store.ts'
 export type TableWriterRequest =
   /** Moves a sealed segment to the table, then keeps its file as a spare or deletes it. */
   | { readonly kind: 'seal'; readonly id: number; readonly path: string; readonly bytes: number; readonly recycle: boolean }
+  /** The answer to `damaged`: see `SealedSegment.copy`. */
+  | { readonly kind: 'copy'; readonly id: number; readonly segment: Uint8Array }
   /** Moves the segments of a dead thread to the table, and deletes them. */
   | { readonly kind: 'recover'; readonly id: number; readonly thread: number }
   /** See `RecordStore.recount`. */
@@ -15,6 +17,8 @@ export type TableWriterRequest =
 export type TableWriterReply =
   /** The segment is durably in the table. `spare`: the file that may be reused. */
   | { readonly kind: 'applied'; readonly id: number; readonly spare: string | undefined }
+  /** The segment's file is damaged. The table writer waits for a `copy`. */
+  | { readonly kind: 'damaged'; readonly id: number }
   /** The attempt failed. It is retried until it succeeds. */
   | { readonly kind: 'stalled'; readonly id: number; readonly fault: Fault }
   | { readonly kind: 'recovered'; readonly id: number; readonly report: RecoveryReport }
@@ -33,9 +37,9 @@ export interface RecoveryReport {
   readonly segments: number
   readonly batches: number
   readonly entries: number
-  /** Segments that end within a batch. That batch was never acknowledged. */
+  /** Segments whose end was left out, since it is incomplete and not known to have been flushed. */
   readonly tornTails: number
-  /** Other damage: the file, the position and how much was skipped. The intact batches around it were applied. */
+  /** Where flushed writes are lost: the file and the position. */
   readonly damage: readonly string[]
 }
 
@@ -74,7 +78,7 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
       return
     }
     const onResult = waiting.get(reply.id)
-    if (reply.kind !== 'stalled') waiting.delete(reply.id)
+    if (reply.kind !== 'stalled' && reply.kind !== 'damaged') waiting.delete(reply.id)
     onResult?.(reply)
   })
   return {
@@ -83,6 +87,8 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
       waiting.set(id, reply => {
         if (reply.kind === 'stalled') onResult(reply.fault, undefined)
         else if (reply.kind === 'applied') onResult(undefined, reply.spare)
+        else if (reply.kind === 'damaged')
+          port.postMessage({ kind: 'copy', id, segment: segment.copy() } satisfies TableWriterRequest)
       })
       const request: TableWriterRequest = { kind: 'seal', id, path: segment.path, bytes: segment.bytes, recycle }
       port.postMessage(request)

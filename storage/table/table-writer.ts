@@ -12,9 +12,10 @@ import { flushFile, flushFolder } from '../directory/durable-file.ts'
 import { Spacers } from './spacers.ts'
 import { directFlag } from '../file-operations.ts'
 import { isMark, LogPosition, segmentsIn } from '../log/log-position.ts'
-import { logExtension, segmentFile, segmentNameOf, spareExtension } from '../log/log-segment.ts'
+import { damagedExtension, logExtension, segmentFile, segmentNameOf, spareExtension } from '../log/log-segment.ts'
 import { plainFormat, type RecordFormat } from '../records/record.ts'
-import { placeLength, placeStart, readSegment, type SegmentContent } from '../log/segment-reader.ts'
+import { placeLength, placeStart, type SegmentContent } from '../log/segment-reader.ts'
+import { type DamageListener, SealedSegments } from '../log/sealed-segments.ts'
 import { storageFault } from '../storage-fault.ts'
 import { checkTable } from './table-check.ts'
 import { TableCommits } from './table-commits.ts'
@@ -39,6 +40,7 @@ export interface TableWriterOptions {
   readonly format?: RecordFormat | undefined
   /** Monotonic clock in ms, for the time budget of compression. */
   readonly now?: () => number
+  readonly onDamage?: DamageListener
 }
 
 export interface TableWriterFigures {
@@ -90,6 +92,8 @@ export class TableWriter {
   readonly #generation: number | undefined
   readonly #isTableNew: boolean
   readonly #position: LogPosition
+  readonly #sealed = new SealedSegments()
+  readonly #onDamage: DamageListener | undefined
   readonly #summaries: SummaryWriter
   readonly #compression: TableCompression | undefined
   #tail: Promise<unknown> = Promise.resolve()
@@ -110,6 +114,7 @@ export class TableWriter {
     mkdirSync(tableDirectory(options.directory), { recursive: true })
     mkdirSync(logDirectory(options.directory), { recursive: true })
     this.#generation = options.generation
+    this.#onDamage = options.onDamage
     this.#isTableNew = !existsSync(join(tableDirectory(options.directory), 'data.mdb'))
     this.#table = openTableForWriting(options.directory)
     this.#spacers = new Spacers(this.#table)
@@ -123,11 +128,16 @@ export class TableWriter {
 
   /** Handles a request of a thread. `reply` may be called several times, in later turns. */
   handle(request: TableWriterRequest, reply: Reply): void {
+    if (request.kind === 'copy') return this.#sealed.takeCopy(request.segment)
+    if (request.kind === 'recover') this.#sealed.threadEnded(request.thread)
     // A store that closes or has fallen behind does not ask for its file back.
     const isUnhurried = request.kind === 'seal' && request.recycle && request.bytes <= spread.segmentBytesMax
     if (isUnhurried) this.#unhurried++
     void this.#inOrder(() =>
-      this.#retryUntilDone(request.id, reply, async () => reply(await this.#attempt(() => this.#serve(request)))).finally(() => {
+      this.#retryUntilDone(request.id, reply, async () => {
+        const answer = await this.#attempt(() => this.#serve(request, reply))
+        if (answer !== undefined) reply(answer)
+      }).finally(() => {
         if (isUnhurried) this.#unhurried--
       })
     )
@@ -181,6 +191,7 @@ export class TableWriter {
   /** Finishes the current segment, leaves the others to the next start, and closes the table. */
   async close(): Promise<void> {
     this.#closed = true
+    this.#sealed.close()
     this.#wakeRetry?.()
     this.#compaction?.abandon('the host stops')
     await this.#compaction?.done.catch(() => {})
@@ -199,9 +210,10 @@ export class TableWriter {
     return done
   }
 
-  async #serve(request: TableWriterRequest): Promise<TableWriterReply> {
+  /** @returns undefined if a segment is left to recovery */
+  async #serve(request: Exclude<TableWriterRequest, { kind: 'copy' }>, reply: Reply): Promise<TableWriterReply | undefined> {
     const { id } = request
-    if (request.kind === 'seal') return { kind: 'applied', id, spare: await this.#seal(request) }
+    if (request.kind === 'seal') return await this.#seal(request, reply)
     if (request.kind === 'recount') return await this.#recount(id, request.partition)
     return { kind: 'recovered', id, report: await this.#recover(request.thread) }
   }
@@ -255,21 +267,23 @@ export class TableWriter {
     return Object.assign(new Error(`${freeBytes} bytes are free; ${text}`, { cause: error }), { code: 'ENOSPC' })
   }
 
-  /** @returns the file that may be reused, if requested */
-  async #seal(request: TableWriterRequest & { readonly kind: 'seal' }): Promise<string | undefined> {
+  async #seal(request: TableWriterRequest & { readonly kind: 'seal' }, reply: Reply): Promise<TableWriterReply | undefined> {
     const name = segmentNameOf(basename(request.path))
     if (name === undefined) throw new TypeError(`${request.path} is not the name of a log segment`)
+    let isReused = request.recycle
     if (this.#applied !== request.path) {
-      const content = await readSegment(request.path, name, request.bytes)
-      // The data thread still has these records in memory, and keeps them until it is told that they are in the table. So nothing
-      // is lost.
-      if (content.damage.length > 0) throw new Error(content.damage.join('; '))
-      await this.#position.advance(name, content.entries, () => this.#apply(content, this.#compression))
+      const sealed = await this.#sealed.read(request.path, name, request.bytes, () => reply({ kind: 'damaged', id: request.id }))
+      if (sealed === undefined) return undefined
+      const { content, repaired } = sealed
+      await this.#position.advance(name, content, () => this.#apply(content, this.#compression))
       this.#applied = request.path
+      if (repaired.length > 0) this.#onDamage?.repaired(repaired)
+      // A file that was damaged may lie on a bad part of the disk.
+      isReused &&= repaired.length === 0
     }
-    const spare = request.recycle ? request.path.slice(0, -logExtension.length) + spareExtension : undefined
+    const spare = isReused ? request.path.slice(0, -logExtension.length) + spareExtension : undefined
     await this.#remove(request.path, spare)
-    return spare
+    return { kind: 'applied', id: request.id, spare }
   }
 
   /** @param thread undefined: all threads */
@@ -287,15 +301,14 @@ export class TableWriter {
       const path = join(logDirectory(this.#directory), segmentFile(name))
       // Its writer may have died before the flush. After a power loss, the table must not hold more of it than the file does.
       await flushFile(path)
-      const content = await readSegment(path, name, undefined)
-      const next = inOrder[at + 1]
-      const isLast = next === undefined || next.generation !== name.generation || next.thread !== name.thread
-      const damage = [...content.damage]
-      if (!isLast && !content.complete) damage.push(`${path}: its end is missing, though segments follow it`)
+      const content = await this.#position.readLeftover(name, inOrder[at + 1])
+      const { damage, flaws } = content
+      if (damage.length > 0) this.#onDamage?.lost(damage)
+      else if (flaws.length > 0) this.#onDamage?.repaired(flaws)
       // A thread waits for this before it can serve requests, so records are stored without compression.
-      await this.#position.advance(name, content.entries, () => this.#apply(content, undefined))
+      await this.#position.advance(name, content, () => this.#apply(content, undefined))
       // Damaged files are kept for inspection.
-      await this.#remove(path, damage.length > 0 ? `${path}.damaged` : undefined)
+      await this.#remove(path, damage.length > 0 ? path + damagedExtension : undefined)
       total.segments++
       total.batches += content.batches
       total.entries += content.entries
@@ -303,6 +316,8 @@ export class TableWriter {
       total.damage.push(...damage)
     }
     await this.#position.restart(this.#generation, thread)
+    if (thread !== undefined) this.#sealed.threadRecovered(thread)
+    this.#onDamage?.recovered()
     return total
   }
 

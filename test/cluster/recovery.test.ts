@@ -29,6 +29,23 @@ const lostHosts: Chain = {
     await follow(0)
   },
 
+  async 'Go on after a damaged log'({ t, site, shop, follow }) {
+    const segments = () => site.endsWith(0, 'find data/host-2/log -name "*.log" -size +1')
+    // The host may have just moved its whole log to the table.
+    for (let isRunning = true; isRunning || (await segments()) === ''; isRunning = false) {
+      if (!isRunning) await site.launch(2).then(() => site.allUp())
+      await shop.work()
+      await site.kill(2)
+    }
+    await site.run('for file in data/host-2/log/*.log; do head -c 4096 /dev/zero > "$file"; done')
+    await site.launch(2)
+    await site.untilLogged(2, 'has lost flushed writes')
+    await site.allUp()
+    t.match(await site.run('carillon doctor || true'), /commit log was damaged/)
+    await follow(0)
+    t.notMatch(await site.run('carillon doctor || true'), /commit log was damaged/)
+  },
+
   async 'Replace a host'({ site, shop, follow }) {
     await site.kill(3)
     await shop.work()

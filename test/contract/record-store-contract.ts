@@ -226,6 +226,19 @@ export function storeContract(t: Test, newHarness: () => Promise<StoreHarness>):
     )
   })
 
+  withStore('the process is killed amid writes to several partitions → a prefix of them is left', async (t, store, harness) => {
+    const keys = Array.from({ length: 300 }, (_, number) => keyOfText('b', `k${999 - number}`))
+    for (const [number, key] of keys.entries()) {
+      const write = put(store, number % 3, key, Buffer.alloc(100), number % 7 === 0 ? 'flushed' : 'committed')
+      if (number === 100) await write
+      else if (number % 40 === 0) await new Promise(setImmediate)
+    }
+    await harness.kill()
+    const again = await harness.open()
+    const left = keys.filter((key, number) => again.read(number % 3, key) !== undefined)
+    t.same(left, keys.slice(0, Math.max(101, left.length)))
+  })
+
   withStore(
     'I3: a full disk → writes are refused without a trace, reads work, and writes resume once there is space',
     async (t, store, harness) => {

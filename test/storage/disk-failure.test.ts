@@ -116,7 +116,7 @@ for (const operation of ['open', 'write', 'rename', 'fsync'] as const) {
     const faults: (Fault | undefined)[] = []
     for (let number = 0; number < 6; number++) faults.push(await put(store, 1, key(`m${number}`), record, 'flushed'))
     t.ok(faults.some(fault => fault?.code === 'storage_failed'))
-    t.equal(faults.at(-1), undefined)
+    await until('writes resume', async () => (faults[5] = await put(store, 1, key('m5'), record, 'flushed')) === undefined)
     const expected = [
       ...Array.from({ length: 6 }, (_, n) => `n${n}`),
       ...faults.flatMap((fault, n) => (fault === undefined ? [`m${n}`] : []))

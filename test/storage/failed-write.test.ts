@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
@@ -106,8 +106,9 @@ t.test('table writer: a segment is sent again after its file was recycled → th
   const log = join(harness.directory, 'log')
   const path = join(log, readdirSync(log).find(file => file.endsWith('.log'))!)
   const { writer } = harness
+  const bytes = statSync(path).size
   const move = (id: number): Promise<TableWriterReply> =>
-    new Promise(resolve => writer!.handle({ kind: 'seal', id, path, bytes: store.figures().logBytes, recycle: true }, resolve))
+    new Promise(resolve => writer!.handle({ kind: 'seal', id, path, bytes, recycle: true }, resolve))
   const first = await move(1)
   fits(t, first, { kind: 'applied', spare: path.replace(/log$/, 'spare') })
   t.same(await move(2), { ...first, id: 2 })

@@ -56,18 +56,18 @@ function segment(
   const parts = [segmentHeader(name)]
   const starts: number[] = []
   let at = parts[0]!.length
-  for (const [sequence, writes] of batches.entries()) {
+  for (const writes of batches) {
     const buffer = Buffer.alloc(100_000)
     let end = batchHeaderBytes
     for (const [written, value] of writes)
       end = writeEntry(buffer, end, 1, key(written), value === undefined ? undefined : Buffer.from(value))
-    sealBatch(buffer, end, segmentSeed(name), sequence)
+    sealBatch(buffer, end, segmentSeed(name), at)
     parts.push(buffer.subarray(0, end))
     starts.push(at)
     at += end
   }
   starts.push(at)
-  if (sealed) parts.push(endMark(segmentSeed(name), batches.length))
+  if (sealed) parts.push(endMark(segmentSeed(name), at))
   return { bytes: Buffer.concat(parts), starts }
 }
 
@@ -206,12 +206,12 @@ void t.test('recovery: a reused file still has batches of an earlier segment →
   t.not(segmentSeed(first), segmentSeed(second))
 })
 
-void t.test('recovery: a damaged header → reported; the batches after it are applied', async t => {
+void t.test('recovery: a damaged header → no loss; the batches after it are applied', async t => {
   const { bytes } = segment(first, [[['a', '1']]], false)
   bytes[5]! ^= 1
   const { contents, report } = await recover(t, new Map([[first, bytes]]))
   t.same(contents, { a: '1' })
-  fits(t, report.damage, [/format version/])
+  t.same(report.damage, [])
 })
 
 void t.test('recovery: a segment with any bytes changed → no crash, and no value that was never written', async t => {

@@ -68,7 +68,12 @@ export const fileParsers: readonly FuzzedParser[] = [
     make: logSegment,
     seal: sealedLog,
     async call(bytes) {
-      const { entries, damage } = await segmentContent(bytes, 'drawn.log', segment, bytes.length % 2 === 0)
+      const { entries, damage } = await segmentContent(
+        bytes,
+        'drawn.log',
+        segment,
+        bytes.length % 2 === 0 ? { sealedBytes: bytes.length } : {}
+      )
       return damage.length === 0 && entries > 0 ? entries : undefined
     }
   }),
@@ -144,7 +149,7 @@ function configuration(draw: Draw): string {
 function logSegment(draw: Draw): Buffer {
   const parts: Buffer[] = [segmentHeader(segment)]
   const batches = draw.below(4)
-  for (let sequence = 0; sequence < batches; sequence++) {
+  for (let left = batches; left > 0; left--) {
     const entries = draw.list(4, () => ({
       key: keyOfText('users', draw.token(9)),
       record: draw.pick([undefined, draw.bytes(99)])
@@ -152,19 +157,19 @@ function logSegment(draw: Draw): Buffer {
     const batch = Buffer.alloc(entries.reduce((sum, { key, record }) => sum + entryBytes(key, record), batchHeaderBytes))
     let at = batchHeaderBytes
     for (const { key, record } of entries) at = writeEntry(batch, at, draw.below(256), key, record)
-    sealBatch(batch, at, seed, sequence)
+    sealBatch(batch, at, seed, draw.below(Buffer.concat(parts).length + 1))
     parts.push(batch)
   }
-  return Buffer.concat([...parts, draw.chance(0.7) ? endMark(seed, batches) : Buffer.alloc(64)])
+  return Buffer.concat([...parts, draw.chance(0.7) ? endMark(seed, Buffer.concat(parts).length) : Buffer.alloc(64)])
 }
 
 /** Makes the checksums of all batches match that end within the bytes. */
 function sealedLog(bytes: Buffer): Buffer {
   const copy = Buffer.from(bytes)
-  for (let at = segmentHeaderBytes, sequence = 0; at + batchHeaderBytes <= copy.length && isBatchBegun(copy, at); sequence++) {
+  for (let at = segmentHeaderBytes; at + batchHeaderBytes <= copy.length && isBatchBegun(copy, at); ) {
     const size = batchHeaderBytes + copy.readUInt32LE(at + 8)
     if (at + size > copy.length) break
-    sealBatch(copy.subarray(at, at + size), size, seed, sequence)
+    sealBatch(copy.subarray(at, at + size), size, seed, at)
     at += size
   }
   return copy

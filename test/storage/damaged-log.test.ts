@@ -1,0 +1,202 @@
+import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
+import t, { type Test } from 'tap'
+import { floorKeysOf } from '../../actors/ring/floor-codec.ts'
+import { until } from '../../bench/targets/waiting.ts'
+import { type Key, keyOfText } from '../../model/key.ts'
+import { hintKeyOf } from '../../model/repair/hint.ts'
+import type { LmdbStoreOptions } from '../../storage/lmdb-store.ts'
+import { segmentsIn } from '../../storage/log/log-position.ts'
+import { batchEnd, segmentFile, segmentHeaderBytes, segmentSeed } from '../../storage/log/log-segment.ts'
+import type { SealedSegment } from '../../storage/log/commit-log-owner.ts'
+import type { Durability } from '../../storage/record-store.ts'
+import { drop, put, scanAll } from '../contract/store-harness.ts'
+import { LmdbHarness, tableWriterOf } from './lmdb-harness.ts'
+
+/** A store whose sealed segments reach the table writer only if the test passes them on. Each write is a batch of its own. */
+async function logOf(t: Test, options: Partial<LmdbStoreOptions> = {}) {
+  const heard: string[] = []
+  const sealed: SealedSegment[] = []
+  const onDamage = { lost: () => void heard.push('lost'), repaired: () => void heard.push('repaired'), recovered() {} }
+  const tableWriter = { seal: (segment: SealedSegment) => void sealed.push(segment), recount() {} }
+  const harness = new LmdbHarness({ sealAfterMs: 600_000, lazyFlushMs: 600_000, tableWriter, ...options }, undefined, {
+    onDamage
+  })
+  t.teardown(() => harness.kill().then(() => harness.end()))
+  const store = await harness.open()
+  const folder = join(harness.directory, 'log')
+  const path = (index = 0): string => join(folder, segmentFile(segmentsIn(harness.directory)[index]!))
+  const change = (edit: (bytes: Buffer) => unknown, index = 0): void => {
+    const bytes = readFileSync(path(index))
+    edit(bytes)
+    writeFileSync(path(index), bytes)
+  }
+  return {
+    harness,
+    store,
+    heard,
+    sealed,
+    onDamage,
+    path,
+    change,
+    flip: (name: string) => change(bytes => (bytes[bytes.indexOf(`value ${name}`)]! ^= 4)),
+    /** Each letter is a key. */
+    async write(names: string, durability: Durability = 'flushed') {
+      for (const name of names) await put(store, 1, key(name), Buffer.from(`value ${name}`), durability)
+    },
+    async restart() {
+      await harness.kill()
+      const keys = scanAll(await harness.open(), 1, 100).map(([name]) => name.slice(2))
+      return { keys: keys.join(''), heard, kept: readdirSync(folder).filter(file => file.endsWith('.damaged')).length }
+    }
+  }
+}
+
+const key = (name: string): Key => keyOfText('b', name)
+/** Room for two writes. */
+const small = { segmentBytes: 160 }
+
+for (const [hole, keys] of Object.entries({ b: 'a', c: 'ab', d: 'abc' }))
+  t.test(`log: a power cut loses the unflushed write ${hole} of abcd → a prefix is left, and no loss is reported`, async t => {
+    const log = await logOf(t)
+    await log.write('a')
+    await log.write('bcd', 'committed')
+    log.flip(hole)
+    t.same(await log.restart(), { keys, heard: [], kept: 0 })
+  })
+
+t.test('log: a write is made during a flush, and a power cut loses it → it does not count as flushed', async t => {
+  const log = await logOf(t)
+  const { files } = log.harness
+  const { fdatasync } = files
+  Object.assign(files, {
+    fdatasync: (fd: number, done: () => void) =>
+      fdatasync(fd, () => void log.write('c', 'committed').then(() => fdatasync(fd, done)))
+  })
+  await log.write('a', 'committed')
+  await log.write('b')
+  await log.write('d', 'committed')
+  log.flip('c')
+  t.same(await log.restart(), { keys: 'ab', heard: [], kept: 0 })
+})
+
+for (const durability of ['flushed', 'committed'] as const)
+  t.test(`log: a ${durability} write is damaged after a flush → a loss; later values are kept`, async t => {
+    const log = await logOf(t)
+    await log.write('a', durability)
+    await log.write('b')
+    await log.write('c', 'committed')
+    log.flip('a')
+    t.same(await log.restart(), { keys: 'bc', heard: ['lost'], kept: 1 })
+  })
+
+t.test('log: the last batch of an idle log is damaged → a loss; writes go on over an end mark', async t => {
+  const log = await logOf(t, { lazyFlushMs: 5 })
+  for (const name of 'ab') {
+    await log.write(name)
+    await until('the end is marked', () => !readFileSync(log.path(), 'latin1').endsWith(`value ${name}`))
+  }
+  log.flip('b')
+  t.same(await log.restart(), { keys: 'a', heard: ['lost'], kept: 1 })
+})
+
+for (const [what, end, expected] of [
+  ['alone → no loss', 8, { keys: 'ab', heard: ['repaired'], kept: 0 }],
+  ['with all batches → a loss', undefined, { keys: '', heard: ['lost'], kept: 1 }]
+] as const)
+  t.test(`log: the header is wiped ${what}`, async t => {
+    const log = await logOf(t)
+    await log.write('ab')
+    log.change(bytes => bytes.fill(0, 0, end))
+    t.same(await log.restart(), expected)
+  })
+
+for (const hasHole of [false, true])
+  t.test(`log: numbered batches of 0.4.0, ${hasHole ? 'with a hole → a loss' : 'intact → whole'}`, async t => {
+    const log = await logOf(t)
+    await log.write('abc', 'committed')
+    const seed = segmentSeed(segmentsIn(log.harness.directory)[0]!)
+    log.change(bytes => {
+      for (let at = segmentHeaderBytes, number = 0, end; (end = batchEnd(bytes, at, seed)) > 0; at = end) {
+        bytes.writeUInt32LE(number++, at + 12)
+        bytes.writeUInt32LE(crc32(bytes.subarray(at + 8, end), seed), at + 4)
+      }
+    })
+    if (hasHole) log.flip('b')
+    t.same(await log.restart(), hasHole ? { keys: 'ac', heard: ['lost'], kept: 1 } : { keys: 'abc', heard: [], kept: 0 })
+  })
+
+t.test('log: the disk refuses the end mark of a segment, and others follow → no loss', async t => {
+  const log = await logOf(t, small)
+  await log.write('ab')
+  log.harness.files.failing.set('write', 1)
+  await log.write('cd')
+  t.same(await log.restart(), { keys: 'abd', heard: [], kept: 0 })
+})
+
+t.test('log: a start ends before it has recorded a loss → the next start finds it again', async t => {
+  const log = await logOf(t)
+  await log.write('ab')
+  log.flip('a')
+  const { lost } = log.onDamage
+  log.onDamage.lost = crash
+  await t.rejects(log.restart(), /crash/)
+  log.onDamage.lost = lost
+  t.same(await log.restart(), { keys: 'b', heard: ['lost'], kept: 1 })
+})
+
+t.test('log: floors and erasures follow a loss, and recovery is interrupted → they are left out, but hints are kept', async t => {
+  const log = await logOf(t, small)
+  const [floor, copy] = floorKeysOf(3)
+  const hint = hintKeyOf(7, key('h'))
+  await log.write('a')
+  for (const each of [floor, copy, hint, key('b')]) await put(log.store, 1, each, Buffer.from('a note'), 'flushed')
+  await drop(log.store, 1, key('b'))
+  log.flip('a')
+  log.change(bytes => bytes.fill(0, 0, 8), 1)
+  const { repaired } = log.onDamage
+  log.onDamage.repaired = crash
+  await t.rejects(log.restart(), /crash/)
+  log.onDamage.repaired = repaired
+  const store = await log.harness.open()
+  t.same(
+    [floor, copy, hint, key('b')].filter(each => store.read(1, each) !== undefined),
+    [hint, key('b')]
+  )
+})
+
+for (const how of ['changed', 'cut off'])
+  t.test(`log: a sealed segment is ${how} while its thread runs → its records come from memory`, async t => {
+    const log = await logOf(t, small)
+    await log.write('abc')
+    if (how === 'changed') log.flip('b')
+    else truncateSync(log.path(), segmentHeaderBytes)
+    const result = await new Promise(resolve =>
+      tableWriterOf(log.harness.writer!).seal(log.sealed[0]!, true, (...all) => resolve(all))
+    )
+    t.same(result, [undefined, undefined], 'no fault, and the file is not reused')
+    t.same(await log.restart(), { keys: 'abc', heard: ['repaired'], kept: 0 })
+  })
+
+t.test(
+  'log: a sealed segment is damaged, and its thread dies before it sends a copy → a loss; segments keep their order',
+  async t => {
+    const log = await logOf(t, small)
+    await log.write('ab')
+    await put(log.store, 1, key('b'), Buffer.from('newer b'), 'flushed')
+    await log.write('cd')
+    log.flip('a')
+    t.equal(log.sealed.length, 2)
+    await new Promise(asked => {
+      for (const { path, bytes } of log.sealed)
+        log.harness.writer!.handle({ kind: 'seal', id: 1, path, bytes, recycle: false }, asked)
+    })
+    const values = scanAll(await log.harness.replaceThread(), 1, 100).map(([, value]) => value)
+    t.same([values, log.heard], [['newer b', 'value c', 'value d'], ['lost']])
+  }
+)
+
+function crash(): never {
+  throw new Error('a crash')
+}
