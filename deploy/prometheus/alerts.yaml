@@ -115,6 +115,13 @@ groups:
           summary: "{{ $labels.instance }} has damaged records that no other owner has"
           do: Restore those keys from a backup; the log of the host names them.
 
+      - alert: CarillonLogDamaged
+        expr: carillon_log_damaged_files > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The commit log of {{ $labels.instance }} was damaged, and has lost flushed writes"
+          do: Check its disk, then move log/*.damaged out of its data directory.
+
       - alert: CarillonHintsWait
         expr: min_over_time(carillon_hints_pending[1h]) > 0
         labels: { severity: warning }
