@@ -1,4 +1,5 @@
 import type { Ref } from '../../../bus/bus.ts'
+import { assert, costlyAssertions } from '../../../model/assertion.ts'
 import { backoffMs } from '../../../model/backoff.ts'
 import { type Held, heldIn, mergeHeld, withIntent, withValue } from '../../../model/consistent/held.ts'
 import { neverWritten, stampOf, timeOfStamp } from '../../../model/consistent/shown-value.ts'
@@ -127,6 +128,7 @@ export class Decision {
   readonly #key: Key
   readonly #firstRoute: Route
   readonly #parts: RequestPart[] = []
+  /** Those without an answer. Whenever a value is sent or confirmed, `#effects` has one for each, in the same order. */
   #requests: readonly DecidedRequest[]
   #effects: readonly Effect[] = []
   /** Route and ring of the current attempt; for the ring, see `ServedRing.voting`. */
@@ -143,6 +145,10 @@ export class Decision {
 
   constructor(requests: readonly DecidedRequest[], route: Route) {
     this.#key = requests[0]!.request.key
+    assert(
+      requests.every(({ request }) => request.key === this.#key),
+      'a decision is about one key'
+    )
     this.#requests = requests
     this.#route = route
     this.#firstRoute = route
@@ -266,7 +272,8 @@ export class Decision {
   }
 
   /** Nothing changes: a majority only has to confirm that the value is still the latest. */
-  #confirm({ ballot }: Held, state: CoordinatorState, context: CoordinatorContext): void {
+  #confirm({ ballot, isOpen }: Held, state: CoordinatorState, context: CoordinatorContext): void {
+    assert(!isOpen && !this.#sent.isAny, 'a value is confirmed only if no newer one is known to be on its way')
     const { round, vnode, counter } = ballot
     const [key, ring] = [this.#key, this.#ring]
     const messageOf = (replyTo: Ref<VnodeReply>): VnodeMessage => ({ kind: 'confirm', key, round, vnode, counter, ring, replyTo })
@@ -283,6 +290,7 @@ export class Decision {
     const { dots } = context.resources
     const { vnode } = dots
     const round = (this.#round = this.#nextRound(context))
+    if (costlyAssertions.areOn) assert(round > heldIn(this.#known).ballot.round, 'an intent outranks all that its host knows')
     // Once a value has been sent, the intent is sent alone, so that the replies show whether the owners had seen that value.
     const intent = withIntent(this.#sent.isAny ? emptySiblings : this.#known, round, { vnode, counter: dots.next() })
     this.#ask(this.#voteOn(encodeSiblings(intent)), 'read', state, context, (votes, state, context) => {
@@ -323,6 +331,9 @@ export class Decision {
     basis?: Uint8Array
   ): void {
     const { dots } = context.resources
+    assert(round > 0, 'round 0 is left to values without a vote')
+    assert(basis === undefined || this.#route.set.replicas.length === 1, 'only a sole owner begins a round without an intent')
+    if (costlyAssertions.areOn) assert(round >= heldIn(this.#known).ballot.round, 'a value replaces none of a higher round')
     this.#round = Math.max(this.#round, round)
     state.decisions.settled.begin(this.#ring, dots)
     const { vnode } = dots
@@ -396,7 +407,9 @@ export class Decision {
     votes.start(state, context)
   }
 
-  #answer({ slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
+  #answer({ result, slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
+    assert(result === 'won', 'an answer rests on the votes of a majority')
+    assert(this.#effects.length === this.#requests.length, 'each request gets one answer')
     for (const effect of this.#effects) {
       const shown = this.#isLock ? state.decisions.leases.confirmed(effect, leaseTimeOf(context)) : effect
       answerEffect(shown, slots, this.#parts, state, context)
