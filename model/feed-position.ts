@@ -36,6 +36,8 @@ const formatVersionMax = 2
 const recentMax = 8
 /** A fingerprint has 16 bits of its key, and this many values of its state. */
 const stateValues = 2 ** 36
+/** Above the ids of all lists and vnodes. */
+const loneIdMin = 2 ** 52
 const placeBytes = 4
 const checksumBytes = 4
 const checksumSeed = 0x0fee_d001
@@ -119,6 +121,18 @@ function readRecent(cursor: Cursor): number[] {
 /** A mark with this id says that the host was away when the feed began. What its lists had by then is older than the feed. */
 export function awayIdOf(uid: number): number {
   return vnodeIdOf(uid, 2 ** 20 - 1)
+}
+
+/**
+ * A mark with this id names a change that the consumer got from the list, and that `from` more lists have yet to show. `to − from`
+ * is the hash of its key. Hosts of 0.4.0 ignore such a mark.
+ */
+export function loneIdOf(list: number): number {
+  return loneIdMin + list
+}
+
+export function isLoneId(id: number): boolean {
+  return id >= loneIdMin
 }
 
 export function marksByList(marks: readonly number[]): Map<number, Mark> {

@@ -1,8 +1,9 @@
 import { threadAddressOf } from '../../bus/bus.ts'
 import { hasLostMost, isLost } from '../ring/gained-partitions.ts'
 import { dataThreadOf, ownersOf, type RingView } from '../ring/ring-view.ts'
-import { isLacking, undonePlace } from '../vnode/changes/list-head.ts'
-import type { FeedSource } from './feed-source.ts'
+import { isLacking } from '../vnode/changes/list-head.ts'
+import { type FeedSource, isUndone } from './feed-source.ts'
+import type { LoneChanges } from './lone-changes.ts'
 import type { OwnerComparisons } from './owner-comparisons.ts'
 
 /** What follows from the holes of a feed's sources. */
@@ -21,6 +22,7 @@ export interface HoleTerms {
   readonly n: number
   readonly nowMs: number
   readonly comparisons: Pick<OwnerComparisons, 'comparedMs'>
+  readonly lone: Pick<LoneChanges, 'has'>
 }
 
 /** How long a feed waits for a silent owner that could spare it a gap. */
@@ -34,6 +36,13 @@ export function judgeHoles(sources: ReadonlyMap<string, FeedSource>, terms: Hole
   const { view, ringMs, n, nowMs } = terms
   const holed = [...sources.values()].filter(({ hole }) => hole !== undefined)
   const filled = new Set(holed)
+  const isHopeless = ({ silentMs }: FeedSource): boolean => silentMs !== undefined && nowMs - silentMs >= patienceMs
+  // A list has lost a lone change. If the other lists end without showing it, the store has lost it.
+  for (const source of holed.filter(each => isUndone(each) && terms.lone.has(each.list))) {
+    const hasEnded = (each: FeedSource): boolean => each === source || each.clearedMs >= source.hole!.seenMs || isHopeless(each)
+    if ([...sources.values()].every(hasEnded)) return { isGap: true, filled: [] }
+    filled.delete(source)
+  }
   for (let partition = 0; partition < view.partitions && holed.length > 0; partition++) {
     const lacks = ({ hole, host, thread }: FeedSource): boolean =>
       hole !== undefined &&
@@ -44,13 +53,12 @@ export function judgeHoles(sources: ReadonlyMap<string, FeedSource>, terms: Hole
     const hosts = ownersOf(view, partition, n)
     const owners = hosts.flatMap(host => sources.get(threadAddressOf(host.name, dataThreadOf(host, partition))) ?? [])
     const others = owners.filter(each => !lacking.includes(each) && !isLost(each.host))
-    const isHopeless = ({ silentMs }: FeedSource): boolean => silentMs !== undefined && nowMs - silentMs >= patienceMs
     // A list has a hole for a moment while it gains a partition, so only what it says as an owner counts.
     const holedOwners = owners.filter(each => lacking.includes(each))
     const areSure = holedOwners.length > 0 && holedOwners.every(each => each.lastAskedMs >= ringMs || isHopeless(each))
     if (areSure && others.every(isHopeless)) return { isGap: true, filled: [] }
     // Most owners may have been the whole quorum of a write. The evidence is kept while silent owners could complete it.
-    const undone = holedOwners.filter(({ hole }) => hole!.lack.has === undonePlace)
+    const undone = holedOwners.filter(isUndone)
     if (2 * undone.length > hosts.length) return { isGap: true, filled: [] }
     const unheard = others.filter(each => undone.some(({ hole }) => each.lastAskedMs < hole!.seenMs))
     const mayBeUndone = 2 * (undone.length + unheard.length) > hosts.length

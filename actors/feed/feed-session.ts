@@ -5,6 +5,7 @@ import {
   awayIdOf,
   decodePosition,
   type FeedPosition,
+  loneIdOf,
   type Mark,
   marksByList,
   type SnapshotPlace
@@ -23,6 +24,7 @@ import { FeedReads } from './feed-reads.ts'
 import { FeedSnapshot, type SnapshotSink } from './feed-snapshot.ts'
 import { type Asking, FeedSource, type OpenNote } from './feed-source.ts'
 import type { ListerReply } from './list-protocol.ts'
+import { LoneChanges } from './lone-changes.ts'
 import { OwnerComparisons } from './owner-comparisons.ts'
 
 export interface FeedStart {
@@ -62,6 +64,7 @@ interface Run {
   /** The consumer's marks after all changes in the queue. */
   readonly marks: Map<number, Mark>
   readonly queue: FeedQueue
+  readonly lone: LoneChanges
   readonly reads: FeedReads
   readonly keys: ChangedKeys
   readonly snapshot: FeedSnapshot
@@ -188,6 +191,11 @@ export class FeedSession {
     return pulled
   }
 
+  /** The number of owners that get every write of the bucket. */
+  get #n(): number {
+    return Math.min(...this.#ports.replicaCountsOf(this.#bucket))
+  }
+
   get #sources(): FeedSource[] {
     return [...this.#run.sources.values()]
   }
@@ -213,7 +221,9 @@ export class FeedSession {
       this.#delivered,
       sink
     )
-    const parts = { sources: new Map<string, FeedSource>(), marks: marksByList(position.marks), queue, reads, keys, snapshot }
+    const marks = marksByList(position.marks)
+    const lone = new LoneChanges(marks.values(), mark => queue.mark(mark))
+    const parts = { sources: new Map<string, FeedSource>(), marks, queue, lone, reads, keys, snapshot }
     return { beginsNow: from === undefined, isReady: false, changedMs: undefined, ...parts }
   }
 
@@ -295,11 +305,13 @@ export class FeedSession {
   #deliver(key: Key, shown: Shown, isRepeated: boolean, changedMs: number | undefined): void {
     const mayPredate = this.#start.mayRepeat === true && changedMs !== undefined && changedMs <= this.#startedMs + graceMs
     this.#delivered.remember(key, shown)
+    this.#run.lone.delivered(key, Math.min(this.#n, this.#ring.view.hosts.length))
     this.#run.queue.add({ key, op: shown.op, siblings: shown.record, isRepeated: isRepeated || mayPredate }, shown.state)
   }
 
   #onDone(note: OpenNote): void {
     note.isDone = true
+    this.#run.lone.done(note)
     this.#mark(note.source.advance())
   }
 
@@ -311,13 +323,13 @@ export class FeedSession {
 
   /** Also closes the holes that the other owners have filled. */
   #hasGap(): boolean {
-    const { sources } = this.#run
+    const { sources, lone } = this.#run
     if (this.#sources.every(({ hole }) => hole === undefined)) return false
-    const n = Math.min(...this.#ports.replicaCountsOf(this.#bucket))
     const { isGap, filled } = judgeHoles(sources, {
       view: this.#ring.view,
       ringMs: this.#ring.sinceMs,
-      n,
+      n: this.#n,
+      lone,
       nowMs: this.#ports.now(),
       comparisons: this.#comparisons
     })
@@ -340,9 +352,10 @@ export class FeedSession {
     const { changedMs } = run
     if (changedMs === undefined || this.#ports.view().moving !== 0) return
     if (this.#sources.some(({ hole, clearedMs }) => hole !== undefined || clearedMs <= changedMs)) return
-    const ids = new Set([stampsId, ...this.#sources.flatMap(({ list, minter }) => [list, minter[0]])])
+    const ids = new Set([stampsId, ...this.#sources.flatMap(({ list, minter }) => [list, loneIdOf(list), minter[0]])])
     for (const id of run.marks.keys()) if (!ids.has(id)) run.marks.delete(id)
     run.queue.retain(ids)
+    run.lone.retain(ids)
     run.changedMs = undefined
   }
 

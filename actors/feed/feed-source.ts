@@ -4,7 +4,7 @@ import { bucketOf, type Key } from '../../model/key.ts'
 import { wireOfStoredLists, wireRangeOf } from '../../model/wire-version.ts'
 import type { HostView } from '../ring/ring-view.ts'
 import type { Noted } from '../vnode/changes/change-note.ts'
-import type { Lack } from '../vnode/changes/list-head.ts'
+import { type Lack, undonePlace } from '../vnode/changes/list-head.ts'
 import { notesIn } from './earlier-lists.ts'
 import { type ChangesListed, type ListChanges, type ListNotes, type NotesListed, resumed } from './list-protocol.ts'
 import { decodeNotes } from './listed-changes.ts'
@@ -60,6 +60,11 @@ export interface Asking {
 const waitingNotesMin = 256
 /** Most notes behind the first that is not done. Keys that cannot be read stop the source here. */
 const windowNotesMax = 4_096
+
+/** Whether the consumer has notes that the source's list has lost. */
+export function isUndone({ hole }: FeedSource): boolean {
+  return hole?.lack.has === undonePlace
+}
 
 /** A data thread of the cluster, as a feed follows it. */
 export class FeedSource {

@@ -1,6 +1,6 @@
 import { type ThreadAddress, threadAddressOf } from '../../../bus/bus.ts'
 import { isFault } from '../../../model/fault.ts'
-import { decodePosition, type Mark, marksByList } from '../../../model/feed-position.ts'
+import { decodePosition, loneIdOf, type Mark, marksByList } from '../../../model/feed-position.ts'
 import { dataThreadOf, ownersOf } from '../../ring/ring-view.ts'
 import { hasLostMark } from '../../vnode/changes/list-head.ts'
 import type { FeedPorts } from '../feed-ports.ts'
@@ -83,7 +83,10 @@ export class RollbackCheck {
       })
   }
 
-  /** A write is lost if most owners of its partition have lost it, since those may have been its whole quorum. */
+  /**
+   * A write is lost if most owners of its partition have lost it, since those may have been its whole quorum. For a lone change,
+   * one list is enough: the marks of the others cannot show the loss.
+   */
   #judge(
     round: ReadonlyMap<string, Unchecked>,
     owners: readonly (readonly ThreadAddress[])[],
@@ -95,7 +98,8 @@ export class RollbackCheck {
     const hasNewPositions = this.#positions.size > round.size
     for (const [position, unchecked] of round) {
       const lost = [...lists].flatMap(([thread, list]) => (list?.head && hasLostMark(list.head, unchecked.marks) ? thread : []))
-      if (areMost(new Set(lost))) {
+      const hasLostLone = lost.some(thread => unchecked.marks.has(loneIdOf(lists.get(thread)!.head!.id)))
+      if (hasLostLone || areMost(new Set(lost))) {
         this.#state = 'found'
         return this.#onFound()
       }

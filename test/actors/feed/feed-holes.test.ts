@@ -1,6 +1,7 @@
 import t from 'tap'
 import { judgeHoles } from '../../../actors/feed/feed-holes.ts'
 import { FeedSource } from '../../../actors/feed/feed-source.ts'
+import { undonePlace } from '../../../actors/vnode/changes/list-head.ts'
 import { threadAddressOf } from '../../../bus/bus.ts'
 import { hostViewOf, ringViewOf } from '../host-views.ts'
 
@@ -10,10 +11,10 @@ const hole = { lack: { isAll: true, partitions: [], has: 0, upTo: 1 }, seenMs: 1
 /** What a feed does whose sources are like this. The first `n` are owners. */
 function verdictOn(
   changes: readonly Partial<FeedSource>[],
-  { ringMs = 0, nowMs = 200, comparedMs = Number.POSITIVE_INFINITY, n = changes.length } = {}
+  { ringMs = 0, nowMs = 200, comparedMs = Number.POSITIVE_INFINITY, n = changes.length, isLone = false } = {}
 ): string {
   const view = ringViewOf(hosts.slice(0, changes.length), [[...changes.keys()]])
-  const terms = { view, ringMs, n, nowMs, comparisons: { comparedMs: () => comparedMs } }
+  const terms = { view, ringMs, n, nowMs, lone: { has: () => isLone }, comparisons: { comparedMs: () => comparedMs } }
   const sources = view.hosts.map((host, at) => {
     const source = new FeedSource(threadAddressOf(host.name, 'data-0'), host, 0)
     return Object.assign(source, { silentMs: undefined, lastAskedMs: 90 }, changes[at])
@@ -59,4 +60,14 @@ t.test('holes: the other owner is silent → the feed waits for 30 s, and then r
     [29_999, 30_000].map(nowMs => verdictOn([{ hole }, { silentMs: 0 }], { nowMs })),
     ['waits', 'gap']
   )
+})
+
+t.test('holes: one of three owners has lost a lone change → a gap once the other lists have ended without it', async t => {
+  const undone = { hole: { ...hole, lack: { ...hole.lack, has: undonePlace } } }
+  const read = { clearedMs: 150, lastAskedMs: 150 }
+  const terms = { isLone: true, comparedMs: 150 }
+  t.equal(verdictOn([undone, read, read], terms), 'gap')
+  t.equal(verdictOn([undone, read, { ...read, clearedMs: 99 }], terms), 'waits')
+  t.equal(verdictOn([undone, read, read], { ...terms, isLone: false }), 'filled')
+  t.equal(verdictOn([{ hole }, read, read], terms), 'filled')
 })

@@ -1,0 +1,48 @@
+import t from 'tap'
+import { FollowedCluster, shown, startPull } from './feed-rig.ts'
+
+const all = ['h1', 'h2', 'h3']
+
+/** A consumer gets one write at once, and keeps the position of that reply. Then all hosts stop, and these go back. */
+function afterOneWrite(seed: number, putBack: readonly string[]): FollowedCluster {
+  const rig = new FollowedCluster(seed, 3)
+  const { cluster } = rig
+  rig.set('old', '1')
+  rig.follow()
+  const copies = putBack.map(host => [host, cluster.backUp(host)] as const)
+  const replies = startPull(cluster, 'h1', { since: rig.position, waitMs: 5_000 })
+  rig.wait(100)
+  rig.set('last', '1')
+  rig.wait(1_000)
+  const pulled = replies[0]!
+  if (shown(pulled.changes).join() !== 'put last 1') throw new Error('the consumer lacks the write')
+  rig.ledger.take(pulled, 1)
+  rig.position = pulled.position
+  for (const host of all) cluster.kill(host, false)
+  for (const [host, copy] of copies) cluster.restore(host, copy)
+  return rig
+}
+
+function gapsAndFaults(rig: FollowedCluster, started: readonly string[]): unknown {
+  for (const host of started) rig.cluster.start(host)
+  rig.serve()
+  for (let round = 0; round < 3; round++) rig.follow()
+  return [rig.ledger.gaps, rig.faultsOf(['old', 'last'])]
+}
+
+t.test('snapshots: all hosts lose the one write that a consumer has just got → a gap', async t => {
+  t.same(gapsAndFaults(afterOneWrite(1, all), all), [1, []])
+})
+
+t.test('snapshots: the host that reported the lost write starts last, after further changes → a gap', async t => {
+  const rig = afterOneWrite(2, all)
+  for (const host of ['h2', 'h3']) rig.cluster.start(host)
+  rig.wait(20_000)
+  for (let count = 0; count < 12; count++) rig.set(`later${count}`, '1')
+  t.equal(rig.follow().length, 12)
+  t.same(gapsAndFaults(rig, ['h1']), [1, []])
+})
+
+t.test('snapshots: only the host that reported the write loses it → no gap', async t => {
+  t.same(gapsAndFaults(afterOneWrite(3, ['h1']), all), [0, []])
+})
