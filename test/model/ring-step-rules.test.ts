@@ -1,4 +1,5 @@
 import t from 'tap'
+import { arrivalOf } from '../../model/moves/ring-change.ts'
 import type { Plan } from '../../model/moves/staged-plan.ts'
 import { versionWithRange, wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
 import { type Given, type Outcome, outcomeOf, rowOf, type Rows } from './ring-step-case.ts'
@@ -150,6 +151,10 @@ table('leave', {
   ],
   'a thread still serves reads → no end': [
     { at: 1, rows: leave, promised: all, reads: 'closing' },
+    { ...bound, leader: 'ready', closesReads: true }
+  ],
+  'reads were closed for an earlier arrival → they close again, and no end': [
+    { at: 1, rows: leave, promised: all, reads: 'closed', own: { closing: arrivalOf('00000001', 1) } },
     { ...bound, leader: 'ready', closesReads: true }
   ],
   'reads are closed → drained': [

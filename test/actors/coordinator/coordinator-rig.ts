@@ -70,6 +70,7 @@ export interface RigOptions {
   readonly slowRequestMs?: number
   readonly traceShare?: number
   readonly spans?: SpanSink
+  readonly readCache?: SharedState['readCache']
   /** The hosts are of a release without lists, so each request has an operation of its own. */
   readonly hasNoLists?: boolean
 }
@@ -141,7 +142,8 @@ export class CoordinatorRig {
         events: false
       },
       undefined,
-      options.spans
+      options.spans,
+      options.readCache
     )
     this.shared = resources.shared
     this.store = resources.store

@@ -1,0 +1,128 @@
+import { floorKeysOf } from '../../../actors/ring/floor-codec.ts'
+import { allBuckets } from '../../../actors/ring/key-classes.ts'
+import { hintKeyOf, standInIdOf } from '../../../model/repair/hint.ts'
+import { owedTagOf } from '../../../model/repair/owed.ts'
+import { key } from '../coordinator/coordinator-rig.ts'
+import {
+  damage,
+  diskFills,
+  diskFrees,
+  failed,
+  hint,
+  idA,
+  idB,
+  ownId,
+  prepare,
+  raise,
+  replicate,
+  restart,
+  send,
+  silent,
+  stored,
+  table,
+  target,
+  tombstone,
+  unflushed,
+  value,
+  write
+} from './vnode-case.ts'
+
+const guard = send({ kind: 'guard-floor' })
+const guardStrays = send({ kind: 'guard-floor', strays: allBuckets })
+const guarded = (fields: object) => ({ replies: [{ kind: 'floor-guarded', ...fields }] })
+const mintedTo = (counter: number) => guarded({ ids: [ownId, counter, standInIdOf(ownId), counter] })
+const openRestore = send({ kind: 'open-restore', id: 'r' })
+const lostWrite = [diskFills, write(), diskFrees]
+table('floor, guard', {
+  'an empty vnode → no obstacle': [[guardStrays], guarded({ hints: false, restore: false, records: false, hasStrays: false })],
+  'a record → reported, but as no hint': [[write(), guard], guarded({ hints: false, records: true, hasStrays: false })],
+  'a record that the host does not own → a stray': [[write(), guardStrays], guarded({ hasStrays: true })],
+  'a damaged record → reported': [[write(), damage(key), guard], guarded({ records: true })],
+  'a hint → reported': [[hint(value(1)), guard], guarded({ hints: true, records: false })],
+  'a damaged hint → reported': [[hint(value(1)), damage(hintKeyOf(target, key)), guard], guarded({ hints: true })],
+  'a write that another datacenter is owed → like a hint': [
+    [write({ owes: [owedTagOf('dc2')] }), guard],
+    guarded({ hints: true })
+  ],
+  'an open restore → like a hint': [[openRestore, guard], guarded({ hints: true, restore: true })],
+  'a closed restore → no obstacle': [
+    [openRestore, send({ kind: 'close-restore', id: 'r' }), guard],
+    guarded({ hints: false, restore: false })
+  ],
+  'two writes → its ids vouch for both': [[write(), write(), guard], mintedTo(2)],
+  'a lost write → its ids vouch for nothing': [[write(), ...lostWrite, guard], mintedTo(0)]
+})
+
+const floor = [idA, 5]
+const raised = [prepare, raise(floor)]
+const refused = failed('unavailable')
+const keeps = (vector: readonly number[]) => ({ replies: [{ kind: 'floor-prepared', floor: vector }] })
+table('floor, raise', {
+  'nothing has changed → stored': [raised, stored],
+  'not flushed yet → no reply': [[prepare, unflushed(raise(floor))], silent],
+  'another round has prepared since → refused': [[prepare, prepare, raise(floor, 0)], refused],
+  'a restart, and another round has prepared → refused': [[prepare, restart, prepare, raise(floor, 0)], refused],
+  'the token was used → refused': [[...raised, raise([idA, 6])], refused],
+  'an eviction has begun → refused': [[prepare, send({ kind: 'begin-eviction', buckets: allBuckets }), raise(floor)], refused],
+  'a write was lost since the prepare → refused': [[prepare, ...lostWrite, raise(floor)], refused],
+  'a write was lost before the prepare → stored': [[...lostWrite, ...raised], stored],
+  'a version at the floor has arrived → refused': [[prepare, replicate(value(5)), raise(floor)], refused],
+  'a covered version, and then a later one → refused': [
+    [prepare, replicate(value(4)), replicate(value(6)), raise(floor)],
+    refused
+  ],
+  'a version above the floor has arrived → stored': [[prepare, replicate(value(6)), raise(floor)], stored],
+  'a version of another id has arrived → stored': [[prepare, replicate(value(1, idB)), raise(floor)], stored],
+  'a version that was here arrives again → stored': [[replicate(value(5)), prepare, replicate(value(5)), raise(floor)], stored],
+  'a floor that is lower in one id → that id stays': [
+    [...raised, prepare, raise([idA, 3, idB, 2]), prepare],
+    keeps([idA, 5, idB, 2])
+  ],
+  'the disk is full → failed': [[diskFills, ...raised], failed('storage_full')],
+  'the disk has refused a floor → the former one is reported': [
+    [...raised, diskFills, prepare, raise([idA, 9]), prepare],
+    keeps(floor)
+  ],
+  'a restart with the first copy damaged → kept': [[...raised, damage(floorKeysOf(3)[0]), restart, prepare], keeps(floor)],
+  'a restart with the second copy damaged → kept': [[...raised, damage(floorKeysOf(3)[1]), restart, prepare], keeps(floor)]
+})
+
+const obsolete = { replies: [{ kind: 'obsolete', floor }], kept: [] }
+table('floor, admit', {
+  'a covered version → obsolete': [[...raised, replicate(value(5))], obsolete],
+  'the floor is not flushed yet → it holds already': [[prepare, unflushed(raise(floor)), replicate(value(5))], { kept: [] }],
+  'a version above it → stored': [[...raised, replicate(value(6))], { ...stored, kept: [6] }],
+  'a covered version that is here → stored': [[replicate(value(5)), ...raised, replicate(value(5))], { ...stored, kept: [5] }],
+  'the sender holds a value under the same floor → stored': [
+    [...raised, replicate(value(5), { floor })],
+    { ...stored, kept: [5] }
+  ],
+  'the sender has a lower floor → obsolete': [[...raised, replicate(value(5), { floor: [idA, 4] })], obsolete]
+})
+
+const sweep = send({ kind: 'sweep', n: 3 })
+const deleted = replicate(tombstone(5))
+const swept = (purged: number, left: number, kept: readonly number[]) => ({ replies: [{ kind: 'swept', purged, left }], kept })
+table('floor, sweep', {
+  'a covered tombstone → purged': [[deleted, ...raised, sweep], swept(1, 0, [])],
+  'a tombstone from before a restart → purged': [[deleted, ...raised, restart, sweep], swept(1, 0, [])],
+  'no floor → it stays': [[deleted, sweep], swept(0, 1, [5])],
+  'a tombstone above the floor → it stays': [[replicate(tombstone(6)), ...raised, sweep], swept(0, 1, [6])],
+  'the owners have agreed on another class → it stays': [[deleted, ...raised, send({ kind: 'sweep', n: 2 })], swept(0, 1, [5])],
+  'a value beside it → both stay': [
+    [deleted, replicate(value(1, idB)), prepare, raise([idA, 5, idB, 1]), sweep],
+    swept(0, 0, [5, 1])
+  ],
+  'the deleted value returns after the purge → obsolete': [[deleted, ...raised, sweep, replicate(value(4))], obsolete],
+  'a restart after the purge → what was purged is known': [
+    [deleted, prepare, raise([idA, 9]), sweep, restart, send({ kind: 'read-purges', key })],
+    { replies: [{ kind: 'purges', floor: [idA, 9], purged: [idA, 5] }] }
+  ]
+})
+
+const strip = send({ kind: 'strip', key, floor })
+table('floor, strip', {
+  "another replica's floor covers the value → erased": [[replicate(value(5)), strip], { ...stored, kept: [] }],
+  'it covers one of two values → the other stays': [[replicate(value(5)), replicate(value(1, idB)), strip], { kept: [1] }],
+  'the floor here is as high → the value stays': [[replicate(value(5)), ...raised, strip], { ...stored, kept: [5] }]
+})
