@@ -13,6 +13,14 @@ export interface ProgramFlags {
   readonly json?: boolean
   /** For jobs: the initial number of hosts, instead of the one that the seed draws. */
   readonly hostsBy?: ((seed: number) => number) | undefined
+  /** The number of data threads of each host, if it is given. */
+  readonly threadsBy: (seed: number) => number | undefined
+}
+
+/** What the flags set, instead of what the seed draws. */
+interface Sizes {
+  readonly hosts?: number
+  readonly threads?: number
 }
 
 interface Outcome {
@@ -29,14 +37,13 @@ interface Observer {
 
 /** Each runs one seed, and describes its scenario and the figure that only its kind has. */
 const kinds = {
-  async consumers(seed: number, observer: Observer) {
-    const scenario = drawConsumerScenario(seed)
+  async consumers(seed: number, observer: Observer, sizes: Sizes) {
+    const scenario = { ...drawConsumerScenario(seed), ...sizes }
     const outcome = await runConsumers(scenario, observer)
     return { outcome, setting: consumerScenarioText(scenario), figure: counted(outcome.gaps, 'gap') }
   },
-  async jobs(seed: number, observer: Observer, hosts: number | undefined) {
-    const drawn = drawJobScenario(seed)
-    const scenario = { ...drawn, hosts: hosts ?? drawn.hosts }
+  async jobs(seed: number, observer: Observer, sizes: Sizes) {
+    const scenario = { ...drawJobScenario(seed), ...sizes }
     const outcome = await runJobs(scenario, observer.onLine)
     return { outcome, setting: jobScenarioText(scenario), figure: `${outcome.parked} parked` }
   }
@@ -53,7 +60,7 @@ export async function simulatePrograms(
   for (let seed = from; seed <= to; seed++) {
     const lines: string[] = []
     const observer: Observer = flags.trace === undefined ? {} : { onLine: line => void lines.push(line) }
-    const { outcome, setting, figure } = await kinds[kind](seed, observer, flags.hostsBy?.(seed))
+    const { outcome, setting, figure } = await kinds[kind](seed, observer, sizesOf(seed, flags))
     if (flags.trace !== undefined) await writeFile(flags.trace, `${lines.join('\n')}\n`)
     if (outcome.violations.length > 0) failed.push(seed)
     const heading = from === to || outcome.violations.length > 0 ? `${setting}\n  ` : `seed ${seed}: `
@@ -62,10 +69,16 @@ export async function simulatePrograms(
     )
   }
   if (failed.length === 0) return
-  const hosts = flags.hostsBy === undefined ? '' : ` --hosts ${flags.hostsBy(failed[0]!)}`
+  const { hosts, threads } = sizesOf(failed[0]!, flags)
+  const sizes = (hosts === undefined ? '' : ` --hosts ${hosts}`) + (threads === undefined ? '' : ` --data-threads ${threads}`)
   throw new CommandFailure(
-    `${failed.length} of ${counted(to - from + 1, 'run')} violated an invariant. Reproduce the first with: carillon simulate --${kind} --seed ${failed[0]}${hosts}`
+    `${failed.length} of ${counted(to - from + 1, 'run')} violated an invariant. Reproduce the first with: carillon simulate --${kind} --seed ${failed[0]}${sizes}`
   )
+}
+
+function sizesOf(seed: number, flags: ProgramFlags): Sizes {
+  const [hosts, threads] = [flags.hostsBy?.(seed), flags.threadsBy(seed)]
+  return { ...(hosts !== undefined && { hosts }), ...(threads !== undefined && { threads }) }
 }
 
 /** The figures, and the first violation of each invariant. */

@@ -73,7 +73,7 @@ const parts = {
     about: '200 fresh seeds of each kind of simulation, or those that CARILLON_CI_SEEDS names',
     isScheduled: true,
     commands: ['--minutes 0.25', '--consumers', '--jobs'].map(
-      kind => `build/deploy/carillon.js simulate ${kind} --seeds ${seeds}`
+      kind => `build/deploy/carillon.js simulate ${kind} --data-threads 1..8 --seeds ${seeds}`
     )
   },
   'ring-changes': {

@@ -66,6 +66,8 @@ export interface ScenarioOptions {
   readonly hosts?: number
   /** Number of datacenters, each with `hosts` hosts and its own ring; default 1. */
   readonly datacenters?: number
+  /** Data threads of each host, at most `simulatedThreadsMax`; default: the seed draws 1 or 2. */
+  readonly threads?: number | undefined
   /** Virtual time for clients and faults; default 5. */
   readonly minutes?: number
   readonly faults: readonly FaultKind[]
@@ -89,6 +91,8 @@ export interface ScenarioOptions {
 export const courseNames = Object.freeze(['resize'] as const)
 export type CourseName = (typeof courseNames)[number]
 
+/** The smallest simulated ring has a partition for each of these. */
+export const simulatedThreadsMax = 8
 /** Time for the cluster to form. */
 const formMs = 8_000
 /** Time for the cluster to form if each further datacenter has to copy the data of an earlier one. */
@@ -129,7 +133,8 @@ const calmShare = 0.25
 export function drawScenario(options: ScenarioOptions): Scenario {
   const { seed, hosts = 5, datacenters = 1, minutes = 5, workloads = workloadNames, clients = 6, acts = [] } = options
   const dice = new SeededRandom(seed).fork('scenario')
-  const threads = 1 + dice.below(2)
+  const drawnThreads = 1 + dice.below(2)
+  const { threads = drawnThreads } = options
   const partitions = 8 << dice.below(2)
   const fromMs = datacenters === 1 ? formMs : datacentersFormMs
   const untilMs = fromMs + minutes * 60_000

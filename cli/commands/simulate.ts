@@ -6,11 +6,18 @@ import { refuseUnused, wholeOption } from '../options.ts'
 import { startProgress } from '../text/progress.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { textOfFileBytes } from '../../api/file-text.ts'
-import { systemRandom } from '../../runtime/random.ts'
+import { SeededRandom, systemRandom } from '../../runtime/random.ts'
 import { type FaultKind, faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { type ActKind, actKinds } from '../../simulation/operator/act.ts'
 import { type Outcome, runWithOperator } from '../../simulation/run.ts'
-import { courseNames, type CourseName, drawScenario, type Scenario, type ScenarioOptions } from '../../simulation/scenario.ts'
+import {
+  courseNames,
+  type CourseName,
+  drawScenario,
+  type Scenario,
+  type ScenarioOptions,
+  simulatedThreadsMax
+} from '../../simulation/scenario.ts'
 import { runSeeds } from '../../simulation/seed-pool.ts'
 import { TraceLog } from '../../simulation/trace-log.ts'
 import {
@@ -28,6 +35,7 @@ interface Flags {
   readonly runs?: number
   /** Lowest and highest number of hosts. */
   readonly hosts?: readonly [number, number]
+  readonly dataThreads?: readonly [number, number]
   readonly datacenters: number
   readonly minutes: number
   readonly clients: number
@@ -60,7 +68,7 @@ const runsMax = 10_000_000
 const failuresShown = 10
 /** Options from which a scenario is drawn. */
 const drawingFlags = [
-  ...['--seed', '--hosts', '--datacenters', '--minutes', '--clients'],
+  ...['--seed', '--hosts', '--data-threads', '--datacenters', '--minutes', '--clients'],
   ...['--operations', '--pause', '--faults', '--acts', '--workload', '--course']
 ]
 
@@ -90,9 +98,10 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(wholeOption('--runs <N>', 'many runs, from --seed on', 1, runsMax))
     .addOption(
       new Option('--hosts <N>', 'initial number of hosts; 3..7: chosen by the seed (default: 5, or 3 with --course)').argParser(
-        hostsOf
+        text => countsOf(text, hostsMax)
       )
     )
+    .addOption(dataThreadsOption())
     .addOption(
       wholeOption('--datacenters <N>', 'number of datacenters, each with --hosts hosts and its own ring', 1, 4).default(1)
     )
@@ -151,7 +160,9 @@ function refuseUnusedFlags(command: Command, flags: Flags): void {
   if (flags.consumers === true) refuseUnused(command, ['--jobs'], 'with --consumers')
   const programs = programsOf(flags)
   if (programs !== undefined) {
-    const drawn = drawingFlags.filter(flag => flag !== '--seed' && (flag !== '--hosts' || programs !== 'jobs'))
+    const drawn = drawingFlags.filter(
+      flag => flag !== '--seed' && flag !== '--data-threads' && (flag !== '--hosts' || programs !== 'jobs')
+    )
     refuseUnused(command, [...drawn, '--threads', '--scenario', '--shrink'], `with --${programs}`)
   }
   if (flags.scenario !== undefined) refuseUnused(command, drawingFlags, 'with --scenario')
@@ -160,6 +171,11 @@ function refuseUnusedFlags(command: Command, flags: Flags): void {
 
 function programsOf(flags: Flags): 'consumers' | 'jobs' | undefined {
   return (['consumers', 'jobs'] as const).find(kind => flags[kind] === true)
+}
+
+function dataThreadsOption(): Option {
+  const text = 'data threads of each host; 1..8: chosen by the seed (default: 1 or 2, and 1 with --jobs)'
+  return new Option('--data-threads <N>', text).argParser(counts => countsOf(counts, simulatedThreadsMax))
 }
 
 function actsOption(): Option {
@@ -191,7 +207,11 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
     const [from, to] = flags.seeds ?? [seed, seed + (flags.runs ?? 1) - 1]
     if (flags.trace !== undefined && to > from) throw new UsageError('--trace works with a single run: give only --seed')
     const { simulatePrograms } = await import('../program-simulation.ts')
-    return simulatePrograms(terminal, programs, [from, to], { ...flags, hostsBy: flags.hosts && (each => hostsBy(each, flags)) })
+    return simulatePrograms(terminal, programs, [from, to], {
+      ...flags,
+      hostsBy: flags.hosts && (each => hostsBy(each, flags)),
+      threadsBy: each => threadsBy(each, flags)
+    })
   }
   if (flags.seeds !== undefined || flags.runs !== undefined) return simulateMany(terminal, flags, seed)
   const scenario = flags.scenario === undefined ? drawScenario(optionsOf(flags, seed)) : await scenarioOf(flags.scenario)
@@ -274,6 +294,7 @@ function optionsOf(flags: Flags, seed: number): ScenarioOptions {
   const { minutes, clients, operations, pause, faults, workload } = flags
   return {
     ...{ seed, hosts: hostsBy(seed, flags), datacenters: flags.datacenters, minutes, clients, faults },
+    threads: threadsBy(seed, flags),
     acts: flags.acts ?? (faults === faultKinds && flags.datacenters === 1 ? actKinds : []),
     workloads: workload.filter((name): name is WorkloadName => name !== consistentWorkload && name !== lockWorkload),
     ...(workload === workloadChoices
@@ -294,11 +315,19 @@ function hostsBy(seed: number, { hosts, course }: Flags): number {
   return from + (seed % (to - from + 1))
 }
 
+/** It is drawn, since the remainders of a seed already decide which clients it has. */
+function threadsBy(seed: number, { dataThreads }: Flags): number | undefined {
+  if (dataThreads === undefined) return undefined
+  const [from, to] = dataThreads
+  return from + new SeededRandom(seed).fork('threads').below(to - from + 1)
+}
+
 /** The command that repeats the run. */
 function replayOf(seed: number, flags: Flags): string {
   const { minutes, clients, operations, pause, faults, workload } = flags
   const words = ['carillon', 'simulate', '--seed', `${seed}`, '--hosts', `${hostsBy(seed, flags)}`, '--minutes', `${minutes}`]
   if (flags.datacenters > 1) words.push('--datacenters', `${flags.datacenters}`)
+  if (flags.dataThreads !== undefined) words.push('--data-threads', `${threadsBy(seed, flags)}`)
   words.push('--clients', `${clients}`)
   if (operations !== undefined) words.push('--operations', `${operations}`)
   if (pause !== undefined) words.push('--pause', `${pause}`)
@@ -324,12 +353,12 @@ function rangeOf(text: string): readonly [number, number] {
   return [from, to]
 }
 
-function hostsOf(text: string): readonly [number, number] {
+function countsOf(text: string, max: number): readonly [number, number] {
   const match = /^(\d{1,2})(?:\.\.(\d{1,2}))?$/.exec(text)
   const from = Number(match?.[1])
   const to = Number(match?.[2] ?? match?.[1])
-  if (!(from >= 1 && from <= to && to <= hostsMax))
-    throw new InvalidArgumentError(`Expected a number from 1 to ${hostsMax}, or a range, such as 3..7.`)
+  if (!(from >= 1 && from <= to && to <= max))
+    throw new InvalidArgumentError(`Expected a number from 1 to ${max}, or a range, such as 3..7.`)
   return [from, to]
 }
 

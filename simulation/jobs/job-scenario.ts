@@ -10,6 +10,8 @@ export type HostEvent = (typeof hostEvents)[number]
 export interface JobScenario {
   readonly seed: number
   readonly hosts: number
+  /** Data threads of each host; omitted: 1. */
+  readonly threads?: number
   readonly workers: number
   /** Number of keys that all programs write. */
   readonly keys: number

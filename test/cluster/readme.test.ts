@@ -14,7 +14,9 @@ const httpPortPrinted = 7071
 
 t.test('README.md, nats.md, http.md: their examples run in order on three hosts → they print what the pages show', async t => {
   // The README names a partition, so the cluster has as many as that of `npm start`.
-  const cluster = await startCluster(t, { settings: { partitions: 256 } })
+  // The build server gives each host four data threads, as on a machine with more cores than its own.
+  const threads = process.env['CI'] === 'true' ? 4 : 1
+  const cluster = await startCluster(t, { threads, settings: { partitions: 256 } })
   const [first] = cluster.hosts
   if (first === undefined) throw new Error('the cluster has no hosts')
   const moved = (text: string) =>
