@@ -194,7 +194,8 @@ function answer(asked: Asked, list: ChangeList, isDue: boolean, context: ListerC
 
 function describe({ bucket, replyTo }: DescribeList, context: ListerContext): void {
   const head = context.resources.shared.changes.find(bucket, context)?.head
-  context.send(replyTo, { kind: 'list-described', head: head && { id: head.id, from: head.from, runs: head.runs } })
+  const formers = head?.formers && { formers: head.formers }
+  context.send(replyTo, { kind: 'list-described', head: head && { id: head.id, from: head.from, runs: head.runs, ...formers } })
 }
 
 function firstPageOf({ id, end }: ChangeList, marks: ReadonlyMap<number, Mark>): ListedPage {

@@ -24,6 +24,10 @@ export interface ListHome {
   hasLeftovers: boolean
 }
 
+export function listHomeIn(store: RecordStore, partition: number): ListHome {
+  return { store, partition, recentBytes: 0, unread: new Set(), hasLeftovers: false }
+}
+
 export interface NumberedNote {
   readonly number: number
   readonly note: ChangeNote
@@ -54,7 +58,7 @@ interface Recent extends Omit<NumberedNote, 'note'> {
 }
 
 /** What a note takes in the table in addition to its encoded form, and what a recent one takes in memory. */
-const storedOverheadBytes = 32
+export const storedOverheadBytes = 32
 const recentOverheadBytes = 200
 /** How long notes stay in memory. Feeds that keep up read them much sooner. */
 const recentMsMax = 2_000
@@ -209,7 +213,7 @@ export class ChangeList {
     this.bytes = from >= this.#last ? 0 : Math.max(0, this.bytes - freedBytes)
     const intakes = this.#head.intakes.filter(({ number }) => number >= from)
     const compactedBytes = Math.max(0, this.#head.compactedBytes - freedBytes)
-    this.save({ from, isTrimmed: true, intakes, compactedBytes }, undefined, context)
+    this.save({ from, isTrimmed: true, intakes, formers: undefined, compactedBytes }, undefined, context)
   }
 
   /** Erases a note that a later one of its key has made needless. */

@@ -5,7 +5,7 @@ import { decodeSiblings, outlineOf } from '../../../model/versions/siblings-code
 import type { Completion, DotSource, RecordStore } from '../../../storage/record-store.ts'
 import type { NoteRepair } from '../repair/damage-protocol.ts'
 import { Expiries } from '../shared/expiries.ts'
-import { ChangeList, type ListContext, type ListHome, newListId } from './change-list.ts'
+import { ChangeList, type ListContext, type ListHome, listHomeIn, newListId } from './change-list.ts'
 import { noOrigins, notedOfKey } from './change-note.ts'
 import type { ListHead, Span } from './list-head.ts'
 import { headKeyOf, headsEnd, headsStart, listIdIn, noteNumberIn, notesEnd, notesEndOf, notesStart } from './list-keys.ts'
@@ -60,14 +60,14 @@ export class ChangeLists {
   readonly #lists = new Map<string, ChangeList>()
   #saved: SavedChanges | undefined
   #isOpen = false
-  /** Whether a list of another era was found. Such lists may be in any partition of the thread. */
+  /** Whether a list of another era was found or named. Such lists may be in any partition of the thread. */
   #hasOutdated = false
   /** Has the sweep repeated if the disk refuses an erasure. */
   readonly #erased: Completion = { settled: why => void (this.#home.hasLeftovers ||= why !== undefined) }
   #minter: readonly [vnode: number, above: number] = [0, 0]
 
   constructor(store: RecordStore, dots: DotSource, { partition, era, saved }: ListKeeping) {
-    this.#home = { store, partition, recentBytes: 0, unread: new Set(), hasLeftovers: false }
+    this.#home = listHomeIn(store, partition)
     this.#dots = dots
     this.#era = era
     this.#saved = saved
@@ -111,13 +111,11 @@ export class ChangeLists {
     if (this.#isOpen) return
     this.#isOpen = true
     const { store, partition } = this.#home
-    const { pairs, corrupt } = store.scan(partition, headsStart, 2 * limits.listsMax, headsEnd, Number.POSITIVE_INFINITY)
-    this.#home.hasLeftovers = corrupt.length > 0 || store.scan(partition, notesStart, 1, notesEnd).pairs.length > 0
-    for (const { key, record } of pairs) {
-      const head = JSON.parse(Buffer.from(record).toString()) as ListHead
-      const bucket = key.slice(headsStart.length)
-      if (head.era !== this.#era) this.#hasOutdated = true
-      else this.#lists.set(bucket, new ChangeList(bucket, head, this.#home, context.now()))
+    const { heads, hasDamaged } = storedHeads(store, partition)
+    this.#home.hasLeftovers = hasDamaged || store.scan(partition, notesStart, 1, notesEnd).pairs.length > 0
+    for (const [bucket, head] of heads) {
+      this.#hasOutdated ||= head.era !== this.#era || head.formers !== undefined
+      if (head.era === this.#era) this.#lists.set(bucket, new ChangeList(bucket, head, this.#home, context.now()))
     }
     if (this.#saved !== undefined) this.#import(this.#saved, context)
     this.#saved = undefined
@@ -279,6 +277,15 @@ export class ChangeLists {
       list.save({}, undefined, context)
     }
   }
+}
+
+/** The heads in a thread's first partition, by bucket. */
+export function storedHeads(store: RecordStore, partition: number): { heads: Map<string, ListHead>; hasDamaged: boolean } {
+  const { pairs, corrupt } = store.scan(partition, headsStart, 2 * limits.listsMax, headsEnd, Number.POSITIVE_INFINITY)
+  const heads = new Map<string, ListHead>()
+  for (const { key, record } of pairs)
+    heads.set(key.slice(headsStart.length), JSON.parse(Buffer.from(record).toString()) as ListHead)
+  return { heads, hasDamaged: corrupt.length > 0 }
 }
 
 /** Whether a write only erases values whose expiry the list has noted already. */

@@ -28,6 +28,8 @@ export interface ListHead {
   readonly compactedBytes: number
   /** Whether the bucket was dropped, and has not changed since. Earlier releases pass it on, but never set or clear it. */
   readonly isDropped?: boolean
+  /** The lists that the host had on other numbers of threads, until this one is trimmed. Release 0.4.0 only passes them on. */
+  readonly formers?: readonly ListRuns[] | undefined
 }
 
 /** Lists that have every change of some partitions, each above a number. */
@@ -70,7 +72,7 @@ export interface ListPlace {
   readonly lack: Lack | undefined
 }
 
-type Lineage = Pick<ListHead, 'id' | 'from' | 'isTrimmed' | 'runs' | 'intakes' | 'spans'>
+type Lineage = Pick<ListHead, 'id' | 'from' | 'isTrimmed' | 'runs' | 'intakes' | 'spans' | 'formers'>
 
 /** Older runs are joined, and an old copy of the directory may then go unnoticed for positions of that time. */
 const runsMax = 64
@@ -124,12 +126,13 @@ export function hasPlaceIn(marks: ReadonlyMap<number, Mark>, id: number, number:
 }
 
 /** What shows which numbers a list has given out. */
-export type ListRuns = Pick<ListHead, 'id' | 'from' | 'runs'>
+export type ListRuns = Pick<ListHead, 'id' | 'from' | 'runs' | 'formers'>
 
 /** Whether the consumer has notes of this list that the directory has lost. */
-export function hasLostMark({ id, from, runs }: ListRuns, marks: ReadonlyMap<number, Mark>): boolean {
+export function hasLostMark({ id, from, runs, formers }: ListRuns, marks: ReadonlyMap<number, Mark>): boolean {
   const after = marks.get(id)?.[2]
-  return after !== undefined && after > from && !isInRuns(runs, after)
+  if (after === undefined) return formers?.some(former => hasLostMark(former, marks)) === true
+  return after > from && !isInRuns(runs, after)
 }
 
 function isInRuns(runs: ListHead['runs'], number: number): boolean {
