@@ -32,6 +32,11 @@ export function knockAtDoor(state: GossipState, context: GossipContext): void {
   const isEstablished = context.now() - state.startedMs > founderMs && state.cluster?.foundingHosts === undefined
   if (state.members.size > 1 || isEstablished) state.isFounder = false
   if (state.run.held !== undefined || state.run.isOver) return
+  // Requests need a newcomer's replicas as soon as it is let in, so it waits until its data threads run.
+  if (state.cluster === undefined && context.resources.isAside?.() === true) {
+    state.knockedMs = context.now()
+    return
+  }
   const isOverdue = context.now() - state.knockedMs > patiencePeriods * context.resources.gossip.periodMs
   if (isOverdue) letSelfIn(state, context)
   if (state.cluster !== undefined && !state.isFounder && (state.isSettled || !isOverdue)) return
