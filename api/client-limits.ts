@@ -9,13 +9,14 @@ import {
   type LimitKind,
   UseLimits
 } from '../model/load/use-limits.ts'
+import { soleShare, type UseShare } from '../model/load/use-table.ts'
 import type { Log } from '../runtime/log.ts'
 import type { Metrics } from '../runtime/metrics/metrics.ts'
 
 export interface ClientLimitsOptions {
   readonly allowance: Allowance
-  /** Number of threads that enforce the limits for the same clients. Each enforces its share. */
-  readonly threads: number
+  /** Set if the doors of other threads draw on the same allowances. */
+  readonly share?: UseShare | undefined
   /** How errors describe a client that has no user name, such as `one address`. */
   readonly place: string
   readonly metrics: Metrics
@@ -39,12 +40,13 @@ export class ClientLimits {
   /** Whether there is any limit. If not, callers can skip all other methods. */
   readonly isAny: boolean
   readonly #options: ClientLimitsOptions
-  readonly #use = new UseLimits(limits.ratedClientsMax)
+  readonly #use: UseLimits
   readonly #notes: LimitNotes
 
   constructor(options: ClientLimitsOptions) {
     this.#options = options
     this.isAny = isLimited(options.allowance)
+    this.#use = new UseLimits(options.share ?? soleShare(this.isAny ? limits.ratedClientsMax : 1))
     this.#notes = new LimitNotes('client', options.metrics, options.log)
   }
 
@@ -72,7 +74,7 @@ export class ClientLimits {
   ): Fault | undefined {
     if (!this.isAny) return undefined
     const name = clientNameOf(user, place)
-    const excess = this.#use.begin(name, allowance, this.#options.threads, request, nowMs)
+    const excess = this.#use.begin(name, allowance, request, nowMs)
     if (excess === undefined) return undefined
     this.#notes.refused(excess.kind, name, nowMs)
     return excessFault(excess, user === undefined ? this.#options.place : `the user ${user}`, settingOf[excess.kind])

@@ -43,7 +43,9 @@ import { closeFlushed, doorConnection, logDeniedReplies } from './threads/door-c
 import type { EmbeddedBus } from './threads/embedded-bus.ts'
 import { epochSource } from './threads/epoch-port.ts'
 import { type Fault, FaultyBus, FaultyDisk, FaultyStore } from './threads/fault-injection.ts'
+import { useShareOf } from './threads/host-use.ts'
 import type { KeyPort } from './threads/http-port.ts'
+import { StartingBus } from './threads/starting-bus.ts'
 import { type ThreadBus, threadBus } from './threads/thread-bus.ts'
 import { ThreadEndpoint } from './threads/thread-endpoint.ts'
 import { type DataThreadSettings, renewTls } from './threads/thread-settings.ts'
@@ -99,7 +101,7 @@ const quietTurnMessages = 12
  */
 runThread<DataThreadSettings>(async (settings, seat) => {
   spareAddressSpace()
-  const { host, index, storage: port } = settings
+  const { host, index, use, storage: port } = settings
   const metrics = new MetricRegistry()
   const { encryption, opened, faulty, store, dots, isDiskSlow, readCache } = openStore(settings, seat.log, metrics)
   const traces = await threadTraces(settings, seat.log, metrics)
@@ -111,10 +113,10 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const doors = isEmbedded ? undefined : await openDoors(settings, seat, { endpoint, users, metrics, traces: traces.doors })
   const { door, clients } = doors ?? {}
   const keeping = { partition: index, era: settings.listEra, saved: takeSavedChanges(settings, seat.log) }
-  const resources = storeResources(store, dots, settings.store, keeping, traces.spans, readCache)
+  const resources = storeResources(store, dots, settings.store, keeping, traces.spans, readCache, useShareOf(use.buckets, index))
   const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
   const system = new ActorSystem<ThreadResources>({
-    bus: http?.bus ?? faultyBus ?? bus,
+    bus: new StartingBus(http?.bus ?? faultyBus ?? bus, systemClock, () => resources.shared.ring.epoch !== ''),
     demand: { requests: () => resources.shared.reader.requests, isDiskSlow },
     gateways: new Map(door && [[clientHost, door]]),
     resources,
@@ -330,7 +332,7 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
 }
 
 function clientDoor(
-  { host, threads }: DataThreadSettings,
+  { host, use, index }: DataThreadSettings,
   bus: ThreadBus,
   metrics: Metrics,
   log: Log,
@@ -338,7 +340,7 @@ function clientDoor(
 ): ClientDoor {
   const { pairBytesMax, requestsPerSecond, bytesPerSecond, requestsInFlight } = host
   const allowance = { requestsPerSecond, bytesPerSecond, requestsInFlight }
-  const limits = new ClientLimits({ allowance, threads, place: 'one connection', metrics, log })
+  const limits = new ClientLimits({ allowance, share: useShareOf(use.nats, index), place: 'one connection', metrics, log })
   const now = () => systemClock.now()
   const accessOfSender = () => users.accessOfSender(bus.caller)
   const terms = { bus, coordinator: 'coordinator', pairBytesMax, limits, now, log, metrics }

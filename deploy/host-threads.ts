@@ -26,12 +26,14 @@ import { continuedOpening } from './embedded/shared-folder.ts'
 import { guestDoorThread } from './threads/embedded-bus.ts'
 import { epochsSettled, serveEpochs, settleEpochs } from './threads/epoch-port.ts'
 import type { Fault as Injection } from './threads/fault-injection.ts'
+import { type HostUse, hostUse } from './threads/host-use.ts'
 import { embeddedHeapOf, hostHeapOf } from './threads/thread-heaps.ts'
 import { auditNote } from '../ops/audit/thread-audit.ts'
 import type { HostLog } from '../ops/log/host-log.ts'
 import { usersAccepted, usersChanged } from './security/host-users.ts'
 import { HostRelays } from './nats/host-relays.ts'
 import { HostStartError } from './host-start-error.ts'
+import { divideLists } from './disk/host-lists.ts'
 import type { HostTable } from './disk/host-table.ts'
 import { diskOf } from './scale/load-sample.ts'
 import type { ProfileOrder } from '../ops/profile/thread-profile.ts'
@@ -100,6 +102,7 @@ export class HostThreads {
   /** Number of data threads. */
   readonly #threads: number
   readonly #identity: HostIdentity
+  readonly #use: HostUse
   readonly #group: ThreadGroup
   readonly #metrics = new MetricRegistry()
   readonly #log: Log
@@ -139,6 +142,7 @@ export class HostThreads {
     this.#host = host
     this.#fail = fail
     this.#threads = threads
+    this.#use = hostUse(host, threads)
     this.#identity = identity
     this.#log = log
     this.httpPort = host.httpPort
@@ -194,6 +198,8 @@ export class HostThreads {
 
   async start(place: HostPlace): Promise<void> {
     this.#place = place
+    const own = { directory: this.#host.data, identity: this.#identity, threads: this.#threads, log: this.#log }
+    await divideLists({ table: place.table, recordKeys: place.recordKeys(), ...own })
     if (!this.#isEmbedded) this.#relays = new HostRelays(place.common, this.#log)
     this.#starting = this.#startGroup()
     await this.#starting
@@ -426,7 +432,8 @@ export class HostThreads {
       uid: this.#identity.uid,
       runId: this.#runId,
       unsettled: this.#identity.unsettled,
-      isAside: this.#isAside,
+      // If all threads start over, `#replaced` ends this once they run.
+      isAside: this.#isAside || this.#group.threads().every(({ state }) => state !== 'running'),
       natsUrl: nats,
       httpUrl: this.#isEmbedded
         ? ''
@@ -466,6 +473,7 @@ export class HostThreads {
       storage: channel.port1,
       epochs: epochs.port1,
       store,
+      use: this.#use,
       readCache: this.#readCache?.memory,
       recordKeys: this.#known.recordKeys()
     }

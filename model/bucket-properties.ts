@@ -88,7 +88,7 @@ export const bucketSchema = {
   rate: {
     ...limit('requests per second', limits.requestsPerSecondMax),
     about: 'Limit on requests',
-    more: "It is divided among a host's data threads, and a burst may use a second's worth. Further requests get 429 `rate_limited`: see [limits](security.md#limits)."
+    more: "A burst may use a second's worth. Further requests get 429 `rate_limited`: see [limits](security.md#limits)."
   },
   bandwidth: {
     ...limit('bytes per second', limits.bytesPerSecondMax),

@@ -68,8 +68,6 @@ export interface CoordinatorState {
   bytes: number
   readonly admission: RequestAdmission
   readonly limits: BucketLimits
-  /** Number of data threads on this host. Per-host rates are divided among them. */
-  threads: number
   nextOperation: number
   /** Operations with lower numbers started under the previous ring, and some are still in flight; undefined if none are. */
   settling: number | undefined

@@ -75,8 +75,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       unanswered: 0,
       bytes: 0,
       admission: new RequestAdmission(),
-      limits: new BucketLimits(context),
-      threads: 1,
+      limits: new BucketLimits(context.resources.shared.use, context),
       nextOperation: 1,
       settling: undefined,
       wheel: new DeadlineWheel(wheelSlotMs, limits.requestTimeoutMsMax),
@@ -258,7 +257,6 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   state.shipments.takeRing(view)
   state.peers.takeRing(before, view)
   state.gate.takeRing(state.buckets, view, context.now())
-  state.threads = self?.threads ?? 1
   // Set before vnodes start: a host that is joining, or has lost its disk, serves no reads until it has its data. A host that has
   // left or was removed serves none either: writes under the next ring do not reach it.
   const served = context.resources.shared.ring

@@ -76,9 +76,7 @@ function start(state: CoordinatorState, request: StoreRequest, context: Coordina
   if (route === undefined || 'code' in route) return route
   if (state.gate.refusal !== undefined && request.kind !== 'get' && !isInternalKey(request.key)) return state.gate.refusal
   const excess =
-    (passesLimits(request, route.properties, state)
-      ? undefined
-      : state.limits.excess(request, route.properties, state.threads, context)) ??
+    (passesLimits(request, route.properties, state) ? undefined : state.limits.excess(request, route.properties, context)) ??
     state.admission.excess(request, state) ??
     roomFault(request, route, state, context)
   if (excess !== undefined) return excess

@@ -2,8 +2,9 @@ import type { IncomingMessage } from 'node:http'
 import type { FastifyInstance } from 'fastify'
 import { LimitNotes } from '../../actors/ring/limit-notes.ts'
 import type { Fault } from '../../model/fault.ts'
-import { InFlight } from '../../model/load/in-flight.ts'
-import { excessFault } from '../../model/load/use-limits.ts'
+import { limits } from '../../model/limits.ts'
+import { excessFault, UseLimits } from '../../model/load/use-limits.ts'
+import { soleShare } from '../../model/load/use-table.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { ClientLimits, clientNameOf } from '../client-limits.ts'
@@ -28,13 +29,13 @@ export function limitClients(app: FastifyInstance, settings: HttpSettings, metri
   const { rateLimitPerSecond: requestsPerSecond, bytesPerSecond, requestsInFlight, watchers } = settings
   const clients = new ClientLimits({
     allowance: { requestsPerSecond, bytesPerSecond, requestsInFlight },
-    threads: settings.ports,
+    share: settings.use,
     place,
     metrics,
     log
   })
   if (!clients.isAny && watchers === 0) return () => true
-  const open = new InFlight()
+  const open = new UseLimits(soleShare(limits.ratedClientsMax))
   const notes = new LimitNotes('client', metrics, log)
 
   /** Refusals of plain requests on their way to Fastify, so that they count once. */
@@ -65,7 +66,7 @@ export function limitClients(app: FastifyInstance, settings: HttpSettings, metri
     // A stream counts as a watcher instead.
     if (isStream) clients.end(id, 0)
     reply.raw.once('close', () => {
-      open.end(id)
+      open.end(id, 0)
       clients.end(id, lengthOf(reply.getHeader('content-length')))
     })
     return undefined
@@ -75,10 +76,8 @@ export function limitClients(app: FastifyInstance, settings: HttpSettings, metri
     if (watchers === 0) return undefined
     const { user } = caller.access
     const name = clientNameOf(user, ip)
-    if (open.isBelow(watchers, name, nowMs)) {
-      open.begin(id, name, Number.POSITIVE_INFINITY)
-      return undefined
-    }
+    const stream = { id, bytes: 0, deadlineMs: Number.POSITIVE_INFINITY }
+    if (open.begin(name, { requestsInFlight: watchers }, stream, nowMs) === undefined) return undefined
     notes.refused('watchers', name, nowMs)
     const whose = user === undefined ? place : `the user ${user}`
     return excessFault({ kind: 'watchers', limit: watchers, retryAfterMs: streamRetryMs }, whose, 'limits.watchers')

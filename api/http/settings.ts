@@ -1,4 +1,5 @@
 import { limits } from '../../model/limits.ts'
+import type { UseShare } from '../../model/load/use-table.ts'
 import { clientDefaults } from '../client/client-options.ts'
 
 /** Settings of the HTTP door; each has a default. */
@@ -20,8 +21,8 @@ export interface HttpSettings {
   readonly bytesPerSecond: number
   readonly requestsInFlight: number
   readonly watchers: number
-  /** Number of ports that share these limits. Each enforces its part. */
-  readonly ports: number
+  /** Set if the ports of other threads draw on the same allowances. */
+  readonly use?: UseShare
   /** TLS options for Node, with PEM texts; undefined: plain HTTP. */
   readonly tls: HttpTls | undefined
   /** Most event streams open at once. */
@@ -54,7 +55,6 @@ export const httpSettingsDefault: HttpSettings = Object.freeze({
   bytesPerSecond: 0,
   requestsInFlight: 0,
   watchers: 0,
-  ports: 1,
   tls: undefined,
   eventStreamsMax: 64,
   connectionsMax: limits.httpConnectionsDefault,

@@ -10,6 +10,7 @@ import type { Log } from '../../runtime/log.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { followRing } from '../../ops/local-store.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
+import { useShareOf } from './host-use.ts'
 import { threadBus } from './thread-bus.ts'
 import type { CommonSettings, DataThreadSettings } from './thread-settings.ts'
 
@@ -33,14 +34,14 @@ export async function keyPort(
   log: Log,
   parts: Pick<HttpOptions, 'gate' | 'audit' | 'metrics' | 'traces'>
 ): Promise<KeyPort> {
-  const { host, index, threads } = settings
+  const { host, index, use } = settings
   const own = await threadBus(settings, `api-${index}`, 'a', log)
   const [bus, doorBus] = joinedBuses(actorsBus, own)
   const core = new StoreCore({ bus: doorBus, clock: systemClock, random: Math.random, preferredHost: host.name })
   await own.ready()
   const subscription = followRing(core, systemClock, host.name)
   const clients = new LoadCounts(limits.clientsCountedMax)
-  const shared = { ports: threads, ...httpSettings(settings) }
+  const shared = { use: useShareOf(use.http, index), ...httpSettings(settings) }
   const app = await buildHttp({ core, clients, log: logOf(log, 'http'), settings: shared, ...parts })
   return {
     bus,

@@ -9,6 +9,7 @@ import { bucketDefaults } from '../../model/bucket-properties.ts'
 import type { PortExchange } from '../../runtime/threads/port-bus.ts'
 import type { Epoch } from '../../storage/dot-clock.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
+import type { HostUse } from './host-use.ts'
 
 /** What connects an embedded host to its program. */
 export interface Embedding {
@@ -67,6 +68,7 @@ export interface DataThreadSettings extends CommonSettings {
   /** Port for requesting another epoch: see `epoch-port.ts`. */
   readonly epochs: MessagePort
   readonly store: StoreSettings
+  readonly use: HostUse
   readonly readCache: Embedding['readCache']
   /** The current encryption key for records, then those that only decrypt; empty: records are not encrypted. */
   readonly recordKeys: readonly Uint8Array[]

@@ -1,7 +1,6 @@
 import { type Fault, fault } from '../fault.ts'
-import { InFlight } from './in-flight.ts'
 import { limits } from '../limits.ts'
-import { RateLimits } from './rate-limits.ts'
+import { type UseShare, UseTable } from './use-table.ts'
 
 /** Limits on how much of a host one client, or all clients of a bucket, may use. 0 or undefined means no limit. */
 export interface Allowance {
@@ -32,44 +31,80 @@ export function isLimited({ requestsPerSecond = 0, bytesPerSecond = 0, requestsI
   return requestsPerSecond > 0 || bytesPerSecond > 0 || requestsInFlight > 0
 }
 
-/** Enforces limits by name: for clients at a door, or for buckets at a coordinator. */
-export class UseLimits {
-  readonly #requests: RateLimits
-  readonly #bytes: RateLimits
-  readonly #inFlight = new InFlight()
+interface OpenRequest {
+  readonly row: number
+  readonly deadlineMs: number
+  readonly bytesPerSecond: number
+}
 
-  /** @param namesMax maximum number of names that are tracked separately */
-  constructor(namesMax: number) {
-    this.#requests = new RateLimits(namesMax)
-    this.#bytes = new RateLimits(namesMax)
+const sweepMs = 50
+
+/** Enforces limits by name: for clients at a door, or for buckets at a coordinator. All threads of a table have one allowance. */
+export class UseLimits {
+  readonly #table: UseTable
+  /** A request ends with its answer, or else at its deadline, since the answer may be sent from another place or not at all. */
+  readonly #open = new Map<string, OpenRequest>()
+  #nextSweepMs = Number.NEGATIVE_INFINITY
+
+  constructor(share: UseShare) {
+    this.#table = new UseTable(share)
   }
 
   /** Whether any request still needs a call to `end`. */
   get isHolding(): boolean {
-    return this.#inFlight.size > 0
+    return this.#open.size > 0
   }
 
-  /**
-   * Counts a request, unless it exceeds a limit.
-   * @param threads number of threads that enforce the limits; each enforces an equal share
-   */
-  begin(name: string, allowance: Allowance, threads: number, request: LimitedRequest, nowMs: number): Excess | undefined {
+  /** Counts a request, unless it exceeds a limit. It replaces one in flight that has the same id. */
+  begin(name: string, allowance: Allowance, request: LimitedRequest, nowMs: number): Excess | undefined {
+    const { bytesPerSecond = 0, requestsInFlight = 0 } = allowance
+    const { id, bytes, deadlineMs } = request
+    const row = this.#table.rowOf(name, nowMs)
+    if (bytesPerSecond === 0 && requestsInFlight === 0) return this.#excess(row, allowance, bytes, nowMs)
+    this.#sweep(nowMs)
+    // It is counted before the check, so that two threads cannot both take the last place.
+    this.#table.enter(row, deadlineMs)
+    const excess = this.#excess(row, allowance, bytes, nowMs)
+    if (excess !== undefined) this.#table.leave(row)
+    else {
+      this.end(id, 0)
+      this.#open.set(id, { row, deadlineMs, bytesPerSecond })
+    }
+    return excess
+  }
+
+  /** Notes that the request was answered. Idempotent. @param bytes size of the answer */
+  end(id: string, bytes: number): void {
+    const open = this.#open.get(id)
+    if (open === undefined) return
+    this.#open.delete(id)
+    if (open.bytesPerSecond > 0) this.#table.spend(open.row, 'bytes', open.bytesPerSecond, bytes)
+    this.#table.leave(open.row)
+  }
+
+  /** Ends all requests of this thread. */
+  endAll(): void {
+    for (const id of this.#open.keys()) this.end(id, 0)
+  }
+
+  #excess(row: number, allowance: Allowance, bytes: number, nowMs: number): Excess | undefined {
     const { requestsPerSecond = 0, bytesPerSecond = 0, requestsInFlight = 0 } = allowance
-    if (requestsInFlight > 0 && !this.#inFlight.isBelow(Math.ceil(requestsInFlight / threads), name, nowMs))
+    const table = this.#table
+    if (requestsInFlight > 0 && table.inFlight(row, nowMs) > requestsInFlight)
       return { kind: 'in_flight', limit: requestsInFlight, retryAfterMs: limits.overloadRetryMs }
-    const bytesWaitMs = bytesPerSecond > 0 ? this.#bytes.wait(name, bytesPerSecond / threads, nowMs) : 0
+    const bytesWaitMs = bytesPerSecond > 0 ? table.take(row, 'bytes', bytesPerSecond, 0, nowMs) : 0
     if (bytesWaitMs > 0) return { kind: 'bytes', limit: bytesPerSecond, retryAfterMs: bytesWaitMs }
-    const waitMs = requestsPerSecond > 0 ? this.#requests.take(name, requestsPerSecond / threads, nowMs) : 0
+    const waitMs = requestsPerSecond > 0 ? table.take(row, 'requests', requestsPerSecond, 1, nowMs) : 0
     if (waitMs > 0) return { kind: 'requests', limit: requestsPerSecond, retryAfterMs: waitMs }
-    if (bytesPerSecond > 0) this.#bytes.spend(name, request.bytes)
-    if (bytesPerSecond > 0 || requestsInFlight > 0) this.#inFlight.begin(request.id, name, request.deadlineMs)
+    if (bytesPerSecond > 0) table.spend(row, 'bytes', bytesPerSecond, bytes)
     return undefined
   }
 
-  /** Notes that the request was answered. @param bytes size of the answer */
-  end(id: string, bytes: number): void {
-    const name = this.#inFlight.end(id)
-    if (name !== undefined && bytes > 0) this.#bytes.spend(name, bytes)
+  /** Runs at most once every `sweepMs`, since it scans all requests. */
+  #sweep(nowMs: number): void {
+    if (nowMs < this.#nextSweepMs) return
+    this.#nextSweepMs = nowMs + sweepMs
+    for (const [id, { deadlineMs }] of this.#open) if (deadlineMs <= nowMs) this.end(id, 0)
   }
 }
 

@@ -1,3 +1,4 @@
+import { bucketsMax } from '../../actors/ring/bucket-table.ts'
 import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
 import { autoscaler } from '../../actors/moves/autoscaler.ts'
 import type { ScaleSettings } from '../../actors/moves/autoscaler-protocol.ts'
@@ -12,6 +13,7 @@ import { bucketDefaults, type BucketProperties } from '../../model/bucket-proper
 import { type HostRun, type RunHistory, withRun, withTick } from '../../model/membership/host-run.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { type UseMemory, useMemory } from '../../model/load/use-table.ts'
 import { isGone } from '../../model/membership/membership.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
 import type { SupervisorSpec } from '../../runtime/actor.ts'
@@ -128,6 +130,7 @@ export interface MachineSnapshot {
 /** The process of a running host. */
 interface Process {
   readonly identity: HostIdentity
+  readonly use: UseMemory
   /** The current life of each data thread. */
   readonly threads: Map<number, { readonly resources: ThreadResources; readonly dots: CountingDotClock }>
 }
@@ -238,7 +241,7 @@ export class SimulatedCluster {
       newUid: () => machine.uid,
       wallMs: () => this.host(name).wallMs
     })
-    this.#processes.set(machine, { identity, threads: new Map() })
+    this.#processes.set(machine, { identity, use: useMemory(bucketsMax, this.threads), threads: new Map() })
     machine.runs = withRun(machine.runs, `run-${this.#starts}`)
     this.#startThreads(machine)
   }
@@ -443,14 +446,16 @@ export class SimulatedCluster {
   #startData(machine: Machine, thread: number): void {
     const resources = (clock: HostClock): ThreadResources => {
       const store = this.#store(machine, clock)
-      const { identity, threads } = this.#processes.get(machine)!
+      const { identity, use, threads } = this.#processes.get(machine)!
       const take = (): Epoch => {
         machine.epochs++
         return identity.takeEpoch(thread)
       }
       const dots = dotClockOf(take, store, clock)
       const settings = memorySettings(this.#defaults(), this.pairBytesMax, false)
-      const resources = storeResources(store, dots, settings, { partition: thread, era: identity.listEra })
+      const keeping = { partition: thread, era: identity.listEra }
+      const share = { memory: use, thread, clockOffsetMs: this.clock.now() - clock.now() }
+      const resources = storeResources(store, dots, settings, keeping, undefined, undefined, share)
       threads.set(thread, { resources, dots })
       return { ...resources, shared: { ...resources.shared, room: machine.room } }
     }

@@ -128,7 +128,7 @@ export class HostIdentity {
     const isOriginal = own !== undefined && (own.origin === undefined || own.origin === terms.origin?.())
     const kept = isOriginal ? (own.kept ?? []).filter(each => this.#hasCountersLeft(each)) : []
     const { threads = 1 } = terms
-    const lists = own?.lists?.threads === threads ? own.lists : { era: generation, threads }
+    const lists = own?.lists ?? { era: generation, threads }
     this.#file = { version: 1, uid, cluster, name, generation, clean: false, nextEpoch, drawn, epochs: {}, kept, lists }
     this.#write(this.#file)
     this.isContinued = isOriginal && own.clean
@@ -166,7 +166,13 @@ export class HostIdentity {
    * log has a negative number instead, since it may begin within a run.
    */
   get listEra(): number {
-    return this.#file.lists!.era
+    return this.formerLists === undefined ? this.#file.lists!.era : this.generation
+  }
+
+  /** Set if the lists were kept on another number of threads. They stay valid until a data thread takes an epoch. */
+  get formerLists(): IdentityFile['lists'] {
+    const { lists } = this.#file
+    return lists!.threads === (this.#terms.threads ?? 1) ? undefined : lists
   }
 
   /**
@@ -175,6 +181,8 @@ export class HostIdentity {
    * @throws {RangeError} if the epochs of this uid are used up
    */
   takeEpoch(thread: number): Epoch {
+    if (this.formerLists !== undefined)
+      this.#write({ ...this.#file, lists: { era: this.listEra, threads: this.#terms.threads ?? 1 } })
     const earlier = this.#resumable.get(thread)
     this.#resumable.delete(thread)
     if (earlier === undefined) {

@@ -5,5 +5,5 @@ import { silentMetrics } from '../../runtime/metrics/metrics.ts'
 
 /** Limits of the clients of a door in a test; none by default. */
 export function limitsOf(allowance: Allowance = {}): ClientLimits {
-  return new ClientLimits({ allowance, threads: 1, place: 'one connection', metrics: silentMetrics, log: silentLog })
+  return new ClientLimits({ allowance, place: 'one connection', metrics: silentMetrics, log: silentLog })
 }

@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
 import t, { type Test } from 'tap'
+import { useMemory } from '../../model/load/use-table.ts'
 import { DoorTraces } from '../../api/door-traces.ts'
 import type { HttpOptions } from '../../api/http/http-door.ts'
 import { httpDate } from '../../api/http/raw-routes.ts'
@@ -152,7 +153,7 @@ t.test('any spelling of a key in the path → the key that Fastify reads', async
 t.test('plain requests with tokens, grants and limits → admitted and refused as by Fastify, and counted once', async t => {
   const user = await userWith('shop', 'writer', 'b:eu-')
   const gate = gateFor(user)
-  const { same, sameEffects } = await doors(t, { gate, settings: { token: clusterToken, bytesPerSecond: 100 } })
+  const { same, sameEffects } = await doors(t, { gate, settings: { token: clusterToken, bytesPerSecond: 500 } })
   t.same(await same('GET', `${raw}/eu-1`), [401, false])
   t.same(await same('GET', `${raw}/eu-1`, undefined, { authorization: 'Bearer wrong' }), [401, false])
   t.same(await same('GET', `${raw}/us-1`, undefined, { authorization: `Bearer ${clusterToken}` }), [404, true])
@@ -170,10 +171,13 @@ t.test('Last-Modified: any times in turn → the text that Date gives', async t 
   )
 })
 
-t.test('a door for keys only, whose limits two ports share → half the limit, and other paths name the main port', async t => {
-  const { ask } = await httpRig(t, { operations: undefined, settings: { ports: 2, bytesPerSecond: 1_000 } })
+t.test('a door for keys only, whose limits two ports share → one allowance, and other paths name the main port', async t => {
+  const memory = useMemory(4, 2)
+  const port = (thread: number) =>
+    httpRig(t, { operations: undefined, settings: { use: { memory, thread, clockOffsetMs: 0 }, bytesPerSecond: 500 } })
+  const [{ ask }, other] = [await port(0), await port(1)]
   fits(t, problemOf(await ask('GET', '/api/v1/cluster')), { status: 404, detail: /use the host's http\.port$/ })
   t.equal((await ask('PUT', `${raw}/k`, 'x'.repeat(9_000))).statusCode, 201)
-  const waitMs = problemOf(await ask('GET', `${raw}/k`))['retry_after_ms'] as number
-  t.ok(waitMs > 9_000, `9,000 bytes at 500 a second: ${waitMs} ms`)
+  const waitMs = problemOf(await other.ask('GET', `${raw}/k`))['retry_after_ms'] as number
+  t.ok(waitMs > 9_000 && waitMs < 20_000, `9,000 bytes at 500 a second: ${waitMs} ms`)
 })

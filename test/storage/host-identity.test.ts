@@ -250,9 +250,15 @@ void t.test('I5: a member loses writes in crashes, and its peer keeps them → a
 
 t.test('identity: another number of threads, an empty store or a run of an earlier release → lists begin a new era', async t => {
   let file: IdentityFile | undefined
-  const eraWith = (more: Partial<IdentityTerms>): number => new HostIdentity(file, saved => (file = saved), terms(more)).listEra
+  const eraWith = (more: Partial<IdentityTerms>): number => {
+    const identity = new HostIdentity(file, saved => (file = saved), terms(more))
+    identity.takeEpoch(0)
+    return identity.listEra
+  }
   t.same([{}, {}, { threads: 2 }, { threads: 2 }, {}, { storeIsEmpty: true }].map(eraWith), [1, 1, 3, 3, 5, 6])
   const { lists, ...ofEarlierRelease } = file!
   file = ofEarlierRelease
   t.same([lists?.era, eraWith({})], [6, 7])
+  const formers = [3, 4, 1].map(threads => new HostIdentity(file, saved => (file = saved), terms({ threads })).formerLists?.era)
+  t.same(formers, [7, 7, undefined], 'a start that fails before its threads run ends no list')
 })

@@ -112,7 +112,7 @@ function answerOf(state: CoordinatorState, request: PeekRequest, context: Coordi
   // Only one of the replicas asked counts the get towards the bucket's rate.
   const excess = isDigest
     ? undefined
-    : (state.limits.excess(request, properties, state.threads, context) ?? state.admission.excess(request, state))
+    : (state.limits.excess(request, properties, context) ?? state.admission.excess(request, state))
   if (excess !== undefined) return excess
   // Only a coordinator can read from several datacenters.
   if (request.options.level === 'each_quorum' && state.shipments.others.length > 0) return ringChanged

@@ -1,6 +1,9 @@
 import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import { RequestLoads } from '../../../model/busiest/request-loads.ts'
 import { SteadyClock } from '../../../model/membership/clock-offset.ts'
+import { UseLimits } from '../../../model/load/use-limits.ts'
+import { soleShare, type UseShare } from '../../../model/load/use-table.ts'
+import { bucketsMax } from '../../ring/bucket-table.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import type { SpanSink } from '../../../runtime/tracing/finished-span.ts'
 import type { DotClock, DotSource, RecordPublisher, RecordReader, RecordStore } from '../../../storage/record-store.ts'
@@ -44,6 +47,8 @@ export class WriteFaults {
 export interface SharedState {
   readonly ring: ServedRing
   readonly loads: RequestLoads
+  /** What buckets with limits use of the host. */
+  readonly use: UseLimits
   /** The records that the program of an embedded store reads by itself; undefined in any other host. */
   readonly readCache: RecordPublisher | undefined
   readonly room: HostRoom
@@ -95,7 +100,7 @@ interface VnodeOwn extends Pick<SharedState, 'partitions' | 'hints' | 'owed' | '
   readonly indexes: Pick<KeyIndexes, 'added' | 'erased'>
 }
 
-export interface CoordinatorResources extends StoreResources<Pick<SharedState, 'ring' | 'loads' | 'readCache'>> {
+export interface CoordinatorResources extends StoreResources<Pick<SharedState, 'ring' | 'loads' | 'use' | 'readCache'>> {
   /** For the ballots of consistent buckets, and to continue an earlier id once the ring allows that. */
   readonly dots: DotSource & Pick<DotClock, 'resume'>
 }
@@ -117,7 +122,8 @@ export function storeResources(
   settings: StoreSettings,
   keeping: ListKeeping = { partition: 0, era: 0 },
   spans?: SpanSink,
-  readCache?: RecordPublisher
+  readCache?: RecordPublisher,
+  use: UseShare = soleShare(bucketsMax)
 ): ThreadResources {
   const ring: ServedRing = { epoch: '', voting: '', resizes: '', hasAllData: true }
   const hints = new HintLedger(dots.isFresh)
@@ -136,6 +142,7 @@ export function storeResources(
       cold: new ColdReads(store.prefetcher),
       hints,
       ...ledgers,
+      use: new UseLimits(use),
       changes: new ChangeLists(store, dots, keeping),
       indexes: new KeyIndexes(store),
       recentKeys: new RecentKeys(),
