@@ -19,7 +19,6 @@ import { HostAudit } from '../ops/audit/host-audit.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
 import { addressOfHost } from './configuration/configuration-security.ts'
 import type { FaultMessage } from './threads/fault-injection.ts'
-import { keepReserve } from './disk/disk-reserve.ts'
 import type { BusiestWatchOptions } from '../ops/busiest/busiest-watch.ts'
 import { type DiskWatch, watchDisk } from './disk/disk-watch.ts'
 import { HostEncryption } from './disk/host-encryption.ts'
@@ -113,8 +112,6 @@ export class RunningHost implements Host {
   #disk: DiskWatch | undefined
   #system: ActorSystem<HostInspection> | undefined
   #reports: HostReports | undefined
-  /** Resolves when the disk space for the next start is reserved. */
-  #reserve: Promise<void> | undefined
   #hasStarted = false
   /** A failure of one part while others were still starting. The host ends when all have started, so that none is left open. */
   #earlyFailure: Error | undefined
@@ -252,7 +249,6 @@ export class RunningHost implements Host {
       await this.#closeParts().catch(() => {})
       throw error
     }
-    this.#reserve = keepReserve(this.#settings.data).catch(() => {})
     const { generation, wasClean } = this.#identity
     this.#log.info({ http: this.http, nats: this.nats, generation, wasClean }, 'the host runs')
   }
@@ -366,7 +362,6 @@ export class RunningHost implements Host {
     await this.#routes?.close()
     await this.#nats?.stop()
     await this.#certificate?.removeCopies()
-    await this.#reserve
     await this.#audit.close()
     this.#log.close()
   }

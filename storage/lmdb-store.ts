@@ -30,15 +30,7 @@ import {
 } from './record-store.ts'
 import type { ReadCacheWriter } from './read-cache.ts'
 import { RefusedWrites } from './refused-writes.ts'
-import {
-  logDirectory,
-  openTableForReading,
-  tableMapOf,
-  tableRecord,
-  type Table,
-  type TableSync,
-  tablePrefixCharacters
-} from './table/table.ts'
+import { logDirectory, openTableForReading, tableMapOf, tableRecord, type Table, tablePrefixCharacters } from './table/table.ts'
 import { TablePrefetcher } from './table/table-prefetcher.ts'
 import { stampOf, stepRecords, TableSummaries } from './table/table-summaries.ts'
 import type { TableWriterPort } from './table/table-writer-protocol.ts'
@@ -57,8 +49,6 @@ export interface LmdbStoreOptions {
   readonly batchBytesMax?: number
   /** Number of log files kept for reuse; further ones are deleted. */
   readonly sparesMax?: number
-  /** Must be the same as the table writer's. */
-  readonly tableSync?: TableSync
   readonly memoryTableBytesMax?: number
   /** Size of the hot-value cache; default 0: no cache. */
   readonly hotCacheBytes?: number
@@ -157,7 +147,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       }
       rmSync(join(directory, file), { force: true })
     }
-    return new LmdbStore(options, openTableForReading(options.directory, options.tableSync))
+    return new LmdbStore(options, openTableForReading(options.directory))
   }
 
   private constructor(options: LmdbStoreOptions, table: Table) {
@@ -245,11 +235,11 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   }
 
   /** The new file holds the same as the old one. A failure is thrown at once and ends the thread, which would read stale records. */
-  #reopen({ directory, tableSync }: LmdbStoreOptions): Promise<void> {
+  #reopen({ directory }: LmdbStoreOptions): Promise<void> {
     if (this.#released) return Promise.resolve()
     const old = this.#table
     this.#endView()
-    this.#table = openTableForReading(directory, tableSync)
+    this.#table = openTableForReading(directory)
     this.#readRange = rangeReader(this.#table)
     this.#log.dropSpares(0)
     return this.prefetcher.settled().then(() => old.close())

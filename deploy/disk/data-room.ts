@@ -1,7 +1,8 @@
 import { accessSync, constants, mkdirSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { types } from 'node:util'
-import { freeBytes, releaseReserve } from './disk-reserve.ts'
+import { freeBytes } from '../../storage/table/table-room.ts'
+import { releaseReserve } from './disk-reserve.ts'
 import { HostStartError } from '../host-start-error.ts'
 
 /** With less free space, a start would fail half-way. */

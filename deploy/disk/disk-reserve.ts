@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { appendFileSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs'
-import { rm, writeFile } from 'node:fs/promises'
+import { appendFileSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { replaceFile } from '../../storage/directory/durable-file.ts'
+import { freeBytes } from '../../storage/table/table-room.ts'
 
 /**
  * Reserved disk space, freed when a host starts on a full disk. A start needs space, because it moves the log of the last run to
@@ -10,21 +10,33 @@ import { replaceFile } from '../../storage/directory/durable-file.ts'
  * space.
  */
 const reserveBytes = 8 * 1024 * 1024
-/** The reserve is only created if this much space remains free. */
+/** The reserve is only filled if this much space remains free. */
 const freeBesidesReserveMin = 4 * reserveBytes
 /** A running host leaves this much of the reserve for its next start. */
 const keptBytesMin = reserveBytes / 2
 /** Borrowed in addition to the size of a file, since disks hand out whole blocks. */
 const marginBytes = 16 * 1024
+/** Checks that are skipped after the disk refused the reserve in spite of free space, as under a quota. */
+const checksAfterFailure = 60
 
 const reserveName = 'reserve'
 
-/** Reserves space for the next start, if there is enough. The host also runs without it. */
-export async function keepReserve(directory: string): Promise<void> {
+/** @returns a check to call regularly. It fills the reserve if there is enough space. The host also runs without one. */
+export function watchReserve(directory: string): () => void {
   const path = join(directory, reserveName)
-  if (sizeOf(path) === reserveBytes || freeBytes(directory) < reserveBytes + freeBesidesReserveMin) return
-  // Random, since zeros take no space on a file system that compresses.
-  await writeFile(path, randomBytes(reserveBytes), { mode: 0o600 }).catch(() => rm(path, { force: true }))
+  let skipped = 0
+  return () => {
+    if (skipped-- > 0) return
+    try {
+      const size = sizeOf(path)
+      if (size >= reserveBytes || freeBytes(directory) < reserveBytes - size + freeBesidesReserveMin) return
+      if (refill(path, reserveBytes - size)) return
+      truncateSync(path, size)
+    } catch {
+      // The directory cannot be used, which writes report.
+    }
+    skipped = checksAfterFailure
+  }
 }
 
 /** Frees the reserve if the disk is too full for a start. @returns whether it did */
@@ -51,26 +63,23 @@ export function replaceWithReserve(path: string, content: string, mode?: number)
     try {
       replaceFile(path, content, mode)
     } finally {
+      // Takes the space of the replaced file before records do.
       refill(reserve, reserveBytes - keptBytes)
     }
   }
 }
 
-/** Takes the space of the replaced file before records do. */
-function refill(reserve: string, bytes: number): void {
+/** @returns whether all bytes were added; if not, the part that did fit stays */
+function refill(reserve: string, bytes: number): boolean {
   try {
-    appendFileSync(reserve, randomBytes(bytes))
+    // Random, since zeros take no space on a file system that compresses.
+    appendFileSync(reserve, randomBytes(bytes), { mode: 0o600 })
+    return true
   } catch {
-    // The part that did fit stays.
+    return false
   }
 }
 
 function sizeOf(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0
-}
-
-export function freeBytes(directory: string): number {
-  const { bavail, bfree, bsize } = statfsSync(directory)
-  // Only root can use the reserved blocks of a file system.
-  return (process.getuid?.() === 0 ? bfree : bavail) * bsize
 }

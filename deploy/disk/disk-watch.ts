@@ -5,6 +5,7 @@ import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
+import { watchReserve } from './disk-reserve.ts'
 import type { HostTable } from './host-table.ts'
 import { watchSetAside } from './set-aside.ts'
 import type { HostThreads } from '../host-threads.ts'
@@ -94,12 +95,14 @@ export async function watchDisk(
   metrics: Metrics
 ): Promise<DiskWatch> {
   const giveWay = watchSetAside(data, logOf(log, 'storage'))
+  const keepReserve = watchReserve(data)
   const watch = new DiskWatch({
     highWater: storageHighWater,
     clock: systemClock,
     log: logOf(log, 'storage'),
     metrics,
     measure: () => {
+      keepReserve()
       const { bytes, used } = diskOf(data)
       const freeBytes = bytes - used + table.space.reclaimableBytes
       if (bytes > 0) void giveWay(freeBytes - keptFreeBytes(storageHighWater, bytes))

@@ -7,7 +7,12 @@ import { addressSpaceLeft, spareAddressSpace } from '../../storage/table/address
 import type { DamageListener } from '../../storage/log/sealed-segments.ts'
 import type { RecordCipher } from '../../storage/records/record-cipher.ts'
 import { tableMapOf } from '../../storage/table/table.ts'
-import type { RecoveryReport, StoreOrder, TableWriterRequest } from '../../storage/table/table-writer-protocol.ts'
+import type {
+  RecoveryReport,
+  StoreOrder,
+  TableWriterReply,
+  TableWriterRequest
+} from '../../storage/table/table-writer-protocol.ts'
 import { startTableWriter, type TableWriter } from '../../storage/table/table-writer.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
 import { TableSpace } from './table-space.ts'
@@ -21,11 +26,13 @@ export class HostTable {
   readonly #log: Log
   /** The data threads, each with what to call when it has obeyed the last order. */
   readonly #ports = new Map<MessagePort, (() => void) | undefined>()
+  #isStalled = false
   readonly space: TableSpace
 
   private constructor(directory: string, writer: TableWriter, log: Log, metrics: Metrics) {
     this.#writer = writer
     this.#log = log
+    metrics.observe('table_failures_total', 'Failed attempts to write to the table', () => writer.figures().failures)
     this.space = new TableSpace({ directory, writer, log, metrics, tellStores: order => this.#tellStores(order) })
   }
 
@@ -67,8 +74,23 @@ export class HostTable {
     })
     port.on('message', (request: TableWriterRequest | StoreOrder) => {
       if (typeof request === 'string') this.#ports.get(port)?.()
-      else this.#writer.handle(request, reply => port.postMessage(reply))
+      else
+        this.#writer.handle(request, reply => {
+          this.#logStall(reply)
+          port.postMessage(reply)
+        })
     })
+  }
+
+  /** Logs when the writer gets stuck, and when it continues. */
+  #logStall(reply: TableWriterReply): void {
+    if (reply.kind === 'stalled' && !this.#isStalled) {
+      this.#isStalled = true
+      this.#log.error({ code: reply.fault.code }, `the table cannot be written: ${reply.fault.detail}`)
+    } else if (reply.kind === 'applied' && this.#isStalled) {
+      this.#isStalled = false
+      this.#log.info({}, 'the table can be written again')
+    }
   }
 
   #tellStores(order: StoreOrder): Promise<unknown> {

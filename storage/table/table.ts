@@ -114,6 +114,3 @@ export function tableRecord(table: Table, partition: number, key: Key, view?: Ge
     lookedUp = -1
   }
 }
-
-/** The table has one way to sync, so the option `tableSync` of a store takes no value. */
-export type TableSync = never

@@ -3,6 +3,7 @@ import type { Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { inheritedEnvironment } from '../../bench/targets/processes.ts'
 import { carillonPath, isRunning } from '../../deploy/host-process.ts'
+import { freeBasePort } from './cluster-rig.ts'
 
 export interface Exit {
   readonly status: number | null
@@ -65,5 +66,20 @@ export class CarillonProcess {
       },
       40_000
     )
+  }
+}
+
+/** The command of a lone host on free ports, its HTTP port and its NATS address. */
+export async function hostWords(
+  data: string,
+  name = 'a'
+): Promise<{ readonly port: number; readonly nats: string; readonly words: readonly string[] }> {
+  const base = await freeBasePort()
+  const ports = { 'http-port': base + 1, 'nats-port': base + 351, 'route-port': base + 551, 'monitor-port': base + 751 }
+  const flags = Object.entries(ports).flatMap(([name, port]) => [`--${name}`, `${port}`])
+  return {
+    port: base + 1,
+    nats: `127.0.0.1:${ports['nats-port']}`,
+    words: ['host', '--name', name, '--data', data, '--threads', '1', ...flags]
   }
 }

@@ -12,17 +12,10 @@ import { openIdentity } from '../../storage/directory/host-identity.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { tool } from '../deploy/tool.ts'
 import { fits } from '../patterns.ts'
-import { CarillonProcess } from './carillon-process.ts'
+import { CarillonProcess, hostWords } from './carillon-process.ts'
 import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 import { fillDisk, mounted, needsRoot } from './full-disk.ts'
 import { ask } from './door-rig.ts'
-
-async function hostWords(data: string, name = 'a'): Promise<{ readonly port: number; readonly words: readonly string[] }> {
-  const base = await freeBasePort()
-  const ports = { 'http-port': base + 1, 'nats-port': base + 351, 'route-port': base + 551, 'monitor-port': base + 751 }
-  const flags = Object.entries(ports).flatMap(([name, port]) => [`--${name}`, `${port}`])
-  return { port: base + 1, words: ['host', '--name', name, '--data', data, '--threads', '1', ...flags] }
-}
 
 async function isReady(port: number): Promise<boolean> {
   return (await ask(port, 'GET', '/readyz').catch(() => undefined))?.status === 200

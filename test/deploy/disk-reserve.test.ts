@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { keepReserve, replaceWithReserve } from '../../deploy/disk/disk-reserve.ts'
+import { replaceWithReserve, watchReserve } from '../../deploy/disk/disk-reserve.ts'
 import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
 import { throwsWith } from '../patterns.ts'
 
@@ -10,7 +10,8 @@ const mebibyte = 1024 * 1024
 t.test('reserve: a file is replaced again and again on a disk that stays full â†’ each time it succeeds', needsRoot(), async t => {
   const disk = mounted(t, 'size=48m')
   const [file, reserve, others] = [join(disk, 'state'), join(disk, 'reserve'), join(disk, 'others')]
-  await keepReserve(disk)
+  const keepReserve = watchReserve(disk)
+  keepReserve()
   fillDisk(others)
   // Together, these are more than the reserve.
   for (let turn = 0; turn < 10; turn++) {
@@ -24,6 +25,6 @@ t.test('reserve: a file is replaced again and again on a disk that stays full â†
   t.same([statSync(file).size, statSync(reserve).size], [mebibyte, 7 * mebibyte])
 
   for (const path of [others, file]) rmSync(path)
-  await keepReserve(disk)
-  t.equal(statSync(reserve).size, 8 * mebibyte, 'a start with room restores it')
+  keepReserve()
+  t.equal(statSync(reserve).size, 8 * mebibyte, 'it is refilled once there is room')
 })

@@ -7,6 +7,7 @@ import { segmentFile } from '../../storage/log/log-segment.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
 import { openTableForReading, tableDirectory, tableFiles } from '../../storage/table/table.ts'
+import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
 import { Outcome, scanAll } from '../contract/store-harness.ts'
 import { tableWriterOf } from './lmdb-harness.ts'
 
@@ -15,8 +16,7 @@ const keyAt = (number: number): Key => keyOfText('b', `key-${String(number).padS
 const numbers = (length: number, from = 0): number[] => Array.from({ length }, (_, at) => from + at)
 
 /** A store with its table writer, and what it should hold. */
-async function openStorage(t: Test, sealAfterMs = 2) {
-  const directory = t.testdir()
+async function openStorage(t: Test, sealAfterMs = 2, directory = t.testdir()) {
   const { writer } = await startTableWriter({ directory, retryMs: 5 })
   let obey: (order: StoreOrder) => Promise<void> = () => Promise.resolve()
   const tableWriter = { ...tableWriterOf(writer), onOrder: (given: typeof obey) => void (obey = given) }
@@ -150,4 +150,18 @@ t.test('compaction: the writer is closed meanwhile → the copy is deleted', asy
   await t.rejects(storage.compact({ roundBytes: 10_000, reached }).done, /the host stops/)
   await closed
   t.same(storage.files(), ['data.mdb', 'lock.mdb'])
+})
+
+t.test('compaction: the disk fills before or during the copy → it gives up, and a later one succeeds', needsRoot(), async t => {
+  const storage = await openStorage(t, 2, mounted(t, 'size=16m'))
+  await storage.change(numbers(1_000), Buffer.alloc(300, 1))
+  const others = `${storage.directory}/others`
+  const fill = async (): Promise<void> => fillDisk(others)
+  for (const options of [{ tellStores: fill }, { roundBytes: 10_000, reached: fill }]) {
+    await t.rejects(storage.compact(options).done, /free some space/)
+    t.same(storage.files(), ['data.mdb', 'lock.mdb'])
+    rmSync(others)
+  }
+  await storage.compact().done
+  t.same(storage.wrong(), [])
 })
