@@ -2,11 +2,18 @@
 import type { Store } from './api/client/store.ts'
 import { checkNotBundled } from './deploy/bundle-check.ts'
 import type { OpenOptions } from './deploy/embedded/open-options.ts'
+import { HostStartError } from './deploy/host-start-error.ts'
 import type { Host, HostOptions } from './deploy/host.ts'
+import { shortageText } from './model/descriptor-shortage.ts'
+import { lazily } from './runtime/descriptors.ts'
 
 /*
  * What applications import from 'carillon'.
  */
+
+const cannotLoad = (): Error => new HostStartError('failed', shortageText)
+const loadHost = lazily(() => import('./deploy/host.ts'), 'manyModules', cannotLoad)
+const loadEmbedded = lazily(() => import('./deploy/embedded/open-store.ts'), 'manyModules', cannotLoad)
 
 /**
  * Run a host in this process: see docs/typescript.md. The host's modules are loaded on the first call, so that a program that is
@@ -16,7 +23,7 @@ import type { Host, HostOptions } from './deploy/host.ts'
  */
 export async function startHost(options?: HostOptions): Promise<Host> {
   checkNotBundled('startHost')
-  const host = await import('./deploy/host.ts')
+  const host = await loadHost()
   return host.startHost(options)
 }
 
@@ -29,7 +36,7 @@ export async function startHost(options?: HostOptions): Promise<Host> {
  */
 export async function openStore(options: OpenOptions): Promise<Store> {
   checkNotBundled('openStore')
-  const embedded = await import('./deploy/embedded/open-store.ts')
+  const embedded = await loadEmbedded()
   return embedded.openStore(options)
 }
 

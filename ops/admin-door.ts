@@ -15,6 +15,7 @@ import { type DoorConnection, headersOf } from '../api/nats/connection.ts'
 import { faultReply, sendReply } from '../api/nats/kv-reply.ts'
 import { unusedHeaderFault } from '../api/nats/kv-request.ts'
 import { RequestQueue } from '../api/nats/request-queue.ts'
+import { isShortage, shortageText } from '../model/descriptor-shortage.ts'
 
 /** Most requests in flight at one door; further ones are refused. */
 const requestsMax = 256
@@ -125,6 +126,8 @@ export class AdminDoor {
         if (error.code === 'forbidden' && user !== undefined)
           this.#audit.refused({ door: 'nats', act: name, address: null, inbox, user })
         this.#refuse(reply, error.fault)
+      } else if (isShortage(error)) {
+        this.#refuse(reply, fault('unavailable', shortageText))
       } else {
         const requestId = randomUUID()
         const about = { subject, request: requestId, error: (error as Error).stack ?? String(error) }

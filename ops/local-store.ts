@@ -1,7 +1,7 @@
 import { ringKeeperOf, type RingKeeperMessage, ringLeaseMs } from '../actors/membership/ring-keeper-protocol.ts'
 import { isOutdated, type RingNews } from '../actors/ring/ring-news.ts'
 import { timeoutAfter } from '../api/client/requests/blocked-time.ts'
-import { errorOf, StoreError } from '../api/client/errors.ts'
+import { errorOf, shortageError, StoreError } from '../api/client/errors.ts'
 import { LocalWatches } from '../api/client/watches/local-watches.ts'
 import type { StorePorts } from '../api/client/store.ts'
 import type { StoreCore } from '../api/client/store-core.ts'
@@ -11,6 +11,10 @@ import { fault } from '../model/fault.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../runtime/time/clock.ts'
 import type { Admin } from './admin.ts'
 import type * as adminRequests from './admin-requests.ts'
+import { isShortage, shortageText } from '../model/descriptor-shortage.ts'
+import { lazily } from '../runtime/descriptors.ts'
+
+const loadAdmin = lazily(() => Promise.all([import('./admin.ts'), import('./admin-requests.ts')]), 'manyModules', shortageError)
 
 /** An admin request of a program, for the audit. */
 export type LocalAct = Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>
@@ -31,8 +35,6 @@ export interface LocalOptions {
 export function localPorts({ core, clock, host, note }: LocalOptions): StorePorts {
   const ring = followRing(core, clock, host)
   const watches = new LocalWatches(core, clock, host)
-  const load = () => Promise.all([import('./admin.ts'), import('./admin-requests.ts')])
-  let loaded: ReturnType<typeof load> | undefined
   let admin: Admin | undefined
   const run = async <T>(
     name: string,
@@ -40,7 +42,7 @@ export function localPorts({ core, clock, host, note }: LocalOptions): StorePort
     work: (admin: Admin, requests: typeof adminRequests) => Promise<T>
   ): Promise<T> => {
     // Loaded on demand, since the table of operations takes longer to load than the store itself. That time is not the request's.
-    const [{ Admin }, requests] = await (loaded ??= load())
+    const [{ Admin }, requests] = await loadAdmin()
     if (core.isClosed) throw errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' }))
     admin ??= new Admin({ core, host, isOpen: true })
     return await new Promise<T>((resolve, reject) => {
@@ -75,6 +77,7 @@ export function localPorts({ core, clock, host, note }: LocalOptions): StorePort
 }
 
 function unexpected(name: string, cause: Error): StoreError {
+  if (isShortage(cause)) return errorOf(fault('unavailable', shortageText))
   return Object.assign(errorOf(fault('internal', `the request ${name} failed unexpectedly: ${cause.message}`)), { cause })
 }
 

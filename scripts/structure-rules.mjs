@@ -74,6 +74,7 @@ export const pureFolders = ['model/', 'actors/', 'runtime/']
 export const adapters = [
   'runtime/time/system-clock.ts',
   'runtime/random.ts',
+  'runtime/descriptors.ts',
   'runtime/threads/worker-host.ts',
   'runtime/threads/worker-thread.ts',
   'runtime/threads/thread-life.ts',

@@ -70,7 +70,8 @@ function change(state: GossipState, message: Omit<SetBucket, 'kind' | 'replyTo'>
     if (cleared === 'all' || !mayBeOutdated || typeof dropped !== 'number') return undefined
   }
   const why = typeof dropped === 'number' ? bucketLimitFault(state, known, isRemoval || bucket === handoverEntry) : dropped
-  if (why !== undefined) return why
+  const refusal = why ?? context.resources.clusterFile.refusal?.()
+  if (refusal !== undefined) return refusal
   const version = Math.max((known?.version ?? 0) + 1, Math.floor(context.wallMs()))
   // A reset removes only the properties that this host knows, and leaves those whose change it has missed.
   const removed = cleared === 'all' ? Object.keys(known?.properties ?? {}) : (cleared ?? [])

@@ -82,6 +82,8 @@ export interface ClusterFile {
   load(): ClusterState | undefined
   /** Saves the state to disk after a short delay. A later state replaces an earlier one. */
   save(state: ClusterState): void
+  /** Why a save is bound to fail now. A failed save crashes the gossip agent, so it refuses changes that can wait. */
+  refusal?(): Fault | undefined
 }
 
 /** The runs that the host's directory lists, and what happens to the host if the others contradict them. */

@@ -17,12 +17,16 @@ import { abortable } from './calls/abort.ts'
 import { importsText, missingAccess, missingRing } from './connection/access-check.ts'
 import { timeoutAfter } from './requests/blocked-time.ts'
 import { clientSettings, type ClientSettings, type ConnectOptions } from './client-options.ts'
-import { errorOf } from './errors.ts'
+import { errorOf, shortageError } from './errors.ts'
 import { connectError, ClusterConnection, isSilence, isUnreached } from './connection/cluster-connection.ts'
 import { HostsTime, RingSource } from './connection/ring-source.ts'
 import { nearServerOf, reachable } from './connection/near-server.ts'
 import { StoreCore } from './store-core.ts'
 import { Store, type StorePorts } from './store.ts'
+import { lazily } from '../../runtime/descriptors.ts'
+
+const loadLogin = lazily(() => import('./connection/certificate-login.ts'), 'fewModules', shortageError)
+const loadSpans = lazily(() => import('./requests/client-spans.ts'), 'fewModules', shortageError)
 
 const ringTimeoutMs = 1_000
 const retryPauseMs = 100
@@ -48,7 +52,7 @@ export async function connect(options: ConnectOptions): Promise<Store> {
  */
 export async function loggedIn(settings: ClientSettings): Promise<ClientSettings> {
   if (settings.tls?.cert === undefined || (settings.user ?? settings.authenticator) !== undefined) return settings
-  const { withCertificate } = await import('./connection/certificate-login.ts')
+  const { withCertificate } = await loadLogin()
   return withCertificate(settings)
 }
 
@@ -141,7 +145,7 @@ async function reach<Connection>(opening: Opening, connect: () => Promise<Connec
 
 async function open(settings: ClientSettings, opening: Opening, place: StorePlace): Promise<Store> {
   const { opened } = opening
-  const spans = settings.traces ? await import('./requests/client-spans.ts') : undefined
+  const spans = settings.traces ? await loadSpans() : undefined
   const { servers, tls, cluster, name } = settings
   let view: RingView | undefined
   let openCore: StoreCore | undefined = undefined

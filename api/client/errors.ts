@@ -1,4 +1,5 @@
 import { fault, type Fault, type FaultCode, isTemporary } from '../../model/fault.ts'
+import { shortageFault } from '../../model/descriptor-shortage.ts'
 
 /**
  * An operation that failed. It carries the same code and figures as the problem details of the HTTP door.
@@ -106,6 +107,10 @@ const classes: Readonly<Record<FaultCode, new (fault: Fault) => StoreError>> = O
 export function errorOf(fault: Fault): StoreError {
   const Known = Object.hasOwn(classes, fault.code) ? classes[fault.code] : StoreError
   return new Known(fault)
+}
+
+export function shortageError(): StoreError {
+  return errorOf(shortageFault)
 }
 
 /** Adds the id of the request to the error. */

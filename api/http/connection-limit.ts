@@ -2,6 +2,7 @@ import type { IncomingMessage, Server } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Log } from '../../runtime/log.ts'
 import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
+import { isAtReserve } from '../../runtime/descriptors.ts'
 
 /**
  * Requests wait while Node reports all connections that have timed out since its last check. So a server with many connections is
@@ -18,6 +19,7 @@ const idleSearchIntervalMs = 1_000
  * Limits the open connections of the HTTP door. At the limit, a new connection replaces another one, so that waiting connections
  * cannot lock clients out. The first to be closed is the oldest connection that has not yet sent a complete request. If there is
  * none, all connections that are idle between requests are closed. If every connection is busy, the new one is closed.
+ * The limit also counts as reached if the process has few file descriptors left.
  */
 export class ConnectionLimit {
   readonly #limit: number
@@ -46,11 +48,16 @@ export class ConnectionLimit {
       if (this.#open.size >= manyConnections) checkTimeouts(server, timeoutsCheckedMsMin)
       else if (this.#open.size <= fewConnections) checkTimeouts(server, usualMs)
     })
+    // Without a listener, a failed `accept` would end the thread.
+    server.on('error', error => {
+      if (server.listening) this.#log.warn({ error: error.message }, 'an HTTP connection could not be accepted')
+    })
     server.on('request', (request: IncomingMessage) => this.#onRequest(request))
   }
 
   #accept(socket: Socket): void {
-    if (this.#open.size >= this.#limit && !this.#makeRoom()) {
+    const isFull = this.#open.size >= this.#limit || isAtReserve('http')
+    if (isFull && ((this.#open.size > 0 && !this.#makeRoom()) || isAtReserve('replacing'))) {
       this.#closed.new.add()
       socket.destroy()
       return
@@ -75,7 +82,8 @@ export class ConnectionLimit {
   }
 
   #makeRoom(): boolean {
-    this.#log.warn({ limit: this.#limit }, 'too many HTTP connections are open: some are closed to make room for new ones')
+    const limit = this.#open.size >= this.#limit ? this.#limit : 'open files (ulimit -n)'
+    this.#log.warn({ limit }, 'too many HTTP connections are open: some are closed to make room for new ones')
     const [oldest] = this.#newcomers
     if (oldest !== undefined) {
       this.#newcomers.delete(oldest[0])
@@ -91,7 +99,7 @@ export class ConnectionLimit {
     const before = this.#open.size
     for (const socket of this.#open) if (socket.destroyed) this.#open.delete(socket)
     this.#closed.idle.add(before - this.#open.size)
-    return this.#open.size < this.#limit
+    return this.#open.size < before
   }
 }
 

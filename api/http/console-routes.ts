@@ -6,6 +6,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { fault } from '../../model/fault.ts'
 import { revalidated } from './etags.ts'
 import { sendFault } from './problem.ts'
+import { isShortage } from '../../model/descriptor-shortage.ts'
 
 /**
  * This path resolves to the same folder from this module in `build/api/http/` and from the bundles in `build/deploy/bundles/`.
@@ -47,7 +48,11 @@ export function consoleRoutes(app: FastifyInstance): void {
   // The files are read on the first request, because most hosts never get one.
   let site: Promise<ReadonlyMap<string, SiteFile>> | undefined
   const send = async (request: FastifyRequest, reply: FastifyReply, name: string): Promise<FastifyReply> => {
-    const file = (await (site ??= readSite())).get(name)
+    site ??= readSite().catch((error: unknown) => {
+      site = undefined
+      throw error
+    })
+    const file = (await site).get(name)
     if (file === undefined) return sendFault(reply, fault('not_found', missingText(name)))
     const { type, bytes, zipped, etag } = file
     reply
@@ -74,7 +79,10 @@ function missingText(name: string): string {
 }
 
 async function readSite(): Promise<ReadonlyMap<string, SiteFile>> {
-  const names = await readdir(folder).catch(() => [])
+  const names = await readdir(folder).catch((error: unknown) => {
+    if (isShortage(error)) throw error
+    return []
+  })
   const files = await Promise.all(names.map(async name => [name, fileOf(name, await readFile(new URL(name, folder)))] as const))
   return new Map(files)
 }

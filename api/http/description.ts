@@ -1,5 +1,11 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, FastifyServerOptions, RouteOptions } from 'fastify'
 import type { HttpSettings } from './settings.ts'
+import { lazily } from '../../runtime/descriptors.ts'
+
+const loadSwagger = lazily(
+  () => Promise.all([import('fastify'), import('@fastify/swagger'), import('@fastify/swagger-ui')]),
+  'fewModules'
+)
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -69,11 +75,7 @@ export function describeApi(app: FastifyInstance, settings: HttpSettings, versio
 
 /** Builds an app that never listens. The swagger plugins read its routes and render its pages. */
 async function descriptionOf(routes: readonly RouteOptions[], settings: HttpSettings, version: string): Promise<FastifyInstance> {
-  const [{ fastify }, { default: swagger }, { default: swaggerUi }] = await Promise.all([
-    import('fastify'),
-    import('@fastify/swagger'),
-    import('@fastify/swagger-ui')
-  ])
+  const [{ fastify }, { default: swagger }, { default: swaggerUi }] = await loadSwagger()
   const app = fastify({ logger: false, schemaController: schemasUnused }) as unknown as FastifyInstance
   await app.register(swagger, {
     openapi: {

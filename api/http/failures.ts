@@ -6,6 +6,7 @@ import { CorruptRecord, StoreError } from '../client/errors.ts'
 import type { HttpReply, HttpRequest } from './exchange.ts'
 import { sendFault } from './problem.ts'
 import type { HttpSettings } from './settings.ts'
+import { isShortage, shortageText } from '../../model/descriptor-shortage.ts'
 
 /** Paths in which a key is followed by another slash. */
 const slashInKey = /^\/api\/v1\/(?:store|buckets\/[^/]+\/keys|explain\/[^/]+)\/.*\//
@@ -85,6 +86,7 @@ export function bodyFault(request: HttpRequest, { batchBytesMax, pairBytesMax }:
 
 /** Translates an error that Fastify itself raised. */
 export function faultOf(error: FastifyError): Fault {
+  if (isShortage(error)) return fault('unavailable', shortageText)
   switch (error.code) {
     case 'FST_ERR_CTP_INVALID_MEDIA_TYPE':
       return fault(

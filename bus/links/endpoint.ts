@@ -28,6 +28,8 @@ export interface EndpointOptions {
   readonly asksCertificates?: boolean
   /** Default `limits.linkConnectionsMax`. */
   readonly connectionsMax?: number
+  /** Whether the process lacks the descriptors for a further connection. The limit then counts as reached. */
+  readonly isFull?: () => boolean
   /** Called with errors of connections, and when the endpoint fails. */
   readonly onError: (error: Error) => void
   /** Called when a client may not publish or subscribe. @param user null for the cluster's own credentials */
@@ -172,7 +174,7 @@ export class Endpoint {
   /** At the limit, a new connection takes the place of the oldest one without credentials. If there is none, it is refused. */
   #accept(socket: Socket): void {
     const { name, tls, asksCertificates = false, connectionsMax = limits.linkConnectionsMax, onError, onDenied } = this.#options
-    if (this.#connections.size >= connectionsMax) {
+    if (this.#connections.size >= connectionsMax || this.#options.isFull?.() === true) {
       const [oldest] = this.#newcomers
       if (oldest === undefined) return void socket.destroy()
       oldest.giveWay()

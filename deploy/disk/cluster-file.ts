@@ -12,6 +12,8 @@ import { versionedContent } from '../../storage/directory/versioned-file.ts'
 import { type Configuration, nameFile } from '../configuration/configuration.ts'
 import { isLoopback } from '../configuration/configuration-security.ts'
 import { replaceWithReserve } from './disk-reserve.ts'
+import { shortageFault } from '../../model/descriptor-shortage.ts'
+import { canOpen } from '../../runtime/descriptors.ts'
 
 const formatVersion = 1
 
@@ -145,6 +147,7 @@ export function clusterFileIn(directory: string): ClusterFile {
       if (!existsSync(path)) return undefined
       return versionedContent(readFileSync(path, 'utf8'), path, formatVersion)['state'] as ClusterState
     },
+    refusal: () => (canOpen(1) ? undefined : shortageFault),
     save(state) {
       replaceWithReserve(path, `${JSON.stringify({ version: formatVersion, state }, undefined, 2)}\n`)
     }

@@ -13,6 +13,7 @@ import { bytesIn } from '../../storage/table/table-map.ts'
 import type { TableWriter } from '../../storage/table/table-writer.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
 import { logDirectory, tableDirectory, tableFiles, tableMapOf } from '../../storage/table/table.ts'
+import { isShortage } from '../../model/descriptor-shortage.ts'
 
 export interface TableSpaceParts {
   readonly directory: string
@@ -26,6 +27,7 @@ export interface TableSpaceParts {
 export class TableSpace {
   readonly #parts: TableSpaceParts
   readonly #ended: Readonly<Record<'done' | 'failed', Counter>>
+  #dataBytes = 0
   #running: Compaction | undefined
   #last: CompactionState | undefined
 
@@ -38,11 +40,16 @@ export class TableSpace {
     this.#ended = { done: ended('done'), failed: ended('failed') }
   }
 
-  /** Reads only the sizes of a few files, and LMDB's counts of pages. */
+  /** Reads only the sizes of a few files, and LMDB's counts of pages. Without a free descriptor, the last sizes count. */
   bytes(): DataBytes {
     const { directory, writer } = this.#parts
     const folders = [directory, tableDirectory(directory), logDirectory(directory), join(directory, 'audit')]
-    return { data_bytes: bytesIn(folders), data_free_bytes: writer.reusableBytes }
+    try {
+      this.#dataBytes = bytesIn(folders)
+    } catch (error) {
+      if (!isShortage(error)) throw error
+    }
+    return { data_bytes: this.#dataBytes, data_free_bytes: writer.reusableBytes }
   }
 
   /** Bytes that count as free for the high-water mark. A compaction gives up its copy before the disk is full. */

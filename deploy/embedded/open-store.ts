@@ -9,11 +9,14 @@ import { localPorts } from '../../ops/local-store.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { ReadCache } from '../../storage/read-cache.ts'
+import { HostStartError } from '../host-start-error.ts'
 import { EmbeddedBus } from '../threads/embedded-bus.ts'
 import { type OpenOptions, type OpenSettings, openSettings } from './open-options.ts'
 import { useHost } from './process-hosts.ts'
 import { openShared, type StoreParts } from './shared-store.ts'
 import { withBackup } from './store-backup.ts'
+import { shortageText } from '../../model/descriptor-shortage.ts'
+import { canOpen, descriptorsToLoad } from '../../runtime/descriptors.ts'
 
 /** How often, and at what interval, a store that opens checks that its data thread serves. After that, requests say what is wrong. */
 const probesMax = 500
@@ -26,6 +29,7 @@ export async function openStore(options: OpenOptions): Promise<Store> {
 }
 
 export async function openParts(settings: OpenSettings): Promise<StoreParts> {
+  if (!canOpen(descriptorsToLoad.fewModules)) throw new HostStartError('failed', shortageText)
   return await (settings.isShared ? openShared(settings) : openUnshared(settings))
 }
 

@@ -1,5 +1,5 @@
 import { wireCodecs } from '../../actors/wire.ts'
-import { errorOf, Timeout } from '../../api/client/errors.ts'
+import { errorOf, shortageError, Timeout } from '../../api/client/errors.ts'
 import type { StorePorts, StoreSettings } from '../../api/client/store.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
@@ -17,6 +17,10 @@ import type { OpenSettings } from './open-options.ts'
 import type { Welcome } from './packets.ts'
 import { prepareFolder } from './shared-folder.ts'
 import { disagreementOf, isEncrypted, termsOf } from './shared-terms.ts'
+import { lazily } from '../../runtime/descriptors.ts'
+
+const loadEncryption = lazily(() => import('../disk/host-encryption.ts'), 'fewModules', shortageError)
+const loadOperations = lazily(() => import('../../ops/operations.ts'), 'manyModules', shortageError)
 
 /** Pause after a takeover has failed, in which other stores can try. It doubles with each further failure. */
 const retryMsMin = 500
@@ -59,7 +63,7 @@ export async function openShared(settings: OpenSettings): Promise<StoreParts> {
 async function checkKeys({ host }: OpenSettings, { terms }: Welcome): Promise<void> {
   const key = Object.keys(termsOf(host).keys).find(name => !(name in terms.keys))
   if (key === undefined) return
-  const { NeededKeys, readRecordKeys } = await import('../disk/host-encryption.ts')
+  const { NeededKeys, readRecordKeys } = await loadEncryption()
   try {
     new NeededKeys(host.data).check(await readRecordKeys(host))
   } catch (error) {
@@ -183,7 +187,7 @@ class SharedStore implements StoreParts {
 
   /** A request that loses its holder is repeated if that is safe. A read is even repeated after an answer, which may have gaps. */
   async #admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown> {
-    const { effectOf, requests } = await import('../../ops/operations.ts')
+    const { effectOf, requests } = await loadOperations()
     const operation = requests.get(name)
     const effect = operation === undefined ? 'changes' : effectOf(operation, request)
     const deadlineMs = systemClock.now() + timeoutMs

@@ -23,11 +23,12 @@ import type { HostRecorder } from './host-recorder.ts'
 import type { Ref } from '../../bus/bus.ts'
 import type { ActorDescription, Behaviour, Context, SupervisorSpec } from '../../runtime/actor.ts'
 import type { CrashLoop } from '../../runtime/supervision/crash.ts'
+import { isShortage, shortageFault } from '../../model/descriptor-shortage.ts'
 
 /** Functions of the main thread that the inspector uses. They answer in a later turn. */
 export interface HostInspection {
   describe(report: (tree: ActorDescription) => void): void
-  metrics(report: (text: string) => void): void
+  metrics(): Promise<string>
   /** Reports the latest figures of the host, at most `samplesMax` of each, or only the current ones if `isLive`. */
   history(samplesMax: number, isLive: boolean, report: (shown: HistoryShown) => void): void
   /** What operators did at this host. */
@@ -90,7 +91,7 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
         if (message.brief === true) return describeBriefly(context, message.replyTo)
         return context.resources.describe(tree => context.send(message.replyTo, { kind: 'host-description', host, tree }))
       case 'collect-metrics':
-        return context.resources.metrics(text => context.send(message.replyTo, { kind: 'host-metrics', host, text }))
+        return answerLater(context, message, context.resources.metrics(), text => ({ kind: 'host-metrics', host, text }))
       case 'read-history':
         return context.resources.history(message.samplesMax, message.isLive, shown =>
           context.send(message.replyTo, { kind: 'host-history', host, ...shown })
@@ -170,13 +171,17 @@ function describeBriefly(context: Context<HostMessage, HostInspection>, replyTo:
 
 function answerLater<T>(
   context: Context<HostMessage, HostInspection>,
-  { replyTo }: { readonly replyTo: Ref<HostReply> },
+  { kind, replyTo }: { readonly kind: string; readonly replyTo: Ref<HostReply> },
   answer: Promise<T>,
   replyOf: (answer: T) => HostReply
 ): void {
   answer.then(
     found => context.send(replyTo, replyOf(found)),
-    (error: Error) => context.send(replyTo, refused(fault('internal', `the audit cannot be read: ${error.message}`)))
+    (error: Error) =>
+      context.send(
+        replyTo,
+        refused(isShortage(error) ? shortageFault : fault('internal', `the request ${kind} failed: ${error.message}`))
+      )
   )
 }
 

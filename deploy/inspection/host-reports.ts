@@ -146,7 +146,7 @@ export class HostReports {
       actors: this.#operations.actors,
       recorder: this.#operations.recorder,
       describe: reply => void threads.describe(describeMain()).then(reply),
-      metrics: reply => void this.#metrics().then(prometheusText).then(reply),
+      metrics: () => this.#metrics().then(prometheusText),
       history: (samplesMax, isLive, reply) => void history.read(samplesMax, isLive, disk()?.isOver).then(reply),
       busiest: () => this.#busiest.shown(),
       connections: (includesAll, reply) => void connectionsOf(threads, routes(), includesAll).then(reply),

@@ -7,6 +7,7 @@ import { monitorSubject } from '../../bus/subjects/subject.ts'
 import { HostConnection } from '../../bus/nats/host-connection.ts'
 import type { TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import type { Audit } from '../../model/audit/audit.ts'
+import { isAtReserve } from '../../runtime/descriptors.ts'
 
 export interface MonitorDoorOptions {
   /** Port on 127.0.0.1; 0 for any free one. */
@@ -22,6 +23,7 @@ export interface MonitorDoorOptions {
 
 /** Pages of nats-server's own monitor. */
 const pages = new Set(['varz', 'connz', 'routez', 'subsz', 'accountz', 'healthz'])
+const connectionsMax = 128
 const answerMsMax = 2_000
 const headerBytesMax = 8 * 1024
 
@@ -37,6 +39,10 @@ export class MonitorDoor {
     this.#nats = nats
     this.#gate = gate
     this.#audit = audit
+    server.maxConnections = connectionsMax
+    server.on('connection', socket => {
+      if (isAtReserve('monitor')) socket.destroy()
+    })
     server.on('request', (request, response) => void this.#answer(request, response))
   }
 
@@ -44,7 +50,8 @@ export class MonitorDoor {
   static async open({ port, gate, server: url, credentials, tls, audit }: MonitorDoorOptions): Promise<MonitorDoor> {
     const server = createServer({ maxHeaderSize: headerBytesMax, requestTimeout: 10_000, headersTimeout: 10_000 })
     await new Promise<void>((resolve, reject) => {
-      server.once('error', error => reject(new Error(`the monitor port ${port} cannot be used: ${error.message}`)))
+      // The listener stays, since a failed `accept` would otherwise end the host.
+      server.on('error', error => reject(new Error(`the monitor port ${port} cannot be used: ${error.message}`)))
       server.listen({ host: '127.0.0.1', port }, resolve)
     })
     try {

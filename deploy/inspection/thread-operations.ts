@@ -5,6 +5,9 @@ import type { ActorSystem } from '../../runtime/actor-system.ts'
 import { shownText } from './shown-text.ts'
 import { type ProfileOrder, profileThread } from '../../ops/profile/thread-profile.ts'
 import type { FoundActors, RecordOrder, ThreadRecorder } from './thread-recorder.ts'
+import { lazily } from '../../runtime/descriptors.ts'
+
+const loadRecorder = lazily(() => import('./thread-recorder.ts'), 'fewModules')
 
 /** What an operator can do with the actors of a thread: see `HostOperations`. */
 export class ThreadOperations {
@@ -30,7 +33,7 @@ export class ThreadOperations {
   /** Loads the recorder on first use, since most hosts never record. */
   async #record(order: RecordOrder): Promise<FoundActors | undefined> {
     if (this.#recorder === undefined) {
-      const { ThreadRecorder: Recorder } = await import('./thread-recorder.ts')
+      const { ThreadRecorder: Recorder } = await loadRecorder()
       this.#recorder ??= new Recorder(this.#system)
     }
     return this.#recorder.obey(order)

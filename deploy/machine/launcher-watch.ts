@@ -19,7 +19,8 @@ export function watchLauncher(environment: Environment, ended: () => void): () =
   const parent = process.ppid
   const grandparent = shellParentOf(parent)
   const timer = setInterval(() => {
-    if (process.ppid === parent && (grandparent === undefined || shellParentOf(parent) === grandparent)) return
+    // A failed read proves nothing: the process may only lack a descriptor. If the shell has ended, `ppid` changes.
+    if (process.ppid === parent && (grandparent === undefined || (shellParentOf(parent) ?? grandparent) === grandparent)) return
     clearInterval(timer)
     ended()
   }, pollMs)

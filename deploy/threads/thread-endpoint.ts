@@ -14,6 +14,7 @@ import { addressOfHost, isLoopback } from '../configuration/configuration-securi
 import { requestPrefixOf } from '../nats/host-gateway.ts'
 import type { CommonSettings } from './thread-settings.ts'
 import type { ThreadUsers } from '../security/thread-users.ts'
+import { isAtReserve } from '../../runtime/descriptors.ts'
 
 /** Default for hosts beyond loopback, since firewalls need fixed ports. */
 const linksPortDefault = 7520
@@ -62,6 +63,7 @@ export class ThreadEndpoint {
         port,
         tls,
         asksCertificates: asksClients,
+        isFull: () => isAtReserve('links'),
         onError,
         onDenied: (user, what, address) => users.audit.refused({ door: 'link', act: what, address, user })
       })

@@ -2,7 +2,7 @@ import { type CausalContext, covers } from '../causal-context.ts'
 import { hash32 } from '../hash.ts'
 import type { Key } from '../key.ts'
 import type { Siblings } from '../versions/siblings.ts'
-import { type Dot, isSameDot } from '../versions/version-vector.ts'
+import type { Dot } from '../versions/version-vector.ts'
 
 const markSeed = 0x5e55_1011
 const markBits = 64
@@ -153,7 +153,7 @@ export class Session {
         this.keys.set(mark, { ...seen, hasAllDots: seen.hasAllDots && this.isComplete })
         continue
       }
-      const dots = [...own.dots, ...seen.dots.filter(dot => !own.dots.some(each => isSameDot(each, dot)))]
+      const dots = [...new Map([...own.dots, ...seen.dots].map(dot => [`${dot.vnode}:${dot.counter}`, dot])).values()]
       this.keys.set(mark, { ...combinedKeeper(own, seen), dots, hasAllDots: own.hasAllDots && seen.hasAllDots })
     }
     // The other session may have forgotten versions of any key that this one lists.

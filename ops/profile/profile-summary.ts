@@ -1,6 +1,9 @@
 import { limits } from '../../model/limits.ts'
 import { ownLaunch } from '../../model/node-launch.ts'
 import type { ProfileTable } from '../../runtime/inspection/cpu-profile.ts'
+import { lazily } from '../../runtime/descriptors.ts'
+
+const loadJobPool = lazily(() => import('../../runtime/threads/job-pool.ts'), 'fewModules')
 
 /** A completed profile, as the host keeps it. */
 export interface ThreadProfile {
@@ -21,7 +24,7 @@ const summaryMsMax = 60_000
  */
 export async function summaryOf(file: Uint8Array): Promise<ThreadProfile> {
   // Loaded on demand, because most hosts are never profiled.
-  const { JobPool } = await import('../../runtime/threads/job-pool.ts')
+  const { JobPool } = await loadJobPool()
   const pool = new JobPool({ threadsMax: 1, queueMax: 0, launch: ownLaunch(process) })
   try {
     const job = new URL('./profile-job.js', import.meta.url)

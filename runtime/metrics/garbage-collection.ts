@@ -1,4 +1,5 @@
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks'
+import { getHeapStatistics } from 'node:v8'
 import { kindOfThread } from './event-loop-delay.ts'
 import type { Metrics } from './metrics.ts'
 
@@ -35,7 +36,8 @@ export function watchGarbageCollection(metrics: Metrics, thread: string): () => 
   }
 }
 
+/** Unlike `process.memoryUsage`, this opens no file, so it cannot fail. */
 function bytesInUse(): number {
-  const { heapUsed, arrayBuffers } = process.memoryUsage()
-  return heapUsed + arrayBuffers
+  const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics()
+  return heap + buffers
 }

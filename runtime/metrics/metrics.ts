@@ -35,7 +35,7 @@ export interface Metrics {
   gauge(name: string, help: string, labels?: Labels, options?: GaugeOptions): Gauge
   /**
    * A value that is read only when metrics are collected. It is a counter if its name ends in `_total`, else a gauge. A new
-   * reader of a series replaces the previous one, whose count is kept.
+   * reader of a series replaces the previous one, whose count is kept. If `read` throws, its last result counts.
    */
   observe(name: string, help: string, read: () => number, labels?: Labels, options?: GaugeOptions): void
   /** @param bounds upper bounds of the buckets, ascending; a last bucket without a bound is added */
@@ -74,6 +74,15 @@ export interface SeriesSnapshot {
 class Value implements Counter, Gauge {
   value = 0
   read: (() => number) | undefined = undefined
+  lastRead = 0
+  /** Never throws. Readers of files fail while no descriptor is free, and measuring must not end a thread. */
+  measure(): number {
+    try {
+      return (this.lastRead = this.read!())
+    } catch {
+      return this.lastRead
+    }
+  }
   add(amount = 1): void {
     this.value += amount
   }
@@ -127,7 +136,10 @@ export class MetricRegistry implements Metrics {
   observe(name: string, help: string, read: () => number, labels: Labels = {}, options: GaugeOptions = {}): void {
     const type = name.endsWith('_total') ? 'counter' : 'gauge'
     const value = this.#handle(type, name, help, labels, undefined, options) as Value
-    if (type === 'counter' && value.read !== undefined && value.read !== read) value.value += value.read()
+    if (type === 'counter' && value.read !== undefined && value.read !== read) {
+      value.value += value.measure()
+      value.lastRead = 0
+    }
     value.read = read
   }
 
@@ -176,9 +188,9 @@ export class MetricRegistry implements Metrics {
   }
 }
 
-function valueOf({ value, read }: Value, type: Family['type']): number {
-  if (read === undefined) return value
-  return type === 'counter' ? value + read() : read()
+function valueOf(handle: Value, type: Family['type']): number {
+  if (handle.read === undefined) return handle.value
+  return type === 'counter' ? handle.value + handle.measure() : handle.measure()
 }
 
 const nothing = Object.freeze({ add() {}, set() {}, record() {} })

@@ -1,5 +1,8 @@
 import { mergedMetrics } from './merged-metrics.ts'
 import type { MetricSnapshot } from './metrics.ts'
+import { lazily } from '../descriptors.ts'
+
+const loadClient = lazily(() => import('prom-client'), 'fewModules')
 
 /** @see https://prometheus.io/docs/instrumenting/exposition_formats/ */
 export const prometheusContentType = 'text/plain; version=0.0.4; charset=utf-8'
@@ -14,7 +17,7 @@ export async function prometheusText(
   prefix = 'carillon_'
 ): Promise<string> {
   // Loaded on the first request instead of at the start, because it takes half as long to load as a thread.
-  const { Counter, Gauge, Registry } = await import('prom-client')
+  const { Counter, Gauge, Registry } = await loadClient()
   const registry = new Registry()
   registry.setDefaultLabels({ ...labels })
   const texts: string[] = []

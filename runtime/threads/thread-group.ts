@@ -3,6 +3,10 @@ import type { ActorDescription, SupervisorSpec } from '../actor.ts'
 import { errorOf, errorText } from '../supervision/crash.ts'
 import type { MetricSnapshot } from '../metrics/metrics.ts'
 import { type ThreadEnd, type ThreadSpec, WorkerHost, type WorkerHostOptions } from './worker-host.ts'
+import { shortageText } from '../../model/descriptor-shortage.ts'
+import { canOpen, descriptorsToLoad } from '../descriptors.ts'
+
+const descriptorsPollMs = 250
 
 /** Specification of several threads under one supervisor. */
 export interface ThreadGroupSpec extends Pick<SupervisorSpec, 'name' | 'strategy' | 'intensity' | 'periodMs' | 'backoff'> {
@@ -135,6 +139,7 @@ export class ThreadGroup {
       }
     }
     if (delayMs > 0) await this.#pause(delayMs)
+    await this.#awaitDescriptors(thread)
     for (const next of affected) {
       if (this.#state !== 'running' || next.state !== 'restarting') continue
       try {
@@ -146,6 +151,14 @@ export class ThreadGroup {
       }
       if (this.#state !== 'running') await next.stop(false)
       else this.#options.onReplaced?.(next.name)
+    }
+  }
+
+  /** Without descriptors every start would fail, until the group gave up. */
+  async #awaitDescriptors({ name }: WorkerHost): Promise<void> {
+    for (let polls = 0; this.#state === 'running' && !canOpen(descriptorsToLoad.manyModules); polls++) {
+      if (polls === 0) this.#options.log.warn({ thread: name, error: shortageText }, 'a thread cannot restart yet')
+      await this.#pause(descriptorsPollMs)
     }
   }
 

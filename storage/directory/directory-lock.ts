@@ -18,6 +18,7 @@ import {
 import { join } from 'node:path'
 import { threadId } from 'node:worker_threads'
 import { hasReliableLocks, lockFile } from './kernel-lock.ts'
+import { isShortage } from '../../model/descriptor-shortage.ts'
 
 /** Tells a process from all others, also from later ones. */
 export interface ProcessName {
@@ -117,6 +118,9 @@ export class DirectoryLock {
     clearInterval(this.#beat)
     try {
       if (read(this.#path)?.text === JSON.stringify(this.#self)) unlinkSync(this.#path)
+    } catch (error) {
+      // The file stays, as after a crash.
+      if (!isShortage(error)) throw error
     } finally {
       if (this.#fd !== undefined) closeSync(this.#fd)
     }
@@ -176,7 +180,8 @@ function linked(from: string, to: string): boolean {
 function read(path: string): { readonly text: string; readonly touchedMs: number } | undefined {
   try {
     return { text: readFileSync(path, 'utf8'), touchedMs: statSync(path).mtimeMs }
-  } catch {
+  } catch (error) {
+    if (isShortage(error)) throw error
     return undefined
   }
 }
@@ -255,7 +260,9 @@ function startOf(pid: number): string {
 function line(path: string): string {
   try {
     return readFileSync(path, 'utf8').trim()
-  } catch {
+  } catch (error) {
+    // A process that cannot be looked up for now must not count as ended.
+    if (isShortage(error)) throw error
     return ''
   }
 }

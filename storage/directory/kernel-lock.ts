@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { closeSync, constants, openSync, statfsSync } from 'node:fs'
+import { isShortage } from '../../model/descriptor-shortage.ts'
 
 const forWriting = constants.O_RDWR | constants.O_CREAT
 const bsdExclusive = 0x20 | constants.O_NONBLOCK
@@ -55,9 +56,10 @@ export function lockFile(path: string): number | 'busy' | 'unsupported' {
  */
 function lockByProgram(fd: number): number | 'busy' | 'unsupported' {
   const env = { PATH: ['/usr/bin', '/bin', process.env['PATH']].filter(Boolean).join(':') }
-  const { status, stderr } = spawnSync('flock', ['-n', '3'], { stdio: ['ignore', 'ignore', 'pipe', fd], env })
+  const { status, stderr, error } = spawnSync('flock', ['-n', '3'], { stdio: ['ignore', 'ignore', 'pipe', fd], env })
   if (status === 0) return fd
   closeSync(fd)
+  if (error !== undefined && isShortage(error)) throw error
   // BusyBox ends with 1 after any error, but is silent only about a conflict.
   return status === 1 && stderr.length === 0 ? 'busy' : 'unsupported'
 }

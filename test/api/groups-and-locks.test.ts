@@ -30,7 +30,7 @@ t.test('groups: a user with a grant for a prefix → sees only its group, and th
   t.teardown(() => store.close())
   store.change('groups-listed', listed => ({ ...listed, groups }))
   const metrics = 'carillon_up 1\n'
-  store.inspect(() => ({ metrics: report => report(metrics) }))
+  store.inspect(() => ({ metrics: () => Promise.resolve(metrics) }))
   const { admin } = store
   const reader = readerOf('orders', 'ü')
   const listed = async (access: Access, bucket?: string) =>

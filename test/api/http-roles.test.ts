@@ -189,7 +189,7 @@ t.test('/metrics: a reader with a grant for one bucket → no series of other bu
   const series = (bucket: string): string => `carillon_bucket_requests_total{host="a",bucket="${bucket}",thread="data-0"} 7\n`
   const seen = `${series('mine')}${series('_jobs-mine')}${series('_others')}carillon_request_seconds_bucket{le="1"} 3\n`
   const metrics = `${series('mine-too')}${series('_jobs-salaries')}${seen}carillon_bucket_requests_total{bucket="salaries"} 1\n`
-  store.inspect(() => ({ metrics: report => report(metrics) }))
+  store.inspect(() => ({ metrics: () => Promise.resolve(metrics) }))
   t.equal((await ask('GET', '/metrics', undefined, reader.headers)).body, seen)
   t.equal((await ask('GET', '/metrics', undefined, operator.headers)).body, metrics)
 })

@@ -128,3 +128,11 @@ t.test('trace: a valid traceparent → unchanged after a round trip; an invalid 
   fc.assert(fc.property(fc.string(), text => parseTraceparent(text) === undefined))
   t.end()
 })
+
+t.test('metrics: a reader throws → its last value is shown until it works again', async t => {
+  const metrics = new MetricRegistry()
+  const texts = ['7', 'unreadable', '9']
+  metrics.observe('file_bytes', 'Size', () => JSON.parse(texts.shift()!) as number)
+  const shown = () => metrics.snapshot()[0]!.series[0]!.value
+  t.strictSame([shown(), shown(), shown()], [7, 7, 9])
+})

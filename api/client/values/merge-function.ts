@@ -1,6 +1,9 @@
 import { clearTimeout, setTimeout } from '../../../bus/real-time.ts'
 import type { JobPool } from '../../../runtime/threads/job-pool.ts'
 import { badRequest } from '../errors.ts'
+import { lazily } from '../../../runtime/descriptors.ts'
+
+const loadJobPool = lazily(() => import('../../../runtime/threads/job-pool.ts'), 'fewModules')
 
 /** Combines the concurrent values of a key, newest first, into one. */
 export type MergeFunction<T> = (values: readonly T[]) => T | Promise<T>
@@ -30,13 +33,17 @@ export class MergeCalls {
   }
 
   async close(): Promise<void> {
-    await (await this.#pool)?.close()
+    await (await this.#pool?.catch(() => undefined))?.close()
   }
 
   async #callModule(module: URL, values: readonly unknown[], timeoutMs: number): Promise<unknown> {
     // Most programs have no such module, and need no threads.
-    this.#pool ??= import('../../../runtime/threads/job-pool.ts').then(
-      jobs => new jobs.JobPool({ threadsMax: 1, queueMax: waitingMax, heapMbMax })
+    this.#pool ??= loadJobPool().then(
+      jobs => new jobs.JobPool({ threadsMax: 1, queueMax: waitingMax, heapMbMax }),
+      (error: unknown) => {
+        this.#pool = undefined
+        throw error
+      }
     )
     const result = await (await this.#pool).run(module, 'default', values, { timeoutMs })
     if (result.ok) return result.value
