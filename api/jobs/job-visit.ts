@@ -15,8 +15,11 @@ export interface Lead {
   readonly etag: string
   /** Set if it was listed. */
   readonly context: CausalContext | undefined
-  /** When the worker first visited it, by the hosts' clock. */
-  sinceMs?: number
+}
+
+/** Other workers may have listed it too. */
+export function wasListed(lead: Lead): boolean {
+  return lead.context !== undefined
 }
 
 interface VisitHost extends AttemptHost {
@@ -35,28 +38,29 @@ const graceMs = 5_000
 const waitMsMin = 50
 
 /** When to look again at something that may change at any moment. The pauses grow. */
-export function laterMs(lead: Lead, wallMs: number): number {
-  return wallMs + Math.min(lookMsMax, Math.max(waitMsMin, wallMs - (lead.sinceMs ??= wallMs)))
+export function laterMs(sinceMs: number, wallMs: number): number {
+  return wallMs + Math.min(lookMsMax, Math.max(waitMsMin, wallMs - sinceMs))
 }
 
 /**
  * Reads the record behind a pointer, and takes the next step for it.
+ * @param sinceMs when the worker first visited it, by the hosts' clock
  * @param committed a record that has just been committed
  * @throws {StoreError}
  */
-export async function visit(host: VisitHost, lead: Lead, committed?: KnownRecord): Promise<Visit> {
+export async function visit(host: VisitHost, lead: Lead, sinceMs: number, committed?: KnownRecord): Promise<Visit> {
   const { site, terms } = host
   const { records, ports } = site
   const { pointer, key } = lead
   const known = committed ?? (await records.read(key))
   const wallMs = ports.wallMs()
-  const untilMs = laterMs(lead, wallMs)
+  const untilMs = laterMs(sinceMs, wallMs)
   if (known.misfit !== undefined) host.report(misfitError(records.bucket, key, known.misfit))
   if (known.misfit === 'bucket') return { kind: 'done' }
   const verdict = records.judge(pointer, lead.etag, known)
   if (verdict === 'obsolete') return { kind: 'obsolete' }
   if (verdict === 'pending') {
-    if (wallMs - lead.sinceMs! >= graceMs) await records.fence(key, known)
+    if (wallMs - sinceMs >= graceMs) await records.fence(key, known)
     return { kind: 'waits', untilMs }
   }
   if (isParked(pointer)) return { kind: 'done' }
@@ -65,7 +69,7 @@ export async function visit(host: VisitHost, lead: Lead, committed?: KnownRecord
   if (lease === undefined) {
     const job = jobAt(known.record, pointer)!
     if (!terms.handlers.has(job.name)) return { kind: 'done' }
-    const yieldsUntilMs = site.overtaken.yieldsUntilMs(known.record, job, lead.context !== undefined, wallMs)
+    const yieldsUntilMs = site.overtaken.yieldsUntilMs(known.record, job, wasListed(lead), wallMs)
     if (yieldsUntilMs > wallMs) return { kind: 'waits', untilMs: yieldsUntilMs }
     const run = async () => (host.isStopped ? undefined : new JobAttempt(host, key, job, known).run(() => host.handled(lead)))
     const isAlone = mustRunAlone(job, terms.attempts)

@@ -10,7 +10,7 @@ import { JobPlaces } from './job-places.ts'
 import type { KnownRecord } from './job-records.ts'
 import { JobScans, type ScanHost } from './job-scans.ts'
 import type { JobSite, NearWorker } from './job-site.ts'
-import { laterMs, type Lead, visit } from './job-visit.ts'
+import { laterMs, type Lead, type Visit, visit, wasListed } from './job-visit.ts'
 
 /** Most leads that a worker remembers, and most that it takes from its own store without room. Scans find the others. */
 const leadsMax = 20_000
@@ -39,6 +39,8 @@ interface PlannedVisit {
   stage: 'waiting' | 'active'
   /** By the hosts' clock. */
   atMs: number
+  /** When its first visit began. */
+  sinceMs: number | undefined
   timer: Cancellable | undefined
   /** Whether it was listed before its time, so that other workers may wait for the same moment. */
   readonly isDelayed: boolean
@@ -122,7 +124,8 @@ export class JobWorker implements NearWorker, ScanHost {
   }
 
   unlisted(pointer: string): void {
-    if (this.#planned.get(pointer)?.lead.context !== undefined) this.forget(pointer)
+    const planned = this.#planned.get(pointer)
+    if (planned !== undefined && wasListed(planned.lead)) this.forget(pointer)
   }
 
   call(job: Job): Promise<unknown> {
@@ -176,9 +179,9 @@ export class JobWorker implements NearWorker, ScanHost {
     if (existing !== undefined) return existing
     const { wallMs, random } = this.site.ports
     const dueMs = timeOf(lead.pointer)
-    const isDelayed = lead.context !== undefined && dueMs > wallMs()
+    const isDelayed = wasListed(lead) && dueMs > wallMs()
     const atMs = isDelayed && dueMs < this.#hasRivalsUntilMs ? dueMs + random() * this.#spreadMs : dueMs
-    const planned: PlannedVisit = { lead, stage: 'waiting', atMs, timer: undefined, isDelayed }
+    const planned: PlannedVisit = { lead, stage: 'waiting', atMs, sinceMs: undefined, timer: undefined, isDelayed }
     this.#planned.set(lead.pointer, planned)
     return planned
   }
@@ -232,21 +235,29 @@ export class JobWorker implements NearWorker, ScanHost {
   }
 
   /** @returns when to visit it again; undefined if there is no need */
-  async #visit({ lead, isDelayed }: PlannedVisit, known: KnownRecord | undefined): Promise<number | undefined> {
+  async #visit(planned: PlannedVisit, known: KnownRecord | undefined): Promise<number | undefined> {
+    const { lead } = planned
+    const isFirst = planned.sinceMs === undefined
+    planned.sinceMs ??= this.site.ports.wallMs()
     try {
-      const isFirst = lead.sinceMs === undefined && lead.context !== undefined
-      const result = await visit(this, lead, known)
+      const result = await visit(this, lead, planned.sinceMs, known)
       if (result.kind === 'ran') await this.site.records.dropPointer(lead.pointer, lead.context)
       const isDropped = result.kind === 'obsolete' && (await this.#dropIfLeft(lead))
-      if (isFirst && !isDropped && (result.kind === 'taken' || result.kind === 'obsolete')) this.collisions++
-      if (isFirst && isDelayed && result.kind === 'taken') this.#noteRival()
-      if (isDelayed && result.kind === 'ran') this.#spreadMs = Math.max(spreadMsMin, this.#spreadMs - spreadMsPerWin)
+      if (wasListed(lead) && !isDropped) this.#noteRace(planned, result, isFirst)
       return 'untilMs' in result ? result.untilMs : undefined
     } catch (error) {
       if (error instanceof Forbidden || !(error instanceof StoreError)) this.#end({ error })
       else this.report(error)
-      return laterMs(lead, this.site.ports.wallMs())
+      return laterMs(planned.sinceMs, this.site.ports.wallMs())
     }
+  }
+
+  /** Notes whether this worker or another has won a listed job. Only the first visit can lose it. */
+  #noteRace({ isDelayed }: PlannedVisit, { kind }: Visit, isFirst: boolean): void {
+    if (isDelayed && kind === 'ran') this.#spreadMs = Math.max(spreadMsMin, this.#spreadMs - spreadMsPerWin)
+    if (!isFirst) return
+    if (kind === 'taken' || kind === 'obsolete') this.collisions++
+    if (isDelayed && kind === 'taken') this.#noteRival()
   }
 
   /** The first rival also spreads the jobs that are planned already. */
@@ -261,8 +272,9 @@ export class JobWorker implements NearWorker, ScanHost {
         this.#schedule(planned, planned.atMs + random() * this.#spreadMs)
   }
 
-  async #dropIfLeft({ pointer, context }: Lead): Promise<boolean> {
-    if (context !== undefined && (this.#obsolete.delete(pointer) || isParked(pointer))) {
+  async #dropIfLeft(lead: Lead): Promise<boolean> {
+    const { pointer, context } = lead
+    if (wasListed(lead) && (this.#obsolete.delete(pointer) || isParked(pointer))) {
       await this.site.records.dropPointer(pointer, context)
       return true
     }
