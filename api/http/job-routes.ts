@@ -4,6 +4,7 @@ import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring
 import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
+import { JobIntake } from '../jobs/job-intake.ts'
 import { asRefusal, idSource } from '../jobs/job-records.ts'
 import { hasJobs, serveJobRequest } from '../jobs/job-service.ts'
 import { valid } from '../request-members.ts'
@@ -48,6 +49,7 @@ export function jobRoutes(app: FastifyInstance, door: KeyDoor, host: () => strin
   const { core, settings } = door
   const ports = {
     core,
+    intake: new JobIntake(),
     pairBytesMax: settings.pairBytesMax,
     wallMs: () => door.wallMs(),
     nowMs: () => core.now(),

@@ -5,22 +5,26 @@ import { ordinaryBucketFault } from '../../model/key.ts'
 import { badRequest, errorOf } from '../client/errors.ts'
 import { valid } from '../request-members.ts'
 import { checkMatch, fitting, statusesOf } from './job-checks.ts'
+import type { IntakePorts, JobIntake } from './job-intake.ts'
 import { JobRecords, misfitError, type RecordPorts } from './job-records.ts'
 import { jobRequestOf, type JobWrite } from './job-request.ts'
 
 /** What a door provides for one request. */
-export interface JobServicePorts extends RecordPorts {
+export interface JobServicePorts extends RecordPorts, IntakePorts {
+  readonly intake: JobIntake
   readonly table: BucketTable
   readonly pairBytesMax: number
-  /** When the request arrived, by `nowMs`. */
-  readonly startedMs: number
 }
 
 /**
  * Serves a request about a key with jobs, for both doors. The door has checked the grants.
  * @returns the reply as JSON @throws {StoreError}
  */
-export async function serveJobRequest(bucket: string, body: Uint8Array, ports: JobServicePorts): Promise<string> {
+export function serveJobRequest(bucket: string, body: Uint8Array, ports: JobServicePorts): Promise<string> {
+  return ports.intake.run(body.length, ports, () => serve(bucket, body, ports))
+}
+
+function serve(bucket: string, body: Uint8Array, ports: JobServicePorts): Promise<string> {
   valid(ordinaryBucketFault(bucket))
   const request = jobRequestOf(bucket, body, ports.pairBytesMax)
   if (!hasJobs(ports.table, bucket))

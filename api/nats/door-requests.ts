@@ -159,8 +159,10 @@ export function missed(state: State, pending: Pending, reason: UndeliveredReason
 /** An attempt had no effect. @param why the reply if there is no further attempt */
 function retry(state: State, pending: Pending, cause: RetryCause | undefined, why: Fault, context: DoorContext): void {
   // If the coordinator named a pause, the caller gets it with the refusal. Waiting here would fill an overloaded host's door.
-  if (cause === undefined || cause.retryAfterMs !== undefined) return end(state, pending, why, context)
-  if (cause.code === 'overloaded' && !state.retries.take()) {
+  // But steps of requests for jobs are few, and giving one up would waste the steps before it.
+  const persists = why.code === 'overloaded' && pending.incoming.about?.operation === 'jobs'
+  if (cause === undefined || (cause.retryAfterMs !== undefined && !persists)) return end(state, pending, why, context)
+  if (cause.code === 'overloaded' && !persists && !state.retries.take()) {
     state.withheld.add()
     return end(state, pending, why, context)
   }

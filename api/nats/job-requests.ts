@@ -2,6 +2,7 @@ import type { Got, QuorumOptions, StoreReply, Written } from '../../actors/coord
 import { jobRanges } from '../../model/access/access.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { errorOf, StoreError } from '../client/errors.ts'
+import { tooManyJobRequests } from '../jobs/job-intake.ts'
 import { idSource } from '../jobs/job-records.ts'
 import { type JobServicePorts, serveJobRequest } from '../jobs/job-service.ts'
 import { jsonType } from '../json-value.ts'
@@ -32,6 +33,7 @@ export function serveJobs(state: State, incoming: Incoming, context: DoorContext
     (error: unknown) =>
       end(() => {
         if (!(error instanceof StoreError)) throw error
+        if (error === tooManyJobRequests) state.shed.add()
         refuse(state, incoming, error.fault, context)
       })
   )
@@ -81,6 +83,7 @@ function portsOf(state: State, incoming: Incoming, given: Given, context: DoorCo
       put: (put, options, timeoutMs) => send<Written>({ kind: 'put', ...put }, options, timeoutMs),
       delete: (del, options, timeoutMs) => send<Written>({ kind: 'delete', ...del }, options, timeoutMs)
     },
+    intake: state.jobIntake,
     table: state.table,
     pairBytesMax: state.args.pairBytesMax,
     startedMs: incoming.startedMs,

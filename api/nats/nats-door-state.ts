@@ -17,6 +17,7 @@ import type { Counter } from '../../runtime/metrics/metrics.ts'
 import type { ClientLimits } from '../client-limits.ts'
 import type { CoordinatorHandle, Routes } from '../client/requests/routes.ts'
 import type { DoorTrace, DoorTraces } from '../door-traces.ts'
+import { JobIntake } from '../jobs/job-intake.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { DoorConnection, Incoming } from './connection.ts'
 import type { KvRequest } from './kv-request.ts'
@@ -97,9 +98,10 @@ export interface State {
   readonly pending: IdTable<Pending>
   /** Requests for changes that wait, by correlation number. */
   readonly pulls: Map<number, { readonly reply: string; readonly untilMs: number }>
-  /** Number of requests for jobs that have begun, and their next steps, which count against the intake. */
+  /** Number of requests for jobs that wait or run, and their next steps, which count against the intake. */
   jobRequests: number
   readonly jobSteps: Map<number, () => void>
+  readonly jobIntake: JobIntake
   /** Undefined until the first request for jobs. */
   newJobId: (() => string) | undefined
   /** Admits requests by how long they have waited at the door. */
@@ -158,6 +160,7 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     pulls: new Map(),
     jobRequests: 0,
     jobSteps: new Map(),
+    jobIntake: new JobIntake(),
     newJobId: undefined,
     admission: new Admission({ ...admissionTerms, alertMs }),
     intake: new IntakeLimit(),
