@@ -5,7 +5,7 @@ import { shownContext } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { hintsStartOf, keyOfHint } from '../../model/repair/hint.ts'
 import { recordInVersion } from '../../model/jobs/envelope.ts'
-import { isOnlyLeased } from '../../model/jobs/job-record.ts'
+import { lacksValue } from '../../model/jobs/job-record.ts'
 import { type KeyRange, rangeBeyond, rangeOfPrefix } from '../../model/key-range.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -384,8 +384,8 @@ function note(job: Job, partition: number, key: Key, record: Uint8Array, context
   const seen = order.type === 'consistent' ? shownContext(decided) : siblings.context
   const winner = decided ?? (properties.resolver === 'last-write-wins' ? newest(siblings) : undefined)
   // A lease outlasts the delete of its key, so later passes find it again.
-  const isLease = properties.jobs === 'on' && decided !== undefined && isOnlyLeased(recordInVersion(decided))
-  const hadValue = !isLease && hasValue(siblings, context.wallMs())
+  const isBare = properties.jobs === 'on' && decided !== undefined && lacksValue(recordInVersion(decided))
+  const hadValue = !isBare && hasValue(siblings, context.wallMs())
   found.push({ action: 'delete', key, partition, clears: { seen, winner }, hadValue })
 }
 

@@ -82,7 +82,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
 
   /** As `Bucket.changes`, with the values. It leaves out a change if it knows that the same value was handled last. */
   changes(options: ChangesOptions = {}): ChangeFeed<Value, string> {
-    const filter = new ValueFilter<Value>(({ key, siblings }) => this.#recordIn(key, siblings[0]))
+    const filter = new ValueFilter<Value>(this.#site, ({ key, siblings }) => this.#recordIn(key, siblings[0]))
     return new ChangeFeed(this.#site.ports, this.name, options, rawBytes, filter)
   }
 

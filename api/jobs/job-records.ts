@@ -137,7 +137,7 @@ export class JobRecords {
       return (committed = await this.commit(key, edit, { known, ...terms }))
     } finally {
       this.#newKeys = isEmpty(known.record) && (committed?.record.jobs.length ?? 0) > 0 ? this.#newKeys + 1 : 0
-      if (etag !== '' && committed?.written === undefined) await this.fence(key, known).catch(() => {})
+      if (etag !== '' && committed?.written === undefined) await this.#release(key, etag)
     }
   }
 
@@ -154,7 +154,11 @@ export class JobRecords {
       const added = [...after].filter(([pointer]) => !before.has(pointer))
       let { etag } = known
       try {
-        if (added.length > 0) etag = await this.#prepare(key, known, record, added, timeoutMs)
+        if (added.length > 0) {
+          if (etag === '') etag = await this.reserve(key, timeoutMs).catch(asRefusal)
+          const writes = added.map(([pointer]) => this.writePointer(pointer, targetIn(record, pointer, key, etag), timeoutMs))
+          await Promise.all(writes).catch(asRefusal)
+        }
         terms.onSend?.()
         const written = await this.#swap(key, known.record, record, etag, timeoutMs)
         const committed = { record, etag: isEmpty(record) ? '' : hexOf(written.digest!), written, attempts }
@@ -164,6 +168,8 @@ export class JobRecords {
         if (dropped.length > 0) await this.#dropAll(dropped)
         return committed
       } catch (error) {
+        const isOpen = error instanceof StoreError && error.outcome === 'indeterminate'
+        if (etag !== known.etag && !hasChanged(error) && !isOpen) await this.#release(key, etag)
         if (!hasChanged(error) || attempts >= attemptsMax) throw error
       }
       if (attempts > 1) await this.#ports.pause(this.#ports.random() * pauseMsOf(attempts, this.#ports.nowMs() - startedMs))
@@ -214,24 +220,9 @@ export class JobRecords {
     )
   }
 
-  /** Writes the new pointers of a commit. @returns the ETag to commit on */
-  async #prepare(
-    key: string,
-    known: KnownRecord,
-    record: JobRecord,
-    added: readonly [string, string][],
-    timeoutMs: number
-  ): Promise<string> {
-    let { etag } = known
-    try {
-      if (etag === '') etag = await this.reserve(key, timeoutMs)
-      await Promise.all(added.map(([pointer]) => this.writePointer(pointer, targetIn(record, pointer, key, etag), timeoutMs)))
-      return etag
-    } catch (error) {
-      // If this fails too, the empty record stays until the key is written or repaired.
-      if (isEmpty(known.record)) await this.fence(key, { record: emptyRecord, etag }).catch(() => {})
-      return asRefusal(error)
-    }
+  /** Removes the reservation of an update that has failed. If this fails too, it stays until the key is written or repaired. */
+  #release(key: string, etag: string): Promise<void> {
+    return this.fence(key, { record: emptyRecord, etag }).catch(() => {})
   }
 
   /** @param stored what to write instead of the envelope of `record` */
@@ -246,7 +237,8 @@ export class JobRecords {
     const { core } = this.#ports
     if (etag === '') return this.#create(key, record, timeoutMs)
     const value = stored?.value ?? envelopeOf(record)
-    const isMarked = this.#isBookkeeping && isBookkeeping(before, record, value.length)
+    // The limit that has refused an update must not keep its reservation in place.
+    const isMarked = (this.#isBookkeeping || isEmpty(before)) && isBookkeeping(before, record, value.length)
     if (isEmpty(record))
       return core.delete(
         { key: keyOfText(this.bucket, key), context: undefined, ifMatch: etag, isBookkeeping: isMarked },

@@ -4,7 +4,7 @@ import type { JobRecord, Lease, StoredJob } from './job-record.ts'
 import { keyFault } from '../key.ts'
 import { limits } from '../limits.ts'
 import { isObject } from '../value-checks.ts'
-import { jsonOfBody, jsonTextOf, membersOf } from '../json-text.ts'
+import { type JsonMembers, jsonOfBody, jsonTextOf, membersOf } from '../json-text.ts'
 import type { Sibling } from '../versions/siblings.ts'
 import { MalformedValue, plainVersion } from '../versions/value-coding.ts'
 
@@ -12,6 +12,7 @@ import { MalformedValue, plainVersion } from '../versions/value-coding.ts'
  * The stored forms: a record is `{"envelope":1,"jobs":[…],"lease":{…},"value":…}`, and a pointer is `{"key":…,"job":…,"etag":…}`.
  */
 
+const memberNames = ['envelope', 'jobs', 'lease', 'value']
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9_.:-]{0,63}$/
 export const jobNameRule = '1 to 64 of A-Z a-z 0-9 _ . : -, beginning with a letter or digit'
 /** The most that the envelope with a lease takes, and that a job takes beside its name and data. */
@@ -43,6 +44,12 @@ export function recordIn(bytes: Uint8Array): JobRecord | undefined {
   const { jobs, lease } = json.value as Readonly<Record<string, unknown>>
   if (!Array.isArray(jobs) || !jobs.every(isJob) || (lease !== undefined && !isLease(lease))) return undefined
   return { value: members.get('value'), jobs, lease }
+}
+
+/** The name of a member that `envelopeOf` would not write back. @param envelope bytes that `recordIn` accepts */
+export function foreignMemberIn(envelope: Uint8Array): string | undefined {
+  const members = membersOf(jsonIn(envelope)!, 'the record') as JsonMembers
+  return [...members.keys()].find(name => !memberNames.includes(name))
 }
 
 /** The text as `recordIn` would find it in an envelope. @returns undefined if the bytes are not JSON */

@@ -69,6 +69,11 @@ export function hasWork({ jobs, lease }: JobRecord): boolean {
   return jobs.length > 0 || lease !== undefined
 }
 
+/** Whether there is an envelope, but no value in it. Conditions, feeds of values, clears and restores take the key as missing. */
+export function lacksValue(record: JobRecord | undefined): boolean {
+  return record !== undefined && record.value === undefined
+}
+
 /** Whether the key was deleted while a job ran. */
 export function isOnlyLeased(record: JobRecord | undefined): boolean {
   return record?.lease !== undefined && record.value === undefined && record.jobs.length === 0

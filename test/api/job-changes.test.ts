@@ -55,3 +55,17 @@ t.test('changes with jobs: a value returns after another member has handled a di
   await write('o3', 'last')
   t.equal(await next, 'put o1 open')
 })
+
+t.test('changes with jobs: a dead writer has reserved a deleted key → a resumed feed gets the delete', async t => {
+  const { store, orders, write, follow } = await feedRig(t)
+  const feed = await follow()
+  await write('o1', 'placed')
+  t.equal(await nextOf(feed), 'put o1 placed')
+  await store.advance(5_000)
+  await feed.return()
+  await orders.delete('o1')
+  await store.bucket('orders').create('o1', { envelope: 1, jobs: [] })
+  await store.advance(5_000)
+  await write('o2', 'placed')
+  t.equal(await nextOf(orders.changes({ prefix: 'o', since: feed.position })), 'delete o1 undefined')
+})

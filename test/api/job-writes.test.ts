@@ -125,3 +125,41 @@ t.test('jobs: the last worker has died with a lease → once that has run out, a
   await plain.clear()
   t.equal(await plain.get('q'), undefined)
 })
+
+t.test('jobs: a plain update takes the envelope for the value → refused, with or without jobs in it', async t => {
+  const { parcels, plain, set } = await parcelRig(t)
+  await set('busy', { grams: 1 })
+  await parcels.update('idle', () => ({ grams: 1 }))
+  await plain.create('reserved', { envelope: 1, jobs: [] })
+  for (const key of ['busy', 'idle', 'reserved']) {
+    const { etag } = (await plain.get(key))!
+    const weighed = plain.update(key, parcel => ({ ...(parcel as object), grams: 2 }))
+    await rejectsWith(t, weighed, { code: 'bad_request', outcome: 'refused', message: /"grams".*withJobs/ })
+    t.equal((await plain.get(key))!.etag, etag)
+  }
+  const earlier = { envelope: 1, jobs: [], value: 1, grams: 2 }
+  for (let imports = 0; imports < 2; imports++) await plain.set('imported', earlier)
+  t.strictSame((await plain.get('imported'))!.value, earlier)
+})
+
+for (const state of ['reserved', 'deleted while its job runs'])
+  t.test(`jobs: a key is ${state} → conditions, touches and clears find no value, and a create keeps the lease`, async t => {
+    const { store, parcels, plain } = await parcelRig(t)
+    await plain.configure({ type: 'consistent', jobs: 'on' })
+    const running = { job: 'ship', pointer: pointerAt(store.wallMs(), 'a'), untilMs: store.wallMs() + 600_000 }
+    const lease = state === 'reserved' ? undefined : running
+    const bare = { envelope: 1, jobs: [], ...(lease && { lease }) }
+    for (const value of [{ grams: 5 }, { envelope: 1, jobs: [], value: { grams: 5 } }]) {
+      await plain.set('p', bare)
+      await rejectsWith(t, plain.put('p', value, { ifMatch: '*' }), { code: 'precondition_failed' })
+      await rejectsWith(t, plain.delete('p', { ifMatch: '*' }), { code: 'precondition_failed' })
+      await rejectsWith(t, plain.create('p', { envelope: 1, jobs: [] }), { code: 'key_exists' })
+      t.notOk(await plain.touch('p', 0))
+      await plain.create('p', value)
+      t.strictSame((await parcels.get('p'))!.value, { grams: 5 })
+      fits(t, (await plain.get('p'))!.value, { lease })
+      await rejectsWith(t, plain.create('p', value), { code: 'key_exists' })
+    }
+    await plain.set('p', bare)
+    fits(t, await plain.clear(), { deleted: 0 })
+  })

@@ -115,3 +115,26 @@ t.test('jobs: an import of plain values keeps them, and a mirror takes them and 
   await rig.restore(backup, { isMirror: true })
   t.same([await rig.stored(), (await rig.during(plain.get('due')))!.value], [{ records: ['due'], pointed: [] }, 'plain'])
 })
+
+play('a slow writer has reserved a new key → a feed of values shows no delete before its value', async (t, rig) => {
+  const feed = rig.trips.changes({ prefix: 'new' })
+  await feed.ready()
+  const next = feed.next()
+  await rig.plain.create('new', { envelope: 1, jobs: [] })
+  await rig.world.pause(400)
+  await rig.set('new')
+  fits(t, (await next).value, { op: 'put', value: 'booked' })
+  await feed.return()
+})
+
+play('a rate refuses updates at any of their steps → none leaves its reservation', async (t, { world, plain, set }) => {
+  await plain.configure({ rate: 5 })
+  await world.pause(3_000)
+  const keys = Array.from({ length: 60 }, (_, at) => `k${at}`)
+  const results = await Promise.allSettled(keys.map((key, at) => world.pause(at * 50).then(() => set(key))))
+  const refused = keys.filter((_, at) => results[at]!.status === 'rejected')
+  await plain.configure({ rate: 0 })
+  await world.pause(3_000)
+  t.ok(refused.length > 10)
+  for (const key of refused) t.notOk(await plain.has(key))
+})

@@ -8,7 +8,7 @@ import type { StoreRequest } from '../coordinator-protocol.ts'
 import { keepTtl } from '../option-table.ts'
 import type { RequestProgress } from '../tracing/kept-request.ts'
 import { revivalFault } from '../writes/kept-expiry.ts'
-import { asGiven, continuesRecord, type JobTerms, jobWriteOf } from './job-writes.ts'
+import { asGiven, continuesRecord, findsNoValue, type JobTerms, jobWriteOf } from './job-writes.ts'
 
 type Write = Exclude<StoreRequest, { kind: 'get' }>
 
@@ -53,8 +53,9 @@ function effectOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: 
   if (request.kind === 'get') return unchanged(decided, before, undefined)
   if (decided.erasesByMs !== undefined) return erased(decided, before, decided.erasesByMs, wallMs)
   const isLive = before !== undefined && !before.tombstone && (before.expiresMs === 0 || before.expiresMs > wallMs)
+  const isFound = isLive && !(jobs !== undefined && findsNoValue(request, before))
   const refusal =
-    refusalOf(request, before, isLive, jobs) ??
+    refusalOf(request, before, isFound, jobs) ??
     (isLive ? undefined : revivalFault(request, shownRecord(before), decided.expiresMs, wallMs))
   if (refusal !== undefined) return unchanged(decided, before, refusal)
   const isDelete = request.kind === 'delete'
@@ -62,7 +63,7 @@ function effectOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: 
   // A clear also deletes an expired value, which a host with a slower clock would still show.
   const isCleared =
     isDelete && request.clears !== undefined && before?.tombstone === false && !hasOutdatedContext(request, before, true, jobs)
-  if ((isDelete || isTouch) && !isLive && !isCleared) return unchanged(decided, before, undefined)
+  if ((isDelete || isTouch) && !isFound && !isCleared) return unchanged(decided, before, undefined)
   const { expiresMs } = !isDelete && isLive && request.ttlSeconds === keepTtl ? before : decided
   const write = jobs === undefined ? asGiven : jobWriteOf(request, isLive ? before : undefined, expiresMs, jobs, wallMs)
   if (write.kind === 'refused') return unchanged(decided, before, write.why)

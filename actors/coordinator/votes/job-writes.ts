@@ -1,11 +1,11 @@
 import { type Fault, fault } from '../../../model/fault.ts'
 import { addsNothing, isBookkeeping } from '../../../model/jobs/bookkeeping.ts'
-import { envelopeOf, jsonIn, largestBytesOf, recordIn, recordInVersion } from '../../../model/jobs/envelope.ts'
-import { deleted, emptyRecord, hasWork, type JobRecord } from '../../../model/jobs/job-record.ts'
+import { envelopeOf, foreignMemberIn, jsonIn, largestBytesOf, recordIn, recordInVersion } from '../../../model/jobs/envelope.ts'
+import { deleted, emptyRecord, hasWork, type JobRecord, lacksValue } from '../../../model/jobs/job-record.ts'
 import { isTooDeep, jsonDepthMax } from '../../../model/json-text.ts'
 import { keyLengthOf } from '../../../model/key.ts'
 import type { Sibling } from '../../../model/versions/siblings.ts'
-import type { TypedValue } from '../../../model/versions/value-coding.ts'
+import { plainVersion, type TypedValue } from '../../../model/versions/value-coding.ts'
 import type { DeleteRequest, PutRequest } from '../coordinator-protocol.ts'
 
 /** What a write needs in a bucket with jobs. */
@@ -35,6 +35,16 @@ const notBookkeeping = refusal(
 )
 
 /**
+ * Whether the request asks if the key has a value, and `live` is an envelope without one. An ETag and a reservation ask about the
+ * record instead: a reservation that replaced a record would make its writer drop the lease.
+ */
+export function findsNoValue(request: PutRequest | DeleteRequest, live: Sibling): boolean {
+  const mode = request.kind === 'put' ? request.mode : undefined
+  if (request.ifMatch !== '*' && mode !== 'create' && mode !== 'touch') return false
+  return lacksValue(recordInVersion(live)) && !(request.kind === 'put' && lacksValue(recordIn(request.value)))
+}
+
+/**
  * What becomes of a write in a bucket with jobs, once its conditions are met.
  * @param live the key's value, unless that is deleted or has expired
  * @param expiresMs the expiry that the write would give it
@@ -59,16 +69,37 @@ export function jobWriteOf(
     const after = given ?? (hasWork(before) ? undefined : { ...emptyRecord, value: jsonIn(request.value) ?? '' })
     return keepsExpiry && after !== undefined && isBookkeeping(before, after, request.value.length) ? bookkeeping : notBookkeeping
   }
+  const foreign = given && foreignMemberIn(request.value)
+  if (foreign !== undefined && (lacksValue(given) || (before !== undefined && changesEnvelope(request, live!))))
+    return refusal(
+      `the envelope of a key with jobs cannot keep the member ${JSON.stringify(foreign.slice(0, 64))}: ` +
+        'change the value through store.withJobs, or write it without the envelope'
+    )
   if (before === undefined || !hasWork(before) || request.mode === 'touch') return asGiven
   if (given === undefined) return plainWriteOf(request, before, terms)
+  // The key was deleted while a job ran, and its creator does not know that lease.
+  if (request.mode === 'create')
+    return expiresMs === 0 ? mergedIfFits(request, { ...given, lease: before.lease }, terms) : wouldExpire
   // Workers of earlier releases set no mark, but only workers change a lease.
   return given.lease?.untilMs !== before.lease?.untilMs && addsNothing(before, given) ? bookkeeping : asGiven
+}
+
+/** Earlier releases stored envelopes with foreign members. Restores and fences have to write those as they are. */
+function changesEnvelope(request: PutRequest, live: Sibling): boolean {
+  const { value } = plainVersion(live)
+  const record = recordIn(value)
+  // A restore replaces an envelope without a value, but does not name its ETag.
+  if (record === undefined || (lacksValue(record) && request.ifMatch === '')) return false
+  return Buffer.compare(value, request.value) !== 0
 }
 
 function plainWriteOf(request: PutRequest, before: JobRecord, terms: JobTerms): JobWrite {
   const value = jsonIn(request.value)
   if (value === undefined || isTooDeep(`[${value}]`)) return notJson
-  const after = { ...before, value }
+  return mergedIfFits(request, { ...before, value }, terms)
+}
+
+function mergedIfFits(request: PutRequest, after: JobRecord, terms: JobTerms): JobWrite {
   const [size, limit] = [keyLengthOf(request.key) + largestBytesOf(after), terms.pairBytesMax]
   if (size <= limit) return merged(after, terms)
   const detail = `key, value and the key's jobs need ${size} bytes, over the limit of ${limit}: make the value smaller`
@@ -76,7 +107,7 @@ function plainWriteOf(request: PutRequest, before: JobRecord, terms: JobTerms): 
 }
 
 function deleteOf(request: DeleteRequest, before: JobRecord | undefined, terms: JobTerms, wallMs: number): JobWrite {
-  const hasNoValue = before !== undefined && before.value === undefined
+  const hasNoValue = lacksValue(before)
   if (request.isBookkeeping) return hasNoValue ? asGiven : notBookkeeping
   if (before?.lease === undefined || before.lease.untilMs <= wallMs) return asGiven
   // That is how a worker of an earlier release ends the lease of a deleted key.

@@ -73,6 +73,8 @@ export interface StoreChange<T, K extends StoreKey = StoreKey> {
 
 /** Stands between a feed of bytes and its loop. */
 export interface ChangeFilter<T, K extends StoreKey> {
+  /** Sees the changes of a reply before the first of them is passed. It never rejects. */
+  prepare(changes: readonly Change[]): Promise<void>
   /** @returns what the loop gets; undefined to leave the change out, which then counts as handled */
   pass(change: StoreChange<Uint8Array, K>): StoreChange<T, K> | undefined
   /** The changes that have passed may no longer be the last ones that were handled. */
@@ -291,6 +293,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
         this.#members.delete(this)
         throw error
       })
+    if (pulled !== undefined && this.#filter !== undefined) await this.#filter.prepare(pulled.changes)
     if (!isMember) this.#members.delete(this)
     // The caller exited the loop, or the store was closed.
     if (pulled === undefined || this.#ended.signal.aborted) return this.#ended.abort()
