@@ -321,7 +321,12 @@ export class RunningHost implements Host {
     await this.#system?.stop()
     const lasts = await this.#threads?.stop()
     await this.#closeParts()
-    if (lasts !== undefined) this.#identity.close(mayResumeEpochs(this.#settings) ? lasts : new Map())
+    try {
+      if (lasts !== undefined) this.#identity.close(mayResumeEpochs(this.#settings) ? lasts : new Map())
+    } catch (error) {
+      // All acknowledged writes are in the log, so a full disk or a lack of descriptors loses nothing here.
+      this.#log.warn({ error: String(error) }, 'the clean stop cannot be saved: the next start recovers as after a crash')
+    }
     this.#lock.release()
     this.#log.info({}, 'the host has stopped')
   }
