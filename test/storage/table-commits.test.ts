@@ -1,3 +1,4 @@
+// test: seconds 120
 import { mkdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
