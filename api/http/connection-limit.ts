@@ -57,7 +57,9 @@ export class ConnectionLimit {
 
   #accept(socket: Socket): void {
     const isFull = this.#open.size >= this.#limit || isAtReserve('http')
-    if (isFull && ((this.#open.size > 0 && !this.#makeRoom()) || isAtReserve('replacing'))) {
+    // This is checked first, because making room frees a low descriptor, which hides how many are taken.
+    const isExhausted = isFull && isAtReserve('replacing')
+    if ((isFull && this.#open.size > 0 && !this.#makeRoom()) || isExhausted) {
       this.#closed.new.add()
       socket.destroy()
       return

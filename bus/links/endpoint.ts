@@ -28,7 +28,7 @@ export interface EndpointOptions {
   readonly asksCertificates?: boolean
   /** Default `limits.linkConnectionsMax`. */
   readonly connectionsMax?: number
-  /** Whether the process lacks the descriptors for a further connection. The limit then counts as reached. */
+  /** Whether the process lacks the descriptors for a further connection, which is then closed at once. */
   readonly isFull?: () => boolean
   /** Called with errors of connections, and when the endpoint fails. */
   readonly onError: (error: Error) => void
@@ -174,7 +174,8 @@ export class Endpoint {
   /** At the limit, a new connection takes the place of the oldest one without credentials. If there is none, it is refused. */
   #accept(socket: Socket): void {
     const { name, tls, asksCertificates = false, connectionsMax = limits.linkConnectionsMax, onError, onDenied } = this.#options
-    if (this.#connections.size >= connectionsMax || this.#options.isFull?.() === true) {
+    if (this.#options.isFull?.() === true) return void socket.destroy()
+    if (this.#connections.size >= connectionsMax) {
       const [oldest] = this.#newcomers
       if (oldest === undefined) return void socket.destroy()
       oldest.giveWay()

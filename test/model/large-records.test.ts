@@ -6,7 +6,7 @@ import { isFault } from '../../model/fault.ts'
 import { applied } from '../../model/mergeable/apply.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
 import { type Mutation, mutationOf } from '../../model/mergeable/mutation.ts'
-import { contextForClient, emptySiblings, merge, relation, type Siblings } from '../../model/versions/siblings.ts'
+import { emptySiblings, merge, relation, type Siblings } from '../../model/versions/siblings.ts'
 import { vnodeIdOf } from '../../model/versions/version-vector.ts'
 import fc from '../properties.ts'
 
@@ -44,7 +44,6 @@ const works: Readonly<Record<string, (size: number) => unknown>> = {
   'remove fields': size => changed(counters(size), { remove: names(size) }),
   'merge after an addition': size => merge(setOf(size), changed(setOf(size), { add: { tags: ['x'] } })),
   'compare single dots': size => relation(setOf(size, false), setOf(size, false)),
-  'shorten a context of single dots': size => contextForClient(setOf(size, false)),
   'find unsettled writes': size => unsettledIn([setOf(size), setOf(size)]),
   'recognize an erasure': size => isOnlyErasure(setOf(size), setOf(size), 3 * nowMs)
 }
