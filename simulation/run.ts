@@ -1,5 +1,5 @@
 import type { RingView } from '../actors/ring/ring-view.ts'
-import type { WorkMessage } from '../actors/repair/work-protocol.ts'
+import type { WorkMessage } from '../actors/repair/work/work-protocol.ts'
 import { addressOf, threadAddressOf } from '../bus/bus.ts'
 import { BrokenInvariant } from '../model/assertion.ts'
 import type { Key } from '../model/key.ts'

@@ -1,4 +1,4 @@
-import { type DescribeWork, workKeeperOf, type WorkReply } from '../repair/work-protocol.ts'
+import { type DescribeWork, workKeeperOf, type WorkReply } from '../repair/work/work-protocol.ts'
 import type { HostView } from '../ring/ring-view.ts'
 import type { FeedPorts } from './feed-ports.ts'
 

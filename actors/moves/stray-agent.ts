@@ -14,8 +14,8 @@ import {
   type DeliveryContext,
   toVnodes,
   type VnodeDelivery
-} from '../repair/deliveries.ts'
-import type { WorkFigures } from '../repair/work-protocol.ts'
+} from '../repair/handoff/deliveries.ts'
+import type { WorkFigures } from '../repair/work/work-protocol.ts'
 import {
   describeCluster,
   endWork,
@@ -24,7 +24,7 @@ import {
   workerBehaviour,
   type WorkerContext,
   type WorkerState
-} from '../repair/worker.ts'
+} from '../repair/work/worker.ts'
 import { encodeParcel } from '../vnode/moves/parcel.ts'
 import type { Stray } from '../vnode/moves/stray-protocol.ts'
 import type { Page, VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'

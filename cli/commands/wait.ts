@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { WorkItem } from '../../actors/repair/work-protocol.ts'
+import type { WorkItem } from '../../actors/repair/work/work-protocol.ts'
 import { isTemporaryError } from '../../api/client/errors.ts'
 import { counted, listed, printable } from '../../api/wording.ts'
 import { quorumOf } from '../../model/quorum.ts'

@@ -1,5 +1,5 @@
 import type { HintsListed } from '../../actors/coordinator/coordinator-protocol.ts'
-import type { WorkItem } from '../../actors/repair/work-protocol.ts'
+import type { WorkItem } from '../../actors/repair/work/work-protocol.ts'
 import { epochOfAll, isStable } from '../../actors/ring/floor-owners.ts'
 import type { Handover } from '../../actors/ring/handover.ts'
 import { awayOf, participantsOf } from '../../actors/ring/participants.ts'

@@ -1,4 +1,4 @@
-import { type FloorAgentReply, floorAgentName } from '../../actors/repair/floor-agent-protocol.ts'
+import { type FloorAgentReply, floorAgentName } from '../../actors/repair/floors/floor-agent-protocol.ts'
 import { leaderOf } from '../../actors/ring/floor-owners.ts'
 import { isReachable, preferenceOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'

@@ -1,5 +1,5 @@
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
-import type { WorkItem, WorkKind, WorkMessage, WorkReply } from '../../actors/repair/work-protocol.ts'
+import type { WorkItem, WorkKind, WorkMessage, WorkReply } from '../../actors/repair/work/work-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { WorkReply } from '../../actors/repair/work-protocol.ts'
+import type { WorkReply } from '../../actors/repair/work/work-protocol.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
 import { keyOfText } from '../../model/key.ts'

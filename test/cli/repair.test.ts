@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { WorkItem } from '../../actors/repair/work-protocol.ts'
+import type { WorkItem } from '../../actors/repair/work/work-protocol.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { fits } from '../patterns.ts'
 import { TestCluster } from './test-cluster.ts'

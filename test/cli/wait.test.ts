@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { WorkItem } from '../../actors/repair/work-protocol.ts'
+import type { WorkItem } from '../../actors/repair/work/work-protocol.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import { fault, type FaultCode } from '../../model/fault.ts'
 import type { BucketNeeds, PendingHints } from '../../ops/cluster/checkup.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { WorkItem, WorkLoss } from '../../actors/repair/work-protocol.ts'
+import type { WorkItem, WorkLoss } from '../../actors/repair/work/work-protocol.ts'
 import { actorRows, fullnessOf, groupsOf, idOf, ratesOf, totalsOf } from '../../console/model/actor-rows.ts'
 import { crashesOf, crashSentence } from '../../console/model/crashes.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ClearOrder } from '../../actors/repair/clearer-protocol.ts'
+import type { ClearOrder } from '../../actors/repair/erasure/clearer-protocol.ts'
 import type { Message } from '../../bus/bus.ts'
 import { descends } from '../../model/causal-context.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'

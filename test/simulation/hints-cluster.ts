@@ -1,4 +1,4 @@
-import { handoffAgent } from '../../actors/repair/handoff-agent.ts'
+import { handoffAgent } from '../../actors/repair/handoff/handoff-agent.ts'
 import { preferenceOf } from '../../actors/ring/ring-view.ts'
 import { hintsEnd, hintsStart } from '../../model/repair/hint.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'

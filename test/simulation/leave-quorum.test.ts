@@ -1,5 +1,5 @@
 import t from 'tap'
-import { handoffAgent } from '../../actors/repair/handoff-agent.ts'
+import { handoffAgent } from '../../actors/repair/handoff/handoff-agent.ts'
 import { preferenceOf } from '../../actors/ring/ring-view.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { ringOf } from '../../model/ring/ring.ts'

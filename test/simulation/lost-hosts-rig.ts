@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
 import type { ChangeOrder, HealingStatus, PlanOrder, WantedChange } from '../../actors/membership/gossip-protocol.ts'
-import { handoffAgent } from '../../actors/repair/handoff-agent.ts'
+import { handoffAgent } from '../../actors/repair/handoff/handoff-agent.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
 import { changesOf } from '../../model/moves/ring-change.ts'

@@ -1,4 +1,4 @@
-import { handoffAgent } from '../../actors/repair/handoff-agent.ts'
+import { handoffAgent } from '../../actors/repair/handoff/handoff-agent.ts'
 import type { ChangeOrder, PlanOrder, WantedChange } from '../../actors/membership/gossip-protocol.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import type { TransferStatus } from '../../actors/moves/transfer-protocol.ts'

@@ -1,7 +1,7 @@
 import type { CoordinatorMessage, PutRequest, QuorumOptions, StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import { vnodeNameOf } from '../../actors/ring/ring-view.ts'
 import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
-import type { WorkMessage, WorkReply } from '../../actors/repair/work-protocol.ts'
+import type { WorkMessage, WorkReply } from '../../actors/repair/work/work-protocol.ts'
 import { refTo, type Address, addressOf, type Message, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'

@@ -1,5 +1,5 @@
 import { strayAgent } from '../../actors/moves/stray-agent.ts'
-import type { WorkBehaviours } from '../../actors/repair/work-keeper.ts'
+import type { WorkBehaviours } from '../../actors/repair/work/work-keeper.ts'
 import { preferenceOf, type RingView } from '../../actors/ring/ring-view.ts'
 import { type Key, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
 import type { RingViews } from '../../simulation/cluster/ring-observer.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { exchangeAgent } from '../../actors/repair/exchange-agent.ts'
+import { exchangeAgent } from '../../actors/repair/exchange/exchange-agent.ts'
 import { encodeFloor, floorKeysOf } from '../../actors/ring/floor-codec.ts'
 import { strayAgent } from '../../actors/moves/stray-agent.ts'
 import { digestOf } from '../../model/versions/siblings-codec.ts'

@@ -1,4 +1,4 @@
-import { clearStepMsMax } from '../../../actors/repair/clearer-protocol.ts'
+import { clearStepMsMax } from '../../../actors/repair/erasure/clearer-protocol.ts'
 import { wait } from '../../../bus/real-time.ts'
 import { isTemporary } from '../../../model/fault.ts'
 import { backoffMs } from '../../../model/backoff.ts'

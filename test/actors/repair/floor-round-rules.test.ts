@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FloorRound } from '../../../actors/repair/floor-round.ts'
+import { FloorRound } from '../../../actors/repair/floors/floor-round.ts'
 import { classesHash, type KeyClasses } from '../../../actors/ring/key-classes.ts'
 import type { TreeRoot } from '../../../actors/vnode/repair/merkle-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'

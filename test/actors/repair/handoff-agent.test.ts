@@ -1,5 +1,5 @@
 import t from 'tap'
-import { handoffAgent } from '../../../actors/repair/handoff-agent.ts'
+import { handoffAgent } from '../../../actors/repair/handoff/handoff-agent.ts'
 import type { HintsListed } from '../../../actors/coordinator/coordinator-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import { fault } from '../../../model/fault.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { WorkBehaviours } from '../../../actors/repair/work-keeper.ts'
-import type { WorkKind } from '../../../actors/repair/work-protocol.ts'
+import type { WorkBehaviours } from '../../../actors/repair/work/work-keeper.ts'
+import type { WorkKind } from '../../../actors/repair/work/work-protocol.ts'
 import { addressOf, refTo } from '../../../bus/bus.ts'
 import type { ActorDescription } from '../../../runtime/actor.ts'
 import { SimulatedCluster } from '../../../simulation/cluster/simulated-cluster.ts'

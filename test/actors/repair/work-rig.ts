@@ -1,4 +1,4 @@
-import { endWork, renewLease } from '../../../actors/repair/worker.ts'
+import { endWork, renewLease } from '../../../actors/repair/work/worker.ts'
 import {
   type WorkArguments,
   type WorkItem,
@@ -6,7 +6,7 @@ import {
   type WorkMessage,
   type WorkReply,
   workRenewMs
-} from '../../../actors/repair/work-protocol.ts'
+} from '../../../actors/repair/work/work-protocol.ts'
 import { addressOf, refTo, threadAddressOf } from '../../../bus/bus.ts'
 import type { Behaviour, SupervisorSpec } from '../../../runtime/actor.ts'
 import type { SimulatedCluster } from '../../../simulation/cluster/simulated-cluster.ts'

@@ -1,6 +1,6 @@
 import type { HintsListed } from '../../../actors/coordinator/coordinator-protocol.ts'
 import type { RingKeeperReply } from '../../../actors/membership/ring-keeper-protocol.ts'
-import type { WorkArguments, WorkMessage } from '../../../actors/repair/work-protocol.ts'
+import type { WorkArguments, WorkMessage } from '../../../actors/repair/work/work-protocol.ts'
 import type { HostView } from '../../../actors/ring/ring-view.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import type { Envelope, Message, Ref, UndeliveredReason } from '../../../bus/bus.ts'

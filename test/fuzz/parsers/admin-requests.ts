@@ -1,7 +1,7 @@
 import { adminAnswer } from '../../../ops/admin-requests.ts'
 import { StoreError } from '../../../api/client/errors.ts'
 import { fullAccess } from '../../../model/access/access.ts'
-import { noProgress } from '../../../actors/repair/clear-progress.ts'
+import { noProgress } from '../../../actors/repair/erasure/clear-progress.ts'
 import { progressOf } from '../../../ops/buckets/clears.ts'
 import { MemoryHosts } from '../../api/memory-hosts.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'

@@ -1,0 +1,395 @@
+import { addressOf, type Message, type Ref, refTo } from '../../../bus/bus.ts'
+import { hasBallot } from '../../../model/consistent/ballot.ts'
+import { heldIn } from '../../../model/consistent/held.ts'
+import { shownContext } from '../../../model/consistent/shown-value.ts'
+import { type Fault, fault } from '../../../model/fault.ts'
+import { hintsStartOf, keyOfHint } from '../../../model/repair/hint.ts'
+import { recordInVersion } from '../../../model/jobs/envelope.ts'
+import { lacksValue } from '../../../model/jobs/job-record.ts'
+import { type KeyRange, rangeBeyond, rangeOfPrefix } from '../../../model/key-range.ts'
+import { bucketOf, type Key } from '../../../model/key.ts'
+import { limits } from '../../../model/limits.ts'
+import { holdsLog } from '../../../model/mergeable/entry.ts'
+import { hasValue } from '../../../model/mergeable/folded.ts'
+import { quorumOf } from '../../../model/quorum.ts'
+import { newest, type Sibling } from '../../../model/versions/siblings.ts'
+import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import type { Behaviour, Context, TimerId } from '../../../runtime/actor.ts'
+import type { Counter } from '../../../runtime/metrics/metrics.ts'
+import type { Accepted, ClearRequest, PutReply } from '../../coordinator/coordinator-protocol.ts'
+import { defaultsIn, propertiesOf, type ServedProperties, versionOf } from '../../ring/bucket-table.ts'
+import { epochOfAll } from '../../ring/floor-owners.ts'
+import { type HostView, isReachableDirectly, ownersOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
+import type { ListReply } from '../../vnode/list-protocol.ts'
+import { type RangePage, RangeScan } from '../../vnode/scans/range-scan.ts'
+import type { StoreResources } from '../../vnode/shared/store-resources.ts'
+import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import type { ClearOrder, ClearReply } from './clearer-protocol.ts'
+import { type DeleteOutcome, type Deletion, listCorrelations, TombstoneList } from './tombstone-list.ts'
+
+type Reply = PutReply | VnodeReply | ListReply
+/** From the clearer to itself, about one job: continue its deletes or its scan; stop waiting for its replies; forget it. */
+type JobTimer = { readonly kind: 'delete-on' | 'scan-on' | 'late' | 'forget'; readonly id: number }
+type ClearerMessage = ClearOrder | Reply | JobTimer
+type ClearerContext = Context<ClearerMessage, StoreResources>
+
+/** A record that a scan has found, and what to do with it. */
+type Found = { readonly key: Key; readonly partition: number } & (
+  | (Deletion & { readonly action: 'delete'; readonly hadValue: boolean })
+  /** A hint, or a tombstone that this owner may have missed. */
+  | { readonly action: 'deliver'; readonly siblings: Uint8Array; readonly owner: HostView }
+)
+
+/** One record in flight, or a list of them. */
+interface Asked {
+  readonly job: Job
+  readonly found: readonly Found[]
+  readonly list?: TombstoneList
+}
+
+/** Keys that are still to be scanned: the users' keys, or the hints for one host. */
+interface Range {
+  readonly partitions: readonly number[]
+  readonly range: KeyRange
+}
+
+/** One pass of one clear on this thread. */
+interface Job {
+  readonly id: number
+  readonly ranges: Range[]
+  /** Reads the next page of the last range. */
+  scan?: RangeScan | undefined
+  found: Found[]
+  /** The latest order, and the view and properties when it arrived. */
+  order: ClearOrder
+  view: RingView
+  properties: ServedProperties
+  /** The reply to `order`; undefined while that is carried out. */
+  reply: ClearReply | undefined
+  /** When the step in progress began. The following members also belong to that step. */
+  startedMs: number
+  /** Number of its entries in `#asked`. */
+  inFlight: number
+  /** Whether a `delete-on` waits for the budget. */
+  waitsForBudget: boolean
+  deleted: number
+  /** Size of the records that this step has found. */
+  foundBytes: number
+  fault: Fault | undefined
+  timer: TimerId | undefined
+}
+
+const jobsMax = 256
+/** A job that gets no order for this long is forgotten. A later order begins the pass again. */
+const idleMs = 30_000
+/** Limit on keys for all jobs together, so that their replies come in small batches. Each job may always have one list. */
+const inFlightMax = 256
+const foundMax = 4_096
+const foundBytesMax = 8 * 1024 * 1024
+/** Records that are read, and keys that are deleted, in one slice. */
+const scannedMax = 256
+const deletedMax = 16
+/** After this time a step begins no further deletes or scans. */
+const stepMs = 500
+const askMs = 2_000
+
+const outOfStep = fault('unavailable', 'it does not know the present ring or properties of the bucket yet')
+const busy = fault('overloaded', `it has ${jobsMax} clears in progress, which is the limit`, { limit: jobsMax })
+const unanswered = fault('timeout', 'an owner did not answer in time')
+
+/**
+ * Deletes the keys with a prefix from the partitions of its thread, as ordinary deletes. There is one per data thread.
+ * @see docs/decisions/0041-clear.md
+ */
+export const clearer: Behaviour<Clearer, ClearerMessage, { readonly publisher: string | undefined }, StoreResources> = {
+  kind: 'clearer',
+
+  start: ({ publisher }, context) => new Clearer(publisher, context),
+
+  receive: (state, message, context) => state.receive(message, context),
+
+  undelivered: (state, _reason, context) => state.replied(undefined, context),
+
+  summary: state => state.summary()
+}
+
+class Clearer {
+  readonly #cleared: Counter
+  readonly #failed: Counter
+  readonly #coordinator: Ref<ClearRequest>
+  readonly #jobs = new Map<number, Job>()
+  readonly #publisher: Ref<Accepted> | undefined
+  /** By correlation id, divided by `listCorrelations`. */
+  readonly #asked = new Map<number, Asked>()
+  #inFlight = 0
+  #lastId = 0
+
+  /** @param publisher name of the actor on this thread that hears of accepted writes */
+  constructor(publisher: string | undefined, { metrics, thread, resources }: ClearerContext) {
+    this.#publisher = publisher === undefined || !resources.settings.events ? undefined : refTo(addressOf(thread, publisher))
+    this.#cleared = metrics.counter('keys_cleared_total', 'Keys that were deleted by a clear or with their bucket')
+    this.#failed = metrics.counter('clear_steps_failed_total', 'Steps of a clear in which some keys could not be deleted')
+    this.#coordinator = refTo(addressOf(thread, 'coordinator'))
+  }
+
+  summary(): Record<string, number> {
+    return { clears: this.#jobs.size, in_flight: this.#inFlight }
+  }
+
+  receive(message: ClearerMessage, context: ClearerContext): void {
+    switch (message.kind) {
+      case 'clear-step':
+        return this.#take(message, context)
+      case 'delete-on':
+      case 'scan-on':
+      case 'late':
+      case 'forget':
+        return this.#timerFired(message, context)
+      default:
+        return this.replied(message, context)
+    }
+  }
+
+  #timerFired({ kind, id: jobId }: JobTimer, context: ClearerContext): void {
+    const job = this.#jobs.get(jobId)
+    if (job === undefined) return
+    if (kind === 'delete-on') this.#delete(job, context)
+    else if (kind === 'scan-on') this.#scan(job, context)
+    else if (kind === 'forget') this.#jobs.delete(job.id)
+    else for (const [id, asked] of [...this.#asked]) if (asked.job === job) this.#settle(id, asked, unanswered, context)
+  }
+
+  /** @param reply undefined if the request was not delivered */
+  replied(reply: Reply | undefined, context: ClearerContext): void {
+    const id = Math.floor(context.correlation / listCorrelations)
+    const asked = this.#asked.get(id)
+    if (asked === undefined) return
+    const outcome = outcomeOf(asked, reply, context)
+    if (outcome !== 'awaited') this.#settle(id, asked, outcome, context)
+  }
+
+  #settle(id: number, { job, found }: Asked, outcome: 'stored' | Fault, context: ClearerContext): void {
+    this.#asked.delete(id)
+    this.#inFlight -= found.length
+    job.inFlight--
+    if (outcome === 'stored') job.deleted += found.filter(each => each.action === 'delete' && each.hadValue).length
+    // In a consistent bucket, the key has changed since the scan.
+    else if (outcome.code !== 'precondition_failed') {
+      job.fault ??= outcome
+      job.found.push(...found)
+    }
+    if (job.found.length > 0 || job.ranges.length > 0 || job.waitsForBudget) this.#deleteSoon(job, context)
+    else if (job.inFlight === 0) this.#reply(job, context)
+  }
+
+  #take(order: ClearOrder, context: ClearerContext): void {
+    const { keys, pass, ticket, replyTo } = order
+    const refuse = (why: Fault): void => context.send(replyTo, { kind: 'clear-stepped', ticket, deleted: 0, fault: why })
+    const { shared, settings } = context.resources
+    if (shared.ring.news === undefined) return refuse(outOfStep)
+    const { view, table } = shared.ring.news
+    const properties = propertiesOf(table, bucketOf(keys), defaultsIn(view.replicas, settings.defaults))
+    const isSame = (properties.type ?? 'plain') === order.type && versionOf(table, bucketOf(keys)) === order.version
+    if (!isSame || epochOfAll(view) !== order.epoch) return refuse(outOfStep)
+    const known = [...this.#jobs.values()].find(
+      job =>
+        ticket !== 0 &&
+        job.order.keys === keys &&
+        job.order.pass === pass &&
+        [job.order.ticket, job.reply?.ticket].includes(ticket)
+    )
+    if (known?.order.ticket === ticket) {
+      known.order = order
+      return known.reply === undefined ? undefined : context.send(replyTo, known.reply)
+    }
+    if (known === undefined && this.#jobs.size >= jobsMax) return refuse(busy)
+    const step = {
+      order,
+      view,
+      properties,
+      reply: undefined,
+      startedMs: context.now(),
+      inFlight: 0,
+      waitsForBudget: false,
+      deleted: 0,
+      foundBytes: 0,
+      fault: undefined
+    }
+    const job: Job = Object.assign(
+      known ?? { id: ++this.#lastId, ranges: rangesOf(step, context), found: [], timer: undefined },
+      step
+    )
+    this.#jobs.set(job.id, job)
+    this.#after(stepMs + askMs + 100, 'late', job, context)
+    this.#delete(job, context)
+  }
+
+  /** Sends more of what earlier steps have found. When all of it is answered, the scan continues. */
+  #delete(job: Job, context: ClearerContext): void {
+    job.waitsForBudget = false
+    const inFlightBefore = this.#inFlight
+    while (job.found.length > 0 && (this.#inFlight < inFlightMax || job.inFlight === 0)) {
+      if (job.fault !== undefined || context.recently() >= job.startedMs + stepMs) break
+      if (this.#inFlight - inFlightBefore >= deletedMax) return this.#deleteSoon(job, context)
+      const id = ++this.#lastId
+      const asked = this.#send(job, id * listCorrelations, context)
+      this.#asked.set(id, asked)
+      this.#inFlight += asked.found.length
+      job.inFlight++
+    }
+    if (job.inFlight > 0) return
+    if (job.found.length > 0) this.#reply(job, context)
+    else this.#scan(job, context)
+  }
+
+  #deleteSoon(job: Job, context: ClearerContext): void {
+    if (!job.waitsForBudget) context.background('clear', { kind: 'delete-on', id: job.id })
+    job.waitsForBudget = true
+  }
+
+  #send(job: Job, correlation: number, context: ClearerContext): Asked {
+    const found = job.found.pop()!
+    const { key, partition } = found
+    const { resolver, durability } = job.properties
+    const replyTo = context.replyRef<Message>(correlation)
+    if (found.action === 'deliver') {
+      const to = refTo<VnodeMessage>(vnodeAddressOf(found.owner, partition))
+      context.send(to, { kind: 'replicate', key, siblings: found.siblings, resolver, durability, work: 'clear', replyTo }, askMs)
+      return { job, found: [found] }
+    }
+    const others = listedOwners(job, partition, context.host)
+    if (others === undefined) {
+      context.send(this.#coordinator, { kind: 'clear-key', key, clears: found.clears, replyTo }, askMs)
+      return { job, found: [found] }
+    }
+    const listed = [found]
+    for (let next = job.found.at(-1); listed.length < limits.listRequestsMax; next = job.found.at(-1)) {
+      if (next?.partition !== partition || next.action !== 'delete') break
+      listed.push(next)
+      job.found.pop()
+    }
+    const terms = { partition, others, resolver, durability, publisher: this.#publisher, correlation, budgetMs: askMs }
+    return { job, found: listed, list: new TombstoneList(listed, terms, context) }
+  }
+
+  /** Reads for one slice, and replies if the step is over. */
+  #scan(job: Job, context: ClearerContext): void {
+    const isOver = (): boolean => !wantsMore(job) || context.now() >= job.startedMs + stepMs
+    const resume = (): void => void context.background('clear', { kind: 'scan-on', id: job.id })
+    if (isOver()) return this.#reply(job, context)
+    job.scan ??= new RangeScan({ pairsMax: scannedMax, bytesMax: foundBytesMax, ...job.ranges.at(-1)! })
+    const page = job.scan.advance(context.resources.store, resume)
+    if (page === undefined) return
+    takePage(job, page, context)
+    if (isOver()) this.#reply(job, context)
+    else resume()
+  }
+
+  #reply(job: Job, context: ClearerContext): void {
+    const { deleted, fault: why } = job
+    const isComplete = job.ranges.length === 0 && job.found.length === 0
+    // A ticket must not come up again, not even after a restart.
+    const ticket = isComplete ? undefined : 1 + Math.floor(context.random() * 2 ** 52)
+    job.reply = { kind: 'clear-stepped', ticket, deleted, fault: why }
+    context.send(job.order.replyTo, job.reply)
+    this.#cleared.add(deleted)
+    if (why !== undefined) {
+      this.#failed.add()
+      context.log.info({ bucket: bucketOf(job.order.keys), code: why.code }, `a step of a clear failed: ${why.detail}`)
+    }
+    if (!isComplete) return this.#after(idleMs, 'forget', job, context)
+    context.cancel(job.timer!)
+    this.#jobs.delete(job.id)
+  }
+
+  #after(ms: number, kind: 'late' | 'forget', job: Job, context: ClearerContext): void {
+    if (job.timer !== undefined) context.cancel(job.timer)
+    job.timer = context.after(ms, { kind, id: job.id })
+  }
+}
+
+function outcomeOf({ list }: Asked, reply: Reply | undefined, context: ClearerContext): DeleteOutcome {
+  if (reply === undefined) return unanswered
+  if (list !== undefined) return list.replied(context.correlation % listCorrelations, reply as VnodeReply | ListReply, context)
+  return 'fault' in reply ? reply.fault : 'stored'
+}
+
+type Terms = Pick<Job, 'order' | 'view' | 'properties'>
+
+function reachableOwners({ view, properties }: Terms, partition: number, self: string): readonly HostView[] {
+  return ownersOf(view, partition, properties.n).filter(host => host.name === self || isReachableDirectly(host))
+}
+
+/** The other owners, if a `TombstoneList` can do all that a coordinator would. */
+function listedOwners(terms: Terms, partition: number, self: string): readonly HostView[] | undefined {
+  const { order, view, properties } = terms
+  const isSettled = view.future.length === 0 && properties.smaller === undefined && (view.others ?? []).length === 0
+  const owners = reachableOwners(terms, partition, self)
+  // A host beyond the owners would keep hints for one that is away.
+  const needed = view.hosts.length > properties.n ? properties.n : properties.w || quorumOf(view.hosts.length)
+  if (order.type !== 'plain' || !isSettled || owners.length < needed) return undefined
+  return owners.filter(({ name }) => name !== self)
+}
+
+function rangesOf(terms: Terms, { resources: { shared }, host }: ClearerContext): Range[] {
+  const { keys, pass } = terms.order
+  const all = [...shared.partitions]
+  const range = rangeOfPrefix(keys)
+  if (pass !== 'hints') {
+    const isOwn = (partition: number): boolean => {
+      const rank = reachableOwners(terms, partition, host).findIndex(({ name }) => name === host)
+      return pass === 'first' ? rank === 0 : rank >= 0
+    }
+    return [{ partitions: all.filter(isOwn), range }]
+  }
+  return all.flatMap(partition =>
+    [...(shared.hints.partition(partition)?.targets ?? [])].map(hintsStartOf).map(head => ({
+      partitions: [partition],
+      range: { ...range, after: (head + range.after) as Key, end: (head + range.end) as Key }
+    }))
+  )
+}
+
+function wantsMore({ ranges, found, foundBytes, fault: why }: Job): boolean {
+  return ranges.length > 0 && found.length < foundMax && foundBytes < foundBytesMax && why === undefined
+}
+
+/** Takes a page of the last range. The keys of a partition stay together, so that they are deleted in lists. */
+function takePage(job: Job, { pairs, next }: RangePage, context: ClearerContext): void {
+  const { partitions, range } = job.ranges.pop()!
+  job.scan = undefined
+  for (const { partition, key, siblings } of pairs.toSorted((a, b) => a.partition - b.partition))
+    note(job, partition, key, siblings, context)
+  // A clear needs no order, so a long range continues partition by partition, with fewer seeks and longer lists.
+  if (next !== undefined)
+    for (const partition of partitions) job.ranges.push({ partitions: [partition], range: rangeBeyond(range, next) })
+}
+
+function note(job: Job, partition: number, key: Key, record: Uint8Array, context: ClearerContext): void {
+  const { order, properties, found } = job
+  const siblings = decodeSiblings(record)
+  const { versions } = siblings
+  const decided = order.type === 'consistent' ? heldIn(siblings).value : undefined
+  const isLeft = order.type === 'consistent' ? decided?.tombstone === false : versions.some(version => isLeftIn(order, version))
+  const isSentAgain = order.isShortOfHosts && order.pass === 'rest'
+  if (!isLeft && !isSentAgain) return
+  job.foundBytes += record.length
+  if (order.pass === 'hints' || (!isLeft && order.type !== 'consistent')) {
+    const isHint = order.pass === 'hints'
+    for (const owner of reachableOwners(job, partition, context.host))
+      if (isHint || owner.name !== context.host)
+        found.push({ action: 'deliver', key: isHint ? keyOfHint(key) : key, partition, siblings: record, owner })
+    return
+  }
+  const seen = order.type === 'consistent' ? shownContext(decided) : siblings.context
+  const winner = decided ?? (properties.resolver === 'last-write-wins' ? newest(siblings) : undefined)
+  // A lease outlasts the delete of its key, so later passes find it again.
+  const isBare = properties.jobs === 'on' && decided !== undefined && lacksValue(recordInVersion(decided))
+  const hadValue = !isBare && hasValue(siblings, context.wallMs())
+  found.push({ action: 'delete', key, partition, clears: { seen, winner }, hadValue })
+}
+
+/** In a plain bucket, the tombstones of its earlier types go as well: a vote would hide later values, and a log later operations. */
+function isLeftIn({ type }: ClearOrder, version: Sibling): boolean {
+  return !version.tombstone || (type === 'plain' && (hasBallot(version) || holdsLog(version)))
+}

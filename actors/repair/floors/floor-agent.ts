@@ -1,0 +1,335 @@
+import { refTo, type Ref } from '../../../bus/bus.ts'
+import { fault } from '../../../model/fault.ts'
+import { limits } from '../../../model/limits.ts'
+import type { Behaviour, Context } from '../../../runtime/actor.ts'
+import type { Counter } from '../../../runtime/metrics/metrics.ts'
+import { type BucketTable, keyClassesOf } from '../../ring/bucket-table.ts'
+import { EpochCheck } from './epoch-check.ts'
+import type { FloorAgentMessage, FloorAgentReply } from './floor-agent-protocol.ts'
+import { FloorRound, phases } from './floor-round.ts'
+import { bucketsOfClasses, classesHash, type KeyClasses } from '../../ring/key-classes.ts'
+import { followRing, type RenewRing } from '../../membership/ring-keeper-protocol.ts'
+import type { RingNews } from '../../ring/ring-news.ts'
+import { epochOfAll, isStable, leaderOf } from '../../ring/floor-owners.ts'
+import { awayOf } from '../../ring/participants.ts'
+import { hostNamed, ownersOf, preferenceOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
+import { floorDefaults, type SystemResources } from '../../ring/system-resources.ts'
+import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
+
+type AgentMessage =
+  | FloorAgentMessage
+  | VnodeReply
+  | RingNews
+  | RenewRing
+  | { readonly kind: 'look' }
+  | { readonly kind: 'check-again' }
+  | { readonly kind: 'late'; readonly round: number; readonly phase: string }
+
+type AgentContext = Context<AgentMessage, SystemResources>
+
+/** State of a partition that this host leads, because it is the first owner. */
+interface Led {
+  dueMs: number
+  pauseMs: number
+  /** Number of tombstones at the last request to the vnode. */
+  tombstones: number
+  why: string
+  attempt: Attempt | undefined
+}
+
+/** The rounds of one partition, one for each class that has tombstones. They follow each other without a pause. */
+interface Attempt {
+  /** The classes that have not had their round. */
+  readonly classes: number[]
+  purged: number
+  /** Why the first round that failed did so; '' if none has. */
+  why: string
+}
+
+interface AgentState {
+  view: RingView | undefined
+  table: BucketTable
+  readonly led: Map<number, Led>
+  readonly rounds: Map<number, FloorRound>
+  /** Partitions that wait for a round, in the order of their turns, with the classes that have tombstones. */
+  readonly waiting: Map<number, readonly number[]>
+  nextRound: number
+  readonly check: EpochCheck
+  readonly proved: Counter
+}
+
+const slots = limits.hostsMax
+/** Each phase has its own correlation ids, so that a late duplicate is not taken for a reply to another phase. */
+const correlations = slots * phases.length
+const wantedCorrelation = 1
+const firstRound = 2
+const roundsMax = 4
+const checkAgainMs = 500
+const phaseMs = 15_000
+const sweepMs = 60_000
+
+/**
+ * Proves floors for the partitions of which this host is the first owner, so that their tombstones can be purged. There is one
+ * agent per host. It also runs the rounds of the host's `EpochCheck`.
+ * @see docs/decisions/0009-tombstones-by-floors.md
+ */
+export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemResources> = {
+  kind: 'floor-agent',
+
+  start(_, context) {
+    followRing(context, undefined)
+    context.after(roundMsOf(context), { kind: 'look' })
+    const proved = context.metrics.counter(
+      'floors_raised_total',
+      'Rounds in which all owners of a partition agreed on its obsolete versions'
+    )
+    return {
+      view: undefined,
+      table: {},
+      led: new Map(),
+      rounds: new Map(),
+      waiting: new Map(),
+      nextRound: firstRound,
+      proved,
+      check: new EpochCheck(context.resources.epochs)
+    }
+  },
+
+  receive(state, message, context) {
+    switch (message.kind) {
+      case 'ring':
+        state.table = message.table
+        takeRing(state, message.view)
+        return retryCheck(state, message.view, context)
+      case 'renew-ring':
+        return followRing(context, state.view)
+      case 'look':
+        return look(state, context)
+      case 'check-again':
+        return state.view && retryCheck(state, state.view, context)
+      case 'late':
+        return late(state, message, context)
+      case 'ask-guard':
+        return guard(state, message, context)
+      case 'describe-floor':
+        return context.send<FloorAgentReply>(message.replyTo, described(state, message.partition, context))
+      case 'floor-wanted':
+        return wanted(state, message, context)
+      default:
+        return replied(state, message, context)
+    }
+  },
+
+  undelivered(state, reason, context) {
+    const round = state.rounds.get(Math.floor(context.correlation / correlations))
+    if (round === undefined) return
+    round.abandon(`not reached (${reason})`)
+    settle(state, Math.floor(context.correlation / correlations), round, context)
+  },
+
+  summary: state => ({
+    led: state.led.size,
+    rounds: state.rounds.size,
+    unchecked: state.check.partsLeft,
+    waiting: [...state.led.values()].filter(({ why }) => why !== '').length
+  })
+}
+
+function roundMsOf(context: AgentContext): number {
+  return (context.resources.floors ?? floorDefaults).roundMs
+}
+
+function takeRing(state: AgentState, view: RingView): void {
+  // Rounds in progress assume that the members have not changed.
+  if (state.view === undefined || epochOfAll(state.view) !== epochOfAll(view) || !isStable(view)) {
+    for (const round of state.rounds.values()) round.abandon('the ring is changing')
+    state.waiting.clear()
+  }
+  state.view = view
+}
+
+function classesOf(state: AgentState, view: RingView): KeyClasses {
+  return keyClassesOf(state.table, view.replicas)
+}
+
+function look(state: AgentState, context: AgentContext): void {
+  context.after(roundMsOf(context), { kind: 'look' })
+  for (const [id, round] of state.rounds) if (round.end !== undefined) settle(state, id, round, context)
+  const { view } = state
+  const self = view?.hosts.findIndex(host => host.name === context.host) ?? -1
+  if (view === undefined || self < 0) return
+  retryCheck(state, view, context)
+  const nowMs = context.now()
+  for (let partition = 0; partition < view.partitions; partition++) {
+    if (!leads(view, partition, self)) {
+      state.led.delete(partition)
+      continue
+    }
+    let led = state.led.get(partition)
+    if (led === undefined)
+      state.led.set(partition, (led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, why: '', attempt: undefined }))
+    // A partition that is due soon would otherwise wait for almost twice its pause.
+    if (led.dueMs > nowMs + roundMsOf(context) / 2) continue
+    const host = view.hosts[self]!
+    const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(host, partition))
+    const replyTo = context.replyRef<VnodeReply>(wantedCorrelation)
+    context.send(to, { kind: 'want-floor', classes: classesOf(state, view), replyTo }, phaseMs)
+  }
+}
+
+/**
+ * Whether this host is the first owner. That is the same for all classes, because a longer preference list starts with the
+ * shorter one.
+ */
+function leads(view: RingView, partition: number, self: number): boolean {
+  const { dc = '' } = view.hosts[self] ?? {}
+  // If there are several datacenters, the first by name leads for the owners in all of them.
+  return preferenceOf(view.owners, partition, 1)[0] === self && (view.others ?? []).every(other => dc < other.dc)
+}
+
+function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wanted' }>, context: AgentContext): void {
+  const { view } = state
+  const led = state.led.get(reply.partition)
+  if (view === undefined || led === undefined) return
+  if (led.tombstones !== reply.tombstones) led.pauseMs = roundMsOf(context)
+  led.tombstones = reply.tombstones
+  led.dueMs = context.now() + led.pauseMs
+  if (reply.classes.length === 0) {
+    led.why = ''
+    return
+  }
+  if (!isStable(view)) {
+    const away = awayOf(view).map(host => `${host.name} (${host.state})`)
+    led.why = away.length === 0 ? 'the ring is changing' : `hosts are down or suspected: ${away.join(', ')}`
+    return
+  }
+  state.waiting.set(reply.partition, reply.classes)
+  startRounds(state, context)
+}
+
+function startRounds(state: AgentState, context: AgentContext): void {
+  const { view } = state
+  for (const [partition, classes] of state.waiting) {
+    if (view === undefined || state.rounds.size >= roundsMax) return
+    state.waiting.delete(partition)
+    const led = state.led.get(partition)
+    if (
+      led === undefined ||
+      [...state.rounds.values()].some(round => round.partition === partition && round.checked === undefined)
+    )
+      continue
+    led.attempt = { classes: classes.slice(1), purged: 0, why: '' }
+    startRound(state, view, partition, classes[0]!, context)
+  }
+  if (view !== undefined) startChecks(state, view, context)
+}
+
+function retryCheck(state: AgentState, view: RingView, context: AgentContext): void {
+  state.check.retry(view, classesOf(state, view))
+  startChecks(state, view, context)
+}
+
+function startChecks(state: AgentState, view: RingView, context: AgentContext): void {
+  while (state.rounds.size < roundsMax) {
+    const part = state.check.begin(state.nextRound)
+    if (part === undefined) return
+    startRound(state, view, part.partition, part.n, context, context.resources.epochs?.unsettled)
+  }
+}
+
+function startRound(
+  state: AgentState,
+  view: RingView,
+  partition: number,
+  n: number,
+  context: AgentContext,
+  checked?: readonly number[]
+): void {
+  const id = state.nextRound++
+  const round = new FloorRound(
+    partition,
+    n,
+    view,
+    classesOf(state, view),
+    (phase, slot) => context.replyRef(id * correlations + phases.indexOf(phase) * slots + slot),
+    checked
+  )
+  state.rounds.set(id, round)
+  round.start(context)
+  watch(id, round, context)
+}
+
+function watch(id: number, round: FloorRound, context: AgentContext): void {
+  context.after(round.phase === 'sweep' ? sweepMs : phaseMs, { kind: 'late', round: id, phase: round.phase })
+}
+
+function late(state: AgentState, message: Extract<AgentMessage, { kind: 'late' }>, context: AgentContext): void {
+  const round = state.rounds.get(message.round)
+  if (round === undefined || round.phase !== message.phase) return
+  round.abandon('no answer in time')
+  settle(state, message.round, round, context)
+}
+
+function replied(state: AgentState, reply: VnodeReply, context: AgentContext): void {
+  const id = Math.floor(context.correlation / correlations)
+  const round = state.rounds.get(id)
+  if (round === undefined) return
+  const { phase } = round
+  if (Math.floor((context.correlation % correlations) / slots) !== phases.indexOf(phase)) return
+  round.replied(context.correlation % slots, reply, context)
+  if (round.end !== undefined) settle(state, id, round, context)
+  else if (round.phase !== phase) watch(id, round, context)
+}
+
+function settle(state: AgentState, id: number, round: FloorRound, context: AgentContext): void {
+  if (round.end === undefined) return
+  state.rounds.delete(id)
+  const { view } = state
+  const { partition } = round
+  const { why, purged } = round.end
+  if (round.checked !== undefined) {
+    if (why !== '') context.log.debug({ partition, n: round.n, why }, 'earlier epochs cannot be used again yet')
+    state.check.end(id, why === '')
+    if (state.check.takeEarlyRetry()) context.after(checkAgainMs, { kind: 'check-again' })
+    return startRounds(state, context)
+  }
+  if (why === '') state.proved.add()
+  else context.log.debug({ partition, n: round.n, why }, 'the tombstones of the partition cannot be purged yet')
+  const led = state.led.get(partition)
+  if (led?.attempt !== undefined) {
+    const { attempt } = led
+    attempt.purged += purged
+    attempt.why ||= why
+    const n = attempt.classes.shift()
+    if (n !== undefined && view !== undefined && isStable(view)) return startRound(state, view, partition, n, context)
+    const { pauseMsMax, roundMs } = context.resources.floors ?? floorDefaults
+    led.attempt = undefined
+    led.why = attempt.why
+    led.pauseMs = attempt.purged > 0 ? roundMs : Math.min(led.pauseMs * 2, pauseMsMax)
+    led.dueMs = context.now() + led.pauseMs
+  }
+  startRounds(state, context)
+}
+
+function guard(state: AgentState, message: Extract<FloorAgentMessage, { kind: 'ask-guard' }>, context: AgentContext): void {
+  const { view } = state
+  const { partition, purged, replyTo } = message
+  const self = hostNamed(view, context.host)
+  const isSameClasses = purged === undefined || (view !== undefined && purged.classes === classesHash(classesOf(state, view)))
+  if (view === undefined || self === undefined || epochOfAll(view) !== message.epoch || !isStable(view) || !isSameClasses) {
+    const why = fault('unavailable', `${context.host} has a different view of the members or buckets, or some hosts are down`, {
+      outcome: 'refused'
+    })
+    return context.send<VnodeReply>(replyTo, { kind: 'failed', fault: why })
+  }
+  const isStray = (n: number): boolean => n === purged?.n && !ownersOf(view, partition, n).includes(self)
+  const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(self, partition))
+  context.send(to, { kind: 'guard-floor', strays: bucketsOfClasses(classesOf(state, view), isStray), replyTo }, phaseMs)
+}
+
+function described(state: AgentState, partition: number, context: AgentContext): FloorAgentReply {
+  const { view } = state
+  const leader = view === undefined ? '' : (leaderOf(view, partition)?.name ?? '')
+  const why = state.led.get(partition)?.why ?? ''
+  return { kind: 'floor-described', host: context.host, partition, leader, why }
+}

@@ -1,0 +1,125 @@
+import { isRunning, type Leasable, leasable, type LeaseTerms } from '../../../model/repair/lease.ts'
+import { limits } from '../../../model/limits.ts'
+import { type WorkFigures, type WorkItem, type WorkKind, workLeaseMs, type WorkLoss } from './work-protocol.ts'
+import type { WorkWanted } from './work-wanted.ts'
+
+/** A piece of work, as the work keeper tracks it. */
+export interface KeptItem extends Leasable {
+  readonly job: string
+  readonly kind: WorkKind
+  readonly subject: string
+  incarnation: number
+  lost: number
+  loss: WorkLoss | undefined
+  runs: number
+  /** When the latest run began, and when the latest began that covered everything and left nothing to do. */
+  begunMs: number
+  completeToMs: number
+  figures: WorkFigures
+  totals: WorkFigures
+  /** Whether work may be left, such as hints for the item's host. If so, a handoff runs more often. */
+  mayHold: boolean
+  /** Set when the item's host comes back or this host starts; cleared when a run completes. */
+  afterReturn: boolean
+}
+
+/**
+ * Intervals for a kind of work. Each is drawn at random from ¾ to 5/4 of its value, so that hosts and items do not run in
+ * lockstep.
+ */
+interface Rhythm {
+  /** How long a due item gives way to kinds with a lower `yieldMs`. */
+  readonly yieldMs: number
+  readonly periodMs: number
+  /** Delay after a run that left something to do. */
+  readonly againMs: number
+  /** Longest delay before the first run. For the scrub it is the mean, since a host that has just started has more urgent work. */
+  readonly firstMs: number
+  /** Delay after the item's host came back, or the ring changed. */
+  readonly backMs: number
+}
+
+export const rhythms: Readonly<Record<WorkKind, Rhythm>> = {
+  handoff: { yieldMs: 0, periodMs: 60_000, againMs: 1_000, firstMs: 1_000, backMs: 200 },
+  exchange: { yieldMs: 30_000, periodMs: 20_000, againMs: 2_000, firstMs: 10_000, backMs: 4_000 },
+  // The first run reads the stored schedule.
+  scrub: { yieldMs: 600_000, periodMs: 86_400_000, againMs: 5_000, firstMs: 600_000, backMs: 86_400_000 },
+  // A run does not end by itself: it lasts as long as this host is the leader.
+  scale: { yieldMs: 0, periodMs: 1_000, againMs: 1_000, firstMs: 1_000, backMs: 1_000 },
+  replicate: { yieldMs: 0, periodMs: 8_000, againMs: 1_000, firstMs: 4_000, backMs: 300 },
+  bridge: { yieldMs: 60_000, periodMs: 60_000, againMs: 5_000, firstMs: 15_000, backMs: 5_000 },
+  clear: { yieldMs: 60_000, periodMs: 600_000, againMs: 15_000, firstMs: 60_000, backMs: 10_000 }
+}
+/** Interval between handoffs while there may be hints here. */
+const hintsMs = 10_000
+/** Interval after a partial exchange. By then other hosts have usually completed theirs, and little is left to compare. */
+const partMs = 6_000
+
+export const terms: LeaseTerms = {
+  leaseMs: workLeaseMs,
+  crashesMax: 3,
+  backoff: { baseMs: 1_000, maxMs: 60_000 },
+  runningMax: limits.workersMax
+}
+
+/**
+ * Roughly how long to wait before the next run.
+ * @param again the last run left something to do
+ * @param isPart the last run covered only some partitions
+ */
+export function restMsOf(item: KeptItem, again: boolean, isPart: boolean): number {
+  const { periodMs, againMs } = rhythms[item.kind]
+  if (isPart && !again) return partMs
+  return again ? againMs : item.kind === 'handoff' && item.mayHold ? hintsMs : periodMs
+}
+
+/** @param chance 0 ≤ x < 1 */
+export function drawn(ms: number, chance: number): number {
+  return ms * (0.75 + chance / 2)
+}
+
+export function itemOf({ job, kind, subject, isReady, incarnation }: WorkWanted, nowMs: number, chance: number): KeptItem {
+  const { yieldMs, firstMs } = rhythms[kind]
+  return {
+    ...leasable(yieldMs, nowMs + (kind === 'scrub' ? drawn(firstMs, chance) : firstMs * chance), isReady),
+    job,
+    kind,
+    subject,
+    incarnation,
+    lost: 0,
+    loss: undefined,
+    runs: 0,
+    begunMs: Number.NEGATIVE_INFINITY,
+    completeToMs: Number.NEGATIVE_INFINITY,
+    figures: {},
+    totals: {},
+    // After a start, this host does not know yet which hints it has on disk.
+    mayHold: true,
+    afterReturn: true
+  }
+}
+
+/** Adds the figures of the last run to the totals, however it ended. */
+export function settle(item: KeptItem): void {
+  const totals: Record<string, number> = { ...item.totals }
+  for (const [name, figure] of Object.entries(item.figures)) totals[name] = (totals[name] ?? 0) + figure
+  item.totals = totals
+}
+
+export function shown(item: KeptItem): WorkItem {
+  const { job, kind, subject, isReady, fence, lost, loss, runs, figures, totals } = item
+  return {
+    job,
+    kind,
+    subject,
+    state: isRunning(item) ? 'running' : 'waiting',
+    ready: isReady,
+    fence,
+    lost,
+    ...(loss !== undefined && { last_loss: loss }),
+    runs,
+    unfinished: item.mayHold,
+    figures,
+    totals
+  }
+}

@@ -1,0 +1,132 @@
+import { addressOf, type Ref, refTo, threadAddressOf } from '../../../bus/bus.ts'
+
+/**
+ * Kinds of repair work. Each item is leased to one worker actor. If the lease is not renewed it expires, and the work keeper
+ * gives the item to another worker with a higher fence.
+ *
+ * - `handoff/HOST` delivers the hints kept for a host
+ * - `exchange/HOST` compares trees with a host
+ * - `replicate/DC` sends another datacenter the writes that it lacks
+ * - `bridge/HOST` compares trees with a host of another datacenter
+ * - `scrub/THREAD` verifies the records on disk
+ * - `clear/HOST` evicts the records that this host no longer owns. Its name is public, and has nothing to do with a clear of keys
+ * - `scale/CLUSTER` manages the number of hosts; it runs on the host with the lowest uid among those that are up
+ */
+export type WorkKind = 'handoff' | 'exchange' | 'scrub' | 'clear' | 'scale' | 'replicate' | 'bridge'
+
+/** Progress of a run. The names depend on the kind of work (`keys`, `bytes`, `repaired`, …). */
+export type WorkFigures = Readonly<Record<string, number>>
+
+/**
+ * Arguments of a worker actor. The worker sends `renew` in `start` and every `workRenewMs` (`work-lease.ts`), and stops if the
+ * reply is `lapsed`. After a crash it is restarted with the same arguments, and continues under the same lease.
+ */
+export interface WorkArguments {
+  /** Name of the item: `KIND/SUBJECT`. */
+  readonly job: string
+  /** The host or thread that the work is about. If that host is no longer a member, its uid in 8 hex digits. */
+  readonly subject: string
+  /** Increases with each lease of the item. A worker with a lower fence has lost its lease. */
+  readonly fence: number
+  /** Set when the item's host comes back or this host starts; cleared when a run completes. */
+  readonly afterReturn?: boolean
+}
+
+/** How long a lease is valid after the last `renew`. */
+export const workLeaseMs = 5_000
+/** How often a worker sends `renew`, at least. */
+export const workRenewMs = 1_000
+
+/** Handled by the work keeper of a host: `HOST.system.work-keeper`. */
+export type WorkMessage =
+  /** Renews a worker's lease; sent every `workRenewMs`. There is a reply, `lapsed`, only if the fence is outdated. */
+  | {
+      readonly kind: 'renew'
+      readonly job: string
+      readonly fence: number
+      readonly figures: WorkFigures
+      readonly replyTo: Ref<WorkReply>
+    }
+  /** Sent by a worker just before it exits. `again`: there is more to do soon (for a handoff, hints are left). */
+  | {
+      readonly kind: 'done'
+      readonly job: string
+      readonly fence: number
+      readonly figures: WorkFigures
+      readonly again: boolean
+      /** Whether the run covered only some partitions, as it does after a host has come back. A full run follows soon. */
+      readonly isPart?: boolean
+      /** Time until the next run, if the worker keeps its own schedule. */
+      readonly restMs?: number
+    }
+  /**
+   * Sent by the coordinators of this host, which have hints for the hosts with these uids. Their handoffs run soon, and are
+   * repeated until one ends without `again`. If no member has the uid, it gets an item of its own, `handoff/UIDHEX` (8 hex
+   * digits).
+   */
+  | { readonly kind: 'hints-pending'; readonly targets: readonly number[] }
+  /**
+   * Runs all items of these kinds now. Items that are running start again when they end. With `doubts`, the host first stops
+   * trusting its stored trees. The reply is `work`.
+   */
+  | { readonly kind: 'run'; readonly kinds: readonly WorkKind[]; readonly doubts?: true; readonly replyTo: Ref<WorkReply> }
+  /** Sent by a check of epochs that has found no hints. The first exchange with this host after a return need not wait for any. */
+  | { readonly kind: 'owners-differ'; readonly host: string }
+  | DescribeWork
+
+export function workKeeperOf(host: string): Ref<WorkMessage> {
+  return refTo(addressOf(threadAddressOf(host, 'system'), 'work-keeper'))
+}
+
+/** Lists all items. The reply is `work`. */
+export interface DescribeWork {
+  readonly kind: 'describe-work'
+  /**
+   * Asks only whether an exchange with a host has begun and completed within this time. If not, one runs soon. The reply is then
+   * `compared`. Earlier releases ignore this member.
+   */
+  readonly exchange?: { readonly host: string; readonly withinMs: number }
+  readonly replyTo: Ref<WorkReply>
+}
+
+/** Replies of the work keeper; workers handle `lapsed`. */
+export type WorkReply =
+  /** Another worker holds the lease: stop, and change nothing more. */
+  | { readonly kind: 'lapsed' }
+  | { readonly kind: 'work'; readonly host: string; readonly items: readonly WorkItem[] }
+  | { readonly kind: 'compared'; readonly isCompared: boolean }
+
+/** How a piece of work lost its worker, and what took over. */
+export interface WorkLoss {
+  /** When the keeper noticed it, in milliseconds since 1970. */
+  readonly at_ms: number
+  /** The worker crashed, did not renew its lease, or could not be started. */
+  readonly cause: 'crash' | 'silence' | 'start'
+  /** `restarted`: the same worker, under its lease. `new`: another one, with a higher fence. Null: none yet. */
+  readonly successor: 'restarted' | 'new' | null
+  /** Whether a run has completed since, with nothing left to do. */
+  readonly completed: boolean
+}
+
+/** A piece of work, as `work` lists it. */
+export interface WorkItem {
+  readonly job: string
+  readonly kind: WorkKind
+  readonly subject: string
+  readonly state: 'waiting' | 'running'
+  /** Whether the work can run now: its host is reachable. `clear` needs all hosts to be up, and none joining or leaving. */
+  readonly ready: boolean
+  readonly fence: number
+  /** How often a lease expired or a worker crashed since the host started. */
+  readonly lost: number
+  /** The latest of these losses. */
+  readonly last_loss?: WorkLoss
+  /** Number of full runs completed since the host started. A requested `run` has completed once this has increased. */
+  readonly runs: number
+  /** Whether work may be left, as after a run that ended early. Earlier releases leave it out. */
+  readonly unfinished?: boolean
+  /** Figures of the current run, or of the last one. */
+  readonly figures: WorkFigures
+  /** Sums over all runs since the host started. */
+  readonly totals: WorkFigures
+}

@@ -1,0 +1,76 @@
+import { hexWord } from '../../../model/hex-word.ts'
+import { isSettled } from '../../ring/stray-partitions.ts'
+import { datacenterPeersOf } from '../../ring/datacenter-peers.ts'
+import { type HostView, isReachableDirectly, preferenceOf, type RingView } from '../../ring/ring-view.ts'
+import type { WorkKind } from './work-protocol.ts'
+
+/** A piece of work that the current ring requires. */
+export interface WorkWanted {
+  readonly job: string
+  readonly kind: WorkKind
+  readonly subject: string
+  /** Whether its host is reachable from here, or its other conditions are met. */
+  readonly isReady: boolean
+  /** Changes when the host has restarted. */
+  readonly incarnation: number
+}
+
+/**
+ * Derives a host's work from the ring. Hints are delivered to every other member. Two hosts that share partitions compare their
+ * trees, led by the one with the lower uid. The records of each data thread are verified, and records that this host no longer
+ * owns are forgotten.
+ * @param replicas the highest n of any bucket
+ * @param orphans uids that have hints here but belong to no member
+ */
+export function workWanted(
+  view: RingView,
+  self: HostView,
+  kinds: ReadonlySet<WorkKind>,
+  replicas: number,
+  orphans: Iterable<number>
+): WorkWanted[] {
+  const wanted: WorkWanted[] = []
+  const want = (kind: WorkKind, subject: string, isReady: boolean, incarnation: number): void => {
+    if (kinds.has(kind)) wanted.push({ job: `${kind}/${subject}`, kind, subject, isReady, incarnation })
+  }
+  const neighbours = neighboursOf(view, view.hosts.indexOf(self), replicas)
+  view.hosts.forEach((host, index) => {
+    if (host === self) return
+    const isReady = isReachableDirectly(host)
+    want('handoff', host.name, isReady, host.incarnation)
+    if (self.uid < host.uid && neighbours.has(index)) want('exchange', host.name, isReady, host.incarnation)
+  })
+  for (const { dc, hosts } of view.others ?? []) {
+    const reachable = hosts.filter(isReachableDirectly)
+    want('replicate', dc, reachable.length > 0, 0)
+  }
+  // Writes owed to a removed datacenter are dropped.
+  for (const dc of view.gone ?? []) want('replicate', dc, true, 0)
+  for (const peer of datacenterPeersOf(view, self)) want('bridge', peer.name, true, peer.incarnation)
+  for (const uid of orphans) want('handoff', hexWord(uid), true, 0)
+  for (let thread = 0; thread < self.threads; thread++) want('scrub', `data-${thread}`, true, 0)
+  want('clear', self.name, isSettled(view), 0)
+  if (leaderOf(view) === self) want('scale', view.cluster, true, 0)
+  return wanted
+}
+
+/**
+ * The host that does the work needed only once per cluster: the one with the lowest uid among those that are up. If hosts are
+ * cut off from each other, two may consider themselves the leader. So the leader does nothing while any host is away.
+ */
+export function leaderOf({ hosts }: RingView): HostView | undefined {
+  return hosts.filter(({ state, standing }) => state === 'up' && standing === 'up').sort((a, b) => a.uid - b.uid)[0]
+}
+
+/** Hosts that own a partition together with this one, now or in the future. */
+function neighboursOf(view: RingView, self: number, replicas: number): ReadonlySet<number> {
+  const neighbours = new Set<number>()
+  for (let partition = 0; partition < view.partitions; partition++) {
+    const owners = preferenceOf(view.owners, partition, replicas)
+    const future = preferenceOf(view.future, partition, replicas)
+    if (!owners.includes(self) && !future.includes(self)) continue
+    for (const index of owners) neighbours.add(index)
+    for (const index of future) neighbours.add(index)
+  }
+  return neighbours
+}
