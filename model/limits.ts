@@ -273,7 +273,10 @@ export const limits = Object.freeze({
   brokenEpochDotsMax: 256,
   /** Damaged records that one vnode tracks at once. */
   quarantineMax: 1_024,
-  /** Keys in one listing of tree nodes; also the number that a vnode remembers by hash. */
+  /** Keys in a window of an exchange, and their bytes. A window that writes have made four times as large is dropped. */
+  windowKeys: 4_096,
+  windowBytes: 512 * 1024,
+  /** Keys in one listing of tree nodes, in an exchange without windows. */
   treeListMax: 8_192,
   /** Writes whose keys a data thread remembers, so that an exchange need not scan for them. */
   recentKeys: 32_768,

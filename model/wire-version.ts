@@ -19,9 +19,9 @@ export interface WireRange {
  * 13: groups keep their positions, threads list ranges of keys, and clients choose an inbox prefix.
  * 14: hosts join together, and the cluster heals itself.
  * 15: lists of changes are stored and move with their partitions, groups lend keys, and datacenters hand over.
- * 16: buckets have jobs. 17: hosts know the envelope of jobs.
+ * 16: buckets have jobs. 17: hosts know the envelope of jobs. 18: exchanges have windows.
  */
-export const wireRange: WireRange = Object.freeze({ least: 3, most: 17 })
+export const wireRange: WireRange = Object.freeze({ least: 3, most: 18 })
 
 /** First version in which a joining host that was suspected begins a new epoch. */
 export const wireOfAttempts = 4
@@ -84,6 +84,9 @@ export const wireOfJobs = 16
 export const wireOfEnvelopes = 17
 /** From this version on, a group skips a number in its replies to a member if another member has had changes. */
 export const wireOfSkippedNumbers = 17
+
+/** First version in which exchanges compare a window of keys at a time. */
+export const wireOfWindows = 18
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })

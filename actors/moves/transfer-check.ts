@@ -1,6 +1,7 @@
 import { addressOf, type Ref, refTo } from '../../bus/bus.ts'
 import { backoffMs } from '../../model/backoff.ts'
 import type { Fault } from '../../model/fault.ts'
+import { type Comparison, completeToMs } from '../../model/repair/comparison.ts'
 import type { Behaviour, Context, AnyBehaviour } from '../../runtime/actor.ts'
 import { ExchangeMessenger, type MessengerMessage } from '../repair/exchange/exchange-messenger.ts'
 import { ExchangeRun } from '../repair/exchange/exchange-run.ts'
@@ -27,6 +28,8 @@ interface SourceCheck {
   running: { readonly id: string; heardMs: number } | undefined
   attempt: number
   dueMs: number
+  /** The next run goes on from here. */
+  comparison: Comparison | undefined
 }
 
 /** Compares the transferred partitions with their sources, until every source has agreed once. */
@@ -50,7 +53,7 @@ export class TransferChecks {
   /** @param sources uids */
   begin(sources: readonly number[], arrival: string, context: ChecksContext): void {
     this.drop(context)
-    for (const source of sources) this.#left.set(source, { running: undefined, attempt: 0, dueMs: 0 })
+    for (const source of sources) this.#left.set(source, { running: undefined, attempt: 0, dueMs: 0, comparison: undefined })
     this.#arrival = arrival
   }
 
@@ -68,14 +71,15 @@ export class TransferChecks {
       const areMembers = hostNamed(view, context.host) !== undefined && view.hosts.some(({ uid }) => uid === source)
       if (!areMembers || context.now() < check.dueMs) continue
       const id = `${context.incarnation}-${this.#nextId++}`
-      const args: TransferCheckArguments = { id, arrival, view, table, source }
+      const args: TransferCheckArguments = { id, arrival, view, table, source, kept: check.comparison }
       const behaviour = transferCheck as AnyBehaviour
       const spec = {
         type: 'actor',
         name: nameOf(id),
         behaviour,
         args,
-        restart: 'transient',
+        // A restart with the same arguments would lose the progress since then.
+        restart: 'temporary',
         shutdownMs: checkShutdownMs
       } as const
       if (context.startChild(supervisor, spec) === undefined) later(check, context)
@@ -88,9 +92,11 @@ export class TransferChecks {
     for (const [source, check] of this.#left) {
       if (check.running?.id !== message.id) continue
       check.running.heardMs = context.now()
+      check.comparison = message.comparison
       if (message.kind === 'checking') return false
-      if (!message.again) return this.#left.delete(source)
+      if (completeToMs(message.comparison) > Number.NEGATIVE_INFINITY) return this.#left.delete(source)
       check.running = undefined
+      if (message.isPaused) check.attempt = 0
       later(check, context)
     }
     return false
@@ -122,13 +128,20 @@ export interface TransferCheckArguments {
   readonly table: BucketTable
   /** Uid of the host from which partitions were taken over. */
   readonly source: number
+  readonly kept: Comparison | undefined
 }
 
 /** Handled by the transfer agent. */
 export type TransferCheckReply =
-  | { readonly kind: 'checking'; readonly id: string }
-  /** The check has ended. `again`: some partitions could not be compared or repaired. */
-  | { readonly kind: 'checked'; readonly id: string; readonly again: boolean; readonly pulled: number }
+  | { readonly kind: 'checking'; readonly id: string; readonly comparison: Comparison }
+  /** A run has ended. `isPaused`: nothing has failed, but it has left passes to the next. */
+  | {
+      readonly kind: 'checked'
+      readonly id: string
+      readonly comparison: Comparison
+      readonly isPaused: boolean
+      readonly pulled: number
+    }
 
 type CheckMessage = MessengerMessage | { readonly kind: 'tell' }
 type CheckContext = Context<CheckMessage, SystemResources>
@@ -151,15 +164,16 @@ export const transferCheck: Behaviour<CheckState, CheckMessage, TransferCheckArg
   kind: 'transfer-check',
 
   start(args, context) {
-    const { view, table, arrival, source } = args
+    const { id, view, table, arrival, source, kept } = args
     const self = hostNamed(view, context.host)
     const peer = view.hosts.find(host => host.uid === source)
     if (self === undefined || peer === undefined) throw new Error(`host ${source} is not in the view of this check`)
-    const messenger = new ExchangeMessenger(context, peer, (again, why) => end(state, again, why, context))
-    const run = new ExchangeRun(messenger, { view, table, self, peer, arrival })
+    const messenger = new ExchangeMessenger(context, self, peer)
+    const keep = (comparison: Comparison): void => context.signal(agentOf(context), { kind: 'checking', id, comparison })
+    const run = new ExchangeRun(messenger, { view, table, arrival, kept, keep })
     const state: CheckState = { args, messenger, run }
     reportRunning(state, context)
-    run.begin()
+    messenger.carryOut(run.steps(), why => end(state, why, context))
     return state
   },
 
@@ -169,17 +183,18 @@ export const transferCheck: Behaviour<CheckState, CheckMessage, TransferCheckArg
   summary: ({ args, run, messenger }) => ({ source: args.source, arrival: args.arrival, ...run.figures, bytes: messenger.bytes })
 }
 
-function reportRunning({ args }: CheckState, context: CheckContext): void {
-  context.signal(agentOf(context), { kind: 'checking', id: args.id })
+function reportRunning({ args, run }: CheckState, context: CheckContext): void {
+  context.signal(agentOf(context), { kind: 'checking', id: args.id, comparison: run.comparison })
   context.after(checkRenewMs, { kind: 'tell' })
 }
 
-function end({ args, run, messenger }: CheckState, again: boolean, why: Fault | undefined, context: CheckContext): void {
+function end({ args, run, messenger }: CheckState, why: Fault | undefined, context: CheckContext): void {
   const facts = { source: args.source, arrival: args.arrival, ...run.figures, bytes: messenger.bytes }
   context.metrics.counter('transfer_checks_total', 'Comparisons with the hosts from which partitions were taken over').add()
   if (why !== undefined) context.log.info({ ...facts, code: why.code }, `repeating the check of a transfer: ${why.detail}`)
   else context.log.debug(facts, 'compared the transferred partitions with their source')
-  context.signal(agentOf(context), { kind: 'checked', id: args.id, again, pulled: facts.pulled })
+  const isPaused = why === undefined && run.isPaused
+  context.signal(agentOf(context), { kind: 'checked', id: args.id, comparison: run.comparison, isPaused, pulled: facts.pulled })
   context.exit('normal')
 }
 

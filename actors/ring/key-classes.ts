@@ -56,6 +56,10 @@ export function bucketsOfClasses({ replicas, others }: KeyClasses, isWanted: (n:
   return names.length > 0 ? { names, isListed } : isListed ? undefined : allBuckets
 }
 
+export function bucketsOfClass(classes: KeyClasses, n: number): BucketChoice {
+  return bucketsOfClasses(classes, each => each === n) ?? { names: [], isListed: true }
+}
+
 export function isChosen({ names, isListed }: BucketChoice, bucket: string): boolean {
   return names.includes(bucket) === isListed
 }

@@ -188,18 +188,6 @@ function waitsForDisk({ partition }: VnodeState, message: VnodeMessage, context:
 function maintain(state: VnodeState, message: Background, context: VnodeContext): void {
   const { erasable } = context.resources.shared
   switch (message.kind) {
-    case 'roots':
-    case 'nodes':
-    case 'list':
-    case 'fetch':
-    case 'fetch-page':
-    case 'snapshot':
-    case 'tell-changed':
-    case 'read-snapshot':
-    case 'doubt':
-    case 'slice':
-    case 'forget-listed':
-      return state.tree.receive(message, key => state.floors.vectorFor(key), context)
     case 'scrub':
     case 'mark-scrub':
     case 'read-scrub-mark':
@@ -239,6 +227,8 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
       return erasable.takeBack(state.partition, message)
     case 'drop-expiries':
       return erasable.drop(state.partition)
+    default:
+      return state.tree.receive(message, state, context)
   }
 }
 

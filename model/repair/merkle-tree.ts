@@ -149,6 +149,11 @@ export function depthFor(keys: number): number {
   return depth
 }
 
+/** The fewest keys for which `depthFor` gives this depth. */
+export function keysMinAt(depth: number): number {
+  return depth === 1 ? 0 : treeFanOut ** (depth - 1) * leafKeysMax + 1
+}
+
 /** The 32-bit hash of the key alone, unsigned. Its leading bits select the leaf. */
 export function treeHashOf(key: Key): number {
   hashKey(key)

@@ -147,7 +147,7 @@ async function compare(
   return { progress: { ...progress, jobs: hashOf(pairs), runs }, waitsFor: runs.some(wanted => wanted > 0) ? [text] : [] }
 }
 
-/** A run that finds its peer unreachable ends as done, too, but has compared no tree. */
+/** Up to 0.4.0, a run that finds its peer unreachable ends as done, too, but has compared no tree. */
 function isClean({ state, unfinished, last_loss: loss, figures }: WorkItem): boolean {
   return state === 'waiting' && unfinished === false && loss?.completed !== false && (figures['trees'] ?? 0) > 0
 }

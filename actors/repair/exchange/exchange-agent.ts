@@ -1,60 +1,84 @@
-import type { Fault } from '../../../model/fault.ts'
+import { type Fault, fault } from '../../../model/fault.ts'
+import type { Comparison } from '../../../model/repair/comparison.ts'
 import type { RingKeeperReply } from '../../membership/ring-keeper-protocol.ts'
 import { hostsOfAll, isReachable } from '../../ring/ring-view.ts'
 import { ExchangeMessenger, type MessengerMessage } from './exchange-messenger.ts'
-import { ExchangeRun } from './exchange-run.ts'
+import { ExchangeRun, termsOf } from './exchange-run.ts'
 import { partOfReturned } from './exchange-shares.ts'
-import type { WorkFigures } from '../work/work-protocol.ts'
+import { type ComparisonKept, type WorkFigures, workKeeperOf } from '../work/work-protocol.ts'
 import { endWork, selfIn, workerBehaviour, type WorkerContext, type WorkerState } from '../work/worker.ts'
 
-type AgentContext = WorkerContext<MessengerMessage>
+type AgentMessage = MessengerMessage | ComparisonKept
+type AgentContext = WorkerContext<AgentMessage>
 
 interface AgentState extends WorkerState {
-  /** Undefined until the ring is known. */
+  /** What the work keeper has kept of earlier runs; undefined until it has answered. */
+  kept: ComparisonKept | undefined
+  /** Undefined until that and the ring are known. */
   messenger: ExchangeMessenger | undefined
   run: ExchangeRun | undefined
   /** Set if only some partitions are compared; an exchange of all of them follows soon. */
   isPart: boolean
 }
 
+const otherTerms = fault('unavailable', 'the ring, the n of a bucket or the other host has changed: starting over')
+
 /**
- * Worker for `exchange/HOST`: runs one exchange with that host, then stops. Idempotent: it only merges.
+ * Worker for `exchange/HOST`: takes one run of the exchange with that host, then stops. Idempotent: it only merges.
  * @see DeCandia et al., Dynamo (SOSP 2007), section 4.7
  */
-export const exchangeAgent = workerBehaviour<AgentState, MessengerMessage>({
+export const exchangeAgent = workerBehaviour<AgentState, AgentMessage>({
   kind: 'exchange-agent',
 
-  begin: state => ({ ...state, messenger: undefined, run: undefined, isPart: false }),
+  begin(state, context) {
+    const replyTo = context.replyRef<ComparisonKept>(0)
+    context.signal(workKeeperOf(context.host), { kind: 'recall-comparison', job: state.args.job, replyTo })
+    return { ...state, kept: undefined, messenger: undefined, run: undefined, isPart: false }
+  },
 
   figures,
 
-  takeCluster(state, cluster, before, context) {
-    if (before === undefined) begin(state, cluster, context)
+  takeCluster: (state, cluster, _, context) => follow(state, cluster, context),
+
+  receive(state, message, context) {
+    if (message.kind !== 'comparison-kept') return state.messenger?.receive(message)
+    state.kept = message
+    if (state.cluster !== undefined) follow(state, state.cluster, context)
   },
 
-  receive: (state, message) => state.messenger?.receive(message),
   undelivered: state => state.messenger?.undelivered(),
   summary: state => ({ job: state.args.job, ...figures(state) })
 })
 
 function figures({ run, messenger }: AgentState): WorkFigures {
-  const { trees = 0, differing = 0, pulled = 0, pushed = 0, purged = 0, failed = 0 } = run?.figures ?? {}
-  return { trees, differing, repaired: pulled + pushed, pulled, pushed, purged, failed, bytes: messenger?.bytes ?? 0 }
+  const { trees = 0, differing = 0, pulled = 0, pushed = 0, purged = 0, failed = 0, abandoned = 0 } = run?.figures ?? {}
+  return { trees, differing, repaired: pulled + pushed, pulled, pushed, purged, failed, abandoned, bytes: messenger?.bytes ?? 0 }
 }
 
-/** The run uses the ring and the bucket properties known now. The peer refuses if its own differ. */
-function begin(state: AgentState, { view, table }: RingKeeperReply, context: AgentContext): void {
+/** Begins the run with the ring and the bucket properties known now, and ends it if they change. */
+function follow(state: AgentState, { view, table }: RingKeeperReply, context: AgentContext): void {
+  if (state.kept === undefined) return
   const self = selfIn(state, context)
   const peer = hostsOfAll(view).find(host => host.name === state.args.subject)
-  if (self === undefined || peer === undefined || !isReachable(peer)) return endWork(state, figures(state), 'done', context)
-  state.messenger = new ExchangeMessenger(context, peer, (again, why) => end(state, again, why, context))
+  if (state.run !== undefined) {
+    if (peer === undefined || termsOf(view, table, peer) !== state.run.terms) state.messenger?.abandon(otherTerms)
+    return
+  }
+  if (self === undefined || peer === undefined || !isReachable(peer)) return endWork(state, figures(state), 'again', context)
   const part = state.args.afterReturn === true ? partOfReturned(view, self, peer) : undefined
   state.isPart = part !== undefined
-  state.run = new ExchangeRun(state.messenger, { view, table, self, peer, part })
-  state.run.begin()
+  state.messenger = new ExchangeMessenger(context, self, peer)
+  const kept = state.kept.comparison
+  const run = new ExchangeRun(state.messenger, { view, table, part, kept, keep: comparison => keep(state, comparison, context) })
+  state.run = run
+  state.messenger.carryOut(run.steps(), why => end(state, run, why, context))
 }
 
-function end(state: AgentState, again: boolean, why: Fault | undefined, context: AgentContext): void {
+function keep({ args: { job, fence } }: AgentState, comparison: Comparison, context: AgentContext): void {
+  context.signal(workKeeperOf(context.host), { kind: 'keep-comparison', job, fence, comparison })
+}
+
+function end(state: AgentState, run: ExchangeRun, why: Fault | undefined, context: AgentContext): void {
   const { args } = state
   const ended = figures(state)
   const { pulled = 0, pushed = 0, failed = 0 } = ended
@@ -70,5 +94,6 @@ function end(state: AgentState, again: boolean, why: Fault | undefined, context:
     const isTransient = why.code === 'unavailable' || why.code === 'overloaded'
     context.log[isTransient ? 'info' : 'warn']({ ...facts, code: why.code }, `the exchange ended early: ${why.detail}`)
   } else if (pulled + pushed + failed > 0) context.log.info(facts, 'the exchange repaired replicas')
-  endWork(state, ended, again ? 'again' : 'done', context, state.isPart && why === undefined)
+  keep(state, run.comparison, context)
+  endWork(state, ended, run.isIncomplete ? 'again' : 'done', context, state.isPart && !run.isPaused)
 }

@@ -1,37 +1,40 @@
-import { addressOf, type Ref, refTo, threadAddressOf } from '../../../bus/bus.ts'
+import { addressOf, refTo, threadAddressOf } from '../../../bus/bus.ts'
 import { backoffMs } from '../../../model/backoff.ts'
 import { fault, type Fault } from '../../../model/fault.ts'
-import type { Context } from '../../../runtime/actor.ts'
+import type { Side } from '../../../model/repair/comparison.ts'
+import type { Context, TimerId } from '../../../runtime/actor.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
-import type { HostView } from '../../ring/ring-view.ts'
-import { type ExchangeMessage, type ExchangeReply, exchangeResponderName } from './exchange-protocol.ts'
-import { sizeOfMessage } from './exchange-records.ts'
+import { type HostView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import { exchangeDefaults, type SystemResources } from '../../ring/system-resources.ts'
+import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import {
-  type VnodeRequestTerms,
   vnodeRequestCorrelations,
   type VnodeRequestTimeout,
   type VnodeRequest,
   VnodeRequests,
   type VnodeReplies
 } from '../../vnode/vnode-requests.ts'
-import type { VnodeReply } from '../../vnode/vnode-protocol.ts'
+import { type ExchangeMessage, type ExchangeReply, exchangeResponderName } from './exchange-protocol.ts'
+import { sizeOfMessage } from './exchange-records.ts'
 
 /** Messages that the actor must pass on to `receive`. */
 export type MessengerMessage = VnodeReply | ExchangeReply | MessengerTimer
 
 type MessengerTimer = VnodeRequestTimeout | { readonly kind: 'ask-again'; readonly question: number } | { readonly kind: 'go-on' }
 
-/** What an exchange run needs from its messenger. */
-export type ExchangePort = Pick<ExchangeMessenger, 'resources' | 'askVnodes' | 'askPeer' | 'pause' | 'wait' | 'ended'>
+/** Work that waits for replies and timers. Call it with `yield*`. It runs only within `receive`, so its actor stays synchronous. */
+export type Steps<T = void> = Generator<undefined, T, undefined>
 
-/** The request to the peer that is in flight. */
+type WithoutReplyTo<M> = M extends unknown ? Omit<M, 'replyTo'> : never
+export type ExchangeRequest = WithoutReplyTo<ExchangeMessage>
+
+/** A request to a responder. */
 interface Question {
   readonly id: number
-  readonly message: (replyTo: Ref<ExchangeReply>) => ExchangeMessage
-  readonly timeoutMs: number
-  readonly done: (reply: ExchangeReply) => void
-  sentMs: number
+  readonly side: Side
+  readonly request: ExchangeRequest
+  reply: ExchangeReply | undefined
+  timer: TimerId | undefined
   attempt: number
 }
 
@@ -39,123 +42,150 @@ interface Question {
 const messengerCorrelations = 2
 const attemptsMax = 5
 const retryMs = 300
-/**
- * How long to wait for the first reply. The time doubles with each attempt, because the message may be lost or the peer may have
- * much to read.
- */
+/** How long to wait for the first reply. The time doubles with each attempt, because the message may be lost or the host busy. */
 const firstReplyMs = 4_000
+const timeoutMs = 30_000
+const vnodeAsksAtOnce = 64
 
 /**
- * Handles the messages of an exchange run. It sends the peer one request at a time, retries if there is no reply, and keeps to
- * the pace.
+ * Carries out the steps of an exchange. It sends each host's responder one request at a time, retries if there is no reply, and
+ * keeps to the pace. If a responder refuses or stays silent, the steps are abandoned.
  */
 export class ExchangeMessenger {
-  readonly resources: SystemResources
-  readonly #context: Context<MessengerTimer, SystemResources>
-  readonly #peer: Ref<ExchangeMessage>
-  /** Ends the run. */
-  readonly ended: (again: boolean, why: Fault | undefined) => void
-  readonly #vnodes = new VnodeRequests<MessengerTimer, SystemResources>()
-  readonly #bytesIn: Counter
-  readonly #bytesOut: Counter
-  #question: Question | undefined
-  #questions = 0
-  #tookMs = 0
-  #resume: (() => void) | undefined
-  /** Bytes moved so far, in both directions. */
+  readonly hosts: Readonly<Record<Side, HostView>>
+  readonly context: Context<MessengerTimer, SystemResources>
+  /** Bytes moved between the hosts so far, in both directions. */
   bytes = 0
+  readonly #vnodes = new VnodeRequests<MessengerTimer, SystemResources>()
+  readonly #counters: Readonly<Record<'in' | 'out', Counter>>
+  #work: { readonly steps: Steps; readonly ended: (why: Fault | undefined) => void } | undefined
+  #questions: readonly Question[] = []
+  #asked = 0
+  #isPaused = false
 
-  constructor(
-    context: Context<MessengerTimer, SystemResources>,
-    peer: HostView,
-    ended: (again: boolean, why: Fault | undefined) => void
-  ) {
-    this.#context = context
-    this.resources = context.resources
-    this.#peer = refTo(addressOf(threadAddressOf(peer.name, 'system'), exchangeResponderName))
-    this.ended = ended
-    const help = 'Bytes of exchanges between hosts'
-    this.#bytesIn = context.metrics.counter('exchange_bytes_total', help, { direction: 'in' })
-    this.#bytesOut = context.metrics.counter('exchange_bytes_total', help, { direction: 'out' })
+  constructor(context: Context<MessengerTimer, SystemResources>, self: HostView, peer: HostView) {
+    this.context = context
+    this.hosts = { self, peer }
+    const counter = (direction: string): Counter =>
+      context.metrics.counter('exchange_bytes_total', 'Bytes of exchanges between hosts', { direction })
+    this.#counters = { in: counter('in'), out: counter('out') }
   }
 
-  askVnodes(asks: readonly VnodeRequest[], terms: VnodeRequestTerms, done: (replies: VnodeReplies) => void): void {
-    this.#vnodes.ask(asks, terms, this.#context, done)
+  /** @param ended called once, in a later turn; with a fault if the steps were abandoned */
+  carryOut(steps: Steps, ended: (why: Fault | undefined) => void): void {
+    this.#work = { steps, ended }
+    this.context.after(0, { kind: 'go-on' })
   }
 
-  /** Sends a request to the peer's responder. If there is no reply, the run ends. */
-  askPeer(message: Question['message'], timeoutMs: number, done: Question['done']): void {
-    const id = messengerCorrelations + (this.#questions++ % (vnodeRequestCorrelations - messengerCorrelations))
-    this.#question = { id, message, timeoutMs, done, sentMs: 0, attempt: 0 }
-    this.#ask(this.#question)
+  abandon(why: Fault): void {
+    this.#end(why)
   }
 
-  /** Continues once the limit allows for this many bytes. Below it, the budgets of the data threads set the pace. */
-  pause(bytes: number, done: () => void): void {
-    const { bytesPerSecondMax } = this.resources.exchange ?? exchangeDefaults
-    this.wait(Math.max(0, (bytes * 1_000) / bytesPerSecondMax - this.#tookMs), done)
+  *askVnodes(asks: readonly VnodeRequest[]): Steps<VnodeReplies> {
+    const round: { replies?: VnodeReplies } = {}
+    this.#vnodes.ask(asks, { inFlightMax: vnodeAsksAtOnce, timeoutMs }, this.context, replies => (round.replies = replies))
+    while (round.replies === undefined) yield
+    return round.replies
   }
 
-  wait(delayMs: number, done: () => void): void {
-    this.#resume = done
-    this.#context.after(delayMs, { kind: 'go-on' })
+  tellVnodes(partition: number, message: VnodeMessage): void {
+    for (const host of Object.values(this.hosts)) this.context.send(refTo<VnodeMessage>(vnodeAddressOf(host, partition)), message)
+  }
+
+  *ask(side: Side, request: ExchangeRequest): Steps<ExchangeReply> {
+    return (yield* this.#askAll([side], request))[0]!
+  }
+
+  /** Asks both hosts at once. @returns the reply of this host, and that of the peer */
+  *askBoth(request: ExchangeRequest): Steps<readonly ExchangeReply[]> {
+    return yield* this.#askAll(['self', 'peer'], request)
+  }
+
+  *wait(delayMs: number): Steps {
+    this.#isPaused = true
+    this.context.after(delayMs, { kind: 'go-on' })
+    while (this.#isPaused) yield
   }
 
   undelivered(): void {
-    if (this.#context.correlation >= messengerCorrelations) this.#replied(undefined)
+    this.#replied(undefined)
+    this.#proceed()
+  }
+
+  receive(message: MessengerMessage): void {
+    if (message.kind === 'vnode-request-timeout') this.#vnodes.timedOut(message)
+    else if (message.kind === 'go-on') this.#isPaused = false
+    else if (message.kind !== 'ask-again') this.#replied(message)
+    else {
+      const question = this.#openQuestion(message.question)
+      if (question !== undefined) this.#send(question)
+    }
+    this.#proceed()
+  }
+
+  #proceed(): void {
+    if (this.#work?.steps.next().done === true) this.#end(undefined)
+  }
+
+  #end(why: Fault | undefined): void {
+    const work = this.#work
+    this.#work = undefined
+    work?.ended(why)
+  }
+
+  *#askAll(sides: readonly Side[], request: ExchangeRequest): Steps<readonly ExchangeReply[]> {
+    const [startMs, bytesBefore] = [this.context.now(), this.bytes]
+    const questions = sides.map((side): Question => {
+      const id = messengerCorrelations + (this.#asked++ % (vnodeRequestCorrelations - messengerCorrelations))
+      return { id, side, request, reply: undefined, timer: undefined, attempt: 0 }
+    })
+    this.#questions = questions
+    for (const question of questions) this.#send(question)
+    while (questions.some(({ reply }) => reply === undefined)) yield
+    // Below this limit, the budgets of the data threads set the pace.
+    const { bytesPerSecondMax } = this.context.resources.exchange ?? exchangeDefaults
+    const earlyMs = startMs + ((this.bytes - bytesBefore) * 1_000) / bytesPerSecondMax - this.context.now()
+    if (earlyMs > 0) yield* this.wait(earlyMs)
+    return questions.map(({ reply }) => reply!)
+  }
+
+  /** Every request may be repeated, because it only reads or merges. */
+  #send(question: Question): void {
+    const { id, side, request } = question
+    const { name } = this.hosts[side]
+    if (question.attempt === attemptsMax)
+      return this.#end(fault('timeout', `${name} did not answer ${attemptsMax} requests in a row`))
+    if (side === 'peer') this.#count('out', request)
+    const responder = refTo<ExchangeMessage>(addressOf(threadAddressOf(name, 'system'), exchangeResponderName))
+    this.context.send(responder, { replyTo: this.context.replyRef<ExchangeReply>(id), ...request }, timeoutMs)
+    this.#askAgainAfter(backoffMs(question.attempt++, firstReplyMs, timeoutMs), question)
   }
 
   /** @param message undefined if the request was not delivered */
   #replied(message: VnodeReply | ExchangeReply | undefined): void {
-    const { correlation } = this.#context
+    const { correlation } = this.context
     if (correlation >= vnodeRequestCorrelations)
-      return this.#vnodes.replied(correlation, message as VnodeReply | undefined, this.#context)
-    const question = this.#question
-    if (question === undefined || question.id !== correlation) return
-    if (message === undefined) return void this.#context.after(retryMs, { kind: 'ask-again', question: correlation })
-    this.#question = undefined
-    const reply = message as ExchangeReply
-    this.#tookMs = this.#context.now() - question.sentMs
-    const size = sizeOfMessage(reply)
-    this.bytes += size
-    this.#bytesIn.add(size)
-    if (reply.kind === 'exchange-refused') this.ended(true, reply.fault)
-    else question.done(reply)
+      return this.#vnodes.replied(correlation, message as VnodeReply | undefined, this.context)
+    const question = this.#openQuestion(correlation)
+    if (question === undefined) return
+    this.context.cancel(question.timer!)
+    if (message === undefined) return this.#askAgainAfter(retryMs, question)
+    question.reply = message as ExchangeReply
+    if (question.side === 'peer') this.#count('in', message)
+    if (message.kind === 'exchange-refused') this.#end(message.fault)
   }
 
-  receive(message: MessengerMessage): void {
-    switch (message.kind) {
-      case 'vnode-request-timeout':
-        return this.#vnodes.timedOut(message)
-      case 'ask-again':
-        if (this.#question?.id === message.question) this.#ask(this.#question)
-        return
-      case 'go-on': {
-        const resume = this.#resume
-        this.#resume = undefined
-        return resume?.()
-      }
-      default:
-        this.#replied(message)
-    }
+  #askAgainAfter(delayMs: number, question: Question): void {
+    question.timer = this.context.after(delayMs, { kind: 'ask-again', question: question.id })
   }
 
-  /** Every request may be repeated, because it only reads or merges. */
-  #ask(question: Question): void {
-    const nowMs = this.#context.now()
-    if (question.attempt > 0 && nowMs < question.sentMs + Math.min(retryMs, question.timeoutMs)) return
-    if (question.attempt === attemptsMax) {
-      this.#question = undefined
-      return this.ended(true, fault('timeout', `the other host did not answer ${attemptsMax} requests in a row`))
-    }
-    question.attempt++
-    question.sentMs = nowMs
-    const message = question.message(this.#context.replyRef<ExchangeReply>(question.id))
+  #openQuestion(id: number): Question | undefined {
+    return this.#questions.find(question => question.id === id && question.reply === undefined)
+  }
+
+  #count(direction: 'in' | 'out', message: object): void {
     const size = sizeOfMessage(message)
     this.bytes += size
-    this.#bytesOut.add(size)
-    this.#context.send(this.#peer, message, question.timeoutMs)
-    const waitMs = backoffMs(question.attempt - 1, firstReplyMs, question.timeoutMs)
-    this.#context.after(waitMs, { kind: 'ask-again', question: question.id })
+    this.#counters[direction].add(size)
   }
 }

@@ -1,218 +1,158 @@
 import type { Key } from '../../../model/key.ts'
+import { nameOf, type Side } from '../../../model/repair/comparison.ts'
 import { treeHashOf } from '../../../model/repair/merkle-tree.ts'
+import { decodeWords, encodeWords } from '../../../model/repair/tree-codec.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
-import { decodeWords } from '../../../model/repair/tree-codec.ts'
-import type { BucketTable } from '../../ring/bucket-table.ts'
-import type { KeyClasses } from '../../ring/key-classes.ts'
-import type { HostView } from '../../ring/ring-view.ts'
-import type { VnodeRequest } from '../../vnode/vnode-requests.ts'
-import type { ExchangePort } from './exchange-messenger.ts'
-import type { ExchangeFigures, NodesAsk, ObsoleteKey, RecordsOf } from './exchange-protocol.ts'
-import { askOf, ExchangeQueue, leftOf, type Portion } from './exchange-queue.ts'
-import { fetchAsks, mergeAsks, mergedOf, recordsOf, sizeOfMessage } from './exchange-records.ts'
-import type { Share } from './exchange-shares.ts'
+import type { ExchangeMessenger, Steps } from './exchange-messenger.ts'
+import type { ExchangeFigures, NodesAsk, RecordsOf } from './exchange-protocol.ts'
+import { answersByName } from './exchange-shares.ts'
+import type { OpenTree } from './open-tree.ts'
 
-/** The two hosts of an exchange, and the rules for moving records. */
-export interface MoveTerms {
-  readonly self: HostView
-  readonly peer: HostView
-  readonly table: BucketTable
-  readonly classes: KeyClasses
-  /**
-   * Whether to push our records of differing keys first, and fetch the peer's only if they have more. Otherwise it is the other
-   * way round.
-   */
-  readonly givesFirst: boolean
+/** The window that a request means. A peer of 0.4.0 has none. */
+export interface InWindow {
+  readonly window?: number
 }
 
-const recordsMs = 10_000
-const writesAtOnce = 64
+/** Hashes of the keys of one tree to fetch from the peer, and to send to it. A key with two records is in both. */
+export interface Difference {
+  readonly tree: OpenTree
+  readonly wanted: readonly number[]
+  readonly given: readonly number[]
+}
+
+/** Hashes of the keys that are still to be fetched from one side. */
+type Queue = Map<OpenTree, readonly number[]>
+
 /** Limit on the keys that one message requests. */
 const moveMax = 512
 
-/** Moves the records of differing keys in both directions, one batch at a time, and merges them. */
+/** Moves the records of differing keys in both directions, one batch at a time. A tree whose records do not all arrive is marked. */
 export class ExchangeMoves {
-  /** Set if some records did not move, so that another exchange is needed. */
-  isIncomplete = false
-  readonly #port: ExchangePort
+  readonly #messenger: ExchangeMessenger
   readonly #figures: ExchangeFigures
-  readonly #terms: MoveTerms
-  readonly #wanted = new ExchangeQueue()
-  readonly #given = new ExchangeQueue()
-  /** Digests of records from the peer. A record here with the same digest need not be sent back. */
-  readonly #receivedDigests = new Map<Key, number>()
+  readonly #givesFirst: boolean
 
-  constructor(port: ExchangePort, figures: ExchangeFigures, terms: MoveTerms) {
-    this.#port = port
+  /** @param givesFirst whether to send our records first, and fetch the peer's only if they have more */
+  constructor(messenger: ExchangeMessenger, figures: ExchangeFigures, givesFirst: boolean) {
+    this.#messenger = messenger
     this.#figures = figures
-    this.#terms = terms
+    this.#givesFirst = givesFirst
   }
 
-  /** Number of keys waiting to be moved. */
-  get waiting(): number {
-    return this.#wanted.size + this.#given.size
-  }
-
-  /** @param wanted hashes of keys to fetch from the peer @param given hashes of keys to send to it */
-  add(share: Share, wanted: readonly number[], given: readonly number[]): void {
-    const later = this.#terms.givesFirst ? new Set(given) : undefined
-    this.#wanted.add(share, later === undefined ? wanted : wanted.filter(hash => !later.has(hash)))
-    this.#given.add(share, given)
-  }
-
-  /** Moves one batch. Records are usually fetched first, because merging them may change what has to be sent. */
-  move(done: () => void): void {
-    if (this.#wanted.size > 0 && !(this.#terms.givesFirst && this.#given.size > 0)) this.#pull(done)
-    else this.#push(done)
-  }
-
-  /** Call when nothing is in flight: forgets the digests of earlier batches. */
-  rest(): void {
-    this.#receivedDigests.clear()
-  }
-
-  /** Moves all records of a tree. */
-  stream(share: Share, isOurs: boolean, done: () => void): void {
-    if (isOurs) this.#streamOut(share, undefined, done)
-    else this.#streamIn(share, undefined, done)
-  }
-
-  #pull(done: () => void): void {
-    const portions = this.#wanted.take(moveMax)
-    this.#port.askPeer(
-      replyTo => ({ kind: 'fetch-records', asks: portions.map(askOf), replyTo }),
-      recordsMs,
-      reply => {
-        if (reply.kind !== 'records') return done()
-        this.#putBack(this.#wanted, portions, reply.taken)
-        for (const { pairs } of reply.records)
-          for (const [key, siblings] of pairs) this.#receivedDigests.set(key, digestOf(siblings))
-        this.#mergeHere(reply.records, () => this.#port.pause(sizeOfMessage(reply), done))
-      }
-    )
-  }
-
-  #push(done: () => void): void {
-    const portions = this.#given.take(moveMax)
-    this.#port.askVnodes(...fetchAsks(this.#terms.self, portions, recordsMs), replies => {
-      const taken = replies.map(answer => (answer?.kind === 'fetched' ? answer.taken : undefined))
-      this.#putBack(this.#given, portions, taken)
-      const records = replies.flatMap(recordsOf).map(each => ({ ...each, pairs: each.pairs.filter(pair => this.#isNews(pair)) }))
-      this.#mergeThere(
-        records.filter(({ pairs }) => pairs.length > 0),
-        this.#terms.givesFirst,
-        richer => {
-          if (this.#terms.givesFirst) this.#askBack(portions, taken, records, richer)
-          done()
-        }
+  *move(differences: readonly Difference[], scope: InWindow): Steps {
+    const wanted: Queue = new Map(differences.map(each => [each.tree, each.wanted]))
+    const given: Queue = new Map(differences.map(each => [each.tree, each.given]))
+    const trees = differences.map(({ tree }) => tree)
+    while (this.#givesFirst && hasKeys(given)) {
+      const records = yield* this.#fetch('self', given, scope)
+      const richer = yield* this.#merge('peer', records, trees, true)
+      if (richer !== undefined) dropSettled(wanted, records, richer)
+    }
+    // A record that is the peer's own after the merge need not be sent back.
+    const received = new Map<Key, number>()
+    while (hasKeys(wanted)) {
+      const records = yield* this.#fetch('peer', wanted, scope)
+      for (const { pairs } of records) for (const [key, siblings] of pairs) received.set(key, digestOf(siblings))
+      yield* this.#merge('self', records, trees)
+    }
+    while (hasKeys(given)) {
+      const records = yield* this.#fetch('self', given, scope)
+      const news = records.map(each => ({
+        ...each,
+        pairs: each.pairs.filter(([key, siblings]) => received.get(key) !== digestOf(siblings))
+      }))
+      yield* this.#merge(
+        'peer',
+        news.filter(({ pairs }) => pairs.length > 0),
+        trees
       )
-    })
+    }
   }
 
-  /** Fetches the peer's records of keys that were to be sent, if ours was not sent or the peer has more. */
-  #askBack(
-    portions: readonly Portion[],
-    taken: readonly (number | undefined)[],
+  /** Moves the next page of all records of a tree. @returns its last key, unless the tree has no more */
+  *movePage(tree: OpenTree, source: Side, after: Key): Steps<{ readonly last: Key | undefined; readonly keys: number }> {
+    const reply = yield* this.#messenger.ask(source, { kind: 'fetch-records-page', partition: tree.partition, n: tree.n, after })
+    if (reply.kind !== 'records') throw new Error(`${reply.kind} is no reply to fetch-records-page`)
+    yield* this.#merge(otherOf(source), reply.records, [tree])
+    return { last: reply.next, keys: reply.records[0]?.pairs.length ?? 0 }
+  }
+
+  /** Takes as many keys from the queue as one reply holds. */
+  *#fetch(side: Side, queue: Queue, scope: InWindow): Steps<readonly RecordsOf[]> {
+    let room = moveMax
+    const batch = [...queue].flatMap(([tree, waiting]) => {
+      const hashes = waiting.slice(0, room)
+      room -= hashes.length
+      return hashes.length === 0 ? [] : { tree, hashes }
+    })
+    const asks = batch.map(({ tree, hashes }): NodesAsk => [tree.partition, tree.n, encodeWords(hashes)])
+    const reply = yield* this.#messenger.ask(side, { kind: 'fetch-records', asks, ...scope })
+    if (reply.kind !== 'records') throw new Error(`${reply.kind} is no reply to fetch-records`)
+    for (const [at, { tree, hashes }] of batch.entries()) {
+      const taken = reply.taken[at] ?? 0
+      queue.set(tree, queue.get(tree)!.slice(taken))
+      // The first tree has the whole message to itself, so it was refused.
+      if (at === 0 && taken === 0) {
+        tree.state = 'unanswered'
+        queue.delete(tree)
+      }
+      // A listed record was purged or damaged since, or the host has forgotten its key.
+      const sent = hashesIn(reply.records, tree)
+      if (!hashes.slice(0, taken).every(hash => sent.has(hash))) tree.fail()
+    }
+    return reply.records
+  }
+
+  /** @returns the keys of which that side has more, if that was asked and it can tell */
+  *#merge(
+    side: Side,
     records: readonly RecordsOf[],
-    richer: readonly NodesAsk[] | undefined
-  ): void {
-    portions.forEach(({ share, numbers }, index) => {
-      const isOf = ({ partition, n }: Share): boolean => partition === share.partition && n === share.n
-      const asked = numbers.slice(0, taken[index] ?? 0)
-      const sent = new Set(records.filter(isOf).flatMap(({ pairs }) => pairs.map(([key]) => treeHashOf(key))))
-      const more = richer?.filter(([partition, n]) => isOf({ partition, n })).flatMap(([, , hashes]) => decodeWords(hashes))
-      const isSettled = (hash: number): boolean => sent.has(hash) && more?.includes(hash) === false
-      this.#wanted.add(
-        share,
-        asked.filter(hash => !isSettled(hash))
-      )
-    })
-  }
-
-  #isNews([key, siblings]: readonly [Key, Uint8Array]): boolean {
-    return this.#receivedDigests.get(key) !== digestOf(siblings)
-  }
-
-  /**
-   * Queues again what did not fit into the message. If nothing was moved at all, a retry would not help, so the rest is left to
-   * the next exchange.
-   */
-  #putBack(queue: ExchangeQueue, portions: readonly Portion[], taken: readonly (number | undefined)[]): void {
-    const { left, hasMoved } = leftOf(portions, taken)
-    for (const { share, numbers } of left) {
-      if (hasMoved) queue.add(share, numbers)
-      else this.isIncomplete = true
-    }
-  }
-
-  #streamOut(share: Share, after: Key | undefined, done: () => void): void {
-    const { partition, n } = share
-    const ask: VnodeRequest = {
-      host: this.#terms.self,
-      partition,
-      message: replyTo => ({ kind: 'fetch-page', n, classes: this.#terms.classes, after, replyTo })
-    }
-    this.#port.askVnodes([ask], { inFlightMax: 1, timeoutMs: recordsMs }, ([reply]) => {
-      if (reply?.kind !== 'fetched') {
-        this.isIncomplete = true
-        return done()
-      }
-      const { next } = reply
-      this.#mergeThere(recordsOf(reply), false, () => (next === undefined ? done() : this.#streamOut(share, next, done)))
-    })
-  }
-
-  #streamIn(share: Share, after: Key | undefined, done: () => void): void {
-    const { partition, n } = share
-    this.#port.askPeer(
-      replyTo => ({ kind: 'fetch-records-page', partition, n, after, replyTo }),
-      recordsMs,
-      reply => {
-        if (reply.kind !== 'records') return done()
-        const { next } = reply
-        const proceed = next === undefined ? done : () => this.#streamIn(share, next, done)
-        this.#mergeHere(reply.records, () => this.#port.pause(sizeOfMessage(reply), proceed))
-      }
-    )
-  }
-
-  #mergeHere(records: readonly RecordsOf[], done: () => void): void {
-    const asks = mergeAsks(this.#terms.self, records, this.#terms.table, this.#port.resources)
-    this.#port.askVnodes(asks, { inFlightMax: writesAtOnce, timeoutMs: recordsMs }, replies => {
-      const { stored, failed, obsolete } = mergedOf(records, replies)
-      this.#figures.pulled += stored
-      this.#figures.failed += failed
-      this.#strip(this.#terms.peer, obsolete, done)
-    })
-  }
-
-  /** @param done called with the keys for which the peer has more, if that was requested */
-  #mergeThere(records: readonly RecordsOf[], asksBack: boolean, done: (richer: readonly NodesAsk[] | undefined) => void): void {
-    if (records.length === 0) return done(undefined)
-    const bytes = sizeOfMessage(records)
-    this.#port.askPeer(
-      replyTo => ({ kind: 'push-records', records, ...(asksBack && { asksBack }), replyTo }),
-      recordsMs,
-      reply => {
-        if (reply.kind !== 'records-pushed') return done(undefined)
-        this.#figures.pushed += reply.stored
-        this.#figures.failed += reply.failed
-        this.#strip(this.#terms.self, reply.obsolete, () => this.#port.pause(bytes, () => done(reply.richer)))
-      }
-    )
-  }
-
-  /** The other side has purged these keys, so `host` drops whatever the other's floor covers. */
-  #strip(host: HostView, keys: readonly ObsoleteKey[], done: () => void): void {
-    if (keys.length === 0) return done()
-    this.#figures.purged += keys.length
-    const asks = keys.map(
-      ([partition, key, floor]): VnodeRequest => ({
+    trees: readonly OpenTree[],
+    asksBack = false
+  ): Steps<readonly NodesAsk[] | undefined> {
+    if (records.length === 0) return undefined
+    const reply = yield* this.#messenger.ask(side, { kind: 'push-records', records, ...(asksBack && { asksBack }) })
+    if (reply.kind !== 'records-pushed') throw new Error(`${reply.kind} is no reply to push-records`)
+    this.#figures[side === 'self' ? 'pulled' : 'pushed'] += reply.stored
+    this.#figures.failed += reply.failed
+    this.#figures.purged += reply.obsolete.length
+    if (reply.failed > 0) for (const tree of trees) if (hashesIn(records, tree).size > 0) tree.fail()
+    // That side has purged these keys, so the other drops whatever its floor covers.
+    const host = this.#messenger.hosts[otherOf(side)]
+    yield* this.#messenger.askVnodes(
+      reply.obsolete.map(([partition, key, floor]) => ({
         host,
         partition,
         message: replyTo => ({ kind: 'strip', key, floor, replyTo })
-      })
+      }))
     )
-    this.#port.askVnodes(asks, { inFlightMax: writesAtOnce, timeoutMs: recordsMs }, () => done())
+    return reply.richer
+  }
+}
+
+function otherOf(side: Side): Side {
+  return side === 'self' ? 'peer' : 'self'
+}
+
+function hasKeys(queue: Queue): boolean {
+  return [...queue.values()].some(hashes => hashes.length > 0)
+}
+
+function hashesIn(records: readonly RecordsOf[], { partition, n }: OpenTree): Set<number> {
+  const own = records.filter(each => each.partition === partition && each.n === n)
+  return new Set(own.flatMap(({ pairs }) => pairs.map(([key]) => treeHashOf(key))))
+}
+
+/** The peer has exactly the records that were sent, except for the `richer` ones. */
+function dropSettled(wanted: Queue, sent: readonly RecordsOf[], richer: readonly NodesAsk[]): void {
+  const more = answersByName(richer)
+  for (const [tree, hashes] of wanted) {
+    const settled = hashesIn(sent, tree)
+    if (settled.size === 0) continue
+    for (const hash of decodeWords(more.get(nameOf(tree))?.[2] ?? new Uint8Array(0))) settled.delete(hash)
+    wanted.set(
+      tree,
+      hashes.filter(hash => !settled.has(hash))
+    )
   }
 }

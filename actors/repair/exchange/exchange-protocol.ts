@@ -6,8 +6,9 @@ import type { VersionVector } from '../../../model/versions/version-vector.ts'
 /** Name of the actor that handles `ExchangeMessage`: `HOST.system.exchange-responder`. */
 export const exchangeResponderName = 'exchange-responder'
 
-/** Nodes of one tree of a shared partition, as little-endian 32-bit numbers. */
-export type NodesAsk = readonly [partition: number, n: number, nodes: Uint8Array]
+/** Nodes of one tree of a shared partition, as little-endian 32-bit numbers. In a window, keys after `last` are left out. */
+export type NodesAsk = readonly [partition: number, n: number, nodes: Uint8Array, last?: Key]
+export type KeysOf = readonly [partition: number, n: number, keys: readonly Key[]]
 /** The reply for one tree: `encodeChildren` or `encodeListed`. Trees that are not built are left out. */
 export type NodesAnswer = readonly [partition: number, n: number, bytes: Uint8Array]
 
@@ -20,8 +21,8 @@ export interface RecordsOf {
 }
 
 /**
- * Handled by the exchange responder of another host. Each step takes one message in each direction, with all shared partitions
- * in one batch. Any reply may be `exchange-refused`.
+ * Handled by the exchange responders of both hosts. Each step takes one message in each direction, with many partitions in one
+ * batch. Any reply may be `exchange-refused`. The leader names a `window` by a number; windows exist from wire version 18 on.
  */
 export type ExchangeMessage =
   /** Compares the roots of all shared trees. The reply is `roots-same`, or `roots-differ` with the responder's roots. */
@@ -46,17 +47,57 @@ export type ExchangeMessage =
       readonly replyTo: Ref<ExchangeReply>
     }
   /** Reads the children of nodes. The reply is `nodes-read`. */
-  | { readonly kind: 'read-nodes'; readonly asks: readonly NodesAsk[]; readonly replyTo: Ref<ExchangeReply> }
+  | {
+      readonly kind: 'read-nodes'
+      readonly window?: number
+      readonly asks: readonly NodesAsk[]
+      readonly replyTo: Ref<ExchangeReply>
+    }
   /** Lists the keys below nodes. The reply is `nodes-read`. */
   | {
       readonly kind: 'list-nodes'
+      readonly window?: number
       readonly asks: readonly NodesAsk[]
       /** Lists only keys among this many last writes of each thread. From wire version 11 on. */
       readonly recent?: number | undefined
       readonly replyTo: Ref<ExchangeReply>
     }
+  /** Moves the window of each tree to the keys after its cursor. The reply is `windows-filled`. */
+  | {
+      readonly kind: 'fill-windows'
+      readonly window: number
+      readonly classes: number
+      readonly asks: readonly (readonly [partition: number, n: number, after: Key])[]
+      readonly replyTo: Ref<ExchangeReply>
+    }
+  /** Notes the keys that are written below nodes for a moment. The reply is `nodes-watched`. */
+  | {
+      readonly kind: 'watch-nodes'
+      readonly window: number
+      readonly asks: readonly NodesAsk[]
+      readonly replyTo: Ref<ExchangeReply>
+    }
+  /** Reads the first level as it was when the watch began, without these keys, which go into the window. The reply is `nodes-read`. */
+  | {
+      readonly kind: 'leave-out-keys'
+      readonly window: number
+      readonly asks: readonly KeysOf[]
+      readonly replyTo: Ref<ExchangeReply>
+    }
+  /** The reply is `windows-closed`. */
+  | {
+      readonly kind: 'close-windows'
+      readonly window: number
+      readonly asks: readonly (readonly [partition: number, n: number])[]
+      readonly replyTo: Ref<ExchangeReply>
+    }
   /** Fetches records by the hashes of their keys, encoded like nodes. The reply is `records`. */
-  | { readonly kind: 'fetch-records'; readonly asks: readonly NodesAsk[]; readonly replyTo: Ref<ExchangeReply> }
+  | {
+      readonly kind: 'fetch-records'
+      readonly window?: number
+      readonly asks: readonly NodesAsk[]
+      readonly replyTo: Ref<ExchangeReply>
+    }
   /** Fetches a page of records in key order. The reply is `records`. */
   | {
       readonly kind: 'fetch-records-page'
@@ -76,9 +117,17 @@ export type ExchangeMessage =
 
 /** Replies of the exchange responder, handled by the host that leads the exchange. */
 export type ExchangeReply =
-  | { readonly kind: 'roots-same' }
+  /** `doubted`: partitions whose trees are being checked, encoded like nodes. */
+  | { readonly kind: 'roots-same'; readonly doubted?: Uint8Array }
   /** `RootList.encode` of the trees that are built. */
-  | { readonly kind: 'roots-differ'; readonly roots: Uint8Array }
+  | { readonly kind: 'roots-differ'; readonly roots: Uint8Array; readonly doubted?: Uint8Array }
+  /** For each window, its number of keys, and how far it has read unless that is the end of the partition. */
+  | {
+      readonly kind: 'windows-filled'
+      readonly answers: readonly (readonly [partition: number, n: number, keys: number, reached?: Key])[]
+    }
+  | { readonly kind: 'nodes-watched'; readonly answers: readonly KeysOf[] }
+  | { readonly kind: 'windows-closed' }
   | { readonly kind: 'nodes-read'; readonly answers: readonly NodesAnswer[] }
   | {
       readonly kind: 'records'
@@ -118,4 +167,6 @@ export interface ExchangeFigures {
   purged: number
   /** Records that could not be merged, because they are damaged here or were refused. */
   failed: number
+  /** Windows that a pass has left behind, because their records failed to move at each attempt. */
+  abandoned: number
 }

@@ -2,14 +2,13 @@ import { bucketOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { treeHashOf } from '../../../model/repair/merkle-tree.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
-import { encodeWords } from '../../../model/repair/tree-codec.ts'
+import { decodeWords, encodeWords } from '../../../model/repair/tree-codec.ts'
 import { type BucketTable, propertiesOf } from '../../ring/bucket-table.ts'
 import type { HostView } from '../../ring/ring-view.ts'
 import type { SystemResources } from '../../ring/system-resources.ts'
 import type { VnodeReply } from '../../vnode/vnode-protocol.ts'
 import type { VnodeReplies, VnodeRequest, VnodeRequestTerms } from '../../vnode/vnode-requests.ts'
 import type { NodesAsk, ObsoleteKey, RecordsOf } from './exchange-protocol.ts'
-import type { Portion } from './exchange-queue.ts'
 
 /** Converts a vnode's reply to the form that is sent to other hosts. */
 export function recordsOf(reply: VnodeReply | undefined): RecordsOf[] {
@@ -93,15 +92,16 @@ export function richerOf(records: readonly RecordsOf[], replies: VnodeReplies): 
  */
 export function fetchAsks(
   host: HostView,
-  wanted: readonly Portion[],
+  wanted: readonly NodesAsk[],
+  window: number | undefined,
   timeoutMs: number
 ): readonly [asks: readonly VnodeRequest[], terms: VnodeRequestTerms] {
   let left: number = limits.exchangeBatchBytes
   const asks = wanted.map(
-    ({ share: { partition, n }, numbers }): VnodeRequest => ({
+    ([partition, n, hashes]): VnodeRequest => ({
       host,
       partition,
-      message: replyTo => ({ kind: 'fetch', n, hashes: numbers, bytesMax: left, replyTo })
+      message: replyTo => ({ kind: 'fetch', window, n, hashes: decodeWords(hashes), bytesMax: left, replyTo })
     })
   )
   return [asks, { inFlightMax: 1, timeoutMs, isEnough: reply => (left -= sizeOfMessage(reply)) <= 0 }]

@@ -1,20 +1,23 @@
+import { hostOf, type Ref, refTo } from '../../../bus/bus.ts'
 import { fault, type Fault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import { arrivalOf } from '../../../model/moves/ring-change.ts'
 import { digestOfRoots, encodeRoots } from '../../../model/repair/root-list.ts'
-import { decodeWords } from '../../../model/repair/tree-codec.ts'
+import { decodeWords, encodeWords } from '../../../model/repair/tree-codec.ts'
+import { wireOfAll, wireOfWindows } from '../../../model/wire-version.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { followRing, type RenewRing } from '../../membership/ring-keeper-protocol.ts'
 import { type BucketTable, keyClassesOf } from '../../ring/bucket-table.ts'
 import { classesHash } from '../../ring/key-classes.ts'
 import type { RingNews } from '../../ring/ring-news.ts'
-import { hostNamed, hostsOfAll, type HostView, type RingView } from '../../ring/ring-view.ts'
+import { hostNamed, hostsOfAll, type HostView, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import type { SystemResources } from '../../ring/system-resources.ts'
-import type { VnodeReply } from '../../vnode/vnode-protocol.ts'
+import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import {
   vnodeRequestCorrelations,
   type VnodeRequestTimeout,
+  type VnodeReplies,
   type VnodeRequest,
   VnodeRequests
 } from '../../vnode/vnode-requests.ts'
@@ -39,8 +42,9 @@ const treeMs = 20_000
 const recordsMs = 5_000
 const asksAtOnce = 64
 const writesAtOnce = 64
+const otherClasses = fault('unavailable', 'the n of a bucket has changed: try again when gossip has spread')
 
-/** Serves exchanges that other hosts lead, from the vnodes of this host. Keeps no state between requests. */
+/** Serves exchanges from the vnodes of this host, whichever host leads them. Keeps no state between requests. */
 export const exchangeResponder: Behaviour<ResponderState, ResponderMessage, undefined, SystemResources> = {
   kind: 'exchange-responder',
 
@@ -72,6 +76,10 @@ export const exchangeResponder: Behaviour<ResponderState, ResponderMessage, unde
       case 'fetch-records':
       case 'fetch-records-page':
       case 'push-records':
+      case 'fill-windows':
+      case 'watch-nodes':
+      case 'leave-out-keys':
+      case 'close-windows':
         return serve(state, message, context)
       default:
         state.vnodes.replied(context.correlation, message, context)
@@ -86,9 +94,10 @@ export const exchangeResponder: Behaviour<ResponderState, ResponderMessage, unde
 }
 
 function serve(state: ResponderState, message: ExchangeMessage, context: ResponderContext): void {
-  state.bytesIn.add(sizeOfMessage(message))
+  const isRemote = hostOf(message.replyTo.address) !== context.host
+  if (isRemote) state.bytesIn.add(sizeOfMessage(message))
   const reply = (answer: ExchangeReply) => {
-    state.bytesOut.add(sizeOfMessage(answer))
+    if (isRemote) state.bytesOut.add(sizeOfMessage(answer))
     context.send(message.replyTo, answer)
   }
   const refuse = (why: Fault) => reply({ kind: 'exchange-refused', fault: why })
@@ -102,16 +111,14 @@ function serve(state: ResponderState, message: ExchangeMessage, context: Respond
   switch (message.kind) {
     case 'compare-roots':
       return compareRoots(state, state.view, self, message, reply, context)
-    case 'read-nodes':
-      return readNodes(state, self, 'nodes', message, reply, context)
-    case 'list-nodes':
-      return readNodes(state, self, 'list', message, reply, context)
     case 'fetch-records':
       return fetchRecords(state, self, message, reply, context)
     case 'fetch-records-page':
       return fetchPage(state, state.view, self, message, reply, context)
     case 'push-records':
       return pushRecords(state, self, message, reply, context)
+    default:
+      return serveTrees(state, state.view, self, message, reply, context)
   }
 }
 
@@ -144,30 +151,84 @@ function compareRoots(
       : gainedShares(view, classes, peer, self)
   const shares = requested === undefined ? all : sharesWithin(all, requested)
   state.vnodes.ask(rootAsks(self, shares, classes), { inFlightMax: asksAtOnce, timeoutMs: treeMs }, context, replies => {
-    const roots = rootsOf(shares, replies, classes)
-    if (digestOfRoots(roots) === digest) reply({ kind: 'roots-same' })
-    else reply({ kind: 'roots-differ', roots: encodeRoots(roots) })
+    // A leader that knows nothing of doubts must not take such a tree for compared.
+    const roots = rootsOf(shares, replies, classes).filter(
+      ({ isDoubted }) => !isDoubted || wireOfAll([self, peer]) >= wireOfWindows
+    )
+    const doubted = roots.flatMap(({ partition, isDoubted }) => (isDoubted ? partition : []))
+    const doubts = doubted.length > 0 && { doubted: encodeWords(doubted) }
+    if (digestOfRoots(roots) === digest) reply({ kind: 'roots-same', ...doubts })
+    else reply({ kind: 'roots-differ', roots: encodeRoots(roots), ...doubts })
   })
 }
 
-function readNodes(
+/** Passes each part of a request on to its vnode. Trees that do not answer are left out of the reply. */
+function serveTrees(
   state: ResponderState,
+  view: RingView,
   self: HostView,
-  kind: 'nodes' | 'list',
-  { asks, recent }: Pick<Asked<'list-nodes'>, 'asks' | 'recent'>,
+  message: Asked<'read-nodes' | 'list-nodes' | 'fill-windows' | 'watch-nodes' | 'leave-out-keys' | 'close-windows'>,
   reply: Reply,
   context: ResponderContext
 ): void {
-  const questions = asks.map(
-    ([partition, n, nodes]): VnodeRequest => ({
-      host: self,
-      partition,
-      message: replyTo => ({ kind, n, nodes: decodeWords(nodes), recent, replyTo })
-    })
-  )
-  state.vnodes.ask(questions, { inFlightMax: asksAtOnce, timeoutMs: treeMs }, context, replies =>
-    reply({ kind: 'nodes-read', answers: replies.flatMap(answerOf) })
-  )
+  const askEach = <A extends readonly [partition: number, ...unknown[]]>(
+    asks: readonly A[],
+    messageOf: (ask: A, replyTo: Ref<VnodeReply>) => VnodeMessage,
+    replyOf = (replies: VnodeReplies): ExchangeReply => ({ kind: 'nodes-read', answers: replies.flatMap(answerOf) })
+  ): void => {
+    const requests = asks.map(
+      (ask): VnodeRequest => ({ host: self, partition: ask[0], message: replyTo => messageOf(ask, replyTo) })
+    )
+    state.vnodes.ask(requests, { inFlightMax: asksAtOnce, timeoutMs: treeMs }, context, replies => reply(replyOf(replies)))
+  }
+  const { kind, window, asks } = message
+  switch (kind) {
+    case 'read-nodes':
+      return askEach(asks, ([, n, nodes, last], replyTo) => ({
+        kind: 'nodes',
+        window,
+        n,
+        nodes: decodeWords(nodes),
+        last,
+        replyTo
+      }))
+    case 'list-nodes': {
+      const terms = { kind: 'list', window, recent: message.recent } as const
+      return askEach(asks, ([, n, nodes, last], replyTo) => ({ n, nodes: decodeWords(nodes), last, replyTo, ...terms }))
+    }
+    case 'fill-windows': {
+      const classes = keyClassesOf(state.table, view.replicas)
+      if (classesHash(classes) !== message.classes) return reply({ kind: 'exchange-refused', fault: otherClasses })
+      return askEach(
+        asks,
+        ([, n, after], replyTo) => ({ kind: 'fill-window', window, n, classes, after, replyTo }),
+        replies => ({ kind: 'windows-filled', answers: replies.flatMap(filledOf) })
+      )
+    }
+    case 'watch-nodes':
+      return askEach(
+        asks,
+        ([, n, nodes], replyTo) => ({ kind: 'watch-writes', window, n, nodes: decodeWords(nodes), replyTo }),
+        replies => ({
+          kind: 'nodes-watched',
+          answers: replies.flatMap((each, at) =>
+            each?.kind === 'changed' ? [[asks[at]![0], asks[at]![1], each.keys] as const] : []
+          )
+        })
+      )
+    case 'leave-out-keys':
+      return askEach(asks, ([, n, keys], replyTo) => ({ kind: 'leave-out', window, n, keys, replyTo }))
+    case 'close-windows':
+      for (const [partition, n] of asks)
+        context.send(refTo<VnodeMessage>(vnodeAddressOf(self, partition)), { kind: 'close-window', window, n })
+      return reply({ kind: 'windows-closed' })
+  }
+}
+
+function filledOf(reply: VnodeReply | undefined): Extract<ExchangeReply, { kind: 'windows-filled' }>['answers'] {
+  if (reply?.kind !== 'window-filled') return []
+  const { partition, n, keys, reached } = reply
+  return [reached === undefined ? [partition, n, keys] : [partition, n, keys, reached]]
 }
 
 function answerOf(reply: VnodeReply | undefined): [number, number, Uint8Array][] {
@@ -178,12 +239,11 @@ function answerOf(reply: VnodeReply | undefined): [number, number, Uint8Array][]
 function fetchRecords(
   state: ResponderState,
   self: HostView,
-  { asks }: Asked<'fetch-records'>,
+  { asks, window }: Asked<'fetch-records'>,
   reply: Reply,
   context: ResponderContext
 ): void {
-  const wanted = asks.map(([partition, n, hashes]) => ({ share: { partition, n }, numbers: decodeWords(hashes) }))
-  state.vnodes.ask(...fetchAsks(self, wanted, recordsMs), context, replies =>
+  state.vnodes.ask(...fetchAsks(self, asks, window, recordsMs), context, replies =>
     reply({
       kind: 'records',
       records: replies.flatMap(recordsOf),

@@ -1,4 +1,5 @@
 import type { Ref } from '../../../bus/bus.ts'
+import { nameOf } from '../../../model/repair/comparison.ts'
 import type { RootEntry } from '../../../model/repair/root-list.ts'
 import { classesHash, classesIn, type KeyClasses } from '../../ring/key-classes.ts'
 import { sourcesOf } from '../../ring/gained-partitions.ts'
@@ -10,6 +11,13 @@ import type { VnodeReply } from '../../vnode/vnode-protocol.ts'
 export interface Share {
   readonly partition: number
   readonly n: number
+}
+
+/** The parts of a reply, by `nameOf` their tree. */
+export function answersByName<A extends readonly [partition: number, n: number, ...unknown[]]>(
+  answers: readonly A[]
+): ReadonlyMap<string, A> {
+  return new Map(answers.map(answer => [nameOf({ partition: answer[0], n: answer[1] }), answer]))
 }
 
 /** The trees that both hosts own in the present ring. The order is the same on both. */
@@ -69,7 +77,7 @@ export function partOfReturned(view: RingView, one: HostView, other: HostView): 
   )
 }
 
-export function sharesWithin(shares: readonly Share[], partitions: readonly number[]): readonly Share[] {
+export function sharesWithin<S extends Share>(shares: readonly S[], partitions: readonly number[]): readonly S[] {
   const wanted = new Set(partitions)
   return shares.filter(({ partition }) => wanted.has(partition))
 }
@@ -84,7 +92,7 @@ export function rootAsks(host: HostView, shares: readonly Share[], classes: KeyC
 }
 
 /** A root of this host, with the number of its keys. */
-export type OwnRoot = RootEntry & { readonly keys: number }
+export type OwnRoot = RootEntry & { readonly keys: number; readonly isDoubted: boolean }
 
 /** Roots of the trees that are built for these classes. */
 export function rootsOf(shares: readonly Share[], replies: VnodeReplies, classes: KeyClasses): readonly OwnRoot[] {
@@ -93,7 +101,8 @@ export function rootsOf(shares: readonly Share[], replies: VnodeReplies, classes
   for (const reply of replies) {
     if (reply?.kind !== 'roots' || reply.classes !== hash) continue
     const { partition } = reply
-    for (const root of reply.trees) known.set(`${partition}/${root.n}`, { partition, ...root })
+    for (const root of reply.trees)
+      known.set(nameOf({ partition, n: root.n }), { partition, isDoubted: reply.isDoubted === true, ...root })
   }
-  return shares.flatMap(({ partition, n }) => known.get(`${partition}/${n}`) ?? [])
+  return shares.flatMap(share => known.get(nameOf(share)) ?? [])
 }

@@ -1,4 +1,3 @@
-import { schedule } from '../../../model/repair/lease.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import { gossipAgentOf } from '../../membership/gossip-protocol.ts'
 import { type BucketTable, resizesOf } from '../../ring/bucket-table.ts'
@@ -6,15 +5,16 @@ import { isStable } from '../../ring/floor-owners.ts'
 import { progressOf, ringNameOf } from '../../ring/resize.ts'
 import type { RingView } from '../../ring/ring-view.ts'
 import { isSettled } from '../../ring/stray-partitions.ts'
-import type { KeptItem } from './work-item.ts'
+import { type KeptItem, requestRun } from './work-item.ts'
 
 type FillContext = Pick<Context, 'now' | 'signal' | 'host'>
 
 interface Fill {
   readonly resizes: string
   readonly ring: string
-  /** Exchanges that have yet to complete, each with its fence when the fill began. Only later runs count. */
-  readonly left: Map<string, number>
+  readonly begunMs: number
+  /** Exchanges that have yet to cover all that was written before then. */
+  readonly left: Set<string>
   /** Whether all hosts are filled. */
   isComplete: boolean
 }
@@ -36,21 +36,16 @@ export class ResizeFill {
     const [resizes, ring] = [resizesOf(table), ringNameOf(view)]
     if (this.#fill?.resizes !== resizes || this.#fill.ring !== ring) {
       const exchanges = items.filter(({ kind }) => kind === 'exchange')
-      this.#fill = { resizes, ring, left: new Map(exchanges.map(({ job, fence }) => [job, fence])), isComplete: false }
-      for (const item of exchanges) {
-        item.afterReturn = false
-        schedule(item, context.now())
-      }
+      this.#fill = { resizes, ring, begunMs: context.now(), left: new Set(exchanges.map(({ job }) => job)), isComplete: false }
+      for (const item of exchanges) requestRun(item, context.now())
     }
     this.#fill.isComplete = progress.every(({ unfilled }) => unfilled.length === 0)
     this.report(context)
   }
 
-  /** A run has left nothing to do. */
-  completed(job: string, fence: number, context: FillContext): void {
-    if (fence <= (this.#fill?.left.get(job) ?? fence)) return
-    this.#fill?.left.delete(job)
-    this.report(context)
+  /** @param coveredMs the work has covered all that was written before this time */
+  completed(job: string, coveredMs: number, context: FillContext): void {
+    if (this.#fill !== undefined && coveredMs >= this.#fill.begunMs && this.#fill.left.delete(job)) this.report(context)
   }
 
   /** Call repeatedly: the gossip agent may have restarted. */

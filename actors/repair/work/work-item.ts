@@ -1,6 +1,14 @@
-import { isRunning, type Leasable, leasable, type LeaseTerms } from '../../../model/repair/lease.ts'
+import { type Comparison, passOf, type TreeProgress } from '../../../model/repair/comparison.ts'
+import { isRunning, type Leasable, leasable, type LeaseTerms, schedule } from '../../../model/repair/lease.ts'
 import { limits } from '../../../model/limits.ts'
-import { type WorkFigures, type WorkItem, type WorkKind, workLeaseMs, type WorkLoss } from './work-protocol.ts'
+import {
+  type ComparisonShown,
+  type WorkFigures,
+  type WorkItem,
+  type WorkKind,
+  workLeaseMs,
+  type WorkLoss
+} from './work-protocol.ts'
 import type { WorkWanted } from './work-wanted.ts'
 
 /** A piece of work, as the work keeper tracks it. */
@@ -12,9 +20,15 @@ export interface KeptItem extends Leasable {
   lost: number
   loss: WorkLoss | undefined
   runs: number
-  /** When the latest run began, and when the latest began that covered everything and left nothing to do. */
+  /** A requested run is complete once `runs` has reached this. */
+  runsWanted: number
+  /** When the latest run began. */
   begunMs: number
+  /** Everything from before this time is done. */
   completeToMs: number
+  /** Of an exchange: its progress, and when the first run began that it has not yet followed to a complete comparison. */
+  comparison: Comparison | undefined
+  openSinceMs: number | undefined
   figures: WorkFigures
   totals: WorkFigures
   /** Whether work may be left, such as hints for the item's host. If so, a handoff runs more often. */
@@ -89,6 +103,9 @@ export function itemOf({ job, kind, subject, isReady, incarnation }: WorkWanted,
     lost: 0,
     loss: undefined,
     runs: 0,
+    runsWanted: 0,
+    comparison: undefined,
+    openSinceMs: undefined,
     begunMs: Number.NEGATIVE_INFINITY,
     completeToMs: Number.NEGATIVE_INFINITY,
     figures: {},
@@ -106,19 +123,53 @@ export function settle(item: KeptItem): void {
   item.totals = totals
 }
 
-export function shown(item: KeptItem): WorkItem {
+export function isExchange({ kind }: Pick<KeptItem, 'kind'>): boolean {
+  return kind === 'exchange' || kind === 'bridge'
+}
+
+/** Whether the next increase of `runs` is for work that has already begun. */
+function hasBegun(item: KeptItem): boolean {
+  return isRunning(item) || item.openSinceMs !== undefined
+}
+
+/** Has a full run begin now, or as soon as the one that has begun is complete. */
+export function requestRun(item: KeptItem, nowMs: number): void {
+  item.afterReturn = false
+  item.runsWanted = item.runs + (hasBegun(item) ? 2 : 1)
+  schedule(item, nowMs)
+}
+
+function comparisonShown({ trees }: Comparison, sinceMs: number, nowMs: number): ComparisonShown {
+  const count = (isMeant: (tree: TreeProgress) => boolean): number =>
+    new Set(trees.filter(isMeant).map(tree => tree.partition)).size
+  const partitions = count(() => true)
+  const passes = trees.flatMap(tree => passOf(tree) ?? [])
+  const oldest = trees.reduce((found, tree) => (tree.comparedMs < found!.comparedMs ? tree : found), trees.at(0))
+  return {
+    partitions,
+    compared: partitions - count(({ isCurrent, comparedMs }) => !isCurrent || comparedMs < sinceMs),
+    differing: count(({ pass }) => pass !== undefined),
+    keys_done: passes.reduce((sum, { keysDone }) => sum + keysDone, 0),
+    keys: passes.reduce((sum, { keys, keysDone }) => sum + Math.max(keys, keysDone), 0),
+    oldest_partition: oldest?.partition ?? null,
+    uncompared_ms: Math.round(nowMs - (oldest?.comparedMs ?? nowMs))
+  }
+}
+
+export function shown(item: KeptItem, nowMs: number): WorkItem {
   const { job, kind, subject, isReady, fence, lost, loss, runs, figures, totals } = item
   return {
     job,
     kind,
     subject,
-    state: isRunning(item) ? 'running' : 'waiting',
+    state: hasBegun(item) ? 'running' : 'waiting',
     ready: isReady,
     fence,
     lost,
     ...(loss !== undefined && { last_loss: loss }),
     runs,
     unfinished: item.mayHold,
+    ...(item.comparison && { comparison: comparisonShown(item.comparison, item.openSinceMs ?? item.completeToMs, nowMs) }),
     figures,
     totals
   }

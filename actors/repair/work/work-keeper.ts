@@ -13,6 +13,7 @@ import {
   revoke,
   schedule
 } from '../../../model/repair/lease.ts'
+import { completeToMs } from '../../../model/repair/comparison.ts'
 import { limits } from '../../../model/limits.ts'
 import type { AnyBehaviour, Behaviour, Context, TimerId } from '../../../runtime/actor.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
@@ -25,7 +26,7 @@ import type { SystemResources } from '../../ring/system-resources.ts'
 import type { TreeMessage } from '../../vnode/repair/merkle-protocol.ts'
 import { sharesOf } from '../exchange/exchange-shares.ts'
 import { ResizeFill } from './resize-fill.ts'
-import { drawn, itemOf, type KeptItem, restMsOf, rhythms, settle, shown, terms } from './work-item.ts'
+import { drawn, requestRun, isExchange, itemOf, type KeptItem, restMsOf, rhythms, settle, shown, terms } from './work-item.ts'
 import {
   type DescribeWork,
   type WorkArguments,
@@ -130,6 +131,13 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
       case 'done':
         done(state, message, context)
         break
+      case 'keep-comparison': {
+        const item = state.items.get(message.job)
+        if (item?.fence === message.fence) item.comparison = message.comparison
+        return
+      }
+      case 'recall-comparison':
+        return context.signal(message.replyTo, { kind: 'comparison-kept', comparison: state.items.get(message.job)?.comparison })
       case 'hints-pending':
         hintsPending(state, message.targets, context)
         break
@@ -140,13 +148,9 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
       }
       case 'run':
         if (message.doubts) doubtTrees(state, context)
-        for (const item of state.items.values()) {
-          if (!message.kinds.includes(item.kind)) continue
-          item.afterReturn = false
-          schedule(item, context.now())
-        }
-        proceed(state, context)
-        return context.send(message.replyTo, described(state, context))
+        for (const item of state.items.values()) if (message.kinds.includes(item.kind)) requestRun(item, context.now())
+        context.send(message.replyTo, described(state, context))
+        break
       case 'describe-work':
         if (message.exchange === undefined) return context.send(message.replyTo, described(state, context))
         context.send(message.replyTo, { kind: 'compared', isCompared: wantExchange(state, message.exchange, context) })
@@ -180,8 +184,7 @@ function takeView(state: KeeperState, view: RingView, context: KeeperContext): v
   const isResized = classes !== (state.classes ?? classes)
   state.classes = classes
   for (const item of state.items.values()) {
-    if (!(item.kind === 'clear' ? hasMoved || isResized : hasMoved && (item.kind === 'exchange' || item.kind === 'bridge')))
-      continue
+    if (!(item.kind === 'clear' ? hasMoved || isResized : hasMoved && isExchange(item))) continue
     hasten(item, context.now() + pauseMsOf(rhythms[item.kind].backMs, context))
   }
 }
@@ -210,6 +213,7 @@ function refresh(state: KeeperState, item: KeptItem, { isReady, incarnation }: W
   item.incarnation = incarnation
   if (!isReady) {
     item.mayHold = true
+    item.openSinceMs = undefined
     if (!isRunning(item)) return
     stop(state, item, context)
     revoke(item, context.now())
@@ -259,7 +263,7 @@ function wantExchange(
   if (item === undefined) return false
   if (item.completeToMs >= context.now() - withinMs) return true
   // The other owners first divide the partitions of a host that is back, so that each record is sent once.
-  const isCatchingUp = item.afterReturn || item.completeToMs < item.begunMs
+  const isCatchingUp = item.afterReturn || item.openSinceMs !== undefined
   if (!isCatchingUp) runSoon(item, context)
   return false
 }
@@ -285,20 +289,26 @@ function renewed(state: KeeperState, message: Extract<WorkMessage, { kind: 'rene
 }
 
 function done(state: KeeperState, message: Extract<WorkMessage, { kind: 'done' }>, context: KeeperContext): void {
-  const { job, fence, figures, again, isPart = false } = message
+  const { job, fence, figures, isPart = false } = message
   const item = state.items.get(job)
   if (item === undefined) return
+  // A comparison may take many runs. It is complete once it has covered each tree since the first of them began.
+  const coveredMs = item.comparison ? completeToMs(item.comparison) : message.again ? Number.NEGATIVE_INFINITY : item.begunMs
+  const isComplete = coveredMs >= (item.openSinceMs ?? item.begunMs)
+  const again = message.again || !(isComplete || isPart)
   if (!finish(item, fence, context.now(), message.restMs ?? pauseMsOf(restMsOf(item, again, isPart), context))) return
   item.figures = figures
   settle(item)
-  if (!isPart) item.runs++
+  if (isComplete || !isExchange(item)) item.runs++
   if (isPart || !again) item.afterReturn = false
   item.mayHold ||= again
   state.runs[item.kind].add()
-  if (!again && !isPart) {
-    item.completeToMs = item.begunMs
-    state.fill.completed(job, fence, context)
+  item.completeToMs = Math.max(item.completeToMs, coveredMs)
+  if (isComplete) {
+    item.openSinceMs = undefined
+    state.fill.completed(job, coveredMs, context)
     item.loss &&= { ...item.loss, completed: true }
+    if (item.runs < item.runsWanted) schedule(item, context.now())
   }
   const orphan = item.mayHold ? undefined : [...state.orphans].find(uid => job === `handoff/${hexWord(uid)}`)
   if (orphan === undefined) return
@@ -371,6 +381,7 @@ function begin(state: KeeperState, item: KeptItem, context: KeeperContext): void
   noteSuccessor(item, 'new')
   item.mayHold = false
   item.begunMs = context.now()
+  if (isExchange(item)) item.openSinceMs ??= item.begunMs
   grant(item, fence, context.now(), terms)
 }
 
@@ -389,5 +400,5 @@ function runningOf(items: ReadonlyMap<string, KeptItem>): number {
 }
 
 function described({ items }: KeeperState, context: KeeperContext): Extract<WorkReply, { kind: 'work' }> {
-  return { kind: 'work', host: context.host, items: [...items.values()].map(shown) }
+  return { kind: 'work', host: context.host, items: [...items.values()].map(item => shown(item, context.now())) }
 }

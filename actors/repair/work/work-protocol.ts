@@ -1,4 +1,5 @@
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../../bus/bus.ts'
+import type { Comparison } from '../../../model/repair/comparison.ts'
 
 /**
  * Kinds of repair work. Each item is leased to one worker actor. If the lease is not renewed it expires, and the work keeper
@@ -59,6 +60,10 @@ export type WorkMessage =
       /** Time until the next run, if the worker keeps its own schedule. */
       readonly restMs?: number
     }
+  /** The worker of an exchange has made progress. It is ignored if the fence is outdated. */
+  | { readonly kind: 'keep-comparison'; readonly job: string; readonly fence: number; readonly comparison: Comparison }
+  /** Sent by such a worker as it starts, also after a crash. */
+  | { readonly kind: 'recall-comparison'; readonly job: string; readonly replyTo: Ref<ComparisonKept> }
   /**
    * Sent by the coordinators of this host, which have hints for the hosts with these uids. Their handoffs run soon, and are
    * repeated until one ends without `again`. If no member has the uid, it gets an item of its own, `handoff/UIDHEX` (8 hex
@@ -66,13 +71,18 @@ export type WorkMessage =
    */
   | { readonly kind: 'hints-pending'; readonly targets: readonly number[] }
   /**
-   * Runs all items of these kinds now. Items that are running start again when they end. With `doubts`, the host first stops
-   * trusting its stored trees. The reply is `work`.
+   * Runs all items of these kinds now. Items that are running start again when they end. With `doubts`, the host first has
+   * its stored trees checked. The reply is `work`, as it was before.
    */
   | { readonly kind: 'run'; readonly kinds: readonly WorkKind[]; readonly doubts?: true; readonly replyTo: Ref<WorkReply> }
   /** Sent by a check of epochs that has found no hints. The first exchange with this host after a return need not wait for any. */
   | { readonly kind: 'owners-differ'; readonly host: string }
   | DescribeWork
+
+export interface ComparisonKept {
+  readonly kind: 'comparison-kept'
+  readonly comparison: Comparison | undefined
+}
 
 export function workKeeperOf(host: string): Ref<WorkMessage> {
   return refTo(addressOf(threadAddressOf(host, 'system'), 'work-keeper'))
@@ -108,11 +118,27 @@ export interface WorkLoss {
   readonly completed: boolean
 }
 
+/** The progress of an exchange. */
+export interface ComparisonShown {
+  /** Partitions that the two hosts share, and how many of them the current or last comparison has done. */
+  readonly partitions: number
+  readonly compared: number
+  /** Partitions that differ, and have a pass or wait for one. */
+  readonly differing: number
+  /** About how many keys the passes in progress have done, and have in all. */
+  readonly keys_done: number
+  readonly keys: number
+  /** The partition that has gone uncompared for the longest time, and that time. It is null if the hosts share none. */
+  readonly oldest_partition: number | null
+  readonly uncompared_ms: number
+}
+
 /** A piece of work, as `work` lists it. */
 export interface WorkItem {
   readonly job: string
   readonly kind: WorkKind
   readonly subject: string
+  /** An exchange is `running` until its comparison is complete, also between two workers. */
   readonly state: 'waiting' | 'running'
   /** Whether the work can run now: its host is reachable. `clear` needs all hosts to be up, and none joining or leaving. */
   readonly ready: boolean
@@ -121,10 +147,12 @@ export interface WorkItem {
   readonly lost: number
   /** The latest of these losses. */
   readonly last_loss?: WorkLoss
-  /** Number of full runs completed since the host started. A requested `run` has completed once this has increased. */
+  /** Full runs since the host started; of an exchange, only complete comparisons. The next one covers what was written before it began. */
   readonly runs: number
   /** Whether work may be left, as after a run that ended early. Earlier releases leave it out. */
   readonly unfinished?: boolean
+  /** Of an exchange that has begun. Releases up to 0.4.0 leave it out. */
+  readonly comparison?: ComparisonShown
   /** Figures of the current run, or of the last one. */
   readonly figures: WorkFigures
   /** Sums over all runs since the host started. */

@@ -4,6 +4,17 @@ import type { Key } from '../../../model/key.ts'
 import type { VersionVector } from '../../../model/versions/version-vector.ts'
 import type { KeyClasses } from '../../ring/key-classes.ts'
 
+/** A write has reached all reachable replicas after this time. */
+export const settleMs = 300
+
+export type TreeRequest<K extends TreeMessage['kind']> = Extract<TreeMessage, { kind: K }>
+
+/** The keys that a request means: those of a window, up to `last` or else all. Without a window, those of the whole partition. */
+interface Scope {
+  readonly window?: number | undefined
+  readonly last?: Key | undefined
+}
+
 /**
  * Messages about Merkle trees, handled by the vnode. They come from the same host only. Nodes are numbered as in
  * `model/repair/merkle-tree.ts`.
@@ -14,28 +25,29 @@ export type TreeMessage =
    * (`overloaded`) if too many requests are waiting. A large tree takes time, so the caller sets a time limit and retries.
    */
   | { readonly kind: 'roots'; readonly classes: KeyClasses; readonly replyTo: Ref<TreeReply | TreeFailure> }
-  /** Asks for the children of inner nodes. The reply is `nodes`, or `failed` (`unavailable`) if the tree does not exist. */
-  | {
+  /** Asks for the children of inner nodes. The reply is `nodes`, or `failed` (`unavailable`) if the tree or window is missing. */
+  | (Scope & {
       readonly kind: 'nodes'
       readonly n: number
       readonly nodes: readonly number[]
       readonly replyTo: Ref<TreeReply | TreeFailure>
-    }
+    })
   /**
    * Asks for the keys below these nodes. The reply is `listed`, or `failed`: `unavailable` as above, `overloaded` if there are
    * too many keys.
    */
-  | {
+  | (Scope & {
       readonly kind: 'list'
       readonly n: number
-      /** If set, there is no scan: only keys among this many last writes of the thread are listed. */
+      /** If set, the window is opened with the keys among this many last writes of the thread. */
       readonly recent?: number | undefined
       readonly nodes: readonly number[]
       readonly replyTo: Ref<TreeReply | TreeFailure>
-    }
-  /** Asks for the records of recently listed keys, by hash. The reply is `fetched`. */
+    })
+  /** Asks for the records of listed keys, by hash. The reply is `fetched`, or `failed` if the window is missing. */
   | {
       readonly kind: 'fetch'
+      readonly window?: number | undefined
       readonly n: number
       readonly hashes: readonly number[]
       readonly bytesMax: number
@@ -66,11 +78,46 @@ export type TreeMessage =
       readonly keys: readonly Key[]
       readonly replyTo: Ref<TreeReply | TreeFailure>
     }
-  /** Makes the next `roots` scan the records, instead of trusting their summary. */
+  /** Moves a window to the keys after `after`, and reads them. The reply is `window-filled`, once it is full or after a short time. */
+  | {
+      readonly kind: 'fill-window'
+      readonly window: number
+      readonly n: number
+      readonly classes: KeyClasses
+      readonly after: Key
+      readonly replyTo: Ref<TreeReply | TreeFailure>
+    }
+  /** Copies the tree, and notes the keys that are then written below these nodes. The reply is `changed`, after `settleMs`. */
+  | {
+      readonly kind: 'watch-writes'
+      readonly window: number
+      readonly n: number
+      readonly nodes: readonly number[]
+      readonly replyTo: Ref<TreeReply | TreeFailure>
+    }
+  /** Ends a watch, and puts these keys into its window. The reply is `nodes`: the first level of the copy without them. */
+  | {
+      readonly kind: 'leave-out'
+      readonly window: number
+      readonly n: number
+      readonly keys: readonly Key[]
+      readonly replyTo: Ref<TreeReply | TreeFailure>
+    }
+  | { readonly kind: 'close-window'; readonly window: number; readonly n: number }
+  /** Makes the next `roots` begin a scan that checks the trees, unless one is running. */
   | { readonly kind: 'doubt' }
-  /** Timers of the vnode: reply to `snapshot`; continue a scan; forget the listed keys and deep levels. */
+  /** From the recounter: the summary has been counted from the records. */
+  | { readonly kind: 'recounted' }
+  /** Timers of the vnode, which reply to `snapshot`, `watch-writes` and `fill-window`. */
   | { readonly kind: 'tell-changed'; readonly to: Ref<TreeReply | TreeFailure> }
+  | { readonly kind: 'tell-written'; readonly window: number; readonly n: number; readonly to: Ref<TreeReply | TreeFailure> }
+  | { readonly kind: 'tell-filled'; readonly window: number; readonly n: number; readonly after: Key }
+  /** Steps of its scans: for the trees, for a window, and for `WholeTrees`. */
   | { readonly kind: 'slice' }
+  | { readonly kind: 'window-slice'; readonly window: number; readonly n: number }
+  | { readonly kind: 'whole-slice' }
+  /** Timers that drop what is no longer used. */
+  | { readonly kind: 'expire-windows' }
   | { readonly kind: 'forget-listed' }
 
 /** A failure, in the form common to all replies of a vnode. */
@@ -86,8 +133,18 @@ export type TreeReply =
       readonly trees: readonly TreeRoot[]
       /** Number of keys left out of the trees because their record is damaged, as of the last scan. */
       readonly corrupt: number
+      /** Set while a scan checks the trees. */
+      readonly isDoubted?: true
     }
-  /** The keys that were written since the snapshot. */
+  /** The window has this many keys, and has read up to `reached`; undefined at the end of the partition. */
+  | {
+      readonly kind: 'window-filled'
+      readonly partition: number
+      readonly n: number
+      readonly keys: number
+      readonly reached: Key | undefined
+    }
+  /** The keys that were written since the snapshot or watch began. */
   | { readonly kind: 'changed'; readonly keys: readonly Key[] }
   /** The root of the snapshot, and its records without their values, in the order of the request. A missing record is empty. */
   | { readonly kind: 'snapshot-read'; readonly root: TreeRoot; readonly records: readonly Uint8Array[] }

@@ -105,7 +105,7 @@ export class VnodeRepair {
     context.log.error({ partition: this.#partition, key: keyBytesOf(key).toString('base64url') }, message)
     // This thread may have lost a write that it minted for the key: see `DotClock`.
     context.resources.dots.abandon()
-    this.#tree.forget()
+    this.#tree.forget(key)
     tellRepairer(this.#partition, key, context)
     if (!this.#isReminding) context.after(remindMs, { kind: 'remind' })
     this.#isReminding = true
@@ -166,7 +166,7 @@ export class VnodeRepair {
     if (sound === undefined && siblings.length === 0 && !isHint) {
       // No owner knows the key, so there is nothing to repair it with. What only this replica had is lost; a permanent error
       // would not help.
-      if (this.#records.erase(key, undefined, countedIn(this.#lost), context)) this.#tree.forget()
+      if (this.#records.erase(key, undefined, countedIn(this.#lost), context)) this.#tree.forget(key)
       return
     }
     const known = siblings.length === 0 ? emptySiblings : decodeSiblings(siblings)
@@ -183,7 +183,7 @@ export class VnodeRepair {
       ? store.write(this.#partition, key, repaired, 'flushed', done)
       : this.#records.commit(commit, done, context)
     // The digest of a damaged record is unknown, so it cannot be taken out of the tree.
-    if (isTaken) this.#tree.forget()
+    if (isTaken) this.#tree.forget(key)
   }
 
   #settled(key: Key, counter: Counter, context: VnodeContext): void {

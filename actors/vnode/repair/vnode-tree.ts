@@ -1,52 +1,34 @@
-import type { Ref } from '../../../bus/bus.ts'
 import type { CausalContext } from '../../../model/causal-context.ts'
 import { fault } from '../../../model/fault.ts'
 import { type Key, systemKeysEnd } from '../../../model/key.ts'
-import { limits } from '../../../model/limits.ts'
-import { depthFor, levelOf, MerkleTree, treeDepthMax, treeHashOf } from '../../../model/repair/merkle-tree.ts'
+import { KeyWindow } from '../../../model/repair/key-window.ts'
+import { depthFor, levelOf, type MerkleTree, treeDepthMax } from '../../../model/repair/merkle-tree.ts'
 import { NodeSet } from '../../../model/repair/node-set.ts'
-import { contextOfBytes, decodeSiblings, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
-import type { Summary } from '../../../model/repair/summary.ts'
-import { encodeChildren, encodeListed, type ListedKey } from '../../../model/repair/tree-codec.ts'
-import type { VersionVector } from '../../../model/versions/version-vector.ts'
-import { readIfSound, type StoredPair, type StorePage } from '../../../storage/record-store.ts'
-import { ClassLookup, classesHash, classesIn, type KeyClasses } from '../../ring/key-classes.ts'
-import { refuse } from '../writes/acknowledgement.ts'
-import type { RecentKeys } from '../shared/recent-keys.ts'
+import { encodeChildren } from '../../../model/repair/tree-codec.ts'
+import { decodeSiblings, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { readIfSound } from '../../../storage/record-store.ts'
+import { classesHash, type KeyClasses } from '../../ring/key-classes.ts'
 import { recount, summaryOf } from '../scans/recounter.ts'
 import { scanSlice } from '../scans/sliced-scan.ts'
+import type { RecentKeys } from '../shared/recent-keys.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
-import type { FetchedPair, TreeFailure, TreeMessage, TreeReply, TreeRoot } from './merkle-protocol.ts'
+import { refuse } from '../writes/acknowledgement.ts'
+import { ClassTrees, slicePairs } from './class-trees.ts'
+import type { TreeMessage, TreeRequest, TreeRoot } from './merkle-protocol.ts'
+import { type FloorOf, handOut, handOutPage } from './record-handout.ts'
+import { noWindow, VnodeWindows } from './vnode-windows.ts'
+import { WholeTrees } from './whole-trees.ts'
 
-type TreeQuestion = Extract<TreeMessage, { kind: 'roots' | 'nodes' }>
-type Trees = Map<number, MerkleTree>
-type ListMessage = Extract<TreeMessage, { kind: 'list' }>
-type FetchMessage = Extract<TreeMessage, { kind: 'fetch' }>
-type PageMessage = Extract<TreeMessage, { kind: 'fetch-page' }>
-type SnapshotRead = Extract<TreeMessage, { kind: 'read-snapshot' }>
-type FloorOf = (key: Key) => VersionVector | undefined
+/** What the trees need of the other parts of their vnode. */
+export interface TreeNeighbours {
+  readonly floors: { vectorFor: FloorOf }
+  readonly repair: { foundAll(keys: readonly Key[], context: VnodeContext): void }
+}
 
-/** A request that waits for a scan. */
+/** A request for the roots that waits for a scan. */
 interface Waiter {
-  readonly message: TreeQuestion
+  readonly message: TreeRequest<'roots'>
   readonly deadlineMs: number
-}
-
-/** Trees that a scan is building. */
-interface Scan {
-  readonly trees: Trees
-  /** The scan has passed all keys up to this one. */
-  position: Key
-  corrupt: number
-}
-
-interface Listing {
-  readonly to: Ref<TreeReply | TreeFailure>
-  readonly deadlineMs: number
-  readonly n: number
-  readonly nodes: NodeSet
-  readonly found: ListedKey[]
-  after: Key | undefined
 }
 
 /** One class at one moment: its root, and the earlier records of the keys that were written since. */
@@ -55,21 +37,15 @@ interface Snapshot {
   readonly before: Map<Key, Uint8Array>
 }
 
-/** Pairs read in one slice. */
-const slicePairs = 256
 /**
- * How long a tree is trusted, shortened at random by up to a quarter. Then it is checked by a scan, because a record may have
- * vanished from disk without a write.
+ * What is known of the stored summary. Unless it is `trusted`, a scan checks it. A `doubted` one is used meanwhile, and a `wrong` one
+ * is not.
  */
-const trustMs = 6 * 3_600_000
-/** The first check after a start comes at any time between this and `trustMs`, so that restarts do not put it off for ever. */
-const trustMsMin = 600_000
+type Trust = 'trusted' | 'doubted' | 'wrong'
+
 const waitersMax = 16
-/** How long to keep listed keys and deep levels after their last use. */
-const keptMs = 30_000
 /** Recent keys that one request reads. */
 const recentReadsMax = 1_024
-const listingsMax = 16
 /** How long a snapshot waits for the writes that were in flight when it was taken. */
 const inFlightMs = 200
 /** A snapshot is given up once this many keys were written. */
@@ -81,345 +57,258 @@ const nothingBuilt = fault('unavailable', 'the tree is not built: ask for its ro
 
 /**
  * The Merkle trees of one vnode, one per class. Their roots and first level come from the store's summary, and every write updates
- * them. Deeper levels are built by a scan when an exchange asks for them, one slice at a time, and dropped afterwards. A scan also
- * stands in for a summary that is missing or in doubt, and has a wrong one counted again.
+ * them. A scan stands in for a summary that is missing or in doubt, and has a wrong one counted again. Deeper levels exist only
+ * within the windows of exchanges.
  */
 export class VnodeTree {
   readonly #partition: number
   readonly #recentKeys: RecentKeys
+  readonly #windows: VnodeWindows
+  readonly #whole: WholeTrees
   /** Complete trees; undefined until they are requested. */
-  #trees: Trees | undefined
-  #scan: Scan | undefined
-  #classes: KeyClasses = { replicas: 0, others: [] }
+  #trees: ClassTrees | undefined
+  /** Trees that a scan is building. It goes on if the requests that wait for it time out. */
+  #scan: ClassTrees | undefined
   #classesHash = 0
-  #lookup = new ClassLookup(this.#classes)
   #faults = 0
-  /** Undefined before the first request. */
-  #trustedUntilMs: number | undefined
-  /** Whether the stored summary may be wrong. */
-  #isDoubted = false
-  #corrupt = 0
+  #trust: Trust = 'trusted'
   #waiters: Waiter[] = []
-  readonly #listings: Listing[] = []
-  /** Recently listed keys, by hash. */
-  readonly #listed = new Map<number, Key[]>()
-  #keptUntilMs = 0
   #isScheduled = false
   #snapshot: Snapshot | undefined
 
   constructor(partition: number, recentKeys: RecentKeys) {
     this.#partition = partition
     this.#recentKeys = recentKeys
+    this.#windows = new VnodeWindows(partition)
+    this.#whole = new WholeTrees(partition)
   }
 
   /** A record has been replaced. `VnodeRecords` calls this in the turn of the write. @param seen the context of `after` */
   changed(key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined, seen?: CausalContext): void {
     if (before === after || key <= systemKeysEnd) return
     this.#recentKeys.add(this.#partition, key)
-    if (this.#scan !== undefined && key <= this.#scan.position) this.#put(this.#scan.trees, key, before, after, seen)
-    if (this.#trees === undefined) return
-    this.#put(this.#trees, key, before, after, seen)
+    this.#trees?.changed(key, before, after, seen)
+    this.#scan?.changed(key, before, after, seen)
+    this.#windows.changed(key, before, after)
+    this.#whole.changed(key, before, after)
     const snapshot = this.#snapshot
-    if (snapshot === undefined || snapshot.before.has(key) || this.#lookup.nOf(key) !== snapshot.root.n) return
+    if (snapshot === undefined || snapshot.before.has(key) || this.#trees?.lookup.nOf(key) !== snapshot.root.n) return
     if (snapshot.before.size < snapshotKeysMax) snapshot.before.set(key, withoutValues(before))
     else this.#snapshot = undefined
   }
 
-  /** Records were written without `changed`. The next request reads the trees from the summary again. */
-  reload(): void {
-    this.#trees = undefined
-    this.#scan = undefined
-    this.#snapshot = undefined
-  }
-
   /** A record has changed in a way that the summary may have missed, for example by damage. The next request starts a scan. */
-  forget(): void {
-    this.reload()
-    this.#isDoubted = true
+  forget(key: Key): void {
+    if (this.#scan?.covers(key) === true) this.#scan = undefined
+    this.#replaceTrees(undefined)
+    this.#trust = 'wrong'
   }
 
-  /** @param floorOf what is known to be purged in the key's class */
-  receive(message: TreeMessage, floorOf: FloorOf, context: VnodeContext): void {
+  receive(message: TreeMessage, { floors, repair }: TreeNeighbours, context: VnodeContext): void {
+    this.#checkFaults(context)
     switch (message.kind) {
       case 'roots':
-      case 'nodes':
         // An exchange asks all vnodes at once, and after a start each has to read its summary.
         if (this.#trees === undefined && context.postpone('trees', message)) return
-        return this.#serve({ message, deadlineMs: context.deadlineMs }, context)
+        return this.#serveRoots({ message, deadlineMs: context.deadlineMs }, context)
+      case 'slice':
+        return this.#slice(message, context)
+      case 'doubt':
+        return this.#doubt()
+      case 'recounted':
+        return this.#recounted(context)
+      case 'nodes':
+        return this.#readNodes(message, context)
       case 'list':
         return this.#list(message, context)
       case 'fetch':
-        if (context.postpone('exchange', message)) return
-        return this.#handOut(message, floorOf, context)
+        return this.#fetch(message, key => floors.vectorFor(key), context)
       case 'fetch-page':
-        return this.#handOutPage(message, floorOf, context)
-      case 'snapshot': {
-        const tree = this.#built(message.n, context)
-        if (tree === undefined || classesHash(message.classes) !== this.#classesHash)
-          return refuse(message.replyTo, nothingBuilt, context)
-        this.#snapshot = { root: rootOf(message.n, tree), before: new Map() }
-        return void context.after(inFlightMs, { kind: 'tell-changed', to: message.replyTo })
-      }
+        return handOutPage(this.#partition, message, key => floors.vectorFor(key), context)
+      case 'snapshot':
+        return this.#takeSnapshot(message, context)
       case 'tell-changed':
         if (this.#snapshot === undefined) return refuse(message.to, noSnapshot, context)
         return context.send(message.to, { kind: 'changed', keys: [...this.#snapshot.before.keys()] })
       case 'read-snapshot':
         return this.#readSnapshot(message, context)
-      case 'doubt':
-        return this.forget()
-      case 'slice':
-        return this.#slice(message, context)
+      case 'fill-window':
+        return this.#windows.fill(message, context)
+      case 'window-slice':
+        return repair.foundAll(this.#windows.slice(message, context), context)
+      case 'tell-filled':
+        return this.#windows.tellFilled(message, context)
+      case 'watch-writes':
+        if (this.#trees?.byClass.has(message.n) !== true) return refuse(message.replyTo, nothingBuilt, context)
+        return this.#windows.watch(message, this.#trees, context)
+      case 'tell-written':
+        return this.#windows.tellWritten(message, context)
+      case 'leave-out':
+        return context.postpone('exchange', message) ? undefined : this.#windows.leaveOut(message, context)
+      case 'close-window':
+        return this.#windows.close(message)
+      case 'expire-windows':
+        return this.#windows.expire(context)
+      case 'whole-slice':
+        this.#whole.slice(message, this.#trees, context)
+        return this.#trees !== undefined && this.#whole.contradicts(this.#trees) ? this.#doubt() : undefined
       case 'forget-listed':
-        return this.#forgetListed(context)
+        return this.#whole.forget(context)
     }
   }
 
-  #readSnapshot({ n, keys, replyTo }: SnapshotRead, context: VnodeContext): void {
-    const snapshot = this.#snapshot
-    this.#snapshot = undefined
-    if (snapshot?.root.n !== n || this.#built(n, context) === undefined) return refuse(replyTo, noSnapshot, context)
-    const { store } = context.resources
-    const records = keys.map(key => snapshot.before.get(key) ?? withoutValues(readIfSound(store, this.#partition, key)))
-    context.send(replyTo, { kind: 'snapshot-read', root: snapshot.root, records })
-  }
-
-  /** @returns the tree of a class, if it is complete and can be trusted */
-  #built(n: number, context: VnodeContext): MerkleTree | undefined {
-    this.#checkFaults(context)
-    return this.#trees?.get(n)
-  }
-
-  /** A failed write is no longer in the store, so trees that include it are wrong. */
+  /** A failed write is no longer in the store, so all that includes it is wrong. */
   #checkFaults(context: VnodeContext): void {
     const faults = context.resources.shared.writeFaults.countIn(this.#partition)
-    if (faults !== this.#faults) this.reload()
+    if (faults === this.#faults) return
     this.#faults = faults
+    this.#scan = undefined
+    this.#replaceTrees(undefined)
+    this.#windows.clear()
+  }
+
+  #replaceTrees(trees: ClassTrees | undefined): void {
+    this.#trees = trees
+    this.#snapshot = undefined
+    this.#whole.clear()
+  }
+
+  #doubt(): void {
+    if (this.#trust === 'trusted') this.#trust = 'doubted'
+  }
+
+  /** The summary is right now. The trees are not, if a record has vanished from the disk without a write. */
+  #recounted(context: VnodeContext): void {
+    const stored = this.#trees && this.#storedTrees(this.#trees.classes, context)
+    if (stored !== undefined && !stored.agreesWith(this.#trees!)) this.#replaceTrees(stored)
+  }
+
+  #storedTrees(classes: KeyClasses, context: VnodeContext): ClassTrees | undefined {
+    const summary = summaryOf(this.#partition, context)
+    return summary && ClassTrees.ofSummary(classes, summary)
   }
 
   /** Replies at once, or lets the request wait for a scan. */
-  #serve(waiter: Waiter, context: VnodeContext): void {
-    const { message } = waiter
-    const partition = this.#partition
-    this.#checkFaults(context)
-    if (message.kind === 'roots') {
-      this.#load(message.classes, context)
-      if (this.#trees === undefined) return this.#wait(waiter, 1, context)
-      const trees = [...this.#trees].map(([n, tree]) => rootOf(n, tree))
-      return context.send(message.replyTo, {
-        kind: 'roots',
-        partition,
-        classes: this.#classesHash,
-        trees,
-        corrupt: this.#corrupt
-      })
-    }
-    const tree = this.#trees?.get(message.n)
-    const depth = 1 + message.nodes.reduce((most, node) => Math.max(most, levelOf(node)), 0)
-    if (tree === undefined || depth > treeDepthMax) return refuse(message.replyTo, nothingBuilt, context)
-    if (depth > tree.depth) return this.#wait(waiter, depth, context)
-    if (depth > 1) this.#keep(context)
-    context.send(message.replyTo, { kind: 'nodes', partition, n: message.n, children: encodeChildren(tree, message.nodes) })
-  }
-
-  /** Makes the trees fit the classes, from the summary if it can be used. */
-  #load(classes: KeyClasses, context: VnodeContext): void {
+  #serveRoots(waiter: Waiter, context: VnodeContext): void {
+    const { classes, replyTo } = waiter.message
     const hash = classesHash(classes)
     if (hash !== this.#classesHash) {
-      this.reload()
-      this.#classes = classes
       this.#classesHash = hash
-      this.#lookup = new ClassLookup(classes)
+      this.#scan = undefined
+      this.#replaceTrees(undefined)
     }
-    this.#trustedUntilMs ??= context.now() + trustMsMin + (trustMs - trustMsMin) * context.random()
-    if (!this.#isDoubted && context.now() >= this.#trustedUntilMs) this.forget()
-    if (this.#trees !== undefined || this.#scan !== undefined || this.#isDoubted) return
-    const summary = summaryOf(this.#partition, context)
-    this.#trees = summary && this.#treesOf(summary)
-    this.#corrupt = summary?.damaged ?? 0
-  }
-
-  #treesOf({ buckets }: Summary): Trees {
-    const trees = new Map(classesIn(this.#classes).map(n => [n, new MerkleTree(1)]))
-    for (const [bucket, { tree }] of buckets) trees.get(this.#lookup.nOf(`${bucket}\0` as Key))!.join(tree)
-    return trees
-  }
-
-  /** @param depth levels that the request needs */
-  #wait(waiter: Waiter, depth: number, context: VnodeContext): void {
-    if (this.#waiters.length >= waitersMax) return refuse(waiter.message.replyTo, tooManyWaiters, context)
-    this.#waiters.push(waiter)
-    const depthOf = (n: number): number => (depth === 1 ? 1 : Math.max(depth, depthFor(this.#trees!.get(n)!.keys)))
-    this.#scan ??= {
-      trees: new Map(classesIn(this.#classes).map(n => [n, new MerkleTree(depthOf(n))])),
-      position: systemKeysEnd,
-      corrupt: 0
+    if (this.#trust !== 'wrong') this.#trees ??= this.#storedTrees(classes, context)
+    if (this.#trees === undefined || this.#trust !== 'trusted') {
+      this.#scan ??= new ClassTrees(classes)
+      this.#schedule(context)
     }
-    this.#schedule(context)
+    if (this.#trees !== undefined) {
+      const { byClass, corrupt } = this.#trees
+      const trees = [...byClass].map(([n, tree]) => rootOf(n, tree))
+      const doubt = this.#trust === 'doubted' && { isDoubted: true as const }
+      context.send(replyTo, { kind: 'roots', partition: this.#partition, classes: hash, trees, corrupt, ...doubt })
+    } else if (this.#waiters.length < waitersMax) this.#waiters.push(waiter)
+    else refuse(replyTo, tooManyWaiters, context)
   }
 
   #schedule(context: VnodeContext): void {
-    if (this.#isScheduled) return
+    if (!this.#isScheduled) context.background('trees', { kind: 'slice' })
     this.#isScheduled = true
-    context.background('trees', { kind: 'slice' })
   }
 
   #slice(message: TreeMessage, context: VnodeContext): void {
-    this.#checkFaults(context)
-    while (this.#listings[0] !== undefined && this.#listings[0].deadlineMs <= context.now()) this.#listings.shift()
-    const after = this.#scan?.position ?? this.#listings[0]?.after
-    if (after !== undefined) {
-      const page = scanSlice({ partition: this.#partition, after, pairsMax: slicePairs }, 'trees', message, context)
-      if (page === undefined) return
-      if (this.#scan !== undefined) this.#build(this.#scan, page, context)
-      else this.#continueListing(this.#listings[0]!, page, context)
-    }
-    this.#isScheduled = false
-    const waiters = this.#waiters.splice(0).filter(waiter => waiter.deadlineMs > context.now())
-    if (this.#scan !== undefined) this.#waiters = waiters
-    else for (const waiter of waiters) this.#serve(waiter, context)
-    if (this.#scan !== undefined || this.#listings.length > 0) this.#schedule(context)
-  }
-
-  #build(scan: Scan, page: StorePage, context: VnodeContext): void {
-    for (const { key, record } of page.pairs) this.#put(scan.trees, key, undefined, record)
-    scan.corrupt += page.corrupt.length
-    if (page.next !== undefined) return void (scan.position = page.next)
-    this.reload()
-    this.#trees = scan.trees
-    this.#corrupt = scan.corrupt
-    this.#isDoubted = false
-    this.#trustedUntilMs = context.now() + trustMs * (0.75 + 0.25 * context.random())
-    this.#keep(context)
-    const summary = summaryOf(this.#partition, context)
-    const isRight = ([n, tree]: [number, MerkleTree]): boolean => tree.leaves.join() === scan.trees.get(n)!.cut(1).leaves.join()
-    if (summary !== undefined && ![...this.#treesOf(summary)].every(isRight)) recount(this.#partition, context)
-  }
-
-  #put(trees: Trees, key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined, seen?: CausalContext): void {
-    const tree = trees.get(this.#lookup.nOf(key))!
-    if (after === undefined) {
-      if (before !== undefined) tree.remove(key, digestOf(before))
-      return
-    }
-    if (before === undefined) tree.add(key, digestOf(after))
-    else tree.replace(key, digestOf(before), digestOf(after))
-    const { vector, cloud } = seen ?? contextOfBytes(after)
-    tree.see(vector)
-    if (cloud.length > 0) tree.see(cloud)
-  }
-
-  #list(message: ListMessage, context: VnodeContext): void {
-    const { n, recent, replyTo } = message
-    if (recent !== undefined && context.postpone('exchange', message)) return
-    if (this.#built(n, context) === undefined) return refuse(replyTo, nothingBuilt, context)
-    const nodes = new NodeSet(message.nodes)
-    const listing: Listing = { to: replyTo, deadlineMs: context.deadlineMs, n, nodes, found: [], after: systemKeysEnd }
-    if (recent !== undefined) {
-      const keys = [...this.#recentKeys.of(this.#partition, recent)].filter(key => nodes.has(key))
-      for (const key of keys.slice(0, recentReadsMax)) {
-        const record = readIfSound(context.resources.store, this.#partition, key)
-        if (record !== undefined) this.#consider(listing, { key, record })
-      }
-      return this.#sendListed(listing, context)
-    }
-    if (this.#listings.length >= listingsMax)
-      return refuse(
-        replyTo,
-        fault('overloaded', 'too many requests are listing this partition: try again later', { limit: listingsMax }),
+    const scan = this.#scan
+    if (scan !== undefined) {
+      const page = scanSlice(
+        { partition: this.#partition, after: scan.position, pairsMax: slicePairs },
+        'trees',
+        message,
         context
       )
-    this.#listings.push(listing)
-    this.#schedule(context)
-  }
-
-  #continueListing(listing: Listing, page: StorePage, context: VnodeContext): void {
-    for (const pair of page.pairs) this.#consider(listing, pair)
-    listing.after = page.next
-    if (listing.found.length > limits.treeListMax) {
-      this.#listings.shift()
-      const detail = `the nodes hold more than ${limits.treeListMax} keys: ask for fewer nodes`
-      return refuse(listing.to, fault('overloaded', detail, { limit: limits.treeListMax }), context)
+      if (page === undefined) return
+      scan.extend(page)
+      context.metrics.counter('tree_scanned_total', 'Records that were read to check or rebuild a tree').add(page.pairs.length)
+      if (scan.position === undefined) this.#scanned(scan, context)
     }
-    if (page.next !== undefined) return
-    this.#listings.shift()
-    this.#sendListed(listing, context)
+    this.#isScheduled = false
+    this.#waiters = this.#waiters.filter(waiter => waiter.deadlineMs > context.now())
+    if (this.#scan !== undefined) this.#schedule(context)
+    else for (const waiter of this.#waiters.splice(0)) this.#serveRoots(waiter, context)
   }
 
-  #sendListed(listing: Listing, context: VnodeContext): void {
-    this.#keep(context)
-    const entries = encodeListed(listing.found)
-    context.send(listing.to, { kind: 'listed', partition: this.#partition, n: listing.n, entries })
+  #scanned(trees: ClassTrees, context: VnodeContext): void {
+    this.#scan = undefined
+    this.#trust = 'trusted'
+    this.#replaceTrees(trees)
+    if (this.#storedTrees(trees.classes, context)?.agreesWith(trees) === false) recount(this.#partition, context)
   }
 
-  #consider(listing: Listing, { key, record }: StoredPair): void {
-    if (this.#lookup.nOf(key) !== listing.n || !listing.nodes.has(key)) return
-    const hash = treeHashOf(key)
-    listing.found.push({ hash, digest: digestOf(record) })
-    if (this.#listed.size >= limits.treeListMax) this.#listed.clear()
-    const keys = this.#listed.get(hash)
-    if (keys === undefined) this.#listed.set(hash, [key])
-    else if (!keys.includes(key)) keys.push(key)
-  }
-
-  #keep(context: VnodeContext): void {
-    if (this.#keptUntilMs === 0) context.after(keptMs, { kind: 'forget-listed' })
-    this.#keptUntilMs = context.now() + keptMs
-  }
-
-  #forgetListed(context: VnodeContext): void {
-    const leftMs = this.#keptUntilMs - context.now()
-    if (leftMs > 0) return void context.after(leftMs, { kind: 'forget-listed' })
-    this.#listed.clear()
-    this.#keptUntilMs = 0
-    for (const [n, tree] of this.#trees ?? []) this.#trees!.set(n, tree.cut(1))
-  }
-
-  #handOut({ n, hashes, bytesMax, replyTo }: FetchMessage, floorOf: FloorOf, context: VnodeContext): void {
-    const pairs: FetchedPair[] = []
-    let taken = 0
-    let bytes = 0
-    for (const hash of hashes) {
-      const found = this.#recordsOf(n, hash, context)
-      const size = found.reduce((sum, { key, siblings }) => sum + key.length + siblings.length, 0)
-      // If the message is still empty, its first record is sent whatever its size; it would never fit otherwise.
-      if (bytes + size > bytesMax && !(taken === 0 && bytesMax >= limits.exchangeBatchBytes)) break
-      taken++
-      bytes += size
-      pairs.push(...found)
+  #readNodes(message: TreeRequest<'nodes'>, context: VnodeContext): void {
+    const { n, nodes, window, last, replyTo } = message
+    const reply = (children: Uint8Array): void =>
+      context.send(replyTo, { kind: 'nodes', partition: this.#partition, n, children })
+    if (nodes.some(node => levelOf(node) >= treeDepthMax)) return refuse(replyTo, nothingBuilt, context)
+    if (window !== undefined) {
+      if (context.postpone('exchange', message)) return
+      const keys = this.#windows.keysUpTo({ window, n }, last, context)
+      return keys === undefined ? refuse(replyTo, noWindow, context) : reply(keys.children(nodes, last, window))
     }
-    const floor = pairs[0] === undefined ? undefined : floorOf(pairs[0].key)
-    context.send(replyTo, { kind: 'fetched', partition: this.#partition, n, pairs, floor, taken, next: undefined })
+    const tree = this.#trees?.byClass.get(n)
+    if (tree === undefined) refuse(replyTo, nothingBuilt, context)
+    else if (nodes.every(node => node === 0)) reply(encodeChildren(tree, nodes))
+    else this.#whole.ask(message, context)
   }
 
-  #recordsOf(n: number, hash: number, context: VnodeContext): FetchedPair[] {
-    const found: FetchedPair[] = []
-    for (const key of this.#listed.get(hash) ?? []) {
-      if (this.#lookup.nOf(key) !== n) continue
-      const siblings = readIfSound(context.resources.store, this.#partition, key)
-      if (siblings !== undefined) found.push({ key, siblings })
+  #list(message: TreeRequest<'list'>, context: VnodeContext): void {
+    const { n, nodes, window, last, recent, replyTo } = message
+    if (context.postpone('exchange', message)) return
+    const needsTree = recent !== undefined || window === undefined
+    if (needsTree && this.#trees?.byClass.has(n) !== true) return refuse(replyTo, nothingBuilt, context)
+    const written = recent === undefined ? undefined : this.#readRecent(message, recent, context)
+    if (window === undefined)
+      return written === undefined ? this.#whole.ask(message, context) : this.#whole.tellListed(message, written, context)
+    if (written !== undefined) this.#windows.openWith({ window, n }, written, context)
+    const keys = this.#windows.keysUpTo({ window, n }, last, context)
+    if (keys === undefined) refuse(replyTo, noWindow, context)
+    else context.send(replyTo, { kind: 'listed', partition: this.#partition, n, entries: keys.list(nodes, last) })
+  }
+
+  #readRecent({ n, nodes }: TreeRequest<'list'>, writes: number, { resources }: VnodeContext): KeyWindow {
+    const wanted = new NodeSet(nodes)
+    const keys = [...this.#recentKeys.of(this.#partition, writes)].filter(
+      key => wanted.has(key) && this.#trees?.lookup.nOf(key) === n
+    )
+    const found = new KeyWindow()
+    for (const key of keys.slice(0, recentReadsMax)) {
+      const record = readIfSound(resources.store, this.#partition, key)
+      found.set(key, record && digestOf(record))
     }
     return found
   }
 
-  #handOutPage(message: PageMessage, floorOf: FloorOf, context: VnodeContext): void {
-    const { n, classes, after = systemKeysEnd, replyTo } = message
-    const page = scanSlice({ partition: this.#partition, after, pairsMax: slicePairs }, 'exchange', message, context)
-    if (page === undefined) return
-    const lookup = classesHash(classes) === this.#classesHash ? this.#lookup : new ClassLookup(classes)
-    const pairs: FetchedPair[] = []
-    let { next } = page
-    let bytes = 0
-    for (const { key, record } of page.pairs) {
-      if (lookup.nOf(key) !== n) continue
-      bytes += key.length + record.length
-      if (bytes > limits.exchangeBatchBytes && pairs.length > 0) {
-        next = pairs.at(-1)?.key
-        break
-      }
-      pairs.push({ key, siblings: record })
-    }
-    const floor = pairs[0] === undefined ? undefined : floorOf(pairs[0].key)
-    context.send(replyTo, { kind: 'fetched', partition: this.#partition, n, pairs, floor, taken: 0, next })
+  #fetch(message: TreeRequest<'fetch'>, floorOf: FloorOf, context: VnodeContext): void {
+    const { window, n, hashes, replyTo } = message
+    if (context.postpone('exchange', message)) return
+    if (window === undefined) return handOut(this.#partition, message, this.#whole.keysOf(message), floorOf, context)
+    const keys = this.#windows.keysOf({ window, n }, context)?.keysOf(hashes)
+    if (keys === undefined) refuse(replyTo, noWindow, context)
+    else handOut(this.#partition, message, hash => keys.get(hash)!, floorOf, context)
+  }
+
+  #takeSnapshot({ n, classes, replyTo }: TreeRequest<'snapshot'>, context: VnodeContext): void {
+    const tree = this.#trees?.byClass.get(n)
+    if (tree === undefined || classesHash(classes) !== this.#classesHash) return refuse(replyTo, nothingBuilt, context)
+    this.#snapshot = { root: rootOf(n, tree), before: new Map() }
+    context.after(inFlightMs, { kind: 'tell-changed', to: replyTo })
+  }
+
+  #readSnapshot({ n, keys, replyTo }: TreeRequest<'read-snapshot'>, context: VnodeContext): void {
+    const snapshot = this.#snapshot
+    this.#snapshot = undefined
+    if (snapshot?.root.n !== n) return refuse(replyTo, noSnapshot, context)
+    const { store } = context.resources
+    const records = keys.map(key => snapshot.before.get(key) ?? withoutValues(readIfSound(store, this.#partition, key)))
+    context.send(replyTo, { kind: 'snapshot-read', root: snapshot.root, records })
   }
 }
 

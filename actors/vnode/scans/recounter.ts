@@ -2,6 +2,8 @@ import { addressOf, refTo } from '../../../bus/bus.ts'
 import type { Summary } from '../../../model/repair/summary.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
 import type { RecordStore, Recount } from '../../../storage/record-store.ts'
+import { vnodeNameOf } from '../../ring/ring-view.ts'
+import type { TreeMessage } from '../repair/merkle-protocol.ts'
 import type { StoreResources } from '../shared/store-resources.ts'
 
 type RecounterMessage =
@@ -56,7 +58,10 @@ export const recounter: Behaviour<Set<number>, RecounterMessage, undefined, Reco
         context.metrics.counter('recounts_total', help, { outcome }).add()
         if (outcome === 'wrong')
           context.log.warn({ partition }, 'the summary of a partition did not match its records: replaced it')
-        if (outcome !== 'failed') waiting.delete(partition)
+        if (outcome !== 'failed') {
+          waiting.delete(partition)
+          context.signal(refTo<TreeMessage>(addressOf(context.thread, vnodeNameOf(partition))), { kind: 'recounted' })
+        }
       }
       if (waiting.size > 0) context.background('counts', { kind: 'step' }, outcome === 'failed' ? retryMs : 0)
     }

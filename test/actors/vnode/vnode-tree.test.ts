@@ -58,7 +58,7 @@ const treeActor: Behaviour<VnodeTree, RigMessage, undefined, ThreadResources> = 
       case 'crash':
         throw new Error('crashed on purpose')
       default:
-        return tree.receive(message, () => undefined, context as never)
+        return tree.receive(message, { floors: { vectorFor: () => undefined }, repair: { foundAll() {} } }, context as never)
     }
   }
 }
