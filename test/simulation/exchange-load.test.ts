@@ -96,8 +96,7 @@ t.test('exchange: large partitions, constant writes, and a host is away for 5 s 
     for (const machine of machines) place(machine, keyAt(index), recordOf(1, index + 1, 1), partitions)
   let scans = 0
   simulation.watch(({ message }) => {
-    if (message.kind === 'list' && !('recent' in message && message.recent !== undefined)) scans++
-    if (message.kind === 'nodes' && 'nodes' in message && String(message.nodes) !== '0') scans++
+    if (message.kind === 'fill-window') scans++
   })
   startAll(cluster)
   clock.run(clock.now() + 4_000)

@@ -222,7 +222,7 @@ t.test(
   }
 )
 
-t.test('I15: a record vanishes from the disk without a write → the tree is rebuilt within six hours, and shows it', async t => {
+t.test('I15: a record vanishes from the disk without a write → the tree shows it after the scrub’s recount', async t => {
   const rig = rigOf()
   for (const key of keys.slice(0, 50)) rig.tell({ kind: 'set', key, counter: 1 })
   rig.clock.run(10)
@@ -230,7 +230,7 @@ t.test('I15: a record vanishes from the disk without a write → the tree is reb
   rig.clock.run(100)
   const [first] = rig.replies
   rig.disk.write([{ partition, key: keys[7]!, record: undefined }])
-  rig.clock.run(6 * 3_600_000 + 1_000)
+  rig.tell({ kind: 'recounted' })
   rig.ask(0)
   rig.clock.run(rig.clock.now() + 100)
   const last = rig.replies.at(-1)
