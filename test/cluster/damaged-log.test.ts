@@ -24,6 +24,10 @@ t.test('embedded store: a thread dies with a damaged log → a new identity; rep
   const rooms = store.bucket('rooms')
   await rooms.configure({ type: 'consistent' })
   await rooms.set('attic', 'vacant')
+  const feed = rooms.changes()
+  await feed.ready()
+  const since = feed.position
+  await feed.return()
   // A segment that has just begun is not sealed for some seconds.
   const known = filesOf('.log')
   const newSegment = () => filesOf('.log').find(path => !known.includes(path))
@@ -38,7 +42,6 @@ t.test('embedded store: a thread dies with a damaged log → a new identity; rep
   await until('the log is recovered', () => filesOf('.damaged').length > 0, 30_000)
   const after = identityIn(data)!
   t.not(after.uid, before.uid)
-  t.not(after.lists?.era, before.lists?.era, 'the lists of changes end')
   await until(
     'the store serves',
     () =>
@@ -50,6 +53,9 @@ t.test('embedded store: a thread dies with a damaged log → a new identity; rep
   )
   t.ok(JSON.stringify(await store.admin('cluster', {})).includes(String(after.uid)), 'the threads use it')
   t.same([(await rooms.get('attic'))?.value, (await rooms.get('cellar'))?.value], ['vacant', 'flooded'])
+  let hasGap = false
+  for await (const { key } of rooms.changes({ since, onGap: () => void (hasGap = true) })) if (key === 'cellar') break
+  t.ok(hasGap, 'a feed gets a gap, and then the value after the hole')
 
   const signs = async () => [
     warnings().some(({ args }) => String(args[0]).includes('the commit log was damaged')),

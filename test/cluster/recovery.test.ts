@@ -41,9 +41,9 @@ const lostHosts: Chain = {
     await site.launch(2)
     await site.untilLogged(2, 'has lost flushed writes')
     await site.allUp()
-    t.match(await site.run('carillon doctor || true'), /commit log was damaged/)
+    t.match(await site.run('carillon doctor | cat'), /commit log was damaged/)
     await follow(0)
-    t.notMatch(await site.run('carillon doctor || true'), /commit log was damaged/)
+    t.notMatch(await site.run('carillon doctor | cat'), /commit log was damaged/)
   },
 
   async 'Replace a host'({ site, shop, follow }) {

@@ -225,7 +225,8 @@ t.test('shared store: its data thread crashes → it serves again; no holder →
   const election = electHolder(data)!
   const host = await runHost(openSettings({ data }).host, silentLog, 'name', {
     exchange: new PortExchange(),
-    readCache: undefined
+    readCache: undefined,
+    warn() {}
   })
   t.teardown(() => host.stop())
   await host.share()
