@@ -18,8 +18,8 @@ interface Figures extends TableFigures {
 }
 
 /**
- * A series of writes to a table, and the only way to write to one. LMDB gets no commit that may not fit on the disk: lmdb 3.5.6
- * overruns a buffer when it describes a failed write, which can abort the process. After a failure the series passes nothing more
+ * A series of writes to a table, and the only way to write to one. LMDB gets no commit that may not fit on the disk: it would
+ * fail at each retry, where smaller ones succeed and free the log. After a failure the series passes nothing more
  * to LMDB, so each attempt needs a new one.
  */
 export class TableCommits {
