@@ -17,6 +17,14 @@ export interface TableMap {
 
 const usualBytes = 2 ** 40
 const smallestBytes = 2 ** 32
+/** A process has 128 TiB of address space, but no free stretch that is much longer than this. */
+const largestBytes = 2 ** 45
+/** Limit on a map that follows its disk. A compaction needs a second map, and some file systems report exabytes. */
+const diskBytesMax = 2 ** 44
+/** Maps follow their disks only while this much address space stays, since a process may open many stores. */
+const addressesBesideDisks = 3 * 2 ** 45
+/** Room for growth that is enough for a table of any size. */
+const growthBytesMax = 2 ** 42
 
 /** Address space reserved for V8 and the allocator of a host with many threads. */
 export const addressesBesideMap = 2 ** 36
@@ -28,12 +36,16 @@ const growthMin = 4
  * Chooses the map for the available address space, because LMDB crashes if it requests more than there is.
  * @param left address space still available to the process
  * @param dataBytes size of the table and of the log that will be moved to it
+ * @param diskBytes size of the file system
  */
-export function tableMapFor(left: number, dataBytes: number): TableMap {
-  if (left >= usualBytes + addressesBesideMap) return { bytes: usualBytes, inPieces: false }
-  const bytes = 2 ** Math.floor(Math.log2(Math.max(1, left / 2)))
-  if (bytes >= Math.max(smallestBytes, growthMin * dataBytes)) return { bytes, inPieces: false }
-  return { bytes: usualBytes, inPieces: true }
+export function tableMapFor(left: number, dataBytes: number, diskBytes = 0): TableMap {
+  const needed = Math.min(growthMin * dataBytes, dataBytes + growthBytesMax)
+  const forDisk = Number.isFinite(left) ? Math.min(diskBytes, diskBytesMax, left - addressesBesideDisks) : 0
+  const wanted = usualBytes * Math.ceil(Math.max(usualBytes, needed, forDisk) / usualBytes)
+  if (wanted <= Math.min(largestBytes, left - addressesBesideMap)) return { bytes: wanted, inPieces: false }
+  const bytes = Math.min(largestBytes, 2 ** Math.floor(Math.log2(Math.max(1, left / 2))))
+  if (bytes >= Math.max(smallestBytes, needed)) return { bytes, inPieces: false }
+  return { bytes: wanted, inPieces: true }
 }
 
 /** Total size of all files in the folders. */
@@ -68,7 +80,9 @@ export function mapProblem(
   const copied = Math.min(used, 2 * pairs * pageSize)
   if (used + copied + 3 * bytes < mapSize) return undefined
   const gigabytes = (size: number): string => `${(size / 2 ** 30).toFixed(1)} GiB`
-  return `the table has ${gigabytes(used)} and a map of ${gigabytes(mapSize)}, since address space is short: restart the host, which then maps it in pieces, or raise the limit (ulimit -v)`
+  const sizes = `the table has ${gigabytes(used)} and a map of ${gigabytes(mapSize)}`
+  if (mapSize >= usualBytes) return `${sizes}: restart the host, which then takes a larger map`
+  return `${sizes}, since address space is short: restart the host, which then maps it in pieces, or raise the limit (ulimit -v)`
 }
 
 /** Page counts of one of LMDB's two trees: the tree of records, or the tree of free pages. */

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { existsSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type GetOptions, open, type RootDatabase } from 'lmdb'
 import type { Key } from '../../model/key.ts'
@@ -76,8 +76,17 @@ export function openTableForReading(directory: string, readsAll = false): Table 
 
 /** The map that would be chosen now. */
 export function tableMapOf(directory: string): TableMap {
-  const left = addressSpaceLeft()
-  return tableMapFor(left, left === Number.POSITIVE_INFINITY ? 0 : bytesIn([tableDirectory(directory), logDirectory(directory)]))
+  return tableMapFor(addressSpaceLeft(), bytesIn([tableDirectory(directory), logDirectory(directory)]), diskBytesOf(directory))
+}
+
+/** @returns 0 if the directory does not exist yet, or its file system reports no size */
+function diskBytesOf(directory: string): number {
+  try {
+    const { blocks, bsize } = statfsSync(directory)
+    return blocks * bsize
+  } catch {
+    return 0
+  }
 }
 
 function openTable(directory: string, readOnly: boolean, file?: string, readsAll = false): Table {

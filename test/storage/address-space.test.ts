@@ -56,7 +56,7 @@ t.test(
     mkdirSync(tableDirectory(directory))
     const all = (count: number) => ({ wrong: 0, inOrder: count })
     fits(t, await runUnder(900_000_000, directory, 0, 100), { inPieces: false, mapSize: 2 ** 38, ...all(100) })
-    fits(t, await runUnder(undefined, directory, 100, 100), { inPieces: false, mapSize: 2 ** 40, ...all(200) })
+    fits(t, await runUnder(undefined, directory, 100, 100), { inPieces: false, ...all(200) })
     fits(t, await runUnder(16_000_000, directory, 200, 100), { inPieces: false, mapSize: 2 ** 32, ...all(300) })
     fits(t, await runUnder(4_000_000, directory, 300, 100), { inPieces: true, ...all(400) })
     fits(t, await runUnder(undefined, directory, 400, 0), all(400))
@@ -70,4 +70,20 @@ t.test('table map: the next segment may not fit → one sentence says so before 
     mapProblem({ ...figures, lastPageNumber: 1_020_000 }, 10_000, 32 * 1024 * 1024),
     /^the table has 3\.9 GiB and a map of 4\.0 GiB, [^\n]*: restart the host, [^\n]*ulimit -v/
   )
+})
+
+t.test('table map: a disk or a table over 1 TiB → the map has room for it', async t => {
+  const tebibyte = 2 ** 40
+  const mapOf = (left: number, data: number, disk: number) => {
+    const { bytes, inPieces } = tableMapFor(left * tebibyte, data * tebibyte, disk * tebibyte)
+    return [bytes / tebibyte, inPieces]
+  }
+  t.same(mapOf(127, 0, 0.5), [1, false])
+  t.same(mapOf(127, 0, 7.5), [8, false])
+  t.same(mapOf(127, 0, 2 ** 23), [16, false], 'a file system without a size')
+  t.same(mapOf(90, 0, 7.5), [1, false], 'one of many stores in a process')
+  t.same(mapOf(Number.POSITIVE_INFINITY, 0.99, 0), [4, false])
+  t.same(mapOf(127, 20, 64), [24, false])
+  t.same(mapOf(127, 40, 64), [44, true])
+  t.same(mapOf(0.5, 3, 4), [7, true])
 })
