@@ -129,7 +129,7 @@ async function run(
       if (!isEmbedded && last?.name === settings.name && last.cluster === settings.cluster)
         await setAsideIfHealed(settings.data, log)
       checkGeneration(settings.data, last?.generation)
-      if (last?.clean === false && last.origin !== origin()) await checkCopiedTable(settings.data)
+      if (last?.clean === false && last.origin !== origin()) await checkCopy(settings.data, log)
       // An existing member of a cluster keeps its files' names, so that it can go back to the release before.
       // So does a store that a command opens, since its program may still use that release.
       if (last === undefined ? isEmbedded || isInProgram : isEmbedded && isInProgram) renameStateFiles(settings.data)
@@ -172,4 +172,16 @@ export function levelsOf({ logLevel, logParts }: Pick<HostSettings, 'logLevel' |
     if (level !== undefined) overrides[logPartOf(part)] = level
   }
   return new PartLevels(logLevel, overrides)
+}
+
+/** How often a long check of a copied table logs its progress. */
+const checkReportMs = 10_000
+
+function checkCopy(directory: string, log: Log): Promise<void> {
+  let reportedMs = systemClock.now()
+  return checkCopiedTable(directory, (bytes, fileBytes) => {
+    if (systemClock.now() - reportedMs < checkReportMs) return
+    reportedMs = systemClock.now()
+    log.info({ bytes, fileBytes }, 'checking the table, which was copied from a running host')
+  })
 }

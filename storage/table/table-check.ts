@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process'
 import { closeSync, existsSync, fstatSync, openSync, readSync, truncateSync } from 'node:fs'
-import type { FileHandle } from 'node:fs/promises'
+import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { ownLaunch } from '../../model/node-launch.ts'
+import { PageSet, runPagesMax } from './page-set.ts'
 import { TablePage } from './table-page.ts'
 import { tableDirectory } from './table.ts'
 
@@ -14,6 +14,8 @@ const metaMagic = 0xbeefc0de
 const metaVersion = 2
 /** The root of an empty tree. */
 const noPage = 2 ** 48 - 1
+/** More levels than a tree of LMDB can have. */
+const levelsMax = 64
 /** Time limit of the walk. An intact file needs far less. */
 const walkMsMin = 60_000
 const walkBytesPerMs = 10_000
@@ -67,33 +69,52 @@ export async function checkTable(directory: string): Promise<void> {
 
 /**
  * Checks a table that may have been copied while it was written. A copy reads the meta pages first. Later transactions reuse the
- * pages that those lead to, and each page names the transaction that wrote it. This reads the whole table once.
+ * pages that those lead to, and each page names the transaction that wrote it.
+ *
+ * It reads one level of the tree at a time, in the order of the file. So its speed is the disk's throughput, not its latency.
+ * @param onProgress called after each read, with the bytes of the pages that were checked so far, and those of the file
  * @throws {Error} if the pages come from different times
  */
-export async function checkCopiedTable(directory: string): Promise<void> {
+export async function checkCopiedTable(
+  directory: string,
+  onProgress?: (bytes: number, fileBytes: number) => void
+): Promise<void> {
   const file = tableFile(directory)
   const meta = file && newestOf(file)
   if (file === undefined || meta === undefined) return
-  const bytes = Buffer.alloc(meta.pageBytes)
-  const page = new TablePage(bytes)
-  const unread = [meta.root, meta.freeRoot].filter(root => root !== noPage)
-  const fd = openSync(file.path, 'r')
+  const { pageBytes } = meta
+  const pages = Math.min(meta.lastPage + 1, Math.floor(file.size / pageBytes))
+  const changed = (number: number): Error =>
+    new Error(
+      `${file.path} changed while it was copied, so its pages come from different times (page ${number}): ${whatToDo}. See docs/recovery.md`
+    )
+  let below = new PageSet(pages)
+  const follow = (number: number | undefined): void => {
+    if (number === undefined) return
+    if (number >= pages) throw changed(number)
+    below.add(number)
+  }
+  for (const root of [meta.root, meta.freeRoot]) if (root !== noPage) follow(root)
+  const bytes = Buffer.alloc(runPagesMax * pageBytes)
+  const handle = await open(file.path, 'r')
   try {
-    for (let read = 0; unread.length > 0; read++) {
-      const number = unread.pop()!
-      const isThere = Math.max(read, number) <= meta.lastPage && readSync(fd, bytes, 0, bytes.length, number * bytes.length) > 0
-      if (!isThere || page.number !== number || page.transaction > meta.transaction)
-        throw new Error(
-          `${file.path} changed while it was copied, so its pages come from different times (page ${number}): ${whatToDo}. See docs/recovery.md`
-        )
-      for (let index = page.nodes - 1; index >= 0; index--) {
-        const child = page.childOf(index)
-        if (child !== undefined) unread.push(child)
+    for (let depth = 0, checked = 0; !below.isEmpty; depth++) {
+      const level = below
+      below = new PageSet(pages)
+      for (const run of level.runs()) {
+        const first = run[0]!
+        await handle.read(bytes, 0, (run.at(-1)! + 1 - first) * pageBytes, first * pageBytes)
+        for (const number of run) {
+          const page = new TablePage(bytes.subarray((number - first) * pageBytes, (number + 1 - first) * pageBytes))
+          if (depth > levelsMax || page.number !== number || page.transaction > meta.transaction) throw changed(number)
+          for (let index = page.nodes - 1; index >= 0; index--) follow(page.childOf(index))
+        }
+        checked += run.length
+        onProgress?.(checked * pageBytes, file.size)
       }
-      if (page.isBranch) await nextTurn()
     }
   } finally {
-    closeSync(fd)
+    await handle.close()
   }
 }
 

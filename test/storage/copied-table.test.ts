@@ -46,3 +46,16 @@ t.test('a table changes while it is copied → the copy holds what the table hel
     { numRuns: 60 }
   )
 })
+
+t.test('a copied table has thousands of pages → all are checked in a few large reads', async t => {
+  const directory = t.testdir()
+  const table = openTableForWriting(directory)
+  await table.transaction(() => {
+    for (let index = 0; index < 20_000; index++) void table.put(`key-${(index * 7_919) % 20_000}`, Buffer.alloc(500))
+  })
+  await table.close()
+  const shares: number[] = []
+  await checkCopiedTable(directory, (bytes, fileBytes) => shares.push(bytes / fileBytes))
+  t.ok(shares.length < 50, `${shares.length} reads`)
+  t.ok(shares.at(-1)! > 0.99)
+})

@@ -115,12 +115,12 @@ spec:
             - { name: link-0, containerPort: 7520 }
             - { name: link-1, containerPort: 7521 }
             - { name: link-2, containerPort: 7522 }
-          # Five minutes, because after a crash the host reads its log before it answers.
+          # Twelve hours, because the first start from a snapshot reads the whole table. A start that fails exits by itself.
           startupProbe:
             httpGet: { path: /healthz, port: http, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 3
-            failureThreshold: 60
+            failureThreshold: 8640
           livenessProbe:
             httpGet: { path: /healthz, port: http, scheme: HTTPS }
             periodSeconds: 10
