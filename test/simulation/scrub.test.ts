@@ -62,3 +62,26 @@ t.test(
     t.same(cluster.crashes, [])
   }
 )
+
+t.test('scrub: the worker crashes within a large partition → its successor continues there', async t => {
+  let isDoomed = false
+  const scrub: typeof scrubAgent = {
+    ...scrubAgent,
+    receive(state, message, context) {
+      if (!isDoomed) return scrubAgent.receive(state, message, context)
+      isDoomed = false
+      throw new Error('planted')
+    }
+  }
+  const { cluster, client } = servingCluster({ seed: 33, hosts: 1, threads: 1, partitions, workBehaviours: { scrub } })
+  const record = recordOf(2 ** 20 + 1, 1, { value: Buffer.alloc(100_000) })
+  const pairs = Array.from({ length: 800 }, (_, index) => ({ partition: 0, key: keyOfText('b', `k${index}`), record }))
+  cluster.machine('h1').disk.write(pairs)
+  const shareRead = (): number => sumOf(cluster, 'scrub_bytes_total') / (pairs.length * record.length)
+  client.work('h1', replyTo => ({ kind: 'run', kinds: ['scrub'], replyTo }))
+  t.ok(cluster.simulation.runUntil(() => shareRead() > 0.7, 60_000))
+  isDoomed = true
+  cluster.clock.run(cluster.clock.now() + 30_000)
+  t.equal(cluster.crashes.length, 1)
+  t.ok(shareRead() >= 1 && shareRead() < 1.4, `it read ${shareRead()} of the records`)
+})

@@ -16,7 +16,7 @@ interface ScrubState extends WorkerState {
   /** Partitions still to be read, in reverse order; undefined until the ring is known. */
   partitions: number[] | undefined
   after: Key | undefined
-  /** Set after a start, until the stored mark has been read. */
+  /** Set until the stored mark has been read. */
   isResuming: boolean
   /** When the mark was last stored, on the monotonic clock. */
   markedMs: number
@@ -30,6 +30,8 @@ interface ScrubState extends WorkerState {
 const firstPage = 1
 const pageMs = 5_000
 const attemptsMax = 3
+/** For a partition that has answered before. A short stall must not cost the rest of it. */
+const laterAttemptsMax = 60
 /** How often a pass stores its place. */
 const markMs = 5_000
 /** Added to the size of each record, because many small records take time too. */
@@ -48,7 +50,7 @@ export const scrubAgent = workerBehaviour<ScrubState, ScrubMessage>({
     ...state,
     partitions: undefined,
     after: undefined,
-    isResuming: state.args.afterReturn === true,
+    isResuming: true,
     markedMs: Number.NEGATIVE_INFINITY,
     page: firstPage,
     attempts: 0,
@@ -111,7 +113,8 @@ function ask(state: ScrubState, context: ScrubContext): void {
   const page = ++state.page
   const { after } = state
   const replyTo = context.replyRef<VnodeReply>(page)
-  if (!state.isResuming && context.now() >= state.markedMs + markMs) store(state, { dueMs: 0, partition, after }, context)
+  if (!state.isResuming && context.now() >= state.markedMs + markMs)
+    store(state, { dueMs: 0, partition, after, incarnation: selfIn(state, context)?.incarnation }, context)
   const message: VnodeMessage = state.isResuming ? { kind: 'read-scrub-mark', replyTo } : { kind: 'scrub', after, replyTo }
   context.send(vnodeOf(state, partition, context), message, pageMs)
   context.after(pageMs, { kind: 'late', page })
@@ -132,6 +135,9 @@ function resume(state: ScrubState, mark: ScrubMark | undefined, context: ScrubCo
   const { periodMs } = rhythms.scrub
   state.isResuming = false
   state.attempts = 0
+  // A pass that is due or requested reads everything, unless it only replaces a worker that was lost.
+  const wasLost = mark?.dueMs === 0 && mark.incarnation === selfIn(state, context)?.incarnation
+  if (state.args.afterReturn !== true && !wasLost) return ask(state, context)
   // Hosts that started together do not scrub together.
   if (mark === undefined) return rest(state, periodMs * context.random(), true, context)
   // A mark from a clock that was ahead must not stop the scrub for long.
@@ -143,7 +149,7 @@ function resume(state: ScrubState, mark: ScrubMark | undefined, context: ScrubCo
 }
 
 function retryOrSkip(state: ScrubState, context: ScrubContext): void {
-  if (++state.attempts < attemptsMax) return ask(state, context)
+  if (++state.attempts < (state.after === undefined ? attemptsMax : laterAttemptsMax)) return ask(state, context)
   const partition = state.partitions?.pop()
   state.after = undefined
   state.isResuming = false

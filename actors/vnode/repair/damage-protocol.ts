@@ -9,6 +9,8 @@ export interface ScrubMark {
   /** The partition that is being read, and the last key that was read there. */
   readonly partition: number
   readonly after?: Key | undefined
+  /** That of the host during the pass. Earlier releases leave it out. */
+  readonly incarnation?: number | undefined
 }
 
 /** Messages about damaged records, handled by the vnode. They come from the same host only. */
