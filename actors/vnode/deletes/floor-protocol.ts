@@ -64,7 +64,7 @@ export type FloorMessage =
     }
   /**
    * Erases the tombstones that the floor of class `n` covers, because all owners keep it. Earlier releases name no class, and mean
-   * all. The reply is `swept`, after the last one.
+   * all. The reply is `swept`, after the last one. A long sweep replies earlier, with its figures so far, and goes on.
    */
   | { readonly kind: 'sweep'; readonly n?: number; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Timer of the vnode: continue a sweep. */

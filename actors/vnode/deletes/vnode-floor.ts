@@ -67,11 +67,16 @@ interface Sweep {
   purged: number
   /** Number of tombstones that remain, by class. */
   readonly left: Map<number, number>
-  readonly waiting: FloorRef[]
+  /** The rounds that wait for a reply, oldest first. */
+  readonly waiting: { readonly replyTo: FloorRef; readonly untilMs: number }[]
+  /** Set if a round has asked during the scan, which may have passed keys that can now be purged. Another sweep then follows. */
+  isOutdated?: true
 }
 
 const slicePairs = 128
 const floorsMax = 64
+/** How long a round waits for the end of a sweep. The sweep then goes on without it. */
+const sweepWaitMs = 20_000
 
 /**
  * The floors of one vnode. They determine which tombstones may be purged, and keep purged records from coming back. A vnode
@@ -308,7 +313,8 @@ export class VnodeFloors {
     context.send(replyTo, {
       kind: 'floor-wanted',
       partition: this.#partition,
-      classes: [...wanted].sort((a, b) => a - b),
+      // The owners differ while their scans purge, so a round would fail.
+      classes: this.#sweep?.buckets !== undefined ? [] : [...wanted].sort((a, b) => a - b),
       tombstones: this.#tombstones
     })
   }
@@ -399,9 +405,9 @@ export class VnodeFloors {
       const keys = [...this.#deleted]
       this.#sweep = { agreed, keys, buckets: undefined, after: systemKeysEnd, purged: 0, left: new Map(), waiting }
       this.#tombstonesAtSweep = this.#tombstones
-    }
+    } else running.isOutdated = true
     for (const n of classes) this.#sweep!.agreed.add(n)
-    if (replyTo !== undefined) this.#sweep!.waiting.push(replyTo)
+    if (replyTo !== undefined) this.#sweep!.waiting.push({ replyTo, untilMs: context.now() + sweepWaitMs })
   }
 
   #slice(message: FloorMessage, context: VnodeContext): void {
@@ -423,22 +429,34 @@ export class VnodeFloors {
         if (record !== undefined && this.#consider(sweep, key, record, lookup, context)) covered.set(key, record)
       }
       this.#purge(sweep, covered, context)
-      if (sweep.keys.length === 0) this.#scanUnlessListed(sweep, context)
+      if (sweep.keys.length === 0) this.#scanUnlessListed(sweep, lookup, context)
+    }
+    if (sweep.after === undefined || sweep.waiting.some(({ untilMs }) => untilMs <= context.now())) {
+      const left = [...sweep.left.values()].reduce((sum, count) => sum + count, 0)
+      for (const { replyTo } of sweep.waiting.splice(0))
+        context.send(replyTo, { kind: 'swept', partition: this.#partition, purged: sweep.purged, left })
     }
     if (sweep.after !== undefined) return void context.background('floors', { kind: 'sweep-slice' })
     this.#sweep = undefined
     this.#left = sweep.left
-    const left = [...sweep.left.values()].reduce((sum, count) => sum + count, 0)
-    for (const to of sweep.waiting) context.send(to, { kind: 'swept', partition: this.#partition, purged: sweep.purged, left })
+    if (sweep.isOutdated) this.#startSweep([...sweep.agreed], undefined, context)
   }
 
-  /** The list lacks tombstones from before the start, and those over its limit. */
-  #scanUnlessListed(sweep: Sweep, context: VnodeContext): void {
+  /** The list lacks tombstones from before the start, and those over its limit. If none can be purged, the summary counts them. */
+  #scanUnlessListed(sweep: Sweep, lookup: ClassLookup, context: VnodeContext): void {
     const summary = summaryOf(this.#partition, context)
-    if (summary === undefined || summary.total('tombstones') > this.#deleted.size) {
+    sweep.after = undefined
+    if (summary !== undefined && summary.total('tombstones') <= this.#deleted.size) return
+    sweep.left.clear()
+    if (summary === undefined || sweep.agreed.size > 0) {
       sweep.buckets = bucketsWith('tombstones', summary)
-      sweep.left.clear()
-    } else sweep.after = undefined
+      sweep.after = systemKeysEnd
+      return
+    }
+    for (const [bucket, { tombstones }] of summary.buckets) {
+      const n = lookup.nOf(`${bucket}\0` as Key)
+      sweep.left.set(n, (sweep.left.get(n) ?? 0) + tombstones)
+    }
   }
 
   /** Counts a tombstone that has to stay. @returns whether the record can be purged */
