@@ -248,6 +248,8 @@ export type HintMessage =
     }
   /** The hint was delivered: erases it, unless its digest has changed. */
   | { readonly kind: 'hint-delivered'; readonly target: number; readonly key: Key; readonly digest: number }
+  /** The vnode's own: continue to count the hints. */
+  | { readonly kind: 'hints-slice' }
   /** Asks for a page of the hints for `target`, in key order. The reply is `hints`. */
   | {
       readonly kind: 'hints-page'

@@ -154,6 +154,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
         case 'hint':
         case 'hint-delivered':
         case 'hints-page':
+        case 'hints-slice':
           return state.hints.receive(message, context)
         default:
           return maintain(state, message, context)
@@ -220,6 +221,7 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'owed-page':
     case 'owed-delivered':
     case 'owed-recount':
+    case 'owed-slice':
       return state.owed.receive(message, context)
     case 'lend-expiries':
       return context.send(message.replyTo, { kind: 'expiries-lent', ...erasable.lend(state.partition, message) })

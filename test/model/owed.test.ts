@@ -58,7 +58,7 @@ t.test(
       fc.property(fc.array(step, { maxLength: 60 }), steps => {
         const ledger = new OwedLedger()
         const notes = new Map<string, { partition: number; tag: number; sinceMs: number }>()
-        for (const partition of [0, 1]) ledger.open(partition, [])
+        for (const partition of [0, 1]) ledger.open(partition)
         for (const [at, { what, partition, key, tag }] of steps.entries()) {
           const name = `${partition} ${tag} ${key}`
           const known = notes.get(name)
@@ -69,11 +69,11 @@ t.test(
           } else if (what === 'deliver' && known !== undefined) {
             ledger.settled(partition, tag, known.sinceMs, true)
             notes.delete(name)
-          } else if (what === 'recount')
-            ledger.open(
-              partition,
-              [...notes.values()].filter(note => note.partition === partition)
-            )
+          } else if (what === 'recount') {
+            ledger.open(partition)
+            for (const note of notes.values())
+              if (note.partition === partition) ledger.kept(partition, note.tag, note.sinceMs, false)
+          }
           const { created, superseded, delivered, pending } = ledger.figures
           if (created !== superseded + delivered + pending || pending !== notes.size) return false
           const oldest = [...notes.values()].filter(note => note.tag === 0).map(note => note.sinceMs)

@@ -17,6 +17,8 @@ export type OwedMessage =
     }
   /** Timer of the vnode: count all notes again, because one could not be written or erased. */
   | { readonly kind: 'owed-recount' }
+  /** Timer of the vnode: continue to count the notes. */
+  | { readonly kind: 'owed-slice' }
   /** Asks for a page of owed writes, in key order. The reply is `owed`. */
   | {
       readonly kind: 'owed-page'

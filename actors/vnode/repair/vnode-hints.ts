@@ -1,4 +1,4 @@
-import type { Ref } from '../../../bus/bus.ts'
+import { addressOf, type Ref, refTo } from '../../../bus/bus.ts'
 import { counterSeen, entriesOf } from '../../../model/causal-context.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import {
@@ -14,9 +14,11 @@ import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { emptySiblings, merge, newest, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
-import { CorruptRecord, type Durability } from '../../../storage/record-store.ts'
+import { type Completion, CorruptRecord, type Durability, type StorePage } from '../../../storage/record-store.ts'
+import { vnodeNameOf } from '../../ring/ring-view.ts'
 import { refuse, stored } from '../writes/acknowledgement.ts'
 import type { HintLedger, PartitionHints } from '../shared/hint-ledger.ts'
+import { firstNotesMax, NoteCount, type NoteKeys, sliceNotesMax } from '../shared/note-count.ts'
 import { mergedBytes } from '../writes/merged-bytes.ts'
 import { scanSlice } from '../scans/sliced-scan.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
@@ -26,7 +28,7 @@ import type { HintInspected, HintMessage, VnodeReply, Write } from '../vnode-pro
 import { conditionFault } from '../writes/write-condition.ts'
 import { stampOf, withVersion, writtenContext, noSize, roomFault, sizeAfter, sizeOf } from '../writes/minting.ts'
 
-const scanPairs = 1_000
+const hintKeys: NoteKeys = { end: hintsEnd, receiverOf: targetOfHint, startOf: hintsStartOf }
 const pageBytesMax = 256 * 1024
 
 /**
@@ -45,7 +47,10 @@ export class VnodeHints {
     this.#partition = partition
     this.#ledger = context.resources.shared.hints
     this.#ledger.report(context.metrics)
-    this.#hints = this.#ledger.partition(partition) ?? this.#ledger.open(partition, this.#count(context))
+    const known = this.#ledger.partition(partition)
+    this.#hints = known ?? this.#ledger.open(partition)
+    if (known === undefined) this.#beginCount(context)
+    this.#scheduleCount(context)
   }
 
   receive(message: HintMessage, context: VnodeContext): void {
@@ -56,6 +61,8 @@ export class VnodeHints {
         return this.#forget(message, context)
       case 'hints-page':
         return this.#page(message, context)
+      case 'hints-slice':
+        return this.#countSlice(message, context)
     }
   }
 
@@ -119,19 +126,72 @@ export class VnodeHints {
     return pending
   }
 
-  /** Counts the hints on disk, by target. Runs once after the thread starts, before the vnode serves requests. */
-  #count({ resources }: VnodeContext): ReadonlyMap<number, number> {
-    const found = new Map<number, number>()
-    let after: Key | undefined = hintsStart
-    while (after !== undefined) {
-      const { pairs, corrupt, next } = resources.store.scan(this.#partition, after, scanPairs, hintsEnd)
-      for (const key of [...pairs.map(pair => pair.key), ...corrupt]) {
-        const target = targetOfHint(key)
-        found.set(target, (found.get(target) ?? 0) + 1)
+  #beginCount({ resources: { store } }: VnodeContext): void {
+    const hints = this.#hints
+    for (const [target, pending] of [...hints.pending]) this.#ledger.withdraw(hints, target, pending)
+    hints.count = new NoteCount(hintsStart)
+    this.#countPage(store.scan(this.#partition, hintsStart, firstNotesMax, hintsEnd))
+    for (const target of hints.count.receiversAhead(store, this.#partition, hintKeys)) this.#assume(target)
+  }
+
+  #scheduleCount(context: VnodeContext): void {
+    if (this.#hints.count.after !== undefined) context.background('counts', { kind: 'hints-slice' })
+  }
+
+  #countSlice(message: HintMessage, context: VnodeContext): void {
+    const { after } = this.#hints.count
+    if (after === undefined) return
+    const page = scanSlice(
+      { partition: this.#partition, after, pairsMax: sliceNotesMax, end: hintsEnd },
+      'counts',
+      message,
+      context
+    )
+    if (page === undefined) return
+    this.#countPage(page)
+    this.#scheduleCount(context)
+  }
+
+  #countPage({ pairs, corrupt, next }: StorePage): void {
+    const hints = this.#hints
+    for (const key of [...pairs.map(pair => pair.key), ...corrupt]) this.#ledger.found(hints, targetOfHint(key))
+    hints.count.after = next
+    if (next === undefined) for (const target of hints.count.assumed) this.#ledger.withdraw(hints, target, 1)
+  }
+
+  #assume(target: number): void {
+    const { assumed } = this.#hints.count
+    if (!assumed.has(target)) this.#ledger.found(this.#hints, target)
+    assumed.add(target)
+  }
+
+  /**
+   * Call it just before a hint is written or erased.
+   * @param onSettled `isScanned`: the scan of a count sees the change, so it must not be counted a second time
+   */
+  #change(hintKey: Key, context: VnodeContext, onSettled: (why: Fault | undefined, isScanned: boolean) => void): Completion {
+    const hints = this.#hints
+    const passedBy = hints.count.covers(hintKey) ? hints.count : undefined
+    if (passedBy === undefined) this.#assume(targetOfHint(hintKey))
+    hints.unsettled++
+    return {
+      settled: why => {
+        const isScanned = passedBy !== hints.count
+        if (why !== undefined && isScanned) this.#uncount(hintKey, context)
+        onSettled(why, isScanned)
+        this.#ledger.settled(hints)
       }
-      after = next
     }
-    return found
+  }
+
+  /** A change has failed. If the scan has seen it meanwhile, the count starts over. */
+  #uncount(hintKey: Key, context: VnodeContext): void {
+    const { count } = this.#hints
+    if (!count.covers(hintKey)) return this.#assume(targetOfHint(hintKey))
+    this.#beginCount(context)
+    // A timer would be lost if the vnode has restarted since the change.
+    if (count.after === undefined)
+      context.signal(refTo<HintMessage>(addressOf(context.thread, vnodeNameOf(this.#partition))), { kind: 'hints-slice' })
   }
 
   #mergedHintsOf(key: Key, context: VnodeContext): Siblings {
@@ -162,15 +222,13 @@ export class VnodeHints {
     const hintKey = hintKeyOf(target, key)
     const replaces = store.read(this.#partition, hintKey) !== undefined
     this.#hints.targets.add(target)
-    this.#hints.unsettled++
-    const settled = (why: Fault | undefined): void => {
-      if (why === undefined) this.#ledger.kept(this.#hints, target, replaces)
+    const done = this.#change(hintKey, context, (why, isScanned) => {
+      if (why === undefined) this.#ledger.kept(this.#hints, target, replaces || isScanned)
       // This may have been a write that this host minted and other hosts have.
       else this.#hints.isComplete = false
-      this.#ledger.settled(this.#hints)
       context.send<VnodeReply>(replyTo, why === undefined ? stored[durability] : { kind: 'failed', fault: why })
-    }
-    return store.write(this.#partition, hintKey, siblings, durability, { settled })
+    })
+    return store.write(this.#partition, hintKey, siblings, durability, done)
   }
 
   #forget({ target, key, digest }: Extract<HintMessage, { kind: 'hint-delivered' }>, context: VnodeContext): void {
@@ -180,14 +238,13 @@ export class VnodeHints {
     // A later write was merged into the hint; it has to be delivered too.
     if (record === undefined || digestOf(record) !== digest) return
     if (counterSeen(decodeSiblings(record).context, standInIdOf(dots.vnode)) > 0) this.#hints.isComplete = false
-    this.#hints.unsettled++
-    const settled = (why: Fault | undefined): void => {
+    const done = this.#change(hintKey, context, (why, isScanned) => {
+      if (why === undefined && isScanned) this.#ledger.found(this.#hints, target)
       if (why === undefined) this.#ledger.delivered(this.#hints, target)
       // The hint is still on disk, and will be delivered again.
       else context.log.warn({ target, code: why.code }, `could not erase a delivered hint: ${why.detail}`)
-      this.#ledger.settled(this.#hints)
-    }
-    store.erase(this.#partition, hintKey, { settled })
+    })
+    store.erase(this.#partition, hintKey, done)
   }
 
   /** A damaged hint was never delivered, so it is kept. */

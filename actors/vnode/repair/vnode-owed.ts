@@ -12,8 +12,9 @@ import {
   tagOfOwed
 } from '../../../model/repair/owed.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
-import { type Completion, CorruptRecord } from '../../../storage/record-store.ts'
+import { type Completion, CorruptRecord, type StorePage } from '../../../storage/record-store.ts'
 import type { NoteRepair } from './damage-protocol.ts'
+import { firstNotesMax, NoteCount, type NoteKeys, sliceNotesMax } from '../shared/note-count.ts'
 import { mergedBytes } from '../writes/merged-bytes.ts'
 import { scanSlice } from '../scans/sliced-scan.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
@@ -21,7 +22,7 @@ import type { Resolver } from '../vnode-protocol.ts'
 import type { OwedLedger } from '../shared/owed-ledger.ts'
 import type { OwedMessage, OwedPair } from './owed-protocol.ts'
 
-const scanPairs = 1_000
+const owedKeys: NoteKeys = { end: owedEnd, receiverOf: tagOfOwed, startOf: owedStartOf }
 const recountMs = 1_000
 const pageBytesMax = 256 * 1024
 const nothing = new Uint8Array(0)
@@ -41,7 +42,8 @@ export class VnodeOwed {
     this.#partition = partition
     this.#ledger = context.resources.shared.owed
     this.#ledger.report(context.metrics, () => context.wallMs())
-    if (!this.#ledger.isOpen(partition)) this.#ledger.open(partition, this.#notesOnDisk(context))
+    if (this.#ledger.isOpen(partition)) this.#scheduleCount(context)
+    else this.#beginCount(context)
   }
 
   get pending(): number {
@@ -69,7 +71,9 @@ export class VnodeOwed {
         ? (before?.siblings ?? nothing)
         : mergedBytes(before === undefined || before.siblings.length === 0 ? undefined : before.siblings, siblings, resolver)
       const sinceMs = before?.sinceMs ?? context.wallMs()
-      this.#ledger.kept(this.#partition, tag, sinceMs, before !== undefined)
+      const isAhead = !this.#count.covers(owedKey)
+      if (isAhead) this.#assume(tag)
+      this.#ledger.kept(this.#partition, tag, sinceMs, isAhead || before !== undefined)
       store.write(this.#partition, owedKey, encodeOwed({ sinceMs, digest, siblings: copy }), 'committed', this.#settled(context))
     }
   }
@@ -86,7 +90,7 @@ export class VnodeOwed {
       const owed: Owed = { sinceMs: context.wallMs(), digest, siblings: nothing }
       store.write(this.#partition, owedKey, encodeOwed(owed), 'committed', this.#settled(context))
     }
-    this.#ledger.open(this.#partition, this.#notesOnDisk(context))
+    this.#recount(context)
     return digest === undefined ? 'lost' : 'repaired'
   }
 
@@ -111,9 +115,10 @@ export class VnodeOwed {
 
   receive(message: OwedMessage, context: VnodeContext): void {
     if (message.kind === 'owed-page') return this.#page(message, context)
+    if (message.kind === 'owed-slice') return this.#countSlice(message, context)
     if (message.kind === 'owed-recount') {
       this.#isRecounting = false
-      return this.#ledger.open(this.#partition, this.#notesOnDisk(context))
+      return this.#recount(context)
     }
     const { tag, key, digest, isDropped } = message
     const owed = this.#read(owedKeyOf(tag, key), context)
@@ -141,6 +146,7 @@ export class VnodeOwed {
 
   #erase(tag: number, key: Key, { sinceMs }: Owed, isDelivered: boolean, context: VnodeContext): void {
     if (!context.resources.store.erase(this.#partition, owedKeyOf(tag, key), this.#settled(context))) return
+    if (!this.#count.covers(owedKeyOf(tag, key))) this.#ledger.kept(this.#partition, tag, sinceMs, false)
     this.#ledger.settled(this.#partition, tag, sinceMs, isDelivered)
   }
 
@@ -205,15 +211,44 @@ export class VnodeOwed {
     }
   }
 
-  /** Reads the notes on disk. Runs once after the thread starts, and whenever they are counted again. */
-  #notesOnDisk({ resources }: VnodeContext): { tag: number; sinceMs: number }[] {
-    const found: { tag: number; sinceMs: number }[] = []
-    let after: Key | undefined = owedStart
-    while (after !== undefined) {
-      const { pairs, next } = resources.store.scan(this.#partition, after, scanPairs, owedEnd)
-      for (const { key, record } of pairs) found.push({ tag: tagOfOwed(key), sinceMs: decodeOwed(record).sinceMs })
-      after = next
-    }
-    return found
+  get #count(): NoteCount {
+    return this.#ledger.countOf(this.#partition)
+  }
+
+  /** A count in progress ends first. Otherwise none might ever end while the disk is full. */
+  #recount(context: VnodeContext): void {
+    if (this.#count.after === undefined) return this.#beginCount(context)
+    if (!this.#isRecounting) context.after(recountMs, { kind: 'owed-recount' })
+    this.#isRecounting = true
+  }
+
+  #beginCount(context: VnodeContext): void {
+    const { store } = context.resources
+    this.#ledger.open(this.#partition, new NoteCount(owedStart))
+    this.#countPage(store.scan(this.#partition, owedStart, firstNotesMax, owedEnd), context)
+    for (const tag of this.#count.receiversAhead(store, this.#partition, owedKeys)) this.#assume(tag)
+  }
+
+  #scheduleCount(context: VnodeContext): void {
+    if (this.#count.after !== undefined) context.background('counts', { kind: 'owed-slice' })
+  }
+
+  #countSlice(message: OwedMessage, context: VnodeContext): void {
+    const slice = { partition: this.#partition, after: this.#count.after, pairsMax: sliceNotesMax, end: owedEnd }
+    const page = slice.after === undefined ? undefined : scanSlice(slice, 'counts', message, context)
+    if (page !== undefined) this.#countPage(page, context)
+  }
+
+  #countPage({ pairs, next }: StorePage, context: VnodeContext): void {
+    for (const { key, record } of pairs) this.#ledger.kept(this.#partition, tagOfOwed(key), decodeOwed(record).sinceMs, false)
+    this.#count.after = next
+    if (next === undefined) for (const tag of this.#count.assumed) this.#ledger.settled(this.#partition, tag, undefined, false)
+    this.#scheduleCount(context)
+  }
+
+  #assume(tag: number): void {
+    const { assumed } = this.#count
+    if (!assumed.has(tag)) this.#ledger.kept(this.#partition, tag, undefined, false)
+    assumed.add(tag)
   }
 }

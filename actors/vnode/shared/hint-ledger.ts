@@ -1,4 +1,5 @@
 import type { Counter, Metrics } from '../../../runtime/metrics/metrics.ts'
+import { NoteCount } from './note-count.ts'
 
 /** The hints of one partition. */
 export interface PartitionHints {
@@ -6,6 +7,7 @@ export interface PartitionHints {
   readonly pending: Map<number, number>
   /** Targets that may have hints, including those being written. */
   readonly targets: Set<number>
+  count: NoteCount
   /** Writes and erasures in flight. */
   unsettled: number
   /** Whether everything that this host minted here as a stand-in is still here: see `writeStandIn`. */
@@ -65,26 +67,37 @@ export class HintLedger {
     metrics.observe('hints_pending', 'Hints on disk', () => this.#pending, {}, { endsIn: 'hints_superseded_total' })
   }
 
-  /** @returns undefined if the partition's vnode has not counted its hints yet */
+  /** @returns undefined if the partition's vnode has not started yet */
   partition(partition: number): PartitionHints | undefined {
     return this.#partitions.get(partition)
   }
 
-  /** @param found number of hints on disk, by the uid of the target */
-  open(partition: number, found: ReadonlyMap<number, number>): PartitionHints {
+  open(partition: number): PartitionHints {
     const hints: PartitionHints = {
-      pending: new Map(found),
-      targets: new Set(found.keys()),
+      pending: new Map(),
+      targets: new Set(),
+      count: new NoteCount(),
       unsettled: 0,
       isComplete: this.#isFresh
     }
     this.#partitions.set(partition, hints)
-    for (const count of found.values()) {
-      this.#created += count
-      this.#pending += count
-      this.#counters?.created.add(count)
-    }
     return hints
+  }
+
+  /** A hint has been found on disk, or is assumed there. */
+  found(hints: PartitionHints, target: number): void {
+    hints.targets.add(target)
+    this.kept(hints, target, false)
+  }
+
+  /** Takes back hints that were assumed, or that will be counted again. */
+  withdraw(hints: PartitionHints, target: number, count: number): void {
+    for (let missing = count; missing < 0; missing++) this.found(hints, target)
+    if (count <= 0) return
+    this.#superseded += count
+    this.#counters?.superseded.add(count)
+    this.#count(hints, target, -count)
+    this.#dropEmptyTargets(hints)
   }
 
   /** A hint has been written to disk. @param replaced whether there was one for the same target and key */
@@ -109,6 +122,10 @@ export class HintLedger {
   /** A write or an erasure has completed or failed. Call it after `kept` or `delivered`. */
   settled(hints: PartitionHints): void {
     hints.unsettled--
+    this.#dropEmptyTargets(hints)
+  }
+
+  #dropEmptyTargets(hints: PartitionHints): void {
     if (hints.unsettled > 0 || hints.targets.size === hints.pending.size) return
     for (const target of hints.targets) if (!hints.pending.has(target)) hints.targets.delete(target)
   }

@@ -1,5 +1,6 @@
 import type { Counter, Metrics } from '../../../runtime/metrics/metrics.ts'
 import type { HintFigures } from './hint-ledger.ts'
+import { NoteCount } from './note-count.ts'
 
 /** Owed notes of one partition for one datacenter. */
 interface Debt {
@@ -21,6 +22,7 @@ const secondsMax = 4_096
 export class OwedLedger {
   /** What each datacenter is owed, by partition and by the datacenter's tag. */
   readonly #partitions = new Map<number, Map<number, Debt>>()
+  readonly #counts = new Map<number, NoteCount>()
   #created = 0
   #superseded = 0
   #delivered = 0
@@ -54,17 +56,26 @@ export class OwedLedger {
     return this.#partitions.has(partition)
   }
 
-  /** Replaces any earlier count of the partition. @param found tag and time of each note on disk */
-  open(partition: number, found: Iterable<{ readonly tag: number; readonly sinceMs: number }>): void {
+  /** How far the notes of an open partition have been counted. */
+  countOf(partition: number): NoteCount {
+    return this.#counts.get(partition)!
+  }
+
+  /** Replaces any earlier count of the partition. */
+  open(partition: number, count = new NoteCount()): void {
     const before = this.pendingIn(partition)
     this.#superseded += before
     this.#counters?.superseded.add(before)
     this.#partitions.set(partition, new Map())
-    for (const { tag, sinceMs } of found) this.kept(partition, tag, sinceMs, false)
+    this.#counts.set(partition, count)
   }
 
-  /** A note has been written. @param replaced whether there was one for the same datacenter and key; the note keeps its time */
-  kept(partition: number, tag: number, sinceMs: number, replaced: boolean): void {
+  /**
+   * A note has been written or found.
+   * @param sinceMs undefined if it is only assumed
+   * @param replaced whether there was one for the same datacenter and key; the note keeps its time
+   */
+  kept(partition: number, tag: number, sinceMs: number | undefined, replaced: boolean): void {
     this.#created++
     this.#counters?.created.add()
     if (replaced) {
@@ -74,20 +85,21 @@ export class OwedLedger {
   }
 
   /** A note has been erased. @param isDelivered false if there was nothing left to deliver, or the datacenter was removed */
-  settled(partition: number, tag: number, sinceMs: number, isDelivered: boolean): void {
+  settled(partition: number, tag: number, sinceMs: number | undefined, isDelivered: boolean): void {
     if (isDelivered) this.#delivered++
     else this.#superseded++
     this.#counters?.[isDelivered ? 'delivered' : 'superseded'].add()
     this.#count(partition, tag, sinceMs, -1)
   }
 
-  #count(partition: number, tag: number, sinceMs: number, by: number): void {
+  #count(partition: number, tag: number, sinceMs: number | undefined, by: number): void {
     const tags = this.#partitions.get(partition)
     if (tags === undefined) return
     let debt = tags.get(tag)
     if (debt === undefined) tags.set(tag, (debt = { pending: 0, seconds: new Map() }))
     debt.pending += by
     if (debt.pending === 0) return void tags.delete(tag)
+    if (sinceMs === undefined) return
     let second = Math.floor(sinceMs / 1000)
     if (!debt.seconds.has(second) && debt.seconds.size >= secondsMax) second = Math.min(...debt.seconds.keys())
     const count = (debt.seconds.get(second) ?? 0) + by

@@ -58,6 +58,8 @@ export interface VnodeRequest {
 }
 
 export interface RigOptions {
+  /** Called before the thread starts. */
+  readonly prepare?: (disk: VirtualDisk, store: ThreadResources['store'], clock: VirtualClock) => void
   /** The key's preference list: three owners, then the fallbacks. The coordinator runs on h1. */
   readonly order?: readonly string[]
   /** States of the hosts that are not up. */
@@ -147,6 +149,7 @@ export class CoordinatorRig {
     )
     this.shared = resources.shared
     this.store = resources.store
+    options.prepare?.(this.disk, this.store, this.clock)
     this.#system = new ActorSystem<ThreadResources>({
       host: self,
       thread: 'data-0',

@@ -19,9 +19,8 @@ t.test('I13: hints are kept, replaced and delivered in any order → the ledger 
       const ledger = new HintLedger(true)
       const onDisk = new Set<string>()
       for (const [key, target] of found.entries()) onDisk.add(`${target}/old${key}`)
-      const counted = new Map<number, number>()
-      for (const target of found) counted.set(target, (counted.get(target) ?? 0) + 1)
-      const hints = ledger.open(0, counted)
+      const hints = ledger.open(0)
+      for (const target of found) ledger.found(hints, target)
       for (const { target, key, isKept } of steps) {
         const id = `${target}/${key}`
         hints.unsettled++
@@ -49,13 +48,8 @@ t.test(
   'hint ledger: hints found on disk at the start → counted as created; a target leaves the list with its last hint',
   async t => {
     const ledger = new HintLedger(false)
-    const hints = ledger.open(
-      3,
-      new Map([
-        [7, 2],
-        [9, 1]
-      ])
-    )
+    const hints = ledger.open(3)
+    for (const target of [7, 7, 9]) ledger.found(hints, target)
     t.same(ledger.figures, { created: 3, superseded: 0, delivered: 0, pending: 3 })
     t.same(ledger.targets().sort(), [7, 9])
     t.equal(ledger.partition(3), hints)
@@ -75,7 +69,8 @@ t.test(
   'hint ledger: a new hint is being written while the last one is delivered → readers still look for hints of that target',
   async t => {
     const ledger = new HintLedger(true)
-    const hints = ledger.open(0, new Map([[7, 1]]))
+    const hints = ledger.open(0)
+    ledger.found(hints, 7)
     hints.unsettled += 2
     ledger.delivered(hints, 7)
     ledger.settled(hints)
@@ -89,7 +84,7 @@ t.test(
 
 t.test('hint ledger: a hint is delivered and erased before it is flushed → nothing is pending after both', async t => {
   const ledger = new HintLedger(true)
-  const hints = ledger.open(0, new Map())
+  const hints = ledger.open(0)
   hints.unsettled += 2
   hints.targets.add(7)
   ledger.delivered(hints, 7)
@@ -104,7 +99,7 @@ t.test('hint ledger: a hint is delivered and erased before it is flushed → not
 
 t.test('hint ledger: the disk refuses a hint → readers no longer look for hints of that target', async t => {
   const ledger = new HintLedger(true)
-  const hints = ledger.open(0, new Map())
+  const hints = ledger.open(0)
   hints.unsettled++
   hints.targets.add(7)
   ledger.settled(hints)
@@ -114,7 +109,7 @@ t.test('hint ledger: the disk refuses a hint → readers no longer look for hint
 t.test('hint ledger: a data thread starts → complete only if its vnode id has not created any dots yet', async t => {
   const store = new MemoryStore({ disk: new VirtualDisk(), schedule: () => {}, commitMs: 0.2, flushMs: 1 })
   const isComplete = (epoch: Epoch) =>
-    storeResources(store, new CountingDotClock(epoch), {} as StoreSettings).shared.hints.open(0, new Map()).isComplete
+    storeResources(store, new CountingDotClock(epoch), {} as StoreSettings).shared.hints.open(0).isComplete
   const epoch = { vnode: vnodeIdOf(1, 1), counter: 70 }
   t.equal(isComplete(epoch), true)
   t.equal(isComplete({ ...epoch, resumable: { vnode: vnodeIdOf(1, 0), counter: 5 } }), false, 'it may continue an earlier id')
