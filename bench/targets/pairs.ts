@@ -58,7 +58,7 @@ export async function storedPairs(setting: TargetSetting, pairs: number, bytes =
   const value = valuesOf(bytes, Math.random)
   if (!isStored) {
     await store.admin('bucket-set', { bucket: 'bench', properties: { resolver: 'last-write-wins' } })
-    await fill(bucket, keys, value)
+    await writeAll(keys, key => bucket.put(key, value(), { durability: 'committed' }))
     writeFileSync(marker, String(cluster.basePort))
   }
   await cluster.settle()
@@ -74,14 +74,19 @@ export async function storedPairs(setting: TargetSetting, pairs: number, bytes =
   }
 }
 
-/** Stores all pairs. Retries puts that a busy store refuses. */
-async function fill(bucket: Bucket<Uint8Array>, keys: readonly string[], value: () => Uint8Array): Promise<void> {
+/** Writes all keys. Retries writes that a busy store refuses. */
+export async function writeAll(
+  keys: readonly string[],
+  write: (key: string) => Promise<unknown>,
+  signal?: AbortSignal
+): Promise<void> {
   let next = 0
   let reportedMs = performance.now()
-  const putOne = async (key: string): Promise<void> => {
+  const writeOne = async (key: string): Promise<void> => {
     for (let attempt = 1; ; attempt++) {
+      signal?.throwIfAborted()
       try {
-        return void (await bucket.put(key, value(), { durability: 'committed' }))
+        return void (await write(key))
       } catch (error) {
         if (attempt === fillAttemptsMax) throw error
         await wait(fillPauseMs)
@@ -90,10 +95,10 @@ async function fill(bucket: Bucket<Uint8Array>, keys: readonly string[], value: 
   }
   const worker = async (): Promise<void> => {
     for (let index = next++; index < keys.length; index = next++) {
-      await putOne(keys[index]!)
+      await writeOne(keys[index]!)
       if (performance.now() - reportedMs < progressEveryMs) continue
       reportedMs = performance.now()
-      say(`${next} of ${keys.length} pairs stored`)
+      say(`${next} of ${keys.length} keys written`)
     }
   }
   await Promise.all(Array.from({ length: fillInFlight }, worker))

@@ -1,6 +1,7 @@
 // test: soak, alone, seconds 300
 import t from 'tap'
 import { answerOf } from '../../bench/targets/answer.ts'
+import { fits } from '../patterns.ts'
 
 const linuxOnly = { skip: process.platform !== 'linux' && 'needs Linux' }
 
@@ -26,4 +27,9 @@ t.test('much data: restarts and a join → four latencies, and about three quart
   const join = rows.find(row => 'pairs_per_second' in row)!
   const moved = Number(join['pairs_per_second']) * Number(join['seconds'])
   t.ok(moved > 1_200 && moved < 1_800, `${moved} pairs`)
+})
+
+t.test('density: a host misses writes → all tables agree after the repair', linuxOnly, async t => {
+  const { rows } = await answerOf('density.js', ['--quick', '--steps', '300'])
+  fits(t, rows[1], { outcome: 'ended', hints: 0, missed: 300, pairs: 20_000, differing: 0 })
 })
