@@ -47,9 +47,12 @@ export function removalOf(directory: string): string | undefined {
  */
 export function unspokenOf(directory: string, uid: number, release: string): string | undefined {
   const members = clusterFileIn(directory).load()?.members ?? []
+  const version = versionWithRange(release)
+  // The last host of an old release has kept the others at its wire version.
+  if (members.some(member => member.uid === uid && !isGone(member.state) && member.version === version)) return undefined
   const others = members.filter(member => member.uid !== uid && !isGone(member.state))
   const why = wireRefusal(
-    versionWithRange(release),
+    version,
     others.map(member => member.version)
   )
   return why === undefined ? undefined : `this build cannot run it: ${why}`
