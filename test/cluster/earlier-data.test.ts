@@ -11,7 +11,7 @@ import { fits } from '../patterns.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
 import { buildOf, lastRelease, unlessInHistory } from './earlier-build.ts'
 
-/** The first commit of each format, the last release without stored summaries, the first with them, and the last three releases. */
+/** The first commit of each format, the last release without stored summaries, the first with them, and the last four releases. */
 const formats = [
   { commit: 'f7faa76', storageKeys: '' },
   { commit: 'c540143', storageKeys: Buffer.alloc(32, 7).toString('base64') },
@@ -19,6 +19,7 @@ const formats = [
   { commit: '230f360a', storageKeys: '', hasSummaries: true },
   { commit: 'a0afe6ae', storageKeys: '', hasSummaries: true },
   { commit: '9d752f60', storageKeys: '', hasSummaries: true },
+  { commit: '6355e64f', storageKeys: '', hasSummaries: true },
   { commit: lastRelease, storageKeys: '', hasSummaries: true }
 ]
 const keys = Array.from({ length: 1_500 }, (_, index) => `k${index}`)

@@ -1,4 +1,4 @@
-// test: soak, seconds 750
+// test: soak, seconds 950
 import t from 'tap'
 import { testUpgrade } from './rolling-upgrade.ts'
 
@@ -6,3 +6,4 @@ await testUpgrade(t, { commit: 'f7faa76', wire: 3, token: 'the-token-of-the-rele
 await testUpgrade(t, { commit: '22fdaf17', wire: 8, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: 'a0afe6ae', wire: 11, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: '9d752f60', wire: 14, token: 'the-token-of-the-release-before' })
+await testUpgrade(t, { commit: '6355e64f', wire: 16, token: 'the-token-of-the-release-before' })
