@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { claimBasePort } from '../peers/free-ports.ts'
 import { type DevHost, devHosts } from '../../deploy/dev.ts'
+import { RepairProgress } from '../../ops/repair/repair-progress.ts'
 import { cpuUs } from './processes.ts'
 import { TargetHost } from './target-host.ts'
 import { until } from './waiting.ts'
@@ -121,15 +122,16 @@ export class TargetCluster {
 
   /** Compares the replicas of all hosts until no differences are left. Afterwards all Merkle trees are built. */
   async compareReplicas(): Promise<void> {
-    const pairsOfHosts = (this.hosts.length * (this.hosts.length - 1)) / 2
-    for (let repaired = -1, before = -2; repaired !== before; ) {
-      const rounds = await this.metric('exchange_rounds_total')
-      for (const host of this.hosts) await host.repair()
-      const areCompared = async (): Promise<boolean> => (await this.metric('exchange_rounds_total')) >= rounds + pairsOfHosts
-      await until('all hosts have compared their trees', areCompared, compareMsMax)
+    const host = this.hosts[0]!
+    for (;;) {
+      const repair = new RepairProgress(await host.repair(), performance.now())
+      const isComplete = async (): Promise<boolean> => {
+        repair.follow(await host.work(), performance.now())
+        return repair.hasEnded && repair.failure === undefined
+      }
+      await until('all hosts have compared their trees', isComplete, compareMsMax)
       await this.settle()
-      before = repaired
-      repaired = await this.metric('exchange_keys_repaired_total')
+      if (repair.figures.repaired === 0) return
     }
   }
 

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { allProcesses, readStat, withDescendants } from '../peers/process-cpu.ts'
 import type { DevHost } from '../../deploy/dev.ts'
 import { carillonPath, endProcess, isRunning, launchHost } from '../../deploy/host-process.ts'
+import type { WorkShown } from '../../ops/repair/work.ts'
 import { cpuUs, inheritedEnvironment } from './processes.ts'
 import { until } from './waiting.ts'
 
@@ -119,10 +120,15 @@ export class TargetHost {
   }
 
   /** Starts a repair: replicas are compared now, and differences repaired. */
-  async repair(): Promise<void> {
+  async repair(): Promise<WorkShown> {
     const response = await this.ask('/api/v1/repair', { method: 'POST' })
-    await response.arrayBuffer()
     if (response.status !== 202) throw new Error(`${this.name} refused to start a repair: HTTP status ${response.status}`)
+    return (await response.json()) as WorkShown
+  }
+
+  /** The repair work of all hosts. */
+  async work(): Promise<WorkShown> {
+    return (await (await this.ask('/api/v1/work')).json()) as WorkShown
   }
 
   /** Sum of a metric over all threads of this host. @param name a prefix of `name{labels}` */

@@ -1,5 +1,7 @@
 import type { Command } from 'commander'
 import { bytesText, counted } from '../../api/wording.ts'
+import { comparisonText } from '../../ops/repair/comparison-progress.ts'
+import { repairPatienceMs } from '../../ops/repair/repair-piece.ts'
 import { type RepairFigures, RepairProgress } from '../../ops/repair/repair-progress.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
@@ -13,15 +15,16 @@ import { jsonLine } from '../text/silent-host.ts'
 type Flags = AdminFlags & WaitFlags
 
 const pollMs = 250
-/** If no work completes for this long, repair is requested again: a restarted host has forgotten the request. */
-const askAgainMs = 10_000
 const withinSecondsDefault = 3_600
 
 export const notes = `
-With --wait, the exit status is 1 if the repair did not complete in time, something could not be repaired, or a host did not
-answer.
+Each host also checks its trees against its records, which reads all its data.
 
---json prints {begun, away}, or with --wait {pieces, through, repaired, delivered, failed, bytes, away, interrupted}.`
+With --wait, the exit status is 0 once every partition was compared and all hints were delivered. It is 1 if that did not happen in
+time, a record could not be repaired, or a host could not be reached. A host that goes away meanwhile has ${repairPatienceMs / 1_000} s to return.
+
+--json prints {begun, away}, or with --wait {pieces, through, repaired, delivered, failed, bytes, away, interrupted}. If comparisons
+still run, there is also comparison, as in carillon status.`
 
 /** Reports what was started. With `--wait` it reports the result, and exits with status 1 if anything failed. */
 export function define(command: Command, terminal: Terminal): void {
@@ -33,8 +36,8 @@ export function define(command: Command, terminal: Terminal): void {
     if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
     return withCluster(terminal, flags, async cluster => {
       const start = await askAdmin(cluster, 'repair', {}, flags.timeout, 'hosts')
-      const work = new RepairProgress(start)
-      let figures = work.figures(start)
+      const work = new RepairProgress(start, terminal.clock.now())
+      let { figures } = work
       if (flags.wait !== true) {
         const { pieces, away } = figures
         await print(terminal, flags, cluster, { begun: pieces, away }, `started ${counted(pieces, 'job')}${awayText(figures)}`)
@@ -43,19 +46,14 @@ export function define(command: Command, terminal: Terminal): void {
       const isInterrupted = await interruptible(terminal, async signal => {
         const progress = await startProgress(terminal, 'repair', figures.pieces, () => ({
           doneUnits: figures.through,
-          text: figuresText(figures)
+          text: figures.comparison ? `${comparisonText(figures.comparison)}; ${figuresText(figures)}` : figuresText(figures)
         }))
         const endMs = terminal.clock.now() + flags.within * 1_000
-        let lastProgressMs = terminal.clock.now()
         try {
-          while (figures.through < figures.pieces && !signal.aborted && terminal.clock.now() < endMs) {
+          while (!work.hasEnded && !signal.aborted && terminal.clock.now() < endMs) {
             await pause(terminal.clock, pollMs)
-            const { through } = figures
-            figures = work.figures(await askAdmin(cluster, 'work', {}, flags.timeout, 'hosts'))
-            if (figures.through !== through) lastProgressMs = terminal.clock.now()
-            if (figures.through === figures.pieces || terminal.clock.now() < lastProgressMs + askAgainMs) continue
-            lastProgressMs = terminal.clock.now()
-            await askAdmin(cluster, 'repair', {}, flags.timeout, 'hosts')
+            work.follow(await askAdmin(cluster, 'work', {}, flags.timeout, 'hosts'), terminal.clock.now())
+            figures = work.figures
           }
         } finally {
           await progress.end()
@@ -70,12 +68,8 @@ export function define(command: Command, terminal: Terminal): void {
         `${figuresText(figures)}${awayText(figures)}`
       )
       if (isInterrupted) throw new CommandFailure('interrupted, but the hosts continue')
-      if (figures.through < figures.pieces)
-        throw new CommandFailure(`not complete after ${flags.within} seconds, but the hosts continue`)
-      if (figures.failed > 0)
-        throw new CommandFailure(`${counted(figures.failed, 'record')} could not be repaired: see the hosts’ logs for the reason`)
-      if (figures.away.length > 0)
-        throw new CommandFailure(`repair is incomplete, as some hosts did not answer: ${figures.away.join(', ')}`)
+      if (work.failure !== undefined) throw new CommandFailure(`repair is incomplete, as ${work.failure}`)
+      if (!work.hasEnded) throw new CommandFailure(`not complete after ${flags.within} seconds, but the hosts continue`)
     })
   })
 }

@@ -7,6 +7,7 @@ import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
 import { clusterFindings } from '../../ops/findings/cluster-findings.ts'
 import { type Finding, findingLine } from '../../ops/findings/finding.ts'
 import { asUnread, unreadFinding } from '../../ops/findings/program-findings.ts'
+import { type ComparisonProgress, comparisonProgress, comparisonText } from '../../ops/repair/comparison-progress.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { describeCluster, describeRing, marginOf, type Margin, askAdmin } from '../connection/cluster-shapes.ts'
@@ -28,6 +29,9 @@ such as parked jobs. They change neither the health nor the exit status, and --j
 partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Each host has clock_offset_ms (positive:
 ahead of the others) and clock_error_ms; if it answers, also uptime_seconds, data_bytes and data_free_bytes. If the cluster has
 something to heal, there is also healing: {state, host, seconds_left, seconds_postponed, detail}.
+
+While hosts compare replicas, repair has comparison: {partitions, compared, checking, differing, keys_done, keys}. A partition counts
+once for each pair of hosts.
 
 background lists the hosts that did background work in the last seconds: [{host, work: {KIND: N}, held_back: {CAUSE: N}}].
 N is a part of one thread's time, 1 for all of it. CAUSE is requests, cpu or disk.`
@@ -189,22 +193,25 @@ interface RepairShown {
   readonly waiting_for_hosts: number
   /** Workers that crashed and leases that expired since their hosts started. */
   readonly lost: number
+  readonly comparison?: ComparisonProgress
 }
 
 function repairOf({ hosts }: WorkShown): RepairShown {
   const items = hosts.flatMap(host => host.items)
+  const comparison = comparisonProgress(items)
   return {
     running: items.filter(item => item.state === 'running').length,
     waiting_for_hosts: items.filter(item => !item.ready).length,
-    lost: items.reduce((sum, item) => sum + item.lost, 0)
+    lost: items.reduce((sum, item) => sum + item.lost, 0),
+    ...(comparison && { comparison })
   }
 }
 
-function repairText({ running, waiting_for_hosts: waiting, lost }: RepairShown): string {
+function repairText({ running, waiting_for_hosts: waiting, lost, comparison }: RepairShown): string {
   const parts = [running === 0 ? 'nothing running' : `${counted(running, 'job')} running`]
   if (waiting > 0) parts.push(`${waiting} waiting for hosts that are down`)
   if (lost > 0) parts.push(`${lost} restarted after a failure`)
-  return parts.join(', ')
+  return `${parts.join(', ')}${comparison ? `; ${comparisonText(comparison)}` : ''}`
 }
 
 type HostBackground = Background & { readonly host: string }

@@ -5,6 +5,7 @@ import { counted, listed, printable } from '../../api/wording.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { BucketNeeds, CheckupShown } from '../../ops/cluster/checkup.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
+import { lastCompleteRunOf } from '../../ops/repair/repair-piece.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
@@ -120,8 +121,7 @@ class StopCheck {
     const present = new Map<string, WorkItem>(exchanges)
     for (const [name, wanted] of runsWanted) {
       const item = present.get(name)
-      if (item === undefined || (item.state === 'waiting' && item.unfinished !== true && item.runs >= wanted))
-        runsWanted.delete(name)
+      if (item === undefined || lastCompleteRunOf(item) >= wanted) runsWanted.delete(name)
     }
     return this.#calm
   }

@@ -1,4 +1,5 @@
 import { type Background, causeText } from '../../model/history/host-totals.ts'
+import { comparisonText } from '../../ops/repair/comparison-progress.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { counted, grouped, oneLine } from './text.ts'
 
@@ -36,9 +37,9 @@ export function workWords({ kind, subject }: WorkRow['item']): string {
   }
 }
 
-/** Why a piece of work does not run. */
-export function waitWords({ item: { state, ready, kind, subject } }: WorkRow): string {
-  if (state === 'running') return 'running'
+/** How far a piece of work is, or why it does not run. */
+export function waitWords({ item: { state, ready, kind, subject, comparison } }: WorkRow): string {
+  if (state === 'running') return comparison ? comparisonText(comparison) : 'running'
   if (ready) return 'waits for its turn'
   return kind === 'clear' ? 'waits until all hosts are up and none moves' : `waits until ${oneLine(subject, 64)} is up`
 }

@@ -1,11 +1,12 @@
-import { useState } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
+import { comparisonText } from '../../ops/repair/comparison-progress.ts'
 import { RepairProgress } from '../../ops/repair/repair-progress.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
-import { counted, grouped } from '../model/text.ts'
+import { counted, grouped, oneLine } from '../model/text.ts'
 import { figureWords, notableWork, waitWords, type WorkRow, workSentence, workWords } from '../model/work-words.ts'
 import { workPath } from '../paths.ts'
 import { refresh, usePoll } from '../polling.ts'
-import { post } from '../requests.ts'
+import { ask, post } from '../requests.ts'
 import { Card } from './card.tsx'
 import { ConfirmButton } from './confirm-button.tsx'
 import { HostName } from './host-name.tsx'
@@ -13,6 +14,7 @@ import { PollNote } from './notes.tsx'
 import { type SortedColumn, SortedTable } from './table.tsx'
 
 const rowsMax = 200
+const followMs = 1_000
 
 const columns: readonly SortedColumn<WorkRow>[] = [
   { heading: 'Host', by: ({ host }) => host, cell: ({ host }) => <HostName name={host} /> },
@@ -27,7 +29,7 @@ export function RepairView() {
   const work = usePoll<WorkShown>(workPath)
   const [progress, setProgress] = useState<RepairProgress | undefined>()
   const begin = async (): Promise<void> => {
-    setProgress(new RepairProgress(await post<WorkShown>('api/v1/repair')))
+    setProgress(new RepairProgress(await post<WorkShown>('api/v1/repair'), performance.now()))
     refresh(workPath)
   }
   const { value } = work
@@ -44,7 +46,7 @@ export function RepairView() {
     <Card title="Repair" actions={button}>
       <PollNote poll={work} what="the repair work" />
       {value !== undefined && <p>{workSentence(value)}</p>}
-      {value !== undefined && progress !== undefined && <Progress progress={progress} work={value} />}
+      {progress !== undefined && <Progress progress={progress} />}
       {rows.length > 0 && (
         <SortedTable columns={columns} rows={rows.slice(0, rowsMax)} keyOf={row => `${row.host} ${row.item.job}`} noun="job" />
       )}
@@ -57,15 +59,34 @@ export function RepairView() {
   )
 }
 
-function Progress({ progress, work }: { readonly progress: RepairProgress; readonly work: WorkShown }) {
-  const { pieces, through, repaired, delivered, failed } = progress.figures(work)
-  const isDone = through >= pieces
+/** Asks for its own reports, since that of the page may be older than the repair. */
+function Progress({ progress }: { readonly progress: RepairProgress }) {
+  const [reports, setReports] = useState(0)
+  useEffect(() => {
+    if (progress.hasEnded) return undefined
+    const follow = async (): Promise<void> => {
+      // The page's own poll shows such an error.
+      const work = await ask<WorkShown>(workPath).catch(() => undefined)
+      if (!isShown) return
+      if (work !== undefined) progress.follow(work, performance.now())
+      setReports(reports + 1)
+    }
+    let isShown = true
+    const timer = setTimeout(() => void follow(), followMs)
+    return () => {
+      isShown = false
+      clearTimeout(timer)
+    }
+  }, [progress, reports])
+  const { hasEnded, failure } = progress
+  const { pieces, through, repaired, delivered, comparison } = progress.figures
   return (
     <p role="status">
-      {!isDone && <progress max={pieces} value={through} aria-label="Repair" />}{' '}
-      {isDone ? 'The repair is complete' : `${through} of ${counted(pieces, 'job')} done`}: {counted(repaired, 'record')}{' '}
-      repaired, {counted(delivered, 'write')} delivered
-      {failed > 0 ? `, ${grouped(failed)} failed: see the hosts’ logs` : ''}.
+      {!hasEnded && <progress max={pieces} value={through} aria-label="Repair" />}{' '}
+      {hasEnded && failure === undefined ? 'The repair is complete' : `${through} of ${counted(pieces, 'job')} done`}:{' '}
+      {counted(repaired, 'record')} repaired, {counted(delivered, 'write')} delivered
+      {comparison && `; ${comparisonText(comparison)}`}.
+      {hasEnded && failure !== undefined && ` The repair is incomplete, as ${oneLine(failure, 400)}.`}
     </p>
   )
 }

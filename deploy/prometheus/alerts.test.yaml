@@ -16,6 +16,7 @@ tests:
       - { series: 'carillon_lost_records_total{job="carillon",instance="a"}', values: 1x180 }
       - { series: 'carillon_hints_pending{job="carillon",instance="a"}', values: 9x30 0 9x149 }
       - { series: 'carillon_owed_age_seconds{job="carillon",instance="a"}', values: 20x180 }
+      - { series: 'carillon_exchange_uncompared_seconds{job="carillon",instance="a"}', values: 20x90 9000x5 20x84 }
       - { series: 'carillon_work_lost_total{job="carillon",instance="a"}', values: 0x90 1x90 }
       - { series: 'carillon_actor_crashes_total{job="carillon",instance="a",kind="eraser"}', values: 0x80 2x100 }
       - { series: 'carillon_clock_offset_seconds{job="carillon",instance="a"}', values: -0.2x180 }
@@ -88,6 +89,7 @@ tests:
       - { series: 'carillon_log_damaged_files{job="carillon",instance="a"}', values: 1x180 }
       - { series: 'carillon_hints_pending{job="carillon",instance="a"}', values: 9x180 }
       - { series: 'carillon_owed_age_seconds{job="carillon",instance="a"}', values: 0+60x180 }
+      - { series: 'carillon_exchange_uncompared_seconds{job="carillon",instance="a"}', values: 0+60x180 }
       - { series: 'carillon_work_lost_total{job="carillon",instance="a"}', values: 0+1x180 }
       - { series: 'carillon_actor_crashes_total{job="carillon",instance="a",kind="eraser"}', values: 0+1x180 }
       - { series: 'carillon_clock_offset_seconds{job="carillon",instance="a"}', values: -3x180 }
@@ -104,6 +106,7 @@ tests:
           - { labels: '{alertname="CarillonHintsWait"}', value: 1 }
           - { labels: '{alertname="CarillonDatacenterBehind"}', value: 1 }
           - { labels: '{alertname="CarillonRepairFails"}', value: 1 }
+          - { labels: '{alertname="CarillonPartitionUncompared"}', value: 1 }
           - { labels: '{alertname="CarillonActorCrashes"}', value: 1 }
           - { labels: '{alertname="CarillonClockApart"}', value: 1 }
           - { labels: '{alertname="CarillonCertificateExpires"}', value: 1 }

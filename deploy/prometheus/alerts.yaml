@@ -228,6 +228,14 @@ groups:
           summary: "Repair work on {{ $labels.instance }} keeps failing"
           do: See its log for the reason; `carillon actors` shows the last crash.
 
+      - alert: CarillonPartitionUncompared
+        expr: carillon_exchange_uncompared_seconds > 3600
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has not compared a partition with another host for {{ $value | humanizeDuration }}"
+          do: Run `carillon status`, which names both and shows the progress. If there is none, see the logs of the two hosts.
+
       - alert: CarillonClockApart
         expr: abs(carillon_clock_offset_seconds) > 0.5
         for: 10m

@@ -27,6 +27,8 @@ export interface TreeProgress {
   /** If `isCurrent`, each host has all that the other had at this time. Otherwise the tree has waited since then. */
   readonly comparedMs: number
   readonly isCurrent: boolean
+  /** Whether a host was checking the tree against its records, when the roots were last compared. */
+  readonly isDoubted?: boolean
   /** `wanted`: the tree waits for a pass, since nothing cheaper has made it equal. */
   readonly pass: Pass | 'wanted' | undefined
   /** Passes that were completed since the roots last agreed. */

@@ -1,6 +1,7 @@
 import type { HintsListed, CoordinatorMessage } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { HostMessage, HostReply } from '../../actors/membership/host-protocol.ts'
 import type { RingKeeperMessage, RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import type { WorkItem, WorkReply } from '../../actors/repair/work/work-protocol.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { addressOf, type Message, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { hexWord } from '../../model/hex-word.ts'
@@ -31,6 +32,15 @@ export interface HostCheckup {
   readonly hints: readonly PendingHints[]
   /** Number of requests in the last hour refused because a client or bucket exceeded a limit; null if not reported. */
   readonly limited: number | null
+  /** For each reachable host whose exchange this one leads. Releases up to 0.4.0 leave it out. */
+  readonly uncompared?: readonly Uncompared[]
+}
+
+/** The partition that has gone uncompared with a peer for the longest time. */
+export interface Uncompared {
+  readonly peer: string
+  readonly partition: number
+  readonly ms: number
 }
 
 export interface RestartedActor {
@@ -104,12 +114,13 @@ async function checkupOfHost(
     answered(core.ask<R>(refTo(addressOf(threadAddressOf(name, thread), actor)), question, timeoutMs))
   const askMain = (question: WithoutReplyTo<HostMessage>) => ask<HostReply>('main', 'host', question)
   const describe: WithoutReplyTo<RingKeeperMessage> = { kind: 'describe-cluster' }
-  const [machine, tree, ring, hints, history] = await Promise.all([
+  const [machine, tree, ring, hints, history, work] = await Promise.all([
     askMain({ kind: 'describe-machine' }),
     askMain({ kind: 'describe-host' }),
     ask<RingKeeperReply>('system', 'ring-keeper', describe),
     hintsOf(core, view, host, timeoutMs, wallMs),
-    askMain({ kind: 'read-history', samplesMax: limits.historySamplesMax, isLive: false })
+    askMain({ kind: 'read-history', samplesMax: limits.historySamplesMax, isLive: false }),
+    ask<WorkReply>('system', 'work-keeper', { kind: 'describe-work' })
   ])
   return {
     host: name,
@@ -118,8 +129,14 @@ async function checkupOfHost(
     unreachable: ring?.kind === 'cluster' ? unreachableIn(ring.view, name) : [],
     restarted: tree?.kind === 'host-description' ? restartedIn(tree.tree) : [],
     hints,
-    limited: history?.kind === 'host-history' ? limitedIn(history) : null
+    limited: history?.kind === 'host-history' ? limitedIn(history) : null,
+    uncompared: work?.kind === 'work' ? work.items.flatMap(uncomparedIn) : []
   }
+}
+
+function uncomparedIn({ subject, ready, comparison }: WorkItem): Uncompared[] {
+  if (!ready || comparison === undefined || comparison.oldest_partition === null) return []
+  return [{ peer: subject, partition: comparison.oldest_partition, ms: comparison.uncompared_ms }]
 }
 
 /** Hosts of earlier releases do not count these refusals. */

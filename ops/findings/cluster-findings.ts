@@ -15,6 +15,8 @@ import { bucketFindings, isAway, isUp, lostFindings, riskFindings } from './quor
  * Hints for a host that is up are a problem once they are this old, in milliseconds. They are usually delivered within seconds.
  */
 const hintAgeMsMax = 10 * 60_000
+/** Partitions are usually compared several times a minute. The alert `CarillonPartitionUncompared` has the same limit. */
+const uncomparedMsMax = 3_600_000
 /** An actor is reported if it has restarted at least this many times, most recently within `restartRecentMs`. */
 const restartsMin = 3
 const restartRecentMs = 3_600_000
@@ -51,6 +53,7 @@ export function clusterFindings(
     ...clockFindings(about.hosts),
     ...(checkup === undefined ? [uncheckedFinding] : bucketFindings(checkup, about.hosts, ring)),
     ...(checkup?.hosts ?? []).flatMap(host => hintFindings(host, about.hosts)),
+    ...(checkup?.hosts ?? []).flatMap(uncomparedFindings),
     ...(checkup?.hosts ?? []).flatMap(host => restartFindings(host, nowMs)),
     ...(checkup?.hosts ?? []).flatMap(limitFindings),
     // Without a quorum, neither jobs nor groups can be read.
@@ -228,6 +231,21 @@ function hintFindings({ host, hints }: HostCheckup, hosts: readonly HostShown[])
       }
     ]
   })
+}
+
+function uncomparedFindings({ host, uncompared = [] }: HostCheckup): Finding[] {
+  const [worst, ...others] = uncompared.filter(({ ms }) => ms > uncomparedMsMax).sort((a, b) => b.ms - a.ms)
+  if (worst === undefined) return []
+  const more = others.length === 0 ? '' : `; comparisons with ${counted(others.length, 'more host')} are also late`
+  return [
+    {
+      severity: 'warning',
+      code: 'uncompared',
+      hosts: [host],
+      detail: `partition ${worst.partition} has not been compared with ${worst.peer} for ${durationText(worst.ms / 1_000)}${more}`,
+      remedy: 'see in carillon status whether the comparison advances; if not, look for errors in the logs of both hosts'
+    }
+  ]
 }
 
 /** @param limited missing if the queried host runs an earlier release */

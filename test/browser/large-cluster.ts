@@ -140,12 +140,14 @@ function busiest(): BusiestOfHosts {
 
 function work(): WorkShown {
   const about = { state: 'running' as const, ready: true, fence: 1, lost: 0, runs: 3, figures: { keys: 12_000 }, totals: {} }
+  const progress = { partitions: 30, compared: 12, checking: 15, differing: 3, keys_done: 400_000, keys: 1_900_000 }
   const itemsOf = (at: number) =>
     names.slice(0, 12).map((subject, other) => ({
       job: `exchange/${subject}`,
       kind: 'exchange' as const,
       subject,
       ...about,
+      comparison: { ...progress, oldest_partition: 7, uncompared_ms: 90_000 },
       state: (at + other) % 5 === 0 ? ('running' as const) : ('waiting' as const)
     }))
   return { hosts: names.map((host, at) => ({ host, reached: at >= down, items: at < down ? [] : itemsOf(at) })) }

@@ -41,6 +41,13 @@ export const ringSteps: Steps = {
       t.same(await hosts.getByRole('rowheader').allInnerTexts(), ['host-3', 'host-2', 'host-1'])
     })
 
+    await t.test('a repair → it is followed until it is complete', async () => {
+      await visit(page, 'Moves and repair')
+      await page.getByRole('button', { name: 'Repair now' }).click()
+      await page.getByRole('dialog').getByRole('button', { name: 'Repair now' }).click()
+      await page.getByText('The repair is complete').waitFor()
+    })
+
     await t.test('a change of the ring → what a join would move, and a staged change, which is aborted', async t => {
       await visit(page, 'Moves and repair')
       await page.getByText('About 24 replicas of 96 would move to it').waitFor()

@@ -120,6 +120,12 @@ const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
     { checkups: { a: { hints: [{ target: 'b', pending: 7, oldest_ms: 900_000 }] } } },
     ['problem hints a']
   ],
+  [
+    'a partition is uncompared for two hours',
+    { checkups: { a: { uncompared: [{ peer: 'b', partition: 2, ms: 7_200_000 }] } } },
+    ['warning uncompared a']
+  ],
+  ['a pass takes ten minutes', { checkups: { a: { uncompared: [{ peer: 'b', partition: 2, ms: 600_000 }] } } }, []],
   ['fresh hints', { checkups: { a: { hints: [{ target: 'b', pending: 7, oldest_ms: 9_000 }] } } }, []],
   ['a client exceeds its limits', { checkups: { a: { limited: 12 } } }, ['warning limited a']],
   ['an actor restarted 5 times, the last time ten minutes ago', { checkups: { a: { restarted } } }, ['warning restarts a']],

@@ -38,7 +38,7 @@ class ChangingCluster extends TestCluster {
     const { refusal, reason, incarnation = 1, exchange, isCut, hints, defaults = { n: 3, r: 0, w: 0 }, bucket } = moment
     if (refusal !== undefined) throw errorOf(fault(refusal, 'no'))
     const items = [
-      { job: 'exchange/b', kind: 'exchange', subject: 'b', state: 'waiting', ready: true, runs: 0, ...exchange },
+      { job: 'exchange/b', kind: 'exchange', subject: 'b', state: 'waiting', ready: true, runs: 0, figures: {}, ...exchange },
       { job: 'handoff/b', kind: 'handoff', subject: 'b', ready: isCut !== true }
     ]
     const names = ['a', 'b', 'c']

@@ -20,6 +20,7 @@ export interface KeptItem extends Leasable {
   lost: number
   loss: WorkLoss | undefined
   runs: number
+  lastCompleteRun: number
   /** A requested run is complete once `runs` has reached this. */
   runsWanted: number
   /** When the latest run began. */
@@ -103,6 +104,7 @@ export function itemOf({ job, kind, subject, isReady, incarnation }: WorkWanted,
     lost: 0,
     loss: undefined,
     runs: 0,
+    lastCompleteRun: 0,
     runsWanted: 0,
     comparison: undefined,
     openSinceMs: undefined,
@@ -142,18 +144,26 @@ export function requestRun(item: KeptItem, nowMs: number): void {
 function comparisonShown({ trees }: Comparison, sinceMs: number, nowMs: number): ComparisonShown {
   const count = (isMeant: (tree: TreeProgress) => boolean): number =>
     new Set(trees.filter(isMeant).map(tree => tree.partition)).size
+  const isLeft = ({ isCurrent, comparedMs }: TreeProgress): boolean => !isCurrent || comparedMs < sinceMs
   const partitions = count(() => true)
   const passes = trees.flatMap(tree => passOf(tree) ?? [])
   const oldest = trees.reduce((found, tree) => (tree.comparedMs < found!.comparedMs ? tree : found), trees.at(0))
   return {
     partitions,
-    compared: partitions - count(({ isCurrent, comparedMs }) => !isCurrent || comparedMs < sinceMs),
+    compared: partitions - count(isLeft),
+    checking: count(tree => isLeft(tree) && tree.isDoubted === true && tree.pass === undefined),
     differing: count(({ pass }) => pass !== undefined),
     keys_done: passes.reduce((sum, { keysDone }) => sum + keysDone, 0),
     keys: passes.reduce((sum, { keys, keysDone }) => sum + Math.max(keys, keysDone), 0),
     oldest_partition: oldest?.partition ?? null,
     uncompared_ms: Math.round(nowMs - (oldest?.comparedMs ?? nowMs))
   }
+}
+
+/** The longest time that a partition has gone uncompared with a host that is reachable. */
+export function uncomparedMsOf(items: Iterable<KeptItem>, nowMs: number): number {
+  const trees = [...items].flatMap(({ isReady, comparison }) => (isReady && comparison?.trees) || [])
+  return trees.reduce((most, { comparedMs }) => Math.max(most, nowMs - comparedMs), 0)
 }
 
 export function shown(item: KeptItem, nowMs: number): WorkItem {
@@ -168,6 +178,7 @@ export function shown(item: KeptItem, nowMs: number): WorkItem {
     lost,
     ...(loss !== undefined && { last_loss: loss }),
     runs,
+    last_complete_run: item.lastCompleteRun,
     unfinished: item.mayHold,
     ...(item.comparison && { comparison: comparisonShown(item.comparison, item.openSinceMs ?? item.completeToMs, nowMs) }),
     figures,

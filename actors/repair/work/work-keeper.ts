@@ -26,7 +26,19 @@ import type { SystemResources } from '../../ring/system-resources.ts'
 import type { TreeMessage } from '../../vnode/repair/merkle-protocol.ts'
 import { sharesOf } from '../exchange/exchange-shares.ts'
 import { ResizeFill } from './resize-fill.ts'
-import { drawn, requestRun, isExchange, itemOf, type KeptItem, restMsOf, rhythms, settle, shown, terms } from './work-item.ts'
+import {
+  drawn,
+  requestRun,
+  isExchange,
+  itemOf,
+  type KeptItem,
+  restMsOf,
+  rhythms,
+  settle,
+  shown,
+  terms,
+  uncomparedMsOf
+} from './work-item.ts'
 import {
   type DescribeWork,
   type WorkArguments,
@@ -88,6 +100,11 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
     const kinds = new Set((Object.keys(rhythms) as WorkKind[]).filter(kind => args.behaviours[kind] !== undefined))
     const items = new Map<string, KeptItem>()
     context.metrics.observe('work_running', 'Repair workers running', () => runningOf(items))
+    context.metrics.observe(
+      'exchange_uncompared_seconds',
+      'Longest time that a partition has gone uncompared with a reachable host',
+      () => uncomparedMsOf(items.values(), context.now()) / 1_000
+    )
     const each = (name: string, help: string) => ({
       handoff: context.metrics.counter(name, help, { kind: 'handoff' }),
       exchange: context.metrics.counter(name, help, { kind: 'exchange' }),
@@ -305,6 +322,7 @@ function done(state: KeeperState, message: Extract<WorkMessage, { kind: 'done' }
   state.runs[item.kind].add()
   item.completeToMs = Math.max(item.completeToMs, coveredMs)
   if (isComplete) {
+    item.lastCompleteRun = item.runs
     item.openSinceMs = undefined
     state.fill.completed(job, coveredMs, context)
     item.loss &&= { ...item.loss, completed: true }

@@ -123,6 +123,8 @@ export interface ComparisonShown {
   /** Partitions that the two hosts share, and how many of them the current or last comparison has done. */
   readonly partitions: number
   readonly compared: number
+  /** Partitions that cannot count yet, since a host is checking its stored tree against the records. */
+  readonly checking: number
   /** Partitions that differ, and have a pass or wait for one. */
   readonly differing: number
   /** About how many keys the passes in progress have done, and have in all. */
@@ -149,6 +151,8 @@ export interface WorkItem {
   readonly last_loss?: WorkLoss
   /** Full runs since the host started; of an exchange, only complete comparisons. The next one covers what was written before it began. */
   readonly runs: number
+  /** What `runs` was after the latest run that left nothing to do; 0 if none has. Releases up to 0.4.0 leave it out. */
+  readonly last_complete_run?: number
   /** Whether work may be left, as after a run that ended early. Earlier releases leave it out. */
   readonly unfinished?: boolean
   /** Of an exchange that has begun. Releases up to 0.4.0 leave it out. */
