@@ -72,7 +72,7 @@ const parts = {
   seeds: {
     about: '200 fresh seeds of each kind of simulation, or those that CARILLON_CI_SEEDS names',
     isScheduled: true,
-    commands: ['--minutes 0.25', '--consumers', '--jobs'].map(
+    commands: ['--minutes 0.25', '--slow-scans --hosts 3 --minutes 0.25 --pause 400', '--consumers', '--jobs'].map(
       kind => `build/deploy/carillon.js simulate ${kind} --data-threads 1..8 --seeds ${seeds}`
     )
   },

@@ -2,7 +2,7 @@ import type { RingView } from '../actors/ring/ring-view.ts'
 import type { WorkMessage } from '../actors/repair/work/work-protocol.ts'
 import { addressOf, threadAddressOf } from '../bus/bus.ts'
 import { BrokenInvariant } from '../model/assertion.ts'
-import type { Key } from '../model/key.ts'
+import { type Key, keyText } from '../model/key.ts'
 import { playCalmPhase } from './calm-phase.ts'
 import { ClearCrew } from './clients/clear-crew.ts'
 import { startCrew, treeOf } from './clients/client-crew.ts'
@@ -25,6 +25,7 @@ import { type CourseOutcome, newcomersOfResize, ResizeOperator } from './faults/
 import type { Scenario } from './scenario.ts'
 import { SetCrew } from './clients/set-crew.ts'
 import { SimulatedCluster, type SimulationOptions } from './cluster/simulated-cluster.ts'
+import { fillerPairs, killExchanges, missingFiller, placeFiller } from './faults/slow-scans.ts'
 import { NeverRests } from './simulation.ts'
 import { SteadyTimes } from './checks/steady-times.ts'
 import { StoreCheck } from './checks/store-check.ts'
@@ -159,6 +160,7 @@ class Run {
       encode: encodes,
       mixesForms,
       isCold: scenario.isCold === true,
+      scanRecordMs: scenario.slowScans && scenario.slowScans.scanMs / fillerPairs,
       ...(pairBytesMax === undefined ? {} : { pairBytesMax }),
       onWrite: write => {
         this.#storeCheck.wrote(write)
@@ -242,6 +244,7 @@ class Run {
     const { simulation } = cluster
     for (const { name } of cluster.machines) cluster.start(name)
     this.#startObserver()
+    this.#beginSlowScans()
     simulation.run(fromMs)
     this.#startClients()
     this.#injector.schedule(faults, this.#scenario.clients)
@@ -252,6 +255,7 @@ class Run {
     if (Number.isFinite(healedMs)) {
       this.#playCalmPhase()
       this.#awaitSilence()
+      this.#checkFiller()
     }
     for (const text of checkHints(cluster, this.#names(), Number.isFinite(healedMs))) {
       this.#check.report('I13', undefined, text)
@@ -265,6 +269,35 @@ class Run {
     this.#checkLocks()
     this.#checkCrashes()
     return healedMs
+  }
+
+  #beginSlowScans(): void {
+    const { slowScans, fromMs } = this.#scenario
+    if (slowScans === undefined) return
+    const cluster = this.#cluster
+    cluster.simulation.run(fromMs / 2)
+    placeFiller(cluster, this.#ringViews(), slowScans)
+    for (const atMs of slowScans.killsMs)
+      cluster.simulation.at(atMs, () => {
+        const killed = killExchanges(cluster)
+        this.#observer.onFault?.(atMs, `${killed} workers of exchanges are killed`)
+      })
+  }
+
+  #checkFiller(): void {
+    const { slowScans } = this.#scenario
+    if (slowScans === undefined) return
+    const [key, ...others] = this.#ringViews().flatMap(view => missingFiller(this.#cluster, view, slowScans))
+    if (key !== undefined) this.#check.report('I5', key, `${keyText(key)} and ${others.length} other filler records are lost`)
+  }
+
+  get #scanMs(): number {
+    return this.#scenario.slowScans?.scanMs ?? 0
+  }
+
+  /** A look at all disks is costly with the filler. */
+  get #pollMs(): number {
+    return pollMs + this.#scanMs / 10
   }
 
   #checkCrashes(): void {
@@ -416,7 +449,7 @@ class Run {
       return rings.length === 0 && differing.length === 0 && this.#names().every(isNothingKept)
     }
     for (const text of wrongSummaries(cluster)) this.#check.report('I15', undefined, text)
-    if (cluster.simulation.runUntil(isQuiet, this.#scenario.healMsMax, pollMs)) return true
+    if (cluster.simulation.runUntil(isQuiet, this.#scenario.healMsMax, this.#pollMs)) return true
     for (const text of rings) this.#check.report('I16', undefined, text)
     for (const { key, text } of differing) this.#check.report('I9', key, text)
     return false
@@ -451,7 +484,7 @@ class Run {
     const { clock, simulation } = this.#cluster
     simulation.run(clock.now() + lateMs)
     const keepsNone = (): boolean => this.#names().every(name => straysAt(this.#cluster, this.#ringViews(), name).length === 0)
-    simulation.runUntil(keepsNone, straysMsMax, pollMs)
+    simulation.runUntil(keepsNone, straysMsMax + 2 * this.#scanMs, this.#pollMs)
     this.#expiry.awaitErasure(silenceMs)
     const before = this.#storeCheck.writes
     simulation.run(clock.now() + silenceMs)

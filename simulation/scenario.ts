@@ -3,6 +3,7 @@ import { type Random, SeededRandom } from '../runtime/random.ts'
 import { drawFaults, type FaultKind, type PlanBounds, type PlannedFault, survivable } from './faults/fault-plan.ts'
 import { type Act, type ActKind, drawActs } from './operator/act.ts'
 import { drawResize, faultsBeside, newcomersOfResize, type ResizeCourse } from './faults/resize-course.ts'
+import { drawSlowScans, type SlowScans } from './faults/slow-scans.ts'
 import { type WorkloadName, workloadNames } from './clients/workload.ts'
 
 /** Everything that a run depends on. Plain data, so it can be printed, saved, replayed and shrunk. */
@@ -51,6 +52,8 @@ export interface Scenario {
   readonly hasBursts?: boolean
   /** Whether records have to be prefetched, so that requests overtake each other; omitted: no. */
   readonly isCold?: boolean
+  /** Omitted: scans take no time. */
+  readonly slowScans?: SlowScans
   readonly faults: readonly PlannedFault[]
   /** Planned changes of the cluster, in addition to the faults. */
   readonly course?: ResizeCourse
@@ -77,6 +80,8 @@ export interface ScenarioOptions {
   readonly isConsistent?: boolean
   /** Whether there are clients that compete for locks; default: in some runs. */
   readonly hasLocks?: boolean
+  /** Whether one partition is large, and takes up to minutes to scan; default: no. */
+  readonly hasSlowScans?: boolean
   /** The kinds from which an operator's acts are drawn; default: none. Needs a single datacenter. */
   readonly acts?: readonly ActKind[]
   /** Default: all. */
@@ -112,6 +117,8 @@ const tallyingShare = 5
 const consistentShare = 4
 /** One run in this many has consumers of changes. */
 const feedingShare = 10
+/** With slow scans, one of this many other runs has them too, since their holes wait for exchanges. */
+const slowFeedingShare = 4
 /** One run in this many has locks, if it has all workloads. */
 const lockingShare = 4
 /** One run in this many has sets and touches, if it has all workloads. */
@@ -126,17 +133,29 @@ const clearingShare = 3
  */
 const pairBytesDrawn = Object.freeze([10_240, 49_152])
 const healMsMaxDefault = 120_000
+/** With slow scans, healing may take this many of them longer: each change of the ring needs a transfer and its check. */
+const healScansMax = 10
 /** Share of runs with a course that have no faults. No request may fail in them. */
 const calmShare = 0.25
 
 /** Draws a scenario from its seed. */
 export function drawScenario(options: ScenarioOptions): Scenario {
+  const fromMs = (options.datacenters ?? 1) === 1 ? formMs : datacentersFormMs
+  if (options.hasSlowScans !== true) return drawFrom(fromMs, options)
+  // The cluster forms twice, since hosts restart with the filler.
+  const drawn = drawFrom(2 * fromMs, options)
+  const dice = new SeededRandom(options.seed).fork('slow-scans')
+  const slowScans = drawSlowScans(drawn.partitions, drawn.fromMs, drawn.untilMs, dice)
+  const healMsMax = drawn.healMsMax + healScansMax * slowScans.scanMs
+  return { ...drawn, slowScans, healMsMax, ...(dice.below(slowFeedingShare) === 0 && { hasFeeds: true }) }
+}
+
+function drawFrom(fromMs: number, options: ScenarioOptions): Scenario {
   const { seed, hosts = 5, datacenters = 1, minutes = 5, workloads = workloadNames, clients = 6, acts = [] } = options
   const dice = new SeededRandom(seed).fork('scenario')
   const drawnThreads = 1 + dice.below(2)
   const { threads = drawnThreads } = options
   const partitions = 8 << dice.below(2)
-  const fromMs = datacenters === 1 ? formMs : datacentersFormMs
   const untilMs = fromMs + minutes * 60_000
   const first = dice.below(Math.max(1, workloads.length))
   const names = Array.from({ length: hosts * datacenters }, (_, index) => `h${index + 1}`)

@@ -45,6 +45,7 @@ interface Flags {
   readonly workload: readonly WorkloadChoice[]
   readonly acts?: readonly ActKind[]
   readonly course?: CourseName
+  readonly slowScans?: boolean
   readonly consumers?: boolean
   readonly jobs?: boolean
   readonly ringChanges?: string
@@ -69,7 +70,7 @@ const failuresShown = 10
 /** Options from which a scenario is drawn. */
 const drawingFlags = [
   ...['--seed', '--hosts', '--data-threads', '--datacenters', '--minutes', '--clients'],
-  ...['--operations', '--pause', '--faults', '--acts', '--workload', '--course']
+  ...['--operations', '--pause', '--faults', '--acts', '--workload', '--course', '--slow-scans']
 ]
 
 export const notes = `
@@ -130,6 +131,7 @@ export function define(command: Command, terminal: Terminal): void {
         'resize: two hosts join and two leave during the faults; one run in four has no faults'
       ).choices(courseNames)
     )
+    .option('--slow-scans', 'let one partition differ and take up to three minutes to scan, and kill exchanges; without acts')
     .option('--consumers', 'run consumers of feeds and groups instead; the seed draws the hosts, the load and the faults')
     .option(
       '--jobs',
@@ -158,6 +160,7 @@ function refuseUnusedFlags(command: Command, flags: Flags): void {
   if (flags.replay !== undefined) refuseUnused(command, [...ofSeeds, '--ring-changes'], 'with --replay')
   if (flags.ringChanges !== undefined) refuseUnused(command, ofSeeds, 'with --ring-changes')
   if (flags.consumers === true) refuseUnused(command, ['--jobs'], 'with --consumers')
+  if (flags.slowScans === true) refuseUnused(command, ['--acts'], 'with --slow-scans')
   const programs = programsOf(flags)
   if (programs !== undefined) {
     const drawn = drawingFlags.filter(
@@ -295,7 +298,8 @@ function optionsOf(flags: Flags, seed: number): ScenarioOptions {
   return {
     ...{ seed, hosts: hostsBy(seed, flags), datacenters: flags.datacenters, minutes, clients, faults },
     threads: threadsBy(seed, flags),
-    acts: flags.acts ?? (faults === faultKinds && flags.datacenters === 1 ? actKinds : []),
+    acts: flags.acts ?? (faults === faultKinds && flags.datacenters === 1 && flags.slowScans !== true ? actKinds : []),
+    hasSlowScans: flags.slowScans === true,
     workloads: workload.filter((name): name is WorkloadName => name !== consistentWorkload && name !== lockWorkload),
     ...(workload === workloadChoices
       ? {}
@@ -334,6 +338,7 @@ function replayOf(seed: number, flags: Flags): string {
   if (faults !== faultKinds) words.push('--faults', faults.length === 0 ? 'none' : faults.join())
   if (flags.acts !== undefined) words.push('--acts', flags.acts.join() || 'none')
   if (flags.course !== undefined) words.push('--course', flags.course)
+  if (flags.slowScans === true) words.push('--slow-scans')
   if (workload !== workloadChoices) words.push('--workload', workload.join())
   return words.join(' ')
 }

@@ -50,6 +50,8 @@ export interface SimulationOptions {
   readonly mixesForms?: boolean
   /** Whether records have to be prefetched; default false. */
   readonly isCold?: boolean
+  /** How long a scan takes for each record of a user; default: no time. */
+  readonly scanRecordMs?: number | undefined
   /** Called for each record written to a store, with the host, the previous record and the new one. */
   readonly onWrite?: (write: StoreWrite) => void
   /** Behaviours for the kinds of repair work; default: the product's own. */
@@ -463,13 +465,14 @@ export class SimulatedCluster {
   }
 
   #store(machine: Machine, clock: HostClock): MemoryStore {
-    const { onWrite, isCold } = this.#options
+    const { onWrite, isCold, scanRecordMs } = this.#options
     const dice = isCold === true ? this.random.fork(`prefetch/${machine.name}/${this.#starts}`) : undefined
     return new MemoryStore({
       disk: machine.disk,
       schedule: (delayMs, work) => void clock.after(delayMs, work),
       commitMs: 0.2,
       flushMs: 1,
+      scanRecordMs,
       prefetchMs: dice && (() => prefetchMsMax * dice.next() ** 4),
       ...(onWrite === undefined
         ? {}

@@ -28,10 +28,17 @@ export interface MemoryStoreOptions {
   readonly flushMs: number
   /** How long a prefetch takes. If set, all that is not in the memory table is cold. */
   readonly prefetchMs?: (() => number) | undefined
+  /**
+   * How long a scan takes for each record of a user. Pages then end after `slowPageMs`, so that a few records take as many steps, and
+   * as long, as a large partition.
+   */
+  readonly scanRecordMs?: number | undefined
   readonly memoryTableBytesMax?: number
   /** Called for each change. `before` undefined: there was no record, or it is corrupt. `record` undefined: an erase. */
   readonly onWrite?: (partition: number, key: Key, before: Uint8Array | undefined, record: Uint8Array | undefined) => void
 }
+
+const slowPageMs = 800
 
 /**
  * A store on a virtual disk, for simulation. It has group commit like a real one, but uses the caller's clock and no randomness.
@@ -62,15 +69,20 @@ export class MemoryStore implements RecordStore {
     this.#disk = options.disk
     this.#incarnation = options.disk.incarnation
     this.#refused = new RefusedWrites(work => options.schedule(0, work))
-    const { prefetchMs } = options
+    const { prefetchMs, scanRecordMs } = options
     const isOn = prefetchMs !== undefined
     const fetch = (done: () => void): void => options.schedule(prefetchMs?.() ?? 0, done)
     this.prefetcher = {
       isOn,
       isCold: (partition, key) => isOn && this.#memory.get(partition, key) === undefined,
       fetch: (_partition, _key, done) => fetch(done),
-      areScansCold: () => isOn,
-      fetchScan: (_partition, _after, _pairsMax, done) => fetch(done),
+      areScansCold: () => isOn || scanRecordMs !== undefined,
+      fetchScan: (partition, after, pairsMax, done) => {
+        const recordMs = this.#recordMsAfter(after)
+        if (recordMs === 0) return fetch(done)
+        const pairs = this.#storedKeys(partition, after, undefined, this.#pagePairs(after, pairsMax), false).length
+        options.schedule(pairs * recordMs, done)
+      },
       areRangesCold: () => isOn,
       fetchRanges: (_partitions, _range, _pairsMax, done) => fetch(done)
     }
@@ -195,6 +207,29 @@ export class MemoryStore implements RecordStore {
     if (this.#closing !== undefined && !this.#isWriting) this.#closing()
   }
 
+  #recordMsAfter(after: Key | undefined): number {
+    return after !== undefined && after >= systemKeysEnd ? (this.#options.scanRecordMs ?? 0) : 0
+  }
+
+  #pagePairs(after: Key | undefined, pairsMax: number): number {
+    return Math.min(pairsMax, Math.ceil(slowPageMs / this.#recordMsAfter(after)))
+  }
+
+  /** The first keys of a range on the disk. */
+  #storedKeys(
+    partition: number,
+    after: Key | undefined,
+    end: Key | undefined,
+    count: number,
+    isReverse: boolean
+  ): readonly Key[] {
+    const sorted = this.#disk.sortedKeys(partition)
+    const keys = isReverse ? sorted.toReversed() : sorted
+    const isWanted = (key: Key): boolean => isBetween(key, after, end)
+    const first = keys.findIndex(isWanted)
+    return first < 0 ? [] : keys.slice(first, first + count).filter(isWanted)
+  }
+
   scan(
     partition: number,
     after: Key | undefined,
@@ -206,7 +241,10 @@ export class MemoryStore implements RecordStore {
     const stored = this.#disk.pairs(partition)
     const newer = this.#memory.after(partition, after, end)
     const records = new Map<Key, Uint8Array | undefined>()
-    if (stored !== undefined) for (const [key, record] of stored) if (isBetween(key, after, end)) records.set(key, record)
+    const pagePairs = this.#pagePairs(after, pairsMax)
+    // Each newer entry may erase a key, and one more key shows that the page is not the last.
+    for (const key of this.#storedKeys(partition, after, end, pagePairs + newer.length + 1, isReverse))
+      records.set(key, stored!.get(key))
     for (const entry of newer) records.set(entry.key, entry.record)
     const fromMemory = new Set(newer.map(entry => entry.key))
     const pairs: StoredPair[] = []
@@ -217,7 +255,7 @@ export class MemoryStore implements RecordStore {
     for (const key of isReverse ? keys.reverse() : keys) {
       const record = records.get(key)
       if (record === undefined) continue
-      if (pairs.length + corrupt.length >= pairsMax || bytes >= bytesMax) return { pairs, corrupt, next: last }
+      if (pairs.length + corrupt.length >= pagePairs || bytes >= bytesMax) return { pairs, corrupt, next: last }
       last = key
       bytes += record.length
       if (!fromMemory.has(key) && this.#disk.isCorrupt(partition, key)) corrupt.push(key)

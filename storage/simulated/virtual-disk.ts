@@ -29,6 +29,8 @@ export class VirtualDisk {
   #corrupt = new Map<number, Set<Key>>()
   /** Summaries of the visible pairs. A partition that has pairs but is not in here needs a recount. */
   readonly #summaries = new Map<number, Summary>()
+  /** The sorted keys of visible partitions, until one is added or erased. */
+  readonly #sorted = new WeakMap<ReadonlyMap<Key, Uint8Array>, readonly Key[]>()
   /** Simulates a full disk: writes and erasures fail, reads work. */
   full = false
   /** Simulates a failing disk: writes fail. */
@@ -48,6 +50,8 @@ export class VirtualDisk {
       const change = { partition, key, record: record === undefined ? undefined : this.#storedForm(key, record) }
       this.#cached.push(change)
       this.#count(change)
+      const pairs = this.pairs(partition)
+      if (pairs !== undefined && (record === undefined || !pairs.has(key))) this.#sorted.delete(pairs)
       apply(this.#visible, change)
       this.#corrupt.get(change.partition)?.delete(change.key)
     }
@@ -102,6 +106,14 @@ export class VirtualDisk {
   /** The partition's pairs, flushed or not, in no particular order. */
   pairs(partition: number): ReadonlyMap<Key, Uint8Array> | undefined {
     return this.#visible.get(partition)
+  }
+
+  /** The keys of `pairs`, ascending. */
+  sortedKeys(partition: number): readonly Key[] {
+    const pairs = this.pairs(partition)
+    if (pairs === undefined) return []
+    if (!this.#sorted.has(pairs)) this.#sorted.set(pairs, [...pairs.keys()].sort())
+    return this.#sorted.get(pairs)!
   }
 
   /** Simulates a power failure: unflushed data is lost. */
