@@ -1,4 +1,5 @@
 import type { Key } from '../../../model/key.ts'
+import { limits } from '../../../model/limits.ts'
 import { differingChildren, differingKeys, encodeWords } from '../../../model/repair/tree-codec.ts'
 import type { ExchangeMessenger, ExchangeRequest, Steps } from './exchange-messenger.ts'
 import type { Difference, ExchangeMoves, InWindow } from './exchange-moves.ts'
@@ -12,12 +13,14 @@ export interface Portion {
   readonly tree: OpenTree
   readonly nodes: readonly number[]
   readonly last?: Key | undefined
-  /** Limit on the nodes that one message lists. */
-  readonly listedMax?: number
+  /** About how many keys the fuller side lists for each node; omitted if they are few. */
+  readonly nodeKeys?: number
 }
 
 /** Limit on the nodes in one message. The children of each take at most 66 bytes. */
 const nodesMax = 2_048
+/** About how many keys one message lists. A peer of 0.4.0 refuses twice as many. */
+const listedMax = limits.treeListMax / 2
 
 /** Asks both hosts about the same nodes, and has the records of differing keys moved. */
 export class ExchangeDescent {
@@ -47,7 +50,7 @@ export class ExchangeDescent {
   /** @returns each portion with the children of its nodes that differ */
   *children<P extends Portion>(portions: readonly P[], scope: InWindow): Steps<P[]> {
     const found: P[] = []
-    for (const batch of batchesOf(portions, () => nodesMax))
+    for (const batch of batchesOf(portions, nodesMax, () => 1))
       for (const [portion, ours, theirs] of yield* this.answers(batch, { kind: 'read-nodes', asks: batch.map(askOf), ...scope }))
         found.push({ ...portion, nodes: differingChildren(portion.nodes, ours, theirs).children })
     return found
@@ -55,7 +58,7 @@ export class ExchangeDescent {
 
   /** Lists the keys below the nodes, and moves those that differ. */
   *repair(portions: readonly Portion[], scope: InWindow, only: { readonly recent?: number } = {}): Steps {
-    for (const batch of batchesOf(portions, ({ listedMax = nodesMax }) => listedMax)) {
+    for (const batch of batchesOf(portions, listedMax, ({ nodeKeys = 1 }) => Math.max(1, nodeKeys))) {
       const answers = yield* this.answers(batch, { kind: 'list-nodes', asks: batch.map(askOf), ...scope, ...only })
       const differences = answers.map(([{ tree }, ours, theirs]): Difference => ({ tree, ...differingKeys(ours, theirs) }))
       yield* this.#moves.move(differences, scope)
@@ -84,16 +87,20 @@ export function askOf({ tree: { partition, n }, nodes, last }: Portion): NodesAs
   return last === undefined ? [partition, n, encodeWords(nodes)] : [partition, n, encodeWords(nodes), last]
 }
 
-/** Divides portions into messages, each of which names a tree at most once. */
-function* batchesOf<P extends Portion>(portions: readonly P[], maxOf: (portion: P) => number): Generator<readonly P[]> {
+/** Divides portions into messages, each of which names a tree at most once. @param sizeOf what one node adds to a message */
+function* batchesOf<P extends Portion>(
+  portions: readonly P[],
+  sizeMax: number,
+  sizeOf: (portion: P) => number
+): Generator<readonly P[]> {
   for (let waiting = portions; ; ) {
     const [batch, rest] = [new Map<OpenTree, P>(), [] as P[]]
-    let room = nodesMax
+    let room = sizeMax
     for (const portion of waiting) {
       const { tree, nodes } = portion
       if (tree.state === 'unanswered') continue
-      const taken = batch.has(tree) ? 0 : Math.min(nodes.length, room, maxOf(portion))
-      room -= taken
+      const taken = batch.has(tree) || room <= 0 ? 0 : Math.min(nodes.length, Math.ceil(room / sizeOf(portion)))
+      room -= taken * sizeOf(portion)
       if (taken > 0) batch.set(tree, { ...portion, nodes: nodes.slice(0, taken) })
       if (taken < nodes.length) rest.push({ ...portion, nodes: nodes.slice(taken) })
     }

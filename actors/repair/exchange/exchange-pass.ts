@@ -1,6 +1,5 @@
 import { assert } from '../../../model/assertion.ts'
 import { type Key, systemKeysEnd } from '../../../model/key.ts'
-import { limits } from '../../../model/limits.ts'
 import { nameOf, type Pass, passOf } from '../../../model/repair/comparison.ts'
 import { depthFor, treeFanOut } from '../../../model/repair/merkle-tree.ts'
 import type { ExchangeDescent } from './exchange-descent.ts'
@@ -70,8 +69,10 @@ function* compareWindows(trees: readonly OpenTree[], window: number, terms: Pass
     }
     const [, , keys, last] = theirs[3] === undefined || (ours[3] !== undefined && ours[3] <= theirs[3]) ? ours : theirs
     const fewest = Math.min(ours[2], theirs[2])
+    const depth = fewest === 0 ? 0 : depthFor(fewest)
+    const nodeKeys = Math.max(ours[2], theirs[2]) / treeFanOut ** depth
     // A slow disk may have read nothing yet.
-    return last === passOf(tree.progress)!.after ? [] : { tree, last, keys, depth: fewest === 0 ? 0 : depthFor(fewest) }
+    return last === passOf(tree.progress)!.after ? [] : { tree, last, keys, depth, nodeKeys }
   })
   yield* terms.descent.descend(windows, { window })
   for (const each of windows) advance(each.tree, each, terms)
@@ -79,10 +80,8 @@ function* compareWindows(trees: readonly OpenTree[], window: number, terms: Pass
 
 /** With a peer of 0.4.0 or earlier, the whole partition is the only window. Each listing scans it, and must not find too many keys. */
 function* compareWhole(trees: readonly OpenTree[], terms: PassTerms): Steps {
-  const listedMaxOf = ({ keys, depth }: OpenTree): number =>
-    Math.max(1, Math.floor((limits.treeListMax / 2 / keys) * treeFanOut ** depth))
   yield* terms.descent.descend(
-    trees.map(tree => ({ tree, depth: tree.depth, listedMax: listedMaxOf(tree) })),
+    trees.map(tree => ({ tree, depth: tree.depth, nodeKeys: tree.keys / treeFanOut ** tree.depth })),
     {}
   )
   for (const tree of trees) advance(tree, { last: undefined, keys: tree.keys }, terms)

@@ -1,5 +1,6 @@
 import { hostOf, type Ref, refTo } from '../../../bus/bus.ts'
 import { fault, type Fault } from '../../../model/fault.ts'
+import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { arrivalOf } from '../../../model/moves/ring-change.ts'
 import { digestOfRoots, encodeRoots } from '../../../model/repair/root-list.ts'
@@ -42,6 +43,9 @@ const treeMs = 20_000
 const recordsMs = 5_000
 const asksAtOnce = 64
 const writesAtOnce = 64
+/** Limits on the busy keys that a host names: of one tree, and in one reply. The leader sends those of both hosts back. */
+const busyKeysMax = 512
+const busyBytesMax = limits.exchangeBatchBytes / 2
 const otherClasses = fault('unavailable', 'the n of a bucket has changed: try again when gossip has spread')
 
 /** Serves exchanges from the vnodes of this host, whichever host leads them. Keeps no state between requests. */
@@ -212,7 +216,7 @@ function serveTrees(
         replies => ({
           kind: 'nodes-watched',
           answers: replies.flatMap((each, at) =>
-            each?.kind === 'changed' ? [[asks[at]![0], asks[at]![1], each.keys] as const] : []
+            each?.kind === 'changed' ? [[asks[at]![0], asks[at]![1], busiestOf(each.keys, asks.length)] as const] : []
           )
         })
       )
@@ -223,6 +227,12 @@ function serveTrees(
         context.send(refTo<VnodeMessage>(vnodeAddressOf(self, partition)), { kind: 'close-window', window, n })
       return reply({ kind: 'windows-closed' })
   }
+}
+
+/** A tree's share of a reply. The keys that were written first are most likely busy, and the others merely stay in the comparison. */
+function busiestOf(written: readonly Key[], trees: number): readonly Key[] {
+  let bytes = 0
+  return written.slice(0, busyKeysMax).filter((key, at) => (bytes += sizeOfMessage(key)) <= busyBytesMax / trees || at === 0)
 }
 
 function filledOf(reply: VnodeReply | undefined): Extract<ExchangeReply, { kind: 'windows-filled' }>['answers'] {

@@ -221,7 +221,8 @@ export class ExchangeRun {
   *#repairRecent(trees: readonly OpenTree[], recent: number): Steps {
     if (this.#wire < wireOfParcels) return
     const window = this.#wire >= wireOfWindows ? this.#nextWindow() : undefined
-    yield* this.#descent.repair(trees.map(suspectsOf), window === undefined ? {} : { window }, { recent })
+    for (const left = trees.map(suspectsOf); left.length > 0; )
+      yield* this.#descent.repair(left.splice(0, batchTreesMax), window === undefined ? {} : { window }, { recent })
     yield* this.#close(window, trees)
     reopen(trees)
     yield* this.#check(trees)
@@ -245,7 +246,9 @@ export class ExchangeRun {
         this.#task.keep(this.comparison)
       }
       const left = batch.filter(tree => !isOpen(tree))
-      yield* this.#close(this.#passes.window, left)
+      // After a time-out, the next run finds what the hosts have read ahead.
+      const answered = left.filter(({ state }) => state !== 'unanswered')
+      yield* this.#close(this.#passes.window, answered)
       // Whatever became of them, the others go first next time.
       for (const tree of left) if (this.#all.delete(tree)) this.#all.add(tree)
     }

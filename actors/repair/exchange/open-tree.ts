@@ -65,7 +65,8 @@ export class OpenTree {
     this.#isDoubted = isDoubted
     this.keys = Math.max(ours.keys, keysMinAt(theirs.depth))
     this.depth = Math.min(ours.depth, theirs.depth)
-    this.source = isEmpty(theirs) ? 'self' : isEmpty(ours) ? 'peer' : undefined
+    // A doubted root may be wrong about having no keys.
+    this.source = isDoubted ? undefined : isEmpty(theirs) ? 'self' : isEmpty(ours) ? 'peer' : undefined
     if (ours.high === theirs.high && ours.low === theirs.low) this.#foundEqual()
   }
 

@@ -85,11 +85,13 @@ export class VnodeTree {
 
   /** A record has been replaced. `VnodeRecords` calls this in the turn of the write. @param seen the context of `after` */
   changed(key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined, seen?: CausalContext): void {
-    if (before === after || key <= systemKeysEnd) return
+    if (key <= systemKeysEnd) return
+    // A damaged record is erased without a `before`, but a window may have read it while it was sound.
+    this.#windows.changed(key, before, after)
+    if (before === after) return
     this.#recentKeys.add(this.#partition, key)
     this.#trees?.changed(key, before, after, seen)
     this.#scan?.changed(key, before, after, seen)
-    this.#windows.changed(key, before, after)
     this.#whole.changed(key, before, after)
     const snapshot = this.#snapshot
     if (snapshot === undefined || snapshot.before.has(key) || this.#trees?.lookup.nOf(key) !== snapshot.root.n) return

@@ -1,12 +1,14 @@
+import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { keyClassesOf } from '../../../actors/ring/bucket-table.ts'
 import { classesHash } from '../../../actors/ring/key-classes.ts'
 import { type ThreadResources, storeResources, type StoreSettings } from '../../../actors/vnode/shared/store-resources.ts'
 import { VnodeTree } from '../../../actors/vnode/repair/vnode-tree.ts'
-import type { TreeMessage, TreeReply } from '../../../actors/vnode/repair/merkle-protocol.ts'
+import type { TreeFailure, TreeMessage, TreeReply } from '../../../actors/vnode/repair/merkle-protocol.ts'
 import { refTo, addressOf, type Envelope, type Ref, threadAddressOf } from '../../../bus/bus.ts'
-import { bucketOf, type Key, keyOfText } from '../../../model/key.ts'
-import { MerkleTree } from '../../../model/repair/merkle-tree.ts'
+import { bucketOf, type Key, keyOfText, systemKeysEnd } from '../../../model/key.ts'
+import { limits } from '../../../model/limits.ts'
+import { MerkleTree, treeHashOf } from '../../../model/repair/merkle-tree.ts'
 import { decodeSiblings, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { counterOf, vnodeIdOf } from '../../../model/versions/version-vector.ts'
 import type { Behaviour } from '../../../runtime/actor.ts'
@@ -26,7 +28,7 @@ import { fits } from '../../patterns.ts'
 type RigMessage =
   | TreeMessage
   | { readonly kind: 'set'; readonly key: Key; readonly counter: number }
-  | { readonly kind: 'erase'; readonly key: Key }
+  | { readonly kind: 'erase'; readonly key: Key; readonly isDamaged?: true }
   | { readonly kind: 'crash' }
 
 const partition = 3
@@ -51,7 +53,7 @@ const treeActor: Behaviour<VnodeTree, RigMessage, undefined, ThreadResources> = 
         return tree.changed(message.key, before, after)
       }
       case 'erase': {
-        const before = store.read(partition, message.key)
+        const before = message.isDamaged ? undefined : store.read(partition, message.key)
         store.erase(partition, message.key, completion)
         return tree.changed(message.key, before, undefined)
       }
@@ -273,4 +275,85 @@ t.test('vnode tree: many keys are added after it was built → as deep as a new 
     ]
   )
   t.same(rig.wrong, [])
+})
+
+const sortedKeys = keys.toSorted()
+const inWindow = { window: 1, n: 3, replyTo: refTo<TreeReply | TreeFailure>(addressOf(threadAddressOf('requester', 't'), 'a')) }
+
+/** @returns the last reply, once the vnode has handled the message */
+function handle(rig: Rig, message: RigMessage): TreeReply | TreeFailure {
+  rig.tell(message)
+  rig.clock.run(rig.clock.now() + 100)
+  return rig.replies.at(-1)!
+}
+
+function fill(rig: Rig, after: Key, window = inWindow.window): TreeReply | TreeFailure {
+  return handle(rig, { kind: 'fill-window', ...inWindow, window, classes: classes[0], after })
+}
+
+function rigWith(stored: readonly Key[]): Rig {
+  const rig = rigOf()
+  rig.disk.write(stored.map(key => ({ partition, key, record: recordOf(vnodeId, 1) })))
+  return rig
+}
+
+const drops: Record<string, (rig: Rig) => unknown> = {
+  'it is closed': rig => handle(rig, { kind: 'close-window', window: 1, n: 3 }),
+  'it is not used for long': rig => rig.clock.run(rig.clock.now() + 80_000),
+  'many others are opened': rig => Array.from({ length: 16 }, (_, at) => fill(rig, sortedKeys.at(-2)!, 2 + at)),
+  'its vnode crashes': rig => handle(rig, { kind: 'crash' }),
+  'a write fails'(rig) {
+    rig.disk.failing = true
+    handle(rig, { kind: 'set', key: keys[0]!, counter: 2 })
+  }
+}
+for (const [what, drop] of Object.entries(drops))
+  t.test(`window: ${what} → it refuses all requests until it is read again`, async t => {
+    const rig = rigWith(keys)
+    const answers = () => [
+      handle(rig, { kind: 'nodes', ...inWindow, nodes: [0] }).kind,
+      handle(rig, { kind: 'list', ...inWindow, nodes: [0] }).kind,
+      handle(rig, { kind: 'fetch', ...inWindow, hashes: [treeHashOf(keys[0]!)], bytesMax: 1_000 }).kind
+    ]
+    fill(rig, systemKeysEnd)
+    drop(rig)
+    t.same(answers(), ['failed', 'failed', 'failed'])
+    fill(rig, systemKeysEnd)
+    t.same(answers(), ['nodes', 'listed', 'fetched'])
+  })
+
+const writes: Record<string, RigMessage> = {
+  'a key is added': { kind: 'set', key: keyOfText('most', 'new'), counter: 2 },
+  'a record is replaced': { kind: 'set', key: sortedKeys[11]!, counter: 2 },
+  'a record is erased': { kind: 'erase', key: sortedKeys[11]! },
+  'a damaged record is erased': { kind: 'erase', key: sortedKeys[11]!, isDamaged: true },
+  'the key at the cursor is written': { kind: 'set', key: sortedKeys[10]!, counter: 2 }
+}
+for (const [what, write] of Object.entries(writes))
+  t.test(`window: ${what} → it lists the same as one that is read afterwards`, async t => {
+    const rig = rigWith(keys)
+    fill(rig, sortedKeys[10]!)
+    handle(rig, write)
+    fill(rig, sortedKeys[10]!, 2)
+    const [kept, fresh] = [1, 2].map(window => handle(rig, { kind: 'list', ...inWindow, window, nodes: [0] }))
+    t.equal(kept!.kind, 'listed')
+    t.ok(isDeepStrictEqual(kept, fresh))
+  })
+
+t.test('window: it is full, and the other host sets an earlier end → it keeps the rest, and reads each record once', async t => {
+  const many = Array.from({ length: limits.windowKeys + 500 }, (_, at) => keyOfText('most', `k${at}`)).sort()
+  const rig = rigWith(many)
+  const scan = rig.store.scan.bind(rig.store)
+  let read = 0
+  rig.store.scan = (...asked) => {
+    const page = scan(...asked)
+    // A slice begins with a look at one key.
+    if (asked[2] > 1) read += page.pairs.length
+    return page
+  }
+  const filled = { kind: 'window-filled', partition, n: 3 }
+  t.same(fill(rig, systemKeysEnd), { ...filled, keys: limits.windowKeys, reached: many[limits.windowKeys - 1] })
+  t.equal(handle(rig, { kind: 'list', ...inWindow, nodes: [0] }).kind, 'failed', 'it has not read to the end')
+  t.same(fill(rig, many[999]!), { ...filled, keys: many.length - 1_000, reached: undefined })
+  t.equal(read, many.length)
 })
