@@ -18,6 +18,11 @@ import {
 const stepNotes = 256
 /** A list with this many times its limit is trimmed without waiting for further passes of its compaction. */
 const overrunMax = 2
+/**
+ * A list that was divided among other threads may reach this many times its limit before its first trim. Its notes have grown by
+ * their origins, and that trim gives a gap to every consumer that has not resumed yet, even one that was current.
+ */
+const dividedGrowthMax = 2
 /** A smaller list is not worth compacting, unless its limit is small, too. */
 const compactedBytesMin = 256 * 1024
 /** Notes that are not compacted yet push out older ones only up to this share of the limit. */
@@ -81,7 +86,7 @@ export class ListUpkeep {
     if (list.idleMs(context.now()) > retentionMs + slackMs + lapseSlackMs) return this.#lapse(list, context)
     list.tend(slackMs, context)
     if (this.#walk !== undefined || list.bytes === 0) return
-    const bytesMax = bytesMaxOf(properties, context)
+    const bytesMax = bytesMaxOf(properties, context) * (list.head.formers === undefined ? 1 : dividedGrowthMax)
     const begun = this.#compactions.get(list)
     if (begun !== undefined && list.bytes <= bytesMax * overrunMax) return
     begun?.complete(context)

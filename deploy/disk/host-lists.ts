@@ -69,5 +69,7 @@ async function divide(store: LmdbStore, terms: DivisionTerms, { directory, ident
   if (disk.bytes > 0 && disk.bytes - disk.used <= roomFactor * bytes) return warn('the disk has no room for a copy')
   log.info(fields, 'the number of data threads has changed: dividing the lists of changes among them')
   for (const _ of division.steps()) await wait(1)
-  if (division.fault !== undefined) warn(division.fault.detail)
+  if (division.fault !== undefined) return warn(division.fault.detail)
+  // The former heads are gone, and the start may be interrupted while the copies move to the table.
+  identity.endFormerLists()
 }

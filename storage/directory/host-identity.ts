@@ -169,10 +169,16 @@ export class HostIdentity {
     return this.formerLists === undefined ? this.#file.lists!.era : this.generation
   }
 
-  /** Set if the lists were kept on another number of threads. They stay valid until a data thread takes an epoch. */
+  /** Set if the lists were kept on another number of threads. They stay valid until they are divided, or a thread takes an epoch. */
   get formerLists(): IdentityFile['lists'] {
     const { lists } = this.#file
     return lists!.threads === (this.#terms.threads ?? 1) ? undefined : lists
+  }
+
+  /** Makes `listEra` durable. */
+  endFormerLists(): void {
+    if (this.formerLists !== undefined)
+      this.#write({ ...this.#file, lists: { era: this.listEra, threads: this.#terms.threads ?? 1 } })
   }
 
   /**
@@ -181,8 +187,7 @@ export class HostIdentity {
    * @throws {RangeError} if the epochs of this uid are used up
    */
   takeEpoch(thread: number): Epoch {
-    if (this.formerLists !== undefined)
-      this.#write({ ...this.#file, lists: { era: this.listEra, threads: this.#terms.threads ?? 1 } })
+    this.endFormerLists()
     const earlier = this.#resumable.get(thread)
     this.#resumable.delete(thread)
     if (earlier === undefined) {

@@ -1,10 +1,16 @@
 // test: seconds 240
+import { randomInt } from 'node:crypto'
 import t, { type Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
 import type { Store } from '../../api/client/store.ts'
 import { until } from '../../bench/targets/waiting.ts'
+import { divideLists } from '../../deploy/disk/host-lists.ts'
+import { HostTable } from '../../deploy/disk/host-table.ts'
 import { openStore } from '../../deploy/embedded/open-store.ts'
 import { type Host, startHost } from '../../deploy/host.ts'
+import { silentLog } from '../../runtime/log.ts'
+import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
+import { identityIn, openIdentity } from '../../storage/directory/host-identity.ts'
 import { pauseLoad, temporaryDirectory } from './cluster-rig.ts'
 
 const common = { httpPort: 0, natsPort: 0, routePort: 0, monitorPort: 0, partitions: 16, logLevel: 'error' } as const
@@ -14,6 +20,15 @@ async function start(t: Test, data: string, name: string, threads: number, seeds
   t.teardown(() => host.stop())
   await until(`${name} is ready`, async () => (await fetch(`${host.http}/readyz`)).ok, 90_000)
   return host
+}
+
+/** A start that ends just before its threads would run. */
+async function startHalfWay(directory: string, threads: number): Promise<void> {
+  const { cluster, name } = identityIn(directory)!
+  const identity = openIdentity(directory, { cluster, name, threads, randomUint32: () => randomInt(2 ** 32), wallMs: Date.now })
+  const onDamage = { lost() {}, repaired() {}, recovered() {} }
+  const table = await HostTable.open(directory, identity.generation, 'none', undefined, silentLog, new MetricRegistry(), onDamage)
+  await divideLists({ directory, identity, threads, table, recordKeys: [], log: silentLog }).finally(() => table.close())
 }
 
 t.test('four threads a host, a second host joins under load → no request is refused, and no write is lost', async t => {
@@ -68,6 +83,7 @@ t.test('a folder becomes a host with four threads, and a folder again → its gr
   for (const key of keys) await first.bucket('parts').set(key, 1)
   await first.close()
 
+  await startHalfWay(data, 3)
   const host = await start(t, data, 'a', 4)
   const second = await host.store()
   await expectAll(second, 'put')

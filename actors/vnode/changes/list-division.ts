@@ -28,7 +28,7 @@ const pageNotes = 1_024
 
 /**
  * Divides a host's lists among another number of data threads, before any of them runs. To a consumer, it is as if each partition
- * had moved. A head is written after all its notes, so an interruption leaves whole lists or none.
+ * had moved. The new heads replace the former ones, so they are written last: until then, a later start can begin again.
  * @see docs/decisions/0032-change-feeds.md
  */
 export class ListDivision {
@@ -64,6 +64,7 @@ export class ListDivision {
 
   /** Yields whenever it has to wait for the store. */
   *steps(): Generator<void> {
+    const divided = new Map<string, readonly ListHead[]>()
     for (const [bucket, sources] of this.#buckets) {
       const targets = Array.from({ length: this.#terms.to.threads }, (): Target => {
         const head = ChangeList.newHead(this.#terms.to.era, this.#context)
@@ -72,10 +73,14 @@ export class ListDivision {
       yield* this.#copyNotes(sources, targets)
       while (this.#writes > 0) yield
       if (this.fault !== undefined) return
-      for (const [thread, target] of targets.entries()) {
-        const record = Buffer.from(JSON.stringify(this.#headOf(thread, target, sources)))
+      const heads = targets.map((target, thread) => this.#headOf(thread, target, sources))
+      divided.set(bucket, heads)
+    }
+    for (const [bucket, heads] of divided) {
+      while (!this.#store.makeRoom()) yield
+      for (const [thread, head] of heads.entries()) {
         this.#writes++
-        this.#store.write(thread, headKeyOf(bucket), record, 'flushed', this.#written)
+        this.#store.write(thread, headKeyOf(bucket), Buffer.from(JSON.stringify(head)), 'flushed', this.#written)
       }
     }
     while (this.#writes > 0) yield

@@ -181,17 +181,18 @@ t.test('compaction: more keys than it tracks are written once → one pass, unle
 })
 
 /** Writes 40 notes between any two steps of the upkeep, into a list with room for about 210. */
-function underSteadyWrites(nameOf: (number: number) => string) {
+function underSteadyWrites(nameOf: (number: number) => string, { notes = 8_000, isDivided = false } = {}) {
   const { clock, context, start, note, namesAfter } = machine()
   const changes = start()
   const list = changes.follow('b', 0, context)
+  if (isDivided) list.save({ formers: [{ id: 1, from: 1, runs: [[1, 1]] }] }, undefined, context)
   const backlog = 12_000
   const shared = { changes, ring: { news: { table: {} } }, room: { fullShare: 0 }, cold: { wantsPrefetch: () => false } }
   const resources = { shared, settings: { defaults: { backlog } } }
   const lister = { resources, log: { info() {} }, ...context } as unknown as ListerContext
   const upkeep = new ListUpkeep(new MetricRegistry())
   const sizes: number[] = []
-  for (let number = 1; number <= 8_000; number++) {
+  for (let number = 1; number <= notes; number++) {
     note(list, nameOf(number))
     if (number % 40 !== 0) continue
     clock.advance(100)
@@ -209,4 +210,12 @@ t.test('upkeep: a list grows by a quarter of its limit during each compaction �
 
 t.test('upkeep: one key fills the list during each compaction → it pushes no other key out', async t => {
   t.equal(underSteadyWrites(number => (number <= 180 ? `k${number}` : 'busy')).left.size, 181)
+})
+
+t.test('upkeep: a divided list is over its limit → it stays whole up to twice that, and is then trimmed', async t => {
+  const keysLeft = (notes: number, isDivided: boolean): number =>
+    underSteadyWrites(number => `k${number}`, { notes, isDivided }).left.size
+  t.ok(keysLeft(440, false) < 440)
+  t.equal(keysLeft(440, true), 440)
+  t.ok(keysLeft(8_000, true) < 1_000)
 })

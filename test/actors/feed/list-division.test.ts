@@ -15,7 +15,7 @@ import { VirtualDisk } from '../../../storage/simulated/virtual-disk.ts'
 
 const partitions = [0, 1, 2, 3, 4, 5, 6, 7]
 
-/** The lists of one bucket on a host. */
+/** The lists of the bucket `b` on a host. A second bucket is divided after it. */
 function hostWith(threads: number) {
   const dice = new SeededRandom(5)
   let wallMs = 1_000
@@ -40,6 +40,7 @@ function hostWith(threads: number) {
     return Array.from({ length: place.threads }, (_, partition) => {
       const all = new ChangeLists(store, new CountingDotClock({ vnode: 7, counter: 0 }), { partition, era: place.era })
       all.open(context)
+      all.follow('c', 0, context).note(notedOfKey(keyOfText('c', 'k'), false), undefined, 'flushed', { settled() {} }, context)
       return all.follow('b', 0, context)
     })
   }
@@ -57,14 +58,15 @@ function hostWith(threads: number) {
         return keyText(key)
       })
     },
-    restart(count: number, isInterrupted = false): void {
+    restart(count: number, stepsMax = Number.POSITIVE_INFINITY): void {
+      let steps = 0
       settle()
       const to = { era: place.era + 1, threads: count }
       for (const _ of new ListDivision(store, { partitions: partitions.length, from: place, to }, context).steps()) {
         settle()
-        if (isInterrupted) break
+        if (++steps === stepsMax) break
       }
-      if (!isInterrupted) place = to
+      if (steps < stepsMax) place = to
       lists = open()
     },
     /** The keys that a consumer gets from each list in turn, and the partitions that it may miss. */
@@ -126,7 +128,7 @@ t.test('list division: interrupted among the notes → the former lists are whol
   const host = hostWith(2)
   const marks = host.marks()
   const keys = host.write(30)
-  host.restart(5, true)
+  for (const bucketsCopied of [1, 2]) host.restart(5, bucketsCopied)
   host.restart(1)
   t.same(host.resume(marks), { keys, lacking: [] })
 })
