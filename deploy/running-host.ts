@@ -322,12 +322,7 @@ export class RunningHost implements Host {
     const lasts = await this.#threads?.stop()
     await this.#closeParts()
     try {
-      try {
       if (lasts !== undefined) this.#identity.close(mayResumeEpochs(this.#settings) ? lasts : new Map())
-    } catch (error) {
-      // The disk may be full. No write depends on this note, and the lock must be released.
-      this.#log.warn({ error: String(error) }, 'the clean stop could not be recorded, so the next start is as after a crash')
-    }
     } catch (error) {
       // All acknowledged writes are in the log, so a full disk or a lack of descriptors loses nothing here.
       this.#log.warn({ error: String(error) }, 'the clean stop cannot be saved: the next start recovers as after a crash')

@@ -28,7 +28,8 @@ async function startHalfWay(directory: string, threads: number): Promise<void> {
   const identity = openIdentity(directory, { cluster, name, threads, randomUint32: () => randomInt(2 ** 32), wallMs: Date.now })
   const onDamage = { lost() {}, repaired() {}, recovered() {} }
   const table = await HostTable.open(directory, identity.generation, 'none', undefined, silentLog, new MetricRegistry(), onDamage)
-  await divideLists({ directory, identity, threads, table, recordKeys: [], log: silentLog }).finally(() => table.close())
+  await divideLists({ directory, identity, threads, table, recordKeys: [], log: silentLog })
+  await table.close()
 }
 
 t.test('four threads a host, a second host joins under load → no request is refused, and no write is lost', async t => {
