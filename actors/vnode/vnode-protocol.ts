@@ -5,6 +5,7 @@ import type { Clearing } from '../../model/deletes/clearing.ts'
 import type { Era } from '../../model/versions/era.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
+import type { KnownRange } from '../../model/repair/known-ranges.ts'
 import type { ValueUpdate } from '../../model/mergeable/apply.ts'
 import type { Siblings } from '../../model/versions/siblings.ts'
 import type { VersionVector } from '../../model/versions/version-vector.ts'
@@ -141,6 +142,11 @@ export type VnodeMessage =
        * page may then be empty although more follow.
        */
       readonly below?: readonly number[] | undefined
+      /**
+       * Set by a backup, instead of the other filters. The page leaves out the ranges that are the same here, and ends with the last
+       * range, if there is one. Hosts before wire version 18 ignore this.
+       */
+      readonly known?: readonly KnownRange[] | undefined
       /** As in `replicate`. */
       readonly work?: string
       readonly replyTo: Ref<VnodeReply>
@@ -227,6 +233,8 @@ export interface Page {
   readonly frame?: Uint8Array | undefined
   /** Set if the caller's root is the same as here. This page is then empty, and the last one. */
   readonly sameRoot?: PartitionRoot | undefined
+  /** Indexes of the `known` ranges that were left out. */
+  readonly same?: readonly number[] | undefined
   readonly next: Key | undefined
   /** Number of damaged records in this page. They are not in `pairs`. */
   readonly corrupt?: number | undefined

@@ -9,6 +9,7 @@ import { ordinaryBucketFault, bucketOf, type Key, keyBase64Of, keyFault, keyLeng
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { MalformedBytes } from '../../model/versions/dot-codec.ts'
+import type { KnownRange } from '../../model/repair/known-ranges.ts'
 import { decodeWords } from '../../model/repair/tree-codec.ts'
 import { isWholeNumber } from '../../model/value-checks.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
@@ -19,6 +20,7 @@ import type { UserAdmin, UsersRestored } from '../users/users.ts'
 import { beginCut, childrenOf, type CutBegun, hostNamed, openPartition, type PartitionOpened, placementOf } from './backup.ts'
 import { cutPage } from './cut-page.ts'
 import { groupsPage, restoreGroup } from './group-backup.ts'
+import { pagePairsMax } from './page-size.ts'
 import { leaveReceipt } from './receipts.ts'
 import {
   isPiecePlace,
@@ -80,14 +82,17 @@ export class BackupAdmin {
   }
 
   async page(request: Members) {
+    const after = request['after'] === undefined ? undefined : keyOfText(stringOf(request, 'after'))
     const query = {
       partition: wholeOf(request, 'partition'),
-      after: request['after'] === undefined ? undefined : keyOfText(stringOf(request, 'after')),
+      after,
       from: listOf(request, 'from').map(String),
       hints: listOf(request, 'hints').map(hintOf),
       owing: stringsOf(request, 'owing'),
       bucket: request['bucket'] === undefined ? undefined : stringOf(request, 'bucket'),
       below: wordsOf(request, 'below'),
+      known: knownOf(request, after),
+      pairsMax: pairsMaxOf(request),
       recordBytesMax: flagOf(request, 'pieces') ? recordBytesMax : limits.backupRecordBytesMax
     }
     const placement = stringOf(request, 'epoch')
@@ -100,6 +105,7 @@ export class BackupAdmin {
     return {
       pairs,
       next: page.next === undefined ? null : keyBase64Of(page.next),
+      same: page.same,
       corrupt: page.corrupt,
       ...(query.owing.length > 0 && { owing: query.owing }),
       oversized: page.oversized.map(keyBase64Of)
@@ -283,6 +289,21 @@ function wordsOf(request: Members, name: string): readonly number[] | undefined 
 
 /** One past the last leaf of the deepest tree. */
 const nodesEnd = 69_905
+
+function pairsMaxOf({ pairs_max: pairsMax = pagePairsMax }: Members): number {
+  if (isWholeNumber(pairsMax, 1, pagePairsMax)) return pairsMax
+  throw badRequest(`"pairs_max" is not valid: expected a whole number from 1 to ${pagePairsMax}`)
+}
+
+function knownOf(request: Members, after: Key = systemKeysEnd): readonly KnownRange[] {
+  const invalid = `"known" is not valid: expected at most ${pagePairsMax} of [key, root], ascending from "after"`
+  const known = listOf(request, 'known').map((entry): KnownRange => {
+    if (!Array.isArray(entry) || typeof entry[0] !== 'string' || typeof entry[1] !== 'string') throw badRequest(invalid)
+    return [keyOfText(entry[0]), entry[1]]
+  })
+  if (known.length > pagePairsMax || known.some(([last], at) => last <= (known[at - 1]?.[0] ?? after))) throw badRequest(invalid)
+  return known
+}
 
 function hintOf(entry: unknown): readonly [string, number] {
   if (!Array.isArray(entry) || typeof entry[0] !== 'string' || !Number.isInteger(entry[1]))

@@ -3,7 +3,7 @@ import { bucketsWithProperties, chosenProperties, highestN, keyClassesOf, proper
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { isOnRing, takesPart } from '../../actors/ring/participants.ts'
 import { type HostView, hostsOfAll, isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
-import { classesHash, classesIn } from '../../actors/ring/key-classes.ts'
+import { classesHash, classesIn, type KeyClasses } from '../../actors/ring/key-classes.ts'
 import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
@@ -54,7 +54,8 @@ export interface PartitionOpened {
   readonly trees: readonly TreeShown[] | null
 }
 
-const rootsMs = 15_000
+const rootsMs = 5_000
+const probeMs = 10_000
 const nodesMs = 5_000
 
 /** Describes the cluster, and finds writes that are not delivered yet. */
@@ -98,7 +99,7 @@ export function ownersInBothRings(view: RingView, partition: number, n: number):
 }
 
 /**
- * A text that changes with the owners of a partition, whose reading then starts over. During a change it is not the epoch, since
+ * A text that changes with the owners of a partition, which then has to be opened again. During a change it is not the epoch, since
  * that changes more often, and since earlier releases must not serve such a page.
  */
 export function placementOf({ view, table }: RingKeeperReply, partition: number): string {
@@ -114,16 +115,16 @@ export async function openPartition(core: StoreCore, described: RingKeeperReply,
   const classes = keyClassesOf(table, view.replicas)
   const hash = classesHash(classes)
   const owners = ownersInBothRings(view, partition, Math.max(...classesIn(classes)))
-  const message: WithoutReplyTo<Extract<VnodeMessage, { kind: 'roots' }>> = { kind: 'roots', classes }
-  const replies = await Promise.all(owners.map(host => tryVnode(core, host, partition, message, rootsMs)))
+  const replies = await Promise.all(owners.map(host => rootsAt(core, host, partition, classes)))
   const names = owners.map(({ name }) => name)
-  const unread = names.filter((_, index) => replies[index]?.kind !== 'roots')
+  const unread = names.filter((_, index) => replies[index] === undefined)
   const trees: TreeShown[] = []
   let areEqual = true
   for (const n of classesIn(classes)) {
     const shown = ownersInBothRings(view, partition, n).flatMap(host => {
       const reply = replies[owners.indexOf(host)]
-      if (reply?.kind !== 'roots') return []
+      if (reply === undefined) return []
+      if (reply.kind !== 'roots' || reply.isDoubted === true) return [undefined]
       const tree = reply.trees.find(each => each.n === n)
       const isSound = reply.classes === hash && reply.corrupt === 0 && tree !== undefined
       return [isSound ? { n, depth: tree.depth, keys: tree.keys, root: rootText(tree) } : undefined]
@@ -135,7 +136,18 @@ export async function openPartition(core: StoreCore, described: RingKeeperReply,
   return { epoch: placementOf(described, partition), owners: names, unread, trees: areEqual ? trees : null }
 }
 
-/** Children of inner nodes in one owner's tree, in the format of `encodeChildren`. @throws {StoreError} */
+/**
+ * A vnode has no roots while a scan rebuilds them, however long that takes. Its records can be read meanwhile.
+ * @returns its roots, or else a page as proof that it can be read; undefined if it cannot
+ */
+async function rootsAt(core: StoreCore, host: HostView, partition: number, classes: KeyClasses): Promise<VnodeReply | undefined> {
+  const roots = await tryVnode(core, host, partition, { kind: 'roots', classes }, rootsMs)
+  if (roots?.kind === 'roots') return roots
+  const page = await tryVnode(core, host, partition, { kind: 'scan', after: undefined, pairsMax: 1, keysOnly: true }, probeMs)
+  return page?.kind === 'page' ? page : undefined
+}
+
+/** For commands up to 0.4.0: children of nodes in one owner's tree, as from `encodeChildren`. @throws {StoreError} */
 export async function childrenOf(
   core: StoreCore,
   view: RingView,

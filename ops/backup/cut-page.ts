@@ -7,6 +7,7 @@ import { type LookedUpFloor, vectorIn, withLookup } from '../../actors/vnode/del
 import { fault } from '../../model/fault.ts'
 import { type FloorAnswer, withoutPurged } from '../../model/deletes/floor.ts'
 import { bucketOf, isReservedBucket, type Key, systemKeysEnd } from '../../model/key.ts'
+import { isCovered, type KnownRange, rangeOf, withoutKnown } from '../../model/repair/known-ranges.ts'
 import { owedTagOf } from '../../model/repair/owed.ts'
 import { emptySiblings, merge, resolveLastWriteWins } from '../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
@@ -27,8 +28,11 @@ export interface CutPageQuery {
   readonly owing: readonly string[]
   /** Restricts the page to keys of this bucket. */
   readonly bucket: string | undefined
-  /** Restricts the page to keys below these nodes. */
+  /** Restricts the page to keys below these nodes. Only commands up to 0.4.0 set it. */
   readonly below: readonly number[] | undefined
+  readonly known: readonly KnownRange[]
+  /** Records to read at each source. */
+  readonly pairsMax: number
   /** Larger records are only named. */
   readonly recordBytesMax: number
 }
@@ -37,6 +41,8 @@ export interface CutPage {
   /** In key order. */
   readonly pairs: readonly { readonly key: Key; readonly siblings: Uint8Array }[]
   readonly next: Key | undefined
+  /** Indexes of the `known` ranges that were left out. */
+  readonly same: readonly number[]
   /** Hosts that have a damaged record for some key of this page. */
   readonly corrupt: readonly string[]
   /** Keys whose records exceed `recordBytesMax`. */
@@ -49,11 +55,15 @@ interface Source {
   readonly records: ReadonlyMap<Key, Uint8Array>
   readonly next: Key | undefined
   readonly floors: readonly LookedUpFloor[]
+  /** Indexes of the known ranges that `records` leaves out. */
+  readonly same: readonly number[]
+  readonly isCorrupt: boolean
 }
+
+type Reading = CutPageQuery & { readonly after: Key }
 
 const work = 'backup'
 const sourceMs = 10_000
-const pairsMax = 512
 /** Size limit of the records before base64, so that they fit into a NATS message along with one more record. */
 const pageBytesMax = 384 * 1024
 
@@ -64,31 +74,68 @@ const pageBytesMax = 384 * 1024
  */
 export async function cutPage(core: StoreCore, described: RingKeeperReply, query: CutPageQuery): Promise<CutPage> {
   const { view } = described
-  const { partition, bucket } = query
-  const after = query.after ?? (bucket === undefined ? systemKeysEnd : (`${bucket}\0` as Key))
+  const { partition, bucket, known } = query
+  const reading = { ...query, after: query.after ?? (bucket === undefined ? systemKeysEnd : (`${bucket}\0` as Key)) }
   const tag = owedTagOf(view.hosts[0]!.dc)
-  const owed = await Promise.all(query.owing.map(name => owedPage(core, hostNamed(view, name), partition, tag, after)))
+  const owed = await Promise.all(query.owing.map(name => owedPage(core, hostNamed(view, name), tag, reading)))
   const hints = await Promise.all(
-    query.hints.map(([keeper, target]) => hintsPage(core, hostNamed(view, keeper), partition, target, after))
+    query.hints.map(([keeper, target]) => hintsPage(core, hostNamed(view, keeper), target, reading))
   )
-  const corrupt: string[] = []
-  const pages = await Promise.all(
-    query.from.map(async name => {
-      const host = hostNamed(view, name)
-      const page = await ownerPage(core, host, partition, after, query.below)
-      if ((page.corrupt ?? 0) > 0) corrupt.push(name)
-      return sourceOf(host, page.pairs, page.next, page.floors ?? [])
-    })
-  )
-  const sources = [...owed, ...hints, ...pages]
+  const owners = await Promise.all(query.from.map(name => ownerPage(core, hostNamed(view, name), reading)))
+  const first = [...owed, ...hints, ...owners]
+  const disputed = disputedRanges(first, new PageMerger(described, partition, first), reading)
+  const sources = await Promise.all(first.map(source => withRanges(core, source, disputed, reading)))
   const end = leastOf(sources.map(source => source.next))
-  const keys = keysUpTo(sources, end)
-  const merger = new PageMerger(described, partition, sources)
+  const agreed = new Set(sources.flatMap(source => source.same))
+  const keys = keysUpTo(sources, end).filter(key => !agreed.has(rangeOf(known, key)))
+  const { pairs: merged, next, oversized } = mergedPage(keys, end, new PageMerger(described, partition, sources), query)
+  const { pairs, same } = withoutKnown(merged, next, known)
+  const corrupt = sources.flatMap(({ owner, isCorrupt }) => (isCorrupt ? owner!.name : []))
+  return { pairs, same: [...agreed, ...same].filter(index => isCovered(known[index]!, next)), next, corrupt, oversized }
+}
+
+/** The ranges that an owner has left out although the merge needs them: another source differs there, or the page ends within. */
+function disputedRanges(sources: readonly Source[], merger: PageMerger, { known, after }: Reading): number[] {
+  const end = leastOf(sources.map(source => source.next))
+  const undelivered = sources.flatMap(({ owner, records }) => (owner === undefined ? [...records.keys()] : []))
+  const written = new Set(undelivered.map(key => rangeOf(known, key)))
+  return known.flatMap((range, index) => {
+    const [start, last] = [known[index - 1]?.[0] ?? after, range[0]]
+    const isSame = ({ same }: Source): boolean => same.includes(index)
+    if (!sources.some(isSame) || (end !== undefined && end <= start)) return []
+    const counted = bucketOf(start) === bucketOf(last) ? merger.sourcesOf(last) : sources
+    const isAgreed = counted.every(source => source.owner === undefined || isSame(source))
+    return isAgreed && !written.has(index) && isCovered(range, end) ? [] : index
+  })
+}
+
+/** Fetches what a source has left out from the first of these ranges to the last. Its earlier floors hold for later records too. */
+async function withRanges(core: StoreCore, source: Source, ranges: readonly number[], reading: Reading): Promise<Source> {
+  if (ranges.length === 0) return source
+  const [from, to] = [ranges[0]!, ranges.at(-1)!]
+  const same = source.same.filter(index => index < from || index > to)
+  if (same.length === source.same.length) return source
+  const after = reading.known[from - 1]?.[0] ?? reading.after
+  // No records have this root, so all are sent.
+  const span: KnownRange = [reading.known[to]![0], '']
+  const more = await ownerPage(core, source.owner!, { ...reading, after, known: [span] })
+  const next = isCovered(span, more.next) ? source.next : leastOf([source.next, more.next])
+  const records = new Map([...source.records, ...more.records])
+  return { ...source, records, next, same, isCorrupt: source.isCorrupt || more.isCorrupt }
+}
+
+function mergedPage(
+  keys: readonly Key[],
+  end: Key | undefined,
+  merger: PageMerger,
+  query: CutPageQuery
+): Pick<CutPage, 'pairs' | 'next' | 'oversized'> {
+  const { bucket } = query
   const pairs: { key: Key; siblings: Uint8Array }[] = []
   const oversized: Key[] = []
   let bytes = 0
   for (const [index, key] of keys.entries()) {
-    if (bucket !== undefined && !key.startsWith(`${bucket}\0`)) return { pairs, next: undefined, corrupt, oversized }
+    if (bucket !== undefined && !key.startsWith(`${bucket}\0`)) return { pairs, next: undefined, oversized }
     // A restored lock would have no holder.
     const siblings = isReservedBucket(bucketOf(key)) ? undefined : merger.recordOf(key)
     if (siblings === undefined) continue
@@ -97,13 +144,18 @@ export async function cutPage(core: StoreCore, described: RingKeeperReply, query
       continue
     }
     bytes += key.length + siblings.length
-    if (bytes > pageBytesMax && pairs.length > 0) return { pairs, next: keys[index - 1], corrupt, oversized }
+    if (bytes > pageBytesMax && pairs.length > 0) return { pairs, next: keys[index - 1], oversized }
     pairs.push({ key, siblings })
   }
-  return { pairs, next: end, corrupt, oversized }
+  return { pairs, next: end, oversized }
 }
 
-async function hintsPage(core: StoreCore, host: HostView, partition: number, target: number, after: Key): Promise<Source> {
+async function hintsPage(
+  core: StoreCore,
+  host: HostView,
+  target: number,
+  { partition, after, pairsMax }: Reading
+): Promise<Source> {
   const from = after === systemKeysEnd ? undefined : after
   const reply = await answered(
     askVnode(core, host, partition, { kind: 'hints-page', target, after: from, pairsMax, work }, sourceMs)
@@ -112,7 +164,7 @@ async function hintsPage(core: StoreCore, host: HostView, partition: number, tar
   return sourceOf(undefined, reply.pairs, reply.next, [])
 }
 
-async function owedPage(core: StoreCore, host: HostView, partition: number, tag: number, after: Key): Promise<Source> {
+async function owedPage(core: StoreCore, host: HostView, tag: number, { partition, after, pairsMax }: Reading): Promise<Source> {
   const from = after === systemKeysEnd ? undefined : after
   const message = { kind: 'owed-page', tag, after: from, pairsMax, keysOnly: false, work } as const
   const reply = await answered(askVnode(core, host, partition, message, sourceMs))
@@ -120,12 +172,24 @@ async function owedPage(core: StoreCore, host: HostView, partition: number, tag:
   return sourceOf(undefined, reply.pairs, reply.next, [])
 }
 
-async function ownerPage(core: StoreCore, host: HostView, partition: number, after: Key, below: readonly number[] | undefined) {
+async function ownerPage(
+  core: StoreCore,
+  host: HostView,
+  { partition, after, pairsMax, below, known }: Reading
+): Promise<Source> {
   if (!isReadable(host)) throw errorOf(silent(host, partition))
-  const message = { kind: 'scan', after, pairsMax, keysOnly: false, below, work } as const
+  const message = {
+    kind: 'scan',
+    after,
+    pairsMax,
+    keysOnly: false,
+    work,
+    ...(below === undefined ? { known } : { below })
+  } as const
   const reply = await answered(askVnode(core, host, partition, message, sourceMs))
   if (reply?.kind !== 'page') throw errorOf(silent(host, partition))
-  return reply
+  const { pairs, next, floors = [], same = [], corrupt = 0 } = reply
+  return { ...sourceOf(host, pairs, next, floors), same, isCorrupt: corrupt > 0 }
 }
 
 function silent({ name }: HostView, partition: number) {
@@ -138,7 +202,8 @@ function sourceOf(
   next: Key | undefined,
   floors: readonly KeptFloor[]
 ): Source {
-  return { owner, records: new Map(pairs.map(({ key, siblings }) => [key, siblings])), next, floors: floors.map(withLookup) }
+  const records = new Map(pairs.map(({ key, siblings }) => [key, siblings]))
+  return { owner, records, next, floors: floors.map(withLookup), same: [], isCorrupt: false }
 }
 
 /** The key up to which all sources have been read. */
@@ -178,9 +243,13 @@ class PageMerger {
     this.#classes = new ClassLookup(classes)
   }
 
+  sourcesOf(key: Key): readonly Source[] {
+    return this.#sources.get(this.#classes.nOf(key))!
+  }
+
   /** Undefined if there is no record, or only one that was deleted and purged. */
   recordOf(key: Key): Uint8Array | undefined {
-    const sources = this.#sources.get(this.#classes.nOf(key))!
+    const sources = this.sourcesOf(key)
     const [only, ...others] = sources
     if (only !== undefined && others.length === 0) return only.records.get(key)
     const answers = sources.map(({ records, floors }): FloorAnswer => {

@@ -5,7 +5,7 @@ import type { UserTable } from '../../model/access/user-table.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, keyBase64Of } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { encodeWords } from '../../model/repair/tree-codec.ts'
+import type { KnownRange } from '../../model/repair/known-ranges.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import type { JobBucketNamed, JobsRepaired } from '../jobs/job-words.ts'
 import { shaped } from '../reply-shape.ts'
@@ -30,6 +30,8 @@ const pauseMsMax = 3_000
 
 export interface PageRead {
   readonly pairs: readonly PartRecord[]
+  /** Indexes of the `known` ranges that have not changed. Their records are not in `pairs`. */
+  readonly same: readonly number[]
   readonly next: Key | undefined
   readonly corrupt: readonly string[]
   readonly oversized: readonly Key[]
@@ -43,7 +45,9 @@ export interface PageWanted {
   readonly hints: readonly (readonly [string, number])[]
   readonly owing: readonly string[]
   readonly bucket: string | undefined
-  readonly below: readonly number[] | undefined
+  /** Records to read at each source. Hosts of 0.4.0 or older ignore this and `known`. */
+  readonly pairsMax: number
+  readonly known?: readonly KnownRange[]
   /** Whether records that exceed a message are read too. If not, or at a host of 0.4.0 or older, they are `oversized`. */
   readonly pieces?: boolean
 }
@@ -83,25 +87,16 @@ export class CutRequests {
     return shaped(await this.#cluster.admin('backup-open', { partition }, requestMs), 'owners', 'backup-open')
   }
 
-  async children(partition: number, n: number, host: string, nodes: readonly number[]): Promise<Uint8Array> {
-    const request = { partition, n, host, nodes: wordsText(nodes) }
-    const reply = shaped<{ children: string }>(
-      await this.#cluster.admin('backup-nodes', request, requestMs),
-      'children',
-      'backup-nodes'
-    )
-    return Buffer.from(reply.children, 'base64')
-  }
-
   async page(wanted: PageWanted): Promise<PageRead> {
-    const { after, below, bucket, ...rest } = wanted
+    const { after, known = [], pairsMax, bucket, ...rest } = wanted
     const request = {
       ...rest,
       ...(after === undefined ? {} : { after: keyBase64Of(after) }),
-      ...(below === undefined ? {} : { below: wordsText(below) }),
+      known: known.map(([last, root]) => [keyBase64Of(last), root]),
+      pairs_max: pairsMax,
       ...(bucket === undefined ? {} : { bucket })
     }
-    const reply = shaped<{ pairs: SentRecord[]; next: string | null; corrupt: string[]; oversized: string[] }>(
+    const reply = shaped<{ pairs: SentRecord[]; same?: number[]; next: string | null; corrupt: string[]; oversized: string[] }>(
       await this.#cluster.admin('backup-page', request, requestMs),
       'pairs',
       'backup-page'
@@ -113,8 +108,8 @@ export class CutRequests {
       const record = await receiveRecord(reply.pairs[at + 1]!, place => this.#takePiece(place))
       pairs.push({ key: keyOf(reply.pairs[at] as string), record })
     }
-    const { corrupt, oversized, next } = reply
-    return { pairs, next: next === null ? undefined : keyOf(next), corrupt, oversized: oversized.map(keyOf) }
+    const { corrupt, oversized, next, same = [] } = reply
+    return { pairs, same, next: next === null ? undefined : keyOf(next), corrupt, oversized: oversized.map(keyOf) }
   }
 
   async #takePiece(place: PiecePlace): Promise<Uint8Array> {
@@ -299,8 +294,4 @@ export function pauseBetween(clock: Clock, attempt: number): Promise<void> {
 
 function keyOf(text: string): Key {
   return Buffer.from(text, 'base64').toString('latin1') as Key
-}
-
-function wordsText(words: readonly number[]): string {
-  return Buffer.from(encodeWords(words)).toString('base64')
 }

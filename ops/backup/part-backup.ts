@@ -1,52 +1,21 @@
-import { type KeyClasses, classesHash, classesIn } from '../../actors/ring/key-classes.ts'
+import { type KeyClasses, classesHash } from '../../actors/ring/key-classes.ts'
 import { errorOf, isTemporaryError } from '../../api/client/errors.ts'
 import { printable } from '../../api/wording.ts'
 import { fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
-import { levelOf, type MerkleTree } from '../../model/repair/merkle-tree.ts'
-import { NodeSet } from '../../model/repair/node-set.ts'
-import { differingChildren, encodeChildren } from '../../model/repair/tree-codec.ts'
+import { rangeOf } from '../../model/repair/known-ranges.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { WorkFailure } from '../work-failure.ts'
-import type { CutBegun, PartitionOpened, TreeShown } from './backup.ts'
+import type { CutBegun, PartitionOpened } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
-import { type CutRequests, type PageWanted, pauseBetween } from './cut-requests.ts'
+import { type CutRequests, type PageRead, type PageWanted, pauseBetween } from './cut-requests.ts'
 import type { Manifest, PartCut } from './manifest.ts'
+import { PageSize } from './page-size.ts'
+import { ParentRanges } from './parent-ranges.ts'
 import { recordsOfPart } from './part-records.ts'
-import { type PartBase, PartWriter } from './part-writer.ts'
-import { areRootsEqual, classesOfCut, RecordTrees, rootOf } from './record-trees.ts'
+import { PartWriter } from './part-writer.ts'
+import { areRootsEqual, classesOfCut } from './record-trees.ts'
 import { unseenIn, type WriteSurvey } from './write-survey.ts'
-
-/** With more differing nodes than this, a partition is read completely. */
-const nodesMax = 4_096
-
-/**
- * Finds where an owner's tree differs from the one built from a cut's records.
- * @param ours a tree of the same depth
- * @param childrenOf asks the owner, in the format of `encodeChildren`
- * @returns nodes that cover all differing keys; undefined if there are too many
- */
-async function differingNodes(
-  theirs: TreeShown,
-  ours: MerkleTree,
-  childrenOf: (nodes: readonly number[]) => Promise<Uint8Array>
-): Promise<readonly number[] | undefined> {
-  if (rootOf(ours) === theirs.root) return []
-  const found: number[] = []
-  let nodes: readonly number[] = [0]
-  while (nodes.length > 0) {
-    if (levelOf(nodes[0]!) === theirs.depth) {
-      found.push(...nodes)
-      break
-    }
-    const { children, alike } = differingChildren(nodes, encodeChildren(ours, nodes), await childrenOf(nodes))
-    // Only half of each hash was compared, so a difference may be below nodes that seem equal.
-    found.push(...alike)
-    nodes = children
-    if (nodes.length + found.length > nodesMax) return undefined
-  }
-  return found
-}
 
 export interface PartTerms {
   readonly requests: CutRequests
@@ -63,7 +32,7 @@ export interface PartTerms {
   readonly isPartial: boolean
   /** Upper limit for one partition. Below it, the budgets of the hosts set the pace. */
   readonly bytesPerSecond: number
-  /** Milliseconds after which an unreadable partition is given up. */
+  /** Milliseconds without progress after which a partition is given up. */
   readonly patienceMs: number
   readonly signal: AbortSignal
   /** Called as records arrive. */
@@ -85,12 +54,27 @@ const quietAttempts = 3
  * @throws {WorkFailure} the partition cannot be read
  */
 export async function backUpPart(terms: PartTerms, partition: number): Promise<PartCut> {
-  const endMs = terms.clock.now() + terms.patienceMs
+  const held = terms.parent?.parts[partition]
+  // If segments of the parent cut were deleted, the partition is read from the cluster again.
+  const before = held !== undefined && (await terms.directory.has(held.segments)) ? held : undefined
+  const pass = new PartPass(terms, partition, before)
+  try {
+    return await complete(pass, terms, partition)
+  } finally {
+    await pass.close()
+  }
+}
+
+/** Opens the partition for the pass, and again after each temporary failure. */
+async function complete(pass: PartPass, terms: PartTerms, partition: number): Promise<PartCut> {
+  const away = new Set<string>()
+  let endMs = terms.clock.now() + terms.patienceMs
   let rechecks = 0
   let survey: WriteSurvey | undefined
   let outdated: WriteSurvey | undefined
   for (let attempt = 1; ; attempt++) {
     let why: string
+    const { after } = pass
     const isLast = terms.clock.now() >= endMs
     try {
       survey = await terms.survey(outdated)
@@ -105,10 +89,10 @@ export async function backUpPart(terms: PartTerms, partition: number): Promise<P
       }
       const tooMany = unread.length > terms.begun.unread_max
       if (!tooMany || (isLast && terms.isPartial && opened.unread.length < opened.owners.length)) {
-        const { away: _, ...part } = await readPart(terms, partition, opened, undelivered, unread)
         // A survey by an earlier release has not asked the other datacenters.
-        const { away = unseenIn(terms.begun) } = survey
-        return away.length === 0 ? part : { ...part, away }
+        for (const dc of survey.away ?? unseenIn(terms.begun)) away.add(dc)
+        const { away: _, ...part } = await pass.read(opened, undelivered, unread)
+        return away.size === 0 ? part : { ...part, away: [...away] }
       }
       why = `${unread.join(', ')} cannot be read, and may have the only copy of a write: start them, or use --partial`
     } catch (error) {
@@ -116,7 +100,10 @@ export async function backUpPart(terms: PartTerms, partition: number): Promise<P
       why = error.message
     }
     if (terms.signal.aborted) throw new Interrupted()
-    if (isLast) throw new WorkFailure(`partition ${partition} could not be read: ${why}`)
+    if (pass.after !== after) {
+      endMs = terms.clock.now() + terms.patienceMs
+      attempt = 1
+    } else if (isLast) throw new WorkFailure(`partition ${partition} could not be read: ${why}`)
     // Silent hosts may have returned or been removed, and those with hints may have left.
     outdated = survey
     if (attempt > quietAttempts) terms.waits(why)
@@ -145,73 +132,108 @@ export class Interrupted extends Error {
   }
 }
 
-async function readPart(
-  terms: PartTerms,
-  partition: number,
-  opened: PartitionOpened,
-  undelivered: Undelivered,
-  unread: readonly string[]
-): Promise<PartCut> {
-  const { begun, parent, bucket } = terms
-  const readable = opened.owners.filter(owner => !opened.unread.includes(owner))
-  const trees = isEmpty(undelivered) ? opened.trees : null
-  const held = parent?.parts[partition]
-  // If segments of the parent cut were deleted, the partition is read from the cluster again.
-  const before = held !== undefined && (await terms.directory.has(held.segments)) ? held : undefined
-  if (trees !== null && before !== undefined && parent !== undefined && bucket === undefined) {
-    const isSameClasses = classesHash(classesOfCut(parent)) === classesHash(terms.classes)
-    if (isSameClasses && areRootsEqual(before.trees, trees))
-      return { ...before, isProven: true, isUnchanged: true, unread, isPartial: unread.length > begun.unread_max }
+/**
+ * One pass through a partition, in key order. Each page by itself has all writes to its keys from before the backup began. So the
+ * cursor outlasts a failure, even if other owners are read afterwards.
+ */
+class PartPass {
+  readonly #terms: PartTerms
+  readonly #partition: number
+  readonly #before: PartCut | undefined
+  readonly #ranges: ParentRanges | undefined
+  readonly #writer: PartWriter
+  readonly #size: PageSize
+  /** Hosts that some page lacks. */
+  readonly #unread = new Set<string>()
+  #isPartial = false
+  #after: Key | undefined
+  /** Whether the latest page would have a key if it existed. */
+  #isAsked: (key: Key) => boolean = () => true
+
+  /** @param before the partition in the parent cut */
+  constructor(terms: PartTerms, partition: number, before: PartCut | undefined) {
+    const { directory, classes, clock } = terms
+    const { partitions } = terms.begun
+    const base = before && {
+      segments: before.segments,
+      records: recordsOfPart(directory, before, partitions),
+      isAsked: (key: Key) => this.#isAsked(key),
+      isFolded: before.segments.length >= segmentsMax
+    }
+    this.#terms = terms
+    this.#partition = partition
+    this.#before = before
+    this.#ranges = before && new ParentRanges(recordsOfPart(directory, before, partitions))
+    this.#writer = new PartWriter(directory, { partition, partitions }, classes, base)
+    this.#size = new PageSize(clock)
   }
-  const from = trees === null ? readable : readable.slice(0, 1)
-  const base = before === undefined ? undefined : await baseOf(terms, before, trees === null ? undefined : opened, from[0]!)
-  const place = { partition, partitions: begun.partitions }
-  const writer = new PartWriter(terms.directory, place, terms.classes, base?.base)
-  const notRead = new Set(unread)
-  let oversized = 0
-  try {
-    let after: Key | undefined
+
+  /** The cursor: the writer has all records up to this key. */
+  get after(): Key | undefined {
+    return this.#after
+  }
+
+  /** Reads from the cursor to the end. @throws {StoreError} if it is temporary, open the partition and call this again */
+  async read(opened: PartitionOpened, undelivered: Undelivered, unread: readonly string[]): Promise<PartCut> {
+    const { begun, parent, bucket, classes, clock, requests, signal, bytesPerSecond } = this.#terms
+    const [partition, before] = [this.#partition, this.#before]
+    const readable = opened.owners.filter(owner => !opened.unread.includes(owner))
+    const trees = isEmpty(undelivered) ? opened.trees : null
+    if (trees !== null && before !== undefined && parent !== undefined && bucket === undefined) {
+      const isSameClasses = classesHash(classesOfCut(parent)) === classesHash(classes)
+      if (isSameClasses && areRootsEqual(before.trees, trees))
+        return { ...before, isProven: true, isUnchanged: true, unread, isPartial: unread.length > begun.unread_max }
+    }
+    const from = trees === null ? readable : readable.slice(0, 1)
+    const wanted = { partition, epoch: opened.epoch, from, bucket, pieces: true, ...undelivered }
+    const notRead = new Set(unread)
     do {
-      if (terms.signal.aborted) throw new Interrupted()
-      const startMs = terms.clock.now()
-      const page = await terms.requests.page({
-        partition,
-        epoch: opened.epoch,
-        after,
-        from,
-        bucket,
-        pieces: true,
-        below: base?.below,
-        ...undelivered
-      })
-      checkPage(terms, page.oversized)
-      oversized += page.oversized.length
+      if (signal.aborted) throw new Interrupted()
+      const [startMs, after, pairsMax] = [clock.now(), this.#after, this.#size.pairs]
+      const known = (await this.#ranges?.forPage(after, pairsMax)) ?? []
+      const page = await this.#size.timed(requests.page({ ...wanted, after, pairsMax, known }))
       // The roots agreed without the damaged record: compare again, and read the other owners as well.
       if (page.corrupt.length > 0 && from.length < readable.length)
         throw errorOf(fault('unavailable', `${from.join(', ')} holds damaged records of partition ${partition}`))
-      for (const name of page.corrupt) notRead.add(name)
-      if (notRead.size > begun.unread_max && page.corrupt.length > 0 && !terms.isPartial)
-        throw new WorkFailure(
-          `${page.corrupt.join(', ')} hold damaged records of partition ${partition}, which may be the only copies: run carillon repair --wait first, or omit them with --partial`
-        )
-      let bytes = 0
-      for (const pair of page.pairs) {
-        await writer.add(pair)
-        bytes += pair.key.length + pair.record.length
-      }
-      terms.counted(page.pairs.length, bytes)
-      after = page.next
-      const tookMs = terms.clock.now() - startMs
-      const pauseMs = (bytes * 1_000) / terms.bytesPerSecond - tookMs
-      if (pauseMs > 0) await pause(terms.clock, pauseMs)
-    } while (after !== undefined)
-    const figures = await writer.finish()
+      this.#noteGaps(page, notRead)
+      this.#ranges?.adapt(known.length, page.same.length)
+      this.#isAsked = key => !page.same.includes(rangeOf(known, key))
+      const bytes = await this.#write(page)
+      const pauseMs = (bytes * 1_000) / bytesPerSecond - (clock.now() - startMs)
+      if (pauseMs > 0) await pause(clock, pauseMs)
+    } while (this.#after !== undefined)
+    const figures = await this.#writer.finish()
     const isProven = bucket === undefined && trees !== null && areRootsEqual(figures.trees, trees)
-    const isPartial = notRead.size > begun.unread_max || oversized > 0
-    return { partition, ...figures, isProven, isUnchanged: false, unread: [...notRead].sort(), isPartial }
-  } catch (error) {
-    await writer.abandon()
-    throw error
+    return { partition, ...figures, isProven, isUnchanged: false, unread: [...this.#unread].sort(), isPartial: this.#isPartial }
+  }
+
+  /** Closes the files, and removes a segment that is not finished. */
+  async close(): Promise<void> {
+    await this.#ranges?.close()
+    await this.#writer.abandon()
+  }
+
+  /** @param notRead hosts that were missed since the partition was last opened @throws {WorkFailure} a gap needs `--partial` */
+  #noteGaps({ corrupt, oversized }: PageRead, notRead: Set<string>): void {
+    checkPage(this.#terms, oversized)
+    for (const name of corrupt) notRead.add(name)
+    const areTooMany = notRead.size > this.#terms.begun.unread_max
+    if (areTooMany && corrupt.length > 0 && !this.#terms.isPartial)
+      throw new WorkFailure(
+        `${corrupt.join(', ')} hold damaged records of partition ${this.#partition}, which may be the only copies: run carillon repair --wait first, or omit them with --partial`
+      )
+    for (const name of notRead) this.#unread.add(name)
+    this.#isPartial ||= areTooMany || oversized.length > 0
+  }
+
+  /** Moves the cursor. @returns the size of the page's records */
+  async #write({ pairs, next }: PageRead): Promise<number> {
+    for (const pair of pairs) await this.#writer.add(pair)
+    if (next !== undefined) await this.#writer.pass(next)
+    this.#after = next
+    const bytes = pairs.reduce((sum, { key, record }) => sum + key.length + record.length, 0)
+    this.#terms.counted(pairs.length, bytes)
+    return bytes
   }
 }
 
@@ -221,50 +243,4 @@ function checkPage({ isPartial }: PartTerms, oversized: readonly Key[]): void {
   throw new WorkFailure(
     `the records of ${names} are too large to transfer: upgrade hosts that run 0.4.0 or older, merge their siblings, or use --partial`
   )
-}
-
-/** The parent's records, and which keys may have changed. @param opened undefined if any key may have changed */
-async function baseOf(
-  terms: PartTerms,
-  before: PartCut,
-  opened: PartitionOpened | undefined,
-  host: string
-): Promise<{ readonly base: PartBase; readonly below: readonly number[] | undefined }> {
-  const { directory, begun } = terms
-  const below = opened === undefined || terms.bucket !== undefined ? undefined : await changedBelow(terms, before, opened, host)
-  const wanted = below === undefined ? undefined : new NodeSet(below)
-  const base: PartBase = {
-    segments: before.segments,
-    records: recordsOfPart(directory, before, begun.partitions),
-    isAsked: key => wanted?.has(key) !== false,
-    isFolded: before.segments.length >= segmentsMax
-  }
-  return { base, below }
-}
-
-/**
- * Nodes of the owner's trees below which something differs from the parent cut; undefined if there are too many, or it is
- * unknown.
- */
-async function changedBelow(
-  terms: PartTerms,
-  before: PartCut,
-  { trees }: PartitionOpened,
-  host: string
-): Promise<readonly number[] | undefined> {
-  const { directory, begun, classes, requests } = terms
-  // A bucket's n is changing, or has changed since the backup began.
-  if (classesIn(classes).length !== trees!.length) return undefined
-  const ours = new RecordTrees(classes, Math.max(...trees!.map(({ depth }) => depth)))
-  for await (const { key, record } of recordsOfPart(directory, before, begun.partitions)) ours.add(key, record)
-  const nodes: number[] = []
-  for (const tree of trees!) {
-    const { partition } = before
-    const own = ours.treeOf(tree.n)
-    if (own === undefined) return undefined
-    const found = await differingNodes(tree, own, asked => requests.children(partition, tree.n, host, asked))
-    if (found === undefined) return undefined
-    nodes.push(...found)
-  }
-  return nodes
 }

@@ -56,6 +56,11 @@ export class PartWriter {
     await this.#writer.add({ key, record })
   }
 
+  /** Call when all records up to this key are added. `isAsked` is not called for those keys afterwards. */
+  async pass(last: Key): Promise<void> {
+    await this.#passBefore(`${last}\0` as Key)
+  }
+
   /** Call after the last record. */
   async finish(): Promise<PartFigures> {
     await this.#passBefore(undefined)

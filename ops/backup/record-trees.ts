@@ -1,6 +1,6 @@
 import { ClassLookup, classesFrom, classesIn, type KeyClasses } from '../../actors/ring/key-classes.ts'
-import { hexWord } from '../../model/hex-word.ts'
 import type { Key } from '../../model/key.ts'
+import { rootOf } from '../../model/repair/known-ranges.ts'
 import { MerkleTree } from '../../model/repair/merkle-tree.ts'
 import { digestOf } from '../../model/versions/siblings-codec.ts'
 import type { CutTree, Manifest } from './manifest.ts'
@@ -10,10 +10,9 @@ export class RecordTrees {
   readonly #lookup: ClassLookup
   readonly #trees: ReadonlyMap<number, MerkleTree>
 
-  /** @param depth levels below the root; it does not affect the root */
-  constructor(classes: KeyClasses, depth = 1) {
+  constructor(classes: KeyClasses) {
     this.#lookup = new ClassLookup(classes)
-    this.#trees = new Map(classesIn(classes).map(n => [n, new MerkleTree(depth)]))
+    this.#trees = new Map(classesIn(classes).map(n => [n, new MerkleTree(1)]))
   }
 
   /** @throws {MalformedBytes} */
@@ -21,17 +20,9 @@ export class RecordTrees {
     this.#trees.get(this.#lookup.nOf(key))!.add(key, digestOf(record))
   }
 
-  treeOf(n: number): MerkleTree | undefined {
-    return this.#trees.get(n)
-  }
-
   get roots(): readonly CutTree[] {
     return [...this.#trees].map(([n, tree]) => ({ n, keys: tree.keys, root: rootOf(tree) }))
   }
-}
-
-export function rootOf(tree: MerkleTree): string {
-  return hexWord(tree.high(0)) + hexWord(tree.low(0))
 }
 
 /** Whether two sets of roots are equal, regardless of their order and of classes without keys. */

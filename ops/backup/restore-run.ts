@@ -261,7 +261,12 @@ export class RestoreRun {
     terms: RestoreTerms,
     signal: AbortSignal
   ): Promise<void> {
-    const sources = { requests: this.#requests, retried: this.#retried.bind(this), directory: this.#directory }
+    const sources = {
+      requests: this.#requests,
+      retried: this.#retried.bind(this),
+      directory: this.#directory,
+      clock: this.#clock
+    }
     async function* deletesOf(partition: number): AsyncGenerator<PartRecord> {
       for await (const key of surplusKeys({ cut, begun, bucket, signal, ...sources }, partition)) yield { key, record: noRecord }
     }

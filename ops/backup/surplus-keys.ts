@@ -1,51 +1,110 @@
 import { errorOf } from '../../api/client/errors.ts'
 import { fault } from '../../model/fault.ts'
+import { groupedBy } from '../../model/grouping.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { isDeleted } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import type { CutBegun } from './backup.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
+import type { CutBegun, PartitionOpened } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
-import type { CutRequests, PageRead, Retried } from './cut-requests.ts'
+import type { CutRequests, PageRead, PageWanted, Retried } from './cut-requests.ts'
 import type { Manifest } from './manifest.ts'
-import { recordsOfPart } from './part-records.ts'
+import { PageSize } from './page-size.ts'
+import { type PartRecord, recordsOfPart } from './part-records.ts'
 
 export interface SurplusTerms {
   readonly requests: CutRequests
   readonly retried: Retried
   readonly directory: BackupDirectory
+  readonly clock: Clock
   readonly cut: Manifest
   readonly begun: CutBegun
   readonly bucket: string | undefined
   readonly signal: AbortSignal
 }
 
-/** Keys of the cluster that are kept in memory for one pass over the cut's files. */
+/** Keys of the cluster that are looked up in the cut at a time. */
 const listedMax = 100_000
+/** Partitions of the cut whose files stay open between lookups. Any others are read from their start each time. */
+const cursorsMax = 8
 
 /** The keys of one partition of the cluster that the cut lacks. The two may have different numbers of partitions. */
 export async function* surplusKeys(terms: SurplusTerms, partition: number): AsyncGenerator<Key> {
   const { directory, cut } = terms
-  const listed = new Set<Key>()
+  const cursors = new Map<number, PartCursor>()
+  let listed: Key[] = []
+  try {
+    for await (const { pairs, oversized, next } of pagesOf(terms, partition)) {
+      listed.push(...pairs.flatMap(({ key, record }) => (isDeleted(decodeSiblings(record)) ? [] : key)), ...oversized)
+      if (next !== undefined && listed.length < listedMax) continue
+      for (const [part, keys] of groupedBy(listed.sort(), key => partitionOf(positionOf(key), cut.partitions))) {
+        const cursor = cursors.get(part) ?? new PartCursor(recordsOfPart(directory, cut.parts[part]!, cut.partitions))
+        cursors.set(part, cursor)
+        for (const key of keys) if (!(await cursor.has(key))) yield key
+        if (cursors.size <= cursorsMax) continue
+        cursors.delete(part)
+        await cursor.close()
+      }
+      listed = []
+    }
+  } finally {
+    for (const cursor of cursors.values()) await cursor.close()
+  }
+}
+
+/** Looks up ascending keys in one partition of a cut. */
+class PartCursor {
+  readonly #records: AsyncGenerator<PartRecord>
+  /** Undefined at the end. */
+  #key: string | undefined = ''
+
+  constructor(records: AsyncGenerator<PartRecord>) {
+    this.#records = records
+  }
+
+  async has(key: Key): Promise<boolean> {
+    while (this.#key !== undefined && this.#key < key) {
+      const { value, done } = await this.#records.next()
+      this.#key = done === true ? undefined : value.key
+    }
+    return this.#key === key
+  }
+
+  async close(): Promise<void> {
+    await this.#records.return(undefined)
+  }
+}
+
+/** The partition is opened once, and again after each failure. */
+async function* pagesOf(terms: SurplusTerms, partition: number): AsyncGenerator<PageRead> {
+  const size = new PageSize(terms.clock)
+  let opened: PartitionOpened | undefined
   let after: Key | undefined
+  const read = async (): Promise<PageRead> => {
+    try {
+      opened ??= await terms.requests.open(partition)
+      return await size.timed(pageOf(terms, opened, { partition, after, pairsMax: size.pairs }))
+    } catch (error) {
+      opened = undefined
+      throw error
+    }
+  }
   do {
-    const page = await terms.retried(() => pageOf(terms, partition, after))
-    for (const { key, record } of page.pairs) if (!isDeleted(decodeSiblings(record))) listed.add(key)
-    for (const key of page.oversized) listed.add(key)
+    const page = await terms.retried(read)
+    yield page
     after = page.next
-    if (after !== undefined && listed.size < listedMax) continue
-    for (const part of new Set([...listed].map(key => partitionOf(positionOf(key), cut.partitions))))
-      for await (const { key } of recordsOfPart(directory, cut.parts[part]!, cut.partitions)) listed.delete(key)
-    yield* listed
-    listed.clear()
   } while (after !== undefined && !terms.signal.aborted)
 }
 
-async function pageOf({ requests, begun, bucket }: SurplusTerms, partition: number, after: Key | undefined): Promise<PageRead> {
-  const { epoch, owners, unread, trees } = await requests.open(partition)
+async function pageOf(
+  { requests, begun, bucket }: SurplusTerms,
+  { epoch, owners, unread, trees }: PartitionOpened,
+  place: Pick<PageWanted, 'partition' | 'after' | 'pairsMax'>
+): Promise<PageRead> {
   checkReadable(begun, unread)
   const readable = owners.filter(owner => !unread.includes(owner))
   const from = trees === null ? readable : readable.slice(0, 1)
-  const page = await requests.page({ partition, epoch, after, from, hints: [], owing: [], bucket, below: undefined })
+  const page = await requests.page({ ...place, epoch, from, hints: [], owing: [], bucket })
   if (page.corrupt.length === 0) return page
   throw errorOf(fault('unavailable', `${page.corrupt.join(', ')} hold damaged records: run carillon repair --wait first`))
 }

@@ -169,7 +169,7 @@ t.test(
           const found: SegmentEntry[] = []
           for await (const pair of recordsOfPart(directory, before, 8)) found.push(pair)
           if (textOf(found) !== textOf(sorted(contents))) return false
-          const trees = new RecordTrees(classes, 3)
+          const trees = new RecordTrees(classes)
           for (const { key, record } of sorted(contents)) trees.add(key, record)
           if (!areRootsEqual(trees.roots, before.trees)) return false
           if (before.records !== contents.size || before.tombstones !== [...contents.values()].filter(each => each === 4).length)

@@ -68,7 +68,7 @@ t.test('a record has three siblings of 450 KB, as a merge of replicas may leave'
     })
     const { epoch } = await requests.open(partition)
     const after = keyOfText('files', 'k1')
-    const wanted = { partition, epoch, after, from: ['h1'], hints: [], owing: [], bucket: undefined, below: undefined }
+    const wanted = { partition, epoch, after, from: ['h1'], hints: [], owing: [], bucket: undefined, pairsMax: 64 }
     t.same((await requests.page(wanted)).oversized, [key])
     t.equal(Buffer.compare((await requests.page({ pieces: true, ...wanted })).pairs[0]!.record, record), 0)
   })

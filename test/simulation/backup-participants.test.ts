@@ -245,7 +245,7 @@ t.test('a join begins after the start of a mirror → the mirror stops', async t
 
 t.test('a host of an earlier release ignores the owed writes of a page → the page is not accepted', async t => {
   const requests = new CutRequests({ admin: async () => ({ pairs: [], next: null, corrupt: [], oversized: [] }) })
-  const wanted = { partition: 0, epoch: '', after: undefined, from: ['h1'], hints: [], bucket: undefined, below: undefined }
+  const wanted = { partition: 0, epoch: '', after: undefined, from: ['h1'], hints: [], bucket: undefined, pairsMax: 64 }
   await requests.page({ ...wanted, owing: [] })
   await t.rejects(requests.page({ ...wanted, owing: ['h2'] }), /earlier release/)
 })

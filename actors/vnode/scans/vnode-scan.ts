@@ -1,6 +1,7 @@
 import { bucketOf, type Key, keyLengthOf, systemKeysEnd } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { hasValue } from '../../../model/mergeable/folded.ts'
+import { type KnownRange, withoutKnown } from '../../../model/repair/known-ranges.ts'
 import { NodeSet } from '../../../model/repair/node-set.ts'
 import { decodeSiblings, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { plainRecordLength } from '../../../model/versions/value-coding.ts'
@@ -29,6 +30,7 @@ const countedMax = 256
 /** Returns one page of the partition in key order, filtered by `buckets` and `below`. */
 export function scan(state: Scanned, message: Scan, context: VnodeContext): void {
   if (message.framed !== undefined) return sendParcel(state, message, message.framed, context)
+  if (message.known !== undefined) return sendChanges(state, message, message.known, context)
   // A listing asks for one key more than fits on its page, to see whether more follow.
   const pairsMax = Math.min(message.pairsMax, limits.listPageMax + 1)
   const { after = systemKeysEnd, buckets, work } = message
@@ -52,6 +54,26 @@ export function scan(state: Scanned, message: Scan, context: VnodeContext): void
   }
   const floors = !message.keysOnly && state.floors.isAny ? state.floors.kept : undefined
   context.send(message.replyTo, { kind: 'page', pairs, next, corrupt: page.corrupt.length, floors })
+}
+
+/** Sends the next records to a backup, without those that it has already. */
+function sendChanges(
+  { partition, repair, floors }: Scanned,
+  message: Scan,
+  known: readonly KnownRange[],
+  context: VnodeContext
+): void {
+  const { after = systemKeysEnd, work } = message
+  const last = known.at(-1)?.[0]
+  const end = last === undefined ? undefined : (`${last}\0` as Key)
+  const pairsMax = Math.min(message.pairsMax, limits.listPageMax)
+  const page = scanSlice({ partition, after, pairsMax, end, bytesMax: pageBytesMax }, work, message, context)
+  if (page === undefined) return
+  const { corrupt, next = last } = page
+  repair.foundAll(corrupt, context)
+  const all = page.pairs.map(({ key, record }) => ({ key, siblings: record }))
+  const { pairs, same } = withoutKnown(all, next, known)
+  context.send(message.replyTo, { kind: 'page', pairs, same, next, corrupt: corrupt.length, floors: floors.kept })
 }
 
 /** Sends the next records to a host that takes the partition over. Of those that it has already, only the digest is sent. */

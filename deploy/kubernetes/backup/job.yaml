@@ -18,9 +18,8 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
+      # No deadline, since a large backup may take days. The command fails by itself if the cluster stops answering.
       backoffLimit: 2
-      # A backup that hangs must not hold up the next one.
-      activeDeadlineSeconds: 43200
       template:
         metadata:
           labels:
