@@ -181,7 +181,8 @@ export class VnodeTree {
 
   /** The summary is right now. The trees are not, if a record has vanished from the disk without a write. */
   #recounted(context: VnodeContext): void {
-    const stored = this.#trees && this.#storedTrees(this.#trees.classes, context)
+    const summary = context.resources.store.summary(this.#partition)
+    const stored = summary && this.#trees && ClassTrees.ofSummary(this.#trees.classes, summary)
     if (stored !== undefined && !stored.agreesWith(this.#trees!)) this.#replaceTrees(stored)
   }
 
