@@ -63,6 +63,7 @@ export class OpenTree {
     // The check may have replaced the tree.
     if (this.#isDoubted && !isDoubted) this.suspects = undefined
     this.#isDoubted = isDoubted
+    this.progress = { ...this.progress, isDoubted }
     this.keys = Math.max(ours.keys, keysMinAt(theirs.depth))
     this.depth = Math.min(ours.depth, theirs.depth)
     // A doubted root may be wrong about having no keys.
