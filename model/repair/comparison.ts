@@ -1,3 +1,4 @@
+import { mix32 } from '../hash.ts'
 import type { Key } from '../key.ts'
 
 /** The two hosts of an exchange: the one that leads it, and the other. */
@@ -56,7 +57,7 @@ export function nameOf({ partition, n }: Tree): string {
 /**
  * The comparison with which a run begins.
  * @param shared all trees that the hosts share now
- * @param chance 0 ≤ x < 1. Exchanges begin at different trees, so that two seldom repair the same one at once
+ * @param chance 0 ≤ x < 1. Each exchange has its own order of trees, so that two seldom repair the same one at once
  */
 export function resumed(
   kept: Comparison | undefined,
@@ -69,8 +70,8 @@ export function resumed(
   const known = new Map(kept?.trees.map(tree => [nameOf(tree), tree]))
   if (kept?.terms === terms && known.size === shared.length && shared.every(tree => known.has(nameOf(tree))))
     return { ...kept, runMs: nowMs, window: kept.trees.some(tree => passOf(tree) !== undefined) ? kept.window : window }
-  const first = Math.floor(chance * shared.length)
-  const trees = [...shared.slice(first), ...shared.slice(0, first)].map(({ partition, n }): TreeProgress => {
+  const shuffled = shared.toSorted((a, b) => mix32(a.partition, window) - mix32(b.partition, window))
+  const trees = shuffled.map(({ partition, n }): TreeProgress => {
     const comparedMs = known.get(nameOf({ partition, n }))?.comparedMs ?? nowMs
     return { partition, n, comparedMs, isCurrent: false, pass: undefined, passes: 0 }
   })
