@@ -14,9 +14,11 @@ import { systemClock } from '../runtime/time/system-clock.ts'
 import type { CrashLoop } from '../runtime/supervision/crash.ts'
 import { ThreadGroup, type ThreadGroupOptions } from '../runtime/threads/thread-group.ts'
 import type { ThreadConfig, ThreadSpec } from '../runtime/threads/worker-host.ts'
+import { limits } from '../model/limits.ts'
 import { ReadCache } from '../storage/read-cache.ts'
 import type { Epoch } from '../storage/dot-clock.ts'
 import type { HostIdentity } from '../storage/directory/host-identity.ts'
+import { threadBytesOf } from './disk/host-room.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
 import { hostPort, type TlsMaterial } from '../bus/nats/nats-tls.ts'
 import { addressOfHost } from './configuration/configuration-security.ts'
@@ -460,6 +462,7 @@ export class HostThreads {
       slowRequestMs: host.slowRequestMs,
       traceShare: host.tracesShare,
       watchersMax: host.watchers,
+      keyIndexBytes: host.keyIndexBytes || threadBytesOf(limits.keyIndexBudget, common.threads),
       events: true
     }
     const config: DataThreadSettings = {

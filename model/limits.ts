@@ -60,8 +60,9 @@ export const limits = Object.freeze({
   replicasMax: 16,
   partitionsMin: 8,
   partitionsMax: 65_536,
-  /** Memory of one data thread for the keys of buckets that are listed often. */
-  keyIndexBytesMax: 16 * 1024 * 1024,
+  /** Memory of one data thread for the keys of buckets that are listed often: by default, and at most. */
+  keyIndexBudget: { memoryShare: 1 / 32, bytesMin: 16 * 1024 * 1024, bytesMax: 512 * 1024 * 1024 },
+  keyIndexBytesMax: 2 * 1024 * 1024 * 1024,
   hostsMax: 4096,
   weightMin: 0.01,
   weightMax: 1000,

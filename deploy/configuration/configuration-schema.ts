@@ -278,6 +278,13 @@ export const hostSettingsSchema = Type.Object(
       maximum: limits.hotCacheBytesMax,
       description: 'Memory of each data thread for records that are read often. 0: no cache.'
     }),
+    keyIndexBytes: Type.Integer({
+      default: 0,
+      minimum: 0,
+      maximum: limits.keyIndexBytesMax,
+      description:
+        'Memory of each data thread for the keys of buckets that are listed often. Short listings of a bucket whose keys do not fit are slower. 0: the threads share 1/32 of the usable memory, and each gets from 16 to 512 MiB.'
+    }),
     ...storageSettings,
     storageKeys: Type.String({
       key: 'storage.keys',

@@ -39,6 +39,18 @@ export function fittingThreads(cores: number, memoryBytes: number, hotCacheBytes
   return Math.max(1, Math.min(Math.ceil(cores) - 1, byMemory, limits.dataThreadsMax))
 }
 
+/** A default that follows the memory: the share of all data threads together, and the bounds for each. */
+interface MemoryBudget {
+  readonly memoryShare: number
+  readonly bytesMin: number
+  readonly bytesMax: number
+}
+
+/** What one of the data threads gets of a budget. */
+export function threadBytesOf(budget: MemoryBudget, threads: number, memoryBytes = usableMemory().bytes): number {
+  return Math.min(budget.bytesMax, Math.max(budget.bytesMin, Math.floor((memoryBytes * budget.memoryShare) / threads)))
+}
+
 /**
  * Checks ports, disk and address space before the host starts, because later failures are harder to understand. It creates the
  * data directory.

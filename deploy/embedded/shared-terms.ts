@@ -1,8 +1,15 @@
 import { createHash } from 'node:crypto'
 import { ConfigurationError } from '../configuration/configuration-error.ts'
-import type { HostSettings } from '../configuration/configuration-schema.ts'
+import { type HostSettings, hostSettingsSchema } from '../configuration/configuration-schema.ts'
 
-const valueNames = ['pairBytesMax', 'durability', 'hotCacheBytes', 'storageCompression', 'storageHighWater'] as const
+const valueNames = [
+  'pairBytesMax',
+  'durability',
+  'hotCacheBytes',
+  'keyIndexBytes',
+  'storageCompression',
+  'storageHighWater'
+] as const
 const keyNames = ['storageKeys', 'storageKeysFile', 'storageKeysCommand'] as const
 
 /** The options of `openStore` that belong to the host, so that all of its stores have to agree on them. */
@@ -45,8 +52,11 @@ export function disagreementOf(
   const differences: [key: string, here: unknown, there: unknown][] = []
   if (isNamed && settings.name !== host) differences.push(['name', settings.name, host])
   if (readCacheBytes !== hostsCacheBytes) differences.push(['readCacheBytes', readCacheBytes, hostsCacheBytes])
-  for (const name of valueNames)
-    if (own.values[name] !== terms.values[name]) differences.push([name, own.values[name], terms.values[name]])
+  for (const name of valueNames) {
+    // A holder of an earlier release lacks the options that were added since.
+    const there = terms.values[name] ?? hostSettingsSchema.properties[name].default
+    if (own.values[name] !== there) differences.push([name, own.values[name], there])
+  }
   for (const name of keyNames) {
     const [here, there] = [own.keys[name], terms.keys[name]]
     if (here !== undefined && !isEncrypted(terms)) differences.push([name, 'set', 'no keys'])

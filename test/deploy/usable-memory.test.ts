@@ -1,5 +1,5 @@
 import t from 'tap'
-import { fittingThreads } from '../../deploy/disk/host-room.ts'
+import { fittingThreads, threadBytesOf } from '../../deploy/disk/host-room.ts'
 import { usableMemory } from '../../deploy/machine/usable-memory.ts'
 
 const machine = { bytes: 16_000, availableBytes: 9_000 }
@@ -42,4 +42,12 @@ t.test('default threads: cores, memory and the cache vary → as many as fit, fr
     [192, 500_000, 16, 64]
   ] as const)
     t.equal(fittingThreads(cores, memoryMib * 2 ** 20, cacheMib * 2 ** 20), threads, `${cores} cores, ${memoryMib} MiB`)
+})
+
+t.test('default budget: four threads, and the memory varies → they divide their share, within the bounds', async t => {
+  const budget = { memoryShare: 1 / 10, bytesMin: 20, bytesMax: 100 }
+  t.strictSame(
+    [400, 2_010, 9_000].map(memoryBytes => threadBytesOf(budget, 4, memoryBytes)),
+    [20, 50, 100]
+  )
 })

@@ -57,7 +57,7 @@ export class KeyIndexes {
   #onDrop: ((bucket: string, reason: DropReason) => void) | undefined
   #builds = 0
 
-  constructor(store: Pick<RecordStore, 'failures'>, bytesMax: number = limits.keyIndexBytesMax) {
+  constructor(store: Pick<RecordStore, 'failures'>, bytesMax: number = limits.keyIndexBudget.bytesMin) {
     this.#store = store
     this.#bytesMax = bytesMax
   }

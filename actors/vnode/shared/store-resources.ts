@@ -144,7 +144,7 @@ export function storeResources(
       ...ledgers,
       use: new UseLimits(use),
       changes: new ChangeLists(store, dots, keeping),
-      indexes: new KeyIndexes(store),
+      indexes: new KeyIndexes(store, settings.keyIndexBytes),
       recentKeys: new RecentKeys(),
       erasable: new ErasureLists(),
       clock: new SteadyClock()
@@ -171,6 +171,8 @@ export interface StoreSettings {
   readonly traceShare: number
   /** Change feeds that one client may have open; 0 or undefined: no limit. */
   readonly watchersMax?: number
+  /** Memory for the keys of buckets that are listed often; undefined: the least that a host gives by default. */
+  readonly keyIndexBytes?: number
   /** Whether accepted writes are published as change events. */
   readonly events: boolean
 }
