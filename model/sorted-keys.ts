@@ -3,17 +3,37 @@ import type { Key } from './key.ts'
 import { isInRange, type KeyRange } from './key-range.ts'
 import { limits } from './limits.ts'
 
-/** Entries in order, without gaps. Each has the length of its key and its partition, in two bytes each, and then the key. */
+/**
+ * Entries in order, without gaps. An entry leaves out all that its key has in common with the start of the key before it, up to
+ * `sharedMax` bytes. It has that length in 6 bits, the length of the rest in 10, its partition in 16, and then the rest.
+ */
 interface Block {
   readonly bytes: Buffer
   used: number
 }
 
+/** Where an entry is, or belongs. */
+interface Place {
+  readonly index: number
+  readonly block: Block
+  readonly at: number
+  readonly isFound: boolean
+  /** Bytes that the key shares with the entry before `at`, and with the one there. At most `sharedMax`. */
+  readonly sharedBefore: number
+  readonly sharedAfter: number
+}
+
 const headBytes = 4
+const sharedBits = 6
+const sharedMax = 2 ** sharedBits - 1
 /** Holds at least three of the longest keys. A larger block takes longer to search. */
 const blockBytes = 2_048
 /** The objects that a block needs on the heap. */
 const blockOverheadBytes = 256
+/** A full block is split in halves, so blocks are about this full on average. */
+const usualFill = 2 / 3
+/** The key that was last put together from its entries. */
+const scratch = Buffer.alloc(limits.keyBytesMax)
 
 /**
  * The keys of one bucket with their partitions, in order. They are packed into blocks outside the heap, without the bucket's
@@ -23,6 +43,7 @@ export class SortedKeys {
   readonly #prefix: string
   /** In order. A block is empty only if it is the only one. */
   readonly #blocks: Block[] = [emptyBlock()]
+  #size = 0
 
   constructor(bucket: string) {
     this.#prefix = `${bucket}\0`
@@ -32,31 +53,42 @@ export class SortedKeys {
     return this.#blocks.length * (blockBytes + blockOverheadBytes)
   }
 
+  /** About what `bytes` would be with so many keys like the present ones. */
+  bytesFor(keys: number): number {
+    const entryBytes = this.#blocks.reduce((sum, { used }) => sum + used, 0) / Math.max(1, this.#size)
+    return Math.ceil((keys * entryBytes) / (usualFill * blockBytes)) * (blockBytes + blockOverheadBytes)
+  }
+
   /** Idempotent. */
   add(partition: number, key: Key): void {
-    const skipped = this.#prefix.length
-    const length = key.length - skipped
-    assert(length <= limits.keyBytesMax, 'a sorted key is within the limit of keys')
-    const { index, block, at, isFound } = this.#find(partition, key)
+    assert(key.length - this.#prefix.length <= limits.keyBytesMax, 'a sorted key is within the limit of keys')
+    const { index, block, at, isFound, sharedBefore, sharedAfter } = this.#find(partition, key)
     if (isFound) return
+    const skipped = this.#prefix.length + sharedBefore
+    const length = key.length - skipped
     if (block.used + headBytes + length > blockBytes) {
       this.#split(index)
       return this.add(partition, key)
     }
     const { bytes } = block
-    bytes.copyWithin(at + headBytes + length, at, block.used)
-    bytes.writeUInt16LE(length, at)
-    bytes.writeUInt16LE(partition, at + 2)
+    moveTail(block, at < block.used ? shorten(bytes, at, sharedAfter) : at, at + headBytes + length)
+    writeHead(bytes, at, sharedBefore, length, partition)
     for (let offset = 0; offset < length; offset++) bytes[at + headBytes + offset] = key.charCodeAt(skipped + offset)
-    block.used += headBytes + length
+    this.#size++
   }
 
   delete(partition: number, key: Key): void {
     const { index, block, at, isFound } = this.#find(partition, key)
     if (!isFound) return
-    const end = endOf(block.bytes, at)
-    block.bytes.copyWithin(at, end, block.used)
-    block.used -= end - at
+    const { bytes } = block
+    const next = endOf(bytes, at)
+    // The next entry takes over the bytes that it shared only with this one.
+    const kept = next < block.used ? sharedOf(bytes, next) - sharedOf(bytes, at) : 0
+    if (kept > 0) {
+      writeHead(bytes, at, sharedOf(bytes, at), kept + restOf(bytes, next), partitionAt(bytes, next))
+      moveTail(block, next + headBytes, at + headBytes + kept)
+    } else moveTail(block, next, at)
+    this.#size--
     this.#joinIfSparse(index)
     this.#joinIfSparse(index - 1)
   }
@@ -68,41 +100,55 @@ export class SortedKeys {
     for (let { index } = start; index >= 0 && index < this.#blocks.length; index += isReverse ? -1 : 1) {
       const { bytes, used } = this.#blocks[index]!
       const [from, to] = index !== start.index ? [0, used] : isReverse ? [0, start.at] : [start.at, used]
-      const offsets: number[] = []
-      for (let at = from; at < to; at = endOf(bytes, at)) offsets.push(at)
-      for (const at of isReverse ? offsets.reverse() : offsets) {
-        const key = (this.#prefix + bytes.latin1Slice(at + headBytes, endOf(bytes, at))) as Key
+      const entries = entriesOf(bytes, from, to)
+      for (const { partition, name } of isReverse ? [...entries].reverse() : entries) {
+        const key = (this.#prefix + name) as Key
         if (!isInRange(range, key)) return true
-        if (!visit(bytes.readUInt16LE(at + 2), key)) return false
+        if (!visit(partition, key)) return false
       }
     }
     return true
   }
 
-  /** Where the entry is, or belongs. The bound of a range may lie outside the bucket. */
-  #find(partition: number, key: Key): { index: number; block: Block; at: number; isFound: boolean } {
+  /** The bound of a range may lie outside the bucket. */
+  #find(partition: number, key: Key): Place {
     const blocks = this.#blocks
     const skipped = this.#prefix.length
-    const outside = key.startsWith(this.#prefix) ? 0 : key < this.#prefix ? 1 : -1
+    if (!key.startsWith(this.#prefix)) {
+      const [index, at] = key < this.#prefix ? [0, 0] : [blocks.length - 1, blocks.at(-1)!.used]
+      return { index, block: blocks[index]!, at, isFound: false, sharedBefore: 0, sharedAfter: 0 }
+    }
     let index = 0
     for (let high = blocks.length - 1; index < high; ) {
       const middle = (index + high + 1) >>> 1
-      if ((outside || compare(blocks[middle]!.bytes, 0, partition, key, skipped)) > 0) high = middle - 1
+      const { bytes } = blocks[middle]!
+      if (compare(bytes, 0, partition, key, skipped, equalBytes(bytes, 0, key, skipped)) > 0) high = middle - 1
       else index = middle
     }
     const block = blocks[index]!
-    let at = 0
-    let order = -1
-    while (at < block.used && (order = outside || compare(block.bytes, at, partition, key, skipped)) < 0)
-      at = endOf(block.bytes, at)
-    return { index, block, at, isFound: order === 0 }
+    const { bytes, used } = block
+    let sharedBefore = 0
+    for (let at = 0; at < used; at = endOf(bytes, at)) {
+      const shared = sharedOf(bytes, at)
+      // Such an entry differs from the key in the same byte as the one before it.
+      if (shared > sharedBefore) continue
+      const equal = equalBytes(bytes, at, key, skipped + shared)
+      const order = compare(bytes, at, partition, key, skipped + shared, equal)
+      const sharedAfter = Math.min(sharedMax, shared + equal)
+      if (order >= 0) return { index, block, at, isFound: order === 0, sharedBefore, sharedAfter }
+      sharedBefore = sharedAfter
+    }
+    return { index, block, at: used, isFound: false, sharedBefore, sharedAfter: 0 }
   }
 
   #split(index: number): void {
     const [lower, upper] = [this.#blocks[index]!, emptyBlock()]
     let middle = 0
-    while (middle < lower.used / 2) middle = endOf(lower.bytes, middle)
-    upper.used = lower.bytes.copy(upper.bytes, 0, middle, lower.used)
+    for (; middle < lower.used / 2; middle = endOf(lower.bytes, middle)) restore(lower.bytes, middle)
+    const length = restore(lower.bytes, middle)
+    writeHead(upper.bytes, 0, 0, length, partitionAt(lower.bytes, middle))
+    upper.used = headBytes + scratch.copy(upper.bytes, headBytes, 0, length)
+    upper.used += lower.bytes.copy(upper.bytes, upper.used, endOf(lower.bytes, middle), lower.used)
     lower.used = middle
     this.#blocks.splice(index + 1, 0, upper)
   }
@@ -112,7 +158,12 @@ export class SortedKeys {
     const [lower, upper] = [this.#blocks[index], this.#blocks[index + 1]]
     if (lower === undefined || upper === undefined) return
     if (lower.used > 0 && upper.used > 0 && lower.used + upper.used > 0.7 * blockBytes) return
-    lower.used += upper.bytes.copy(lower.bytes, lower.used, 0, upper.used)
+    if (upper.used > 0) {
+      let length = 0
+      for (let at = 0; at < lower.used; at = endOf(lower.bytes, at)) length = restore(lower.bytes, at)
+      const shared = equalBytes(upper.bytes, 0, scratch.latin1Slice(0, Math.min(length, sharedMax)), 0)
+      lower.used += upper.bytes.copy(lower.bytes, lower.used, shorten(upper.bytes, 0, shared), upper.used)
+    }
     this.#blocks.splice(index + 1, 1)
   }
 }
@@ -121,18 +172,68 @@ function emptyBlock(): Block {
   return { bytes: Buffer.alloc(blockBytes), used: 0 }
 }
 
-function endOf(bytes: Buffer, at: number): number {
-  return at + headBytes + (bytes[at]! | (bytes[at + 1]! << 8))
+function sharedOf(bytes: Buffer, at: number): number {
+  return bytes[at]! & sharedMax
 }
 
-/** Negative if the entry at `at` comes before the key. A damaged key may equal one of another partition. */
-function compare(bytes: Buffer, at: number, partition: number, key: Key, skipped: number): number {
-  const end = endOf(bytes, at)
-  let own = at + headBytes
-  let other = skipped
-  for (; own < end && other < key.length; own++, other++) {
-    const difference = bytes[own]! - key.charCodeAt(other)
-    if (difference !== 0) return difference
+function restOf(bytes: Buffer, at: number): number {
+  return (bytes[at]! | (bytes[at + 1]! << 8)) >> sharedBits
+}
+
+function partitionAt(bytes: Buffer, at: number): number {
+  return bytes[at + 2]! | (bytes[at + 3]! << 8)
+}
+
+function endOf(bytes: Buffer, at: number): number {
+  return at + headBytes + restOf(bytes, at)
+}
+
+function writeHead(bytes: Buffer, at: number, shared: number, rest: number, partition: number): void {
+  bytes.writeUInt16LE(shared | (rest << sharedBits), at)
+  bytes.writeUInt16LE(partition, at + 2)
+}
+
+function moveTail(block: Block, from: number, to: number): void {
+  block.bytes.copyWithin(to, from, block.used)
+  block.used += to - from
+}
+
+/** Has an entry leave out more of its key. Its end stays in place. @returns where it begins now */
+function shorten(bytes: Buffer, at: number, shared: number): number {
+  const saved = shared - sharedOf(bytes, at)
+  writeHead(bytes, at + saved, shared, restOf(bytes, at) - saved, partitionAt(bytes, at))
+  return at + saved
+}
+
+/** Puts an entry's key into `scratch`, which has to hold the key before it. @returns its length */
+function restore(bytes: Buffer, at: number): number {
+  let length = sharedOf(bytes, at)
+  for (let own = at + headBytes, end = endOf(bytes, at); own < end; own++) scratch[length++] = bytes[own]!
+  return length
+}
+
+/** Nothing else may use `scratch` between two entries. */
+function* entriesOf(bytes: Buffer, from: number, to: number): Generator<{ partition: number; name: string }> {
+  for (let at = 0; at < to; at = endOf(bytes, at)) {
+    const length = restore(bytes, at)
+    if (at >= from) yield { partition: partitionAt(bytes, at), name: scratch.latin1Slice(0, length) }
   }
-  return end - own - (key.length - other) || bytes.readUInt16LE(at + 2) - partition
+}
+
+/** How many bytes at the start of an entry's rest equal those of the key after `skipped`. */
+function equalBytes(bytes: Buffer, at: number, key: string, skipped: number): number {
+  const length = Math.min(restOf(bytes, at), key.length - skipped)
+  let equal = 0
+  while (equal < length && bytes[at + headBytes + equal] === key.charCodeAt(skipped + equal)) equal++
+  return equal
+}
+
+/**
+ * Negative if the entry at `at` comes before the key. A damaged key may equal one of another partition.
+ * @param equal the result of `equalBytes`
+ */
+function compare(bytes: Buffer, at: number, partition: number, key: Key, skipped: number, equal: number): number {
+  const own = equal < restOf(bytes, at) ? bytes[at + headBytes + equal]! : -1
+  const other = skipped + equal < key.length ? key.charCodeAt(skipped + equal) : -1
+  return own - other || partitionAt(bytes, at) - partition
 }

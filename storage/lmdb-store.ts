@@ -20,6 +20,7 @@ import { plainFormat, type RecordFormat } from './records/record.ts'
 import {
   type Completion,
   type Durability,
+  type KeyPage,
   type RecordStore,
   type Recount,
   type StoreFigures,
@@ -325,6 +326,21 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#corruptRecords += page.corrupt.length
     if (page.next !== undefined && !isReverse) this.prefetcher.scanned(partition, page.next, page.pairs.length, pairsMax)
     return page
+  }
+
+  keys(partition: number, after: Key, keysMax: number, end: Key): KeyPage {
+    const range = { limit: keysMax, ...tableRange(partition, after, end, false) }
+    const stored = [...(Object.create(this.#table, forScans) as Table).getKeys(range)] as Key[]
+    const next = stored[keysMax - 1]
+    const newer = this.#memory.after(partition, after, next === undefined ? end : (`${next}\0` as Key))
+    if (newer.length === 0) return { keys: stored, next }
+    const present = new Set(stored)
+    for (const { key, record } of newer) {
+      if (record === undefined) present.delete(key)
+      else present.add(key)
+    }
+    const keys = [...present].sort().slice(0, keysMax)
+    return { keys, next: present.size > keysMax ? keys.at(-1) : next }
   }
 
   /** The table may already have some entries of the memory table. They then replace themselves, which changes nothing. */

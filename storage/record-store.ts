@@ -33,6 +33,10 @@ export interface StorePage {
   readonly next: Key | undefined
 }
 
+export interface KeyPage extends Pick<StorePage, 'next'> {
+  readonly keys: readonly Key[]
+}
+
 /** A page of a scan ends early once its records reach this size, unless it sets `bytesMax`. */
 export const scanPageBytesMax = 4 * 1024 * 1024
 
@@ -99,6 +103,8 @@ export interface RecordStore {
   readonly failures: number
   /** Pairs of one partition after `after` and before `end`, in key order. In reverse, `next` is the `end` of the next page. */
   scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key, bytesMax?: number, isReverse?: boolean): StorePage
+  /** The keys that a scan would meet, damaged ones too, without reading their records. Any page may be short, or empty. */
+  keys(partition: number, after: Key, keysMax: number, end: Key): KeyPage
   /**
    * Call it before each page of bulk writes. It sends what has gathered to the table early, so that it leaves memory.
    * @returns false while the table lags behind; the caller should wait, and leave the rest of the memory table to requests

@@ -2,7 +2,15 @@ import type { Envelope } from '../../bus/bus.ts'
 import { WrappedBus } from '../../bus/wrapped-bus.ts'
 import type { Key } from '../../model/key.ts'
 import type { Summary } from '../../model/repair/summary.ts'
-import type { Completion, Durability, RecordStore, Recount, StoreFigures, StorePage } from '../../storage/record-store.ts'
+import type {
+  Completion,
+  Durability,
+  KeyPage,
+  RecordStore,
+  Recount,
+  StoreFigures,
+  StorePage
+} from '../../storage/record-store.ts'
 import { diskOperations, type FileOperations } from '../../storage/file-operations.ts'
 
 /**
@@ -80,6 +88,10 @@ export class FaultyStore implements RecordStore {
 
   scan(...range: Parameters<RecordStore['scan']>): StorePage {
     return this.#store.scan(...range)
+  }
+
+  keys(...range: Parameters<RecordStore['keys']>): KeyPage {
+    return this.#store.keys(...range)
   }
 
   makeRoom(): boolean {

@@ -9,6 +9,7 @@ import {
   scanPageBytesMax,
   type Completion,
   type Durability,
+  type KeyPage,
   type Prefetcher,
   type RecordStore,
   type Recount,
@@ -228,6 +229,11 @@ export class MemoryStore implements RecordStore {
     const isWanted = (key: Key): boolean => isBetween(key, after, end)
     const first = keys.findIndex(isWanted)
     return first < 0 ? [] : keys.slice(first, first + count).filter(isWanted)
+  }
+
+  keys(partition: number, after: Key, keysMax: number, end: Key): KeyPage {
+    const { pairs, corrupt, next } = this.scan(partition, after, keysMax, end)
+    return { keys: [...pairs.map(({ key }) => key), ...corrupt].sort(), next }
   }
 
   scan(

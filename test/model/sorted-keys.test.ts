@@ -7,10 +7,12 @@ import fc from '../properties.ts'
 
 const start = (minLength: number) =>
   fc.array(fc.constantFrom('\0', 'a', '\xff'), { minLength, maxLength: 3 }).map(each => `b\0${each.join('')}` as Key)
-const key = fc.tuple(start(1), fc.constantFrom(0, 100, 509)).map(([first, more]) => (first + 'x'.repeat(more)) as Key)
+const key = fc
+  .tuple(start(1), fc.constantFrom(0, 1, 61, 100, 508), fc.constantFrom('', 'a', 'z'))
+  .map(([first, more, last]) => (first + 'x'.repeat(more) + last) as Key)
 
 t.test('sorted keys: short and longest keys come and go → each walk is that of a sorted set, and the memory returns', async t => {
-  const steps = fc.array(fc.tuple(fc.boolean(), key, start(0), fc.boolean()), { minLength: 300, maxLength: 400 })
+  const steps = fc.array(fc.tuple(fc.boolean(), key, fc.oneof(start(0), key), fc.boolean()), { minLength: 300, maxLength: 400 })
   const partitionOf = (key: Key): number => 65_535 - key.length
   const property = fc.property(steps, steps => {
     const keys = new SortedKeys('b')
@@ -41,3 +43,16 @@ t.test('sorted keys: of 20,000 ascending keys, one in a hundred stays → their 
   }
   t.ok(keys.bytes < 700 * 50, `${keys.bytes} bytes`)
 })
+
+t.test(
+  'sorted keys: 20,000 similar keys of 20 bytes, in any order → under 12 bytes each, as a tenth of them foretells',
+  async t => {
+    const [all, sample] = [new SortedKeys('b'), new SortedKeys('b')]
+    for (let at = 0; at < 20_000; at++) {
+      const number = (at * 7_919) % 20_000
+      for (const keys of number < 2_000 ? [all, sample] : [all]) keys.add(at % 256, `b\0invoice.2026.${1e6 + number}` as Key)
+    }
+    t.ok(all.bytes < 20_000 * 12, `${all.bytes} bytes`)
+    t.ok(Math.abs(sample.bytesFor(20_000) / all.bytes - 1) < 0.4)
+  }
+)

@@ -8,7 +8,7 @@ import { defaultsIn, propertiesOf, versionOf } from '../../ring/bucket-table.ts'
 import { ownersOf, vnodeNameOf } from '../../ring/ring-view.ts'
 import type { RangeRead, ReadRange } from './range-protocol.ts'
 import { firstKeys, readKeys, shortKeysMax } from './indexed-range.ts'
-import { type RangePage, RangeScan, sliceBytesMax } from './range-scan.ts'
+import { type RangePage, RangeScan } from './range-scan.ts'
 import { indexPeriodMs, type UnreadKeys } from '../shared/key-indexes.ts'
 import { encodeParcel } from '../moves/parcel.ts'
 import type { RangeResources } from '../shared/store-resources.ts'
@@ -18,6 +18,7 @@ type FillIndex = { readonly kind: 'fill-index'; readonly unread: UnreadKeys }
 type RangeMessage =
   | ReadRange
   | FillIndex
+  | { readonly kind: 'build-on'; readonly bucket: string }
   | { readonly kind: 'end-period' }
   | { readonly kind: 'scan-on'; readonly id: number }
   | VnodeReply
@@ -26,14 +27,14 @@ type RangeContext = Context<RangeMessage, RangeResources>
 interface RangeState {
   /** Each waits for exactly one `scan-on`. */
   readonly jobs: Map<number, { readonly request: ReadRange; readonly scan: RangeScan; readonly deadlineMs: number }>
+  /** Buckets whose indexes are built in the background. Each waits for exactly one `build-on`. */
+  readonly building: Set<string>
   readonly dropped: Counter
   readonly indexed: Counter
   lastId: number
 }
 
 const jobsMax = 128
-/** Keys that an index takes in one slice. */
-const filledKeysMax = 256
 const busy = fault('overloaded', `${jobsMax} listings are in progress on this thread, which is the limit`, { limit: jobsMax })
 const nothing = new Uint8Array(0)
 
@@ -48,14 +49,18 @@ export const rangeServer: Behaviour<RangeState, RangeMessage, undefined, RangeRe
       'key_index_drops_total',
       'Key indexes given up for lack of memory, or after a fault of the disk'
     )
-    indexes.open((bucket, reason) => {
+    indexes.open((bucket, reason, neededBytes) => {
       drops.add()
-      log.info({ bucket, reason }, 'the key index of a bucket was dropped, so its short listings are slower')
+      log.info(
+        { bucket, reason, neededBytes, keyIndexBytes: indexes.bytesMax },
+        'the key index of a bucket was given up, so its short listings are slower'
+      )
     })
     metrics.observe('key_index_bytes', 'Memory for the keys of buckets that are listed often', () => indexes.bytes)
     context.after(indexPeriodMs, { kind: 'end-period' })
     return {
       jobs: new Map(),
+      building: new Set(),
       dropped: metrics.counter(
         'listing_reads_dropped_total',
         'Reads for listings that a busy thread refused or did not complete'
@@ -68,8 +73,11 @@ export const rangeServer: Behaviour<RangeState, RangeMessage, undefined, RangeRe
   receive(state, message, context) {
     if (message.kind === 'read-range') begin(state, message, context)
     else if (message.kind === 'scan-on') advance(state, message.id, context)
-    else if (message.kind === 'fill-index') fillIndex(message.unread, context)
-    else if (message.kind === 'end-period') {
+    else if (message.kind === 'fill-index') context.resources.shared.indexes.fill(message.unread)
+    else if (message.kind === 'build-on') {
+      state.building.delete(message.bucket)
+      buildIndex(state, message.bucket, context)
+    } else if (message.kind === 'end-period') {
       context.resources.shared.indexes.endPeriod()
       context.after(indexPeriodMs, message)
     }
@@ -94,7 +102,7 @@ function begin(state: RangeState, request: ReadRange, context: RangeContext): vo
     const page = readKeys(store, first, request, keep)
     if (page !== undefined) {
       state.indexed.add()
-      return answer(request, page, context)
+      return answer(state, request, page, context)
     }
     shared.indexes.drop(request.bucket, 'damage')
   }
@@ -103,7 +111,8 @@ function begin(state: RangeState, request: ReadRange, context: RangeContext): vo
   advance(state, state.lastId, context)
 }
 
-function advance({ jobs, dropped }: RangeState, id: number, context: RangeContext): void {
+function advance(state: RangeState, id: number, context: RangeContext): void {
+  const { jobs, dropped } = state
   const { request, scan, deadlineMs } = jobs.get(id)!
   if (context.recently() > deadlineMs) {
     jobs.delete(id)
@@ -112,10 +121,10 @@ function advance({ jobs, dropped }: RangeState, id: number, context: RangeContex
   const page = scan.advance(context.resources.store, () => context.background('listing', { kind: 'scan-on', id }))
   if (page === undefined) return
   jobs.delete(id)
-  answer(request, page, context)
+  answer(state, request, page, context)
 }
 
-function answer(request: ReadRange, page: RangePage, context: RangeContext): void {
+function answer(state: RangeState, request: ReadRange, page: RangePage, context: RangeContext): void {
   // A vnode that reads a damaged record has it repaired.
   for (const { partition, key } of page.corrupt) {
     const vnode = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
@@ -128,21 +137,25 @@ function answer(request: ReadRange, page: RangePage, context: RangeContext): voi
     damaged: page.corrupt.map(({ partition }) => partition),
     ...standingOf(request, context)
   })
-  if ((page.next === undefined ? page.pairs.length : request.pairsMax) <= shortKeysMax) countShortListing(request.bucket, context)
+  if ((page.next === undefined ? page.pairs.length : request.pairsMax) > shortKeysMax) return
+  const { indexes, partitions } = context.resources.shared
+  indexes.listed(request.bucket, partitions)
+  // One slice is part of the listing, since background work waits behind the very scans that the index saves.
+  buildIndex(state, request.bucket, context)
 }
 
-/** A slice of a build is part of its listing. As background work, it would wait behind the very scans that the index saves. */
-function countShortListing(bucket: string, context: RangeContext): void {
+/** Reads a slice of a build. Further ones follow in the background, unless they have to wait for the disk. */
+function buildIndex({ building }: RangeState, bucket: string, context: RangeContext): void {
   const { store, shared } = context.resources
-  const unread = shared.indexes.listed(bucket, shared.partitions)
+  const unread = shared.indexes.nextSlice(bucket)
   if (unread === undefined) return
-  if (!store.prefetcher.areRangesCold()) return fillIndex(unread, context)
-  const resume = () => context.background('listing', { kind: 'fill-index', unread })
-  store.prefetcher.fetchRanges([unread.partition], { isReverse: false, ...unread }, filledKeysMax, resume)
-}
-
-function fillIndex(unread: UnreadKeys, { resources: { store, shared } }: RangeContext): void {
-  shared.indexes.fill(unread, store.scan(unread.partition, unread.after, filledKeysMax, unread.end, sliceBytesMax))
+  if (store.prefetcher.areRangesCold()) {
+    const resume = () => context.background('listing', { kind: 'fill-index', unread })
+    return store.prefetcher.fetchRanges([unread.partition], { isReverse: false, ...unread }, unread.keysMax, resume)
+  }
+  shared.indexes.fill(unread)
+  if (!building.has(bucket)) context.background('listing', { kind: 'build-on', bucket })
+  building.add(bucket)
 }
 
 /** Called after the scan, since the host may have given up a partition meanwhile. */
