@@ -37,8 +37,10 @@ export function judgeHoles(sources: ReadonlyMap<string, FeedSource>, terms: Hole
   const holed = [...sources.values()].filter(({ hole }) => hole !== undefined)
   const filled = new Set(holed)
   const isHopeless = ({ silentMs }: FeedSource): boolean => silentMs !== undefined && nowMs - silentMs >= patienceMs
+  const hasLone = ({ list, hole }: FeedSource): boolean =>
+    [list, ...(hole!.lack.lostFormers ?? [])].some(id => terms.lone.has(id))
   // A list has lost a lone change. If the other lists end without showing it, the store has lost it.
-  for (const source of holed.filter(each => isUndone(each) && terms.lone.has(each.list))) {
+  for (const source of holed.filter(each => isUndone(each) && hasLone(each))) {
     const hasEnded = (each: FeedSource): boolean => each === source || each.clearedMs >= source.hole!.seenMs || isHopeless(each)
     if ([...sources.values()].every(hasEnded)) return { isGap: true, filled: [] }
     filled.delete(source)

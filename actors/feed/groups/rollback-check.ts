@@ -2,7 +2,7 @@ import { type ThreadAddress, threadAddressOf } from '../../../bus/bus.ts'
 import { isFault } from '../../../model/fault.ts'
 import { decodePosition, loneIdOf, type Mark, marksByList } from '../../../model/feed-position.ts'
 import { dataThreadOf, ownersOf } from '../../ring/ring-view.ts'
-import { hasLostMark } from '../../vnode/changes/list-head.ts'
+import { hasLostMark, lostFormersOf } from '../../vnode/changes/list-head.ts'
 import type { FeedPorts } from '../feed-ports.ts'
 import { changeListerOf } from '../feed-protocol.ts'
 import type { ListDescribed } from '../list-protocol.ts'
@@ -98,7 +98,10 @@ export class RollbackCheck {
     const hasNewPositions = this.#positions.size > round.size
     for (const [position, unchecked] of round) {
       const lost = [...lists].flatMap(([thread, list]) => (list?.head && hasLostMark(list.head, unchecked.marks) ? thread : []))
-      const hasLostLone = lost.some(thread => unchecked.marks.has(loneIdOf(lists.get(thread)!.head!.id)))
+      const hasLostLone = lost.some(thread => {
+        const head = lists.get(thread)!.head!
+        return [head.id, ...lostFormersOf(head, unchecked.marks)].some(id => unchecked.marks.has(loneIdOf(id)))
+      })
       if (hasLostLone || areMost(new Set(lost))) {
         this.#state = 'found'
         return this.#onFound()

@@ -64,6 +64,8 @@ export interface Lack {
   readonly has: number
   /** Rises if the list comes to lack later changes. */
   readonly upTo: number
+  /** With `undonePlace`: see `lostFormersOf`. Left out if there are none, and by release 0.4.0. */
+  readonly lostFormers?: readonly number[]
 }
 
 /** Where a consumer continues in a list. */
@@ -109,13 +111,15 @@ export function placeIn(head: Lineage, marks: ReadonlyMap<number, Mark>, end: nu
     return { after: after!, lack: partitions.length === 0 ? undefined : { isAll: false, partitions, has, upTo } }
   }
   const start = after ?? (joinable.length > 0 ? head.from : end)
+  const lostFormers = isUndone ? lostFormersOf(head, marks) : []
   return {
     after: start,
     lack: {
       isAll: true,
       partitions: [...covered],
       has: isUndone ? undonePlace : 0,
-      upTo: after === undefined ? Math.max(upTo, start) : upTo
+      upTo: after === undefined ? Math.max(upTo, start) : upTo,
+      ...(lostFormers.length > 0 && { lostFormers })
     }
   }
 }
@@ -133,6 +137,11 @@ export function hasLostMark({ id, from, runs, formers }: ListRuns, marks: Readon
   const after = marks.get(id)?.[2]
   if (after === undefined) return formers?.some(former => hasLostMark(former, marks)) === true
   return after > from && !isInRuns(runs, after)
+}
+
+/** The ids of the host's former lists that have lost the consumer's marks. Its lone changes still go by these ids. */
+export function lostFormersOf({ formers = [] }: ListRuns, marks: ReadonlyMap<number, Mark>): number[] {
+  return formers.filter(former => hasLostMark(former, marks)).map(({ id }) => id)
 }
 
 function isInRuns(runs: ListHead['runs'], number: number): boolean {

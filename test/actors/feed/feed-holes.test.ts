@@ -14,7 +14,14 @@ function verdictOn(
   { ringMs = 0, nowMs = 200, comparedMs = Number.POSITIVE_INFINITY, n = changes.length, isLone = false } = {}
 ): string {
   const view = ringViewOf(hosts.slice(0, changes.length), [[...changes.keys()]])
-  const terms = { view, ringMs, n, nowMs, lone: { has: () => isLone }, comparisons: { comparedMs: () => comparedMs } }
+  const terms = {
+    view,
+    ringMs,
+    n,
+    nowMs,
+    lone: { has: (list: number) => isLone && list === 0 },
+    comparisons: { comparedMs: () => comparedMs }
+  }
   const sources = view.hosts.map((host, at) => {
     const source = new FeedSource(threadAddressOf(host.name, 'data-0'), host, 0)
     return Object.assign(source, { silentMs: undefined, lastAskedMs: 90 }, changes[at])
@@ -70,4 +77,13 @@ t.test('holes: one of three owners has lost a lone change → a gap once the oth
   t.equal(verdictOn([undone, read, { ...read, clearedMs: 99 }], terms), 'waits')
   t.equal(verdictOn([undone, read, read], { ...terms, isLone: false }), 'filled')
   t.equal(verdictOn([{ hole }, read, read], terms), 'filled')
+})
+
+t.test('holes: the list of a lone change was divided since → a gap only if that former list has lost its mark', async t => {
+  const divided = (id: number) => ({ list: 7, hole: { ...hole, lack: { ...hole.lack, has: undonePlace, lostFormers: [id] } } })
+  const read = { clearedMs: 150, lastAskedMs: 150 }
+  t.same(
+    [0, 1].map(id => verdictOn([divided(id), read, read], { isLone: true, comparedMs: 150 })),
+    ['gap', 'filled']
+  )
 })

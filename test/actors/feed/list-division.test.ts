@@ -119,7 +119,12 @@ t.test(
     for (const threads of [4, 2]) {
       host.restart(threads)
       t.same(host.resume(marks).lacking, partitions)
-      t.equal(placeIn(host.lists()[0]!.head, marks, 0).lack?.has, undonePlace)
+      const { head, end: last } = host.lists()[0]!
+      // From its second request on, a feed also has a mark in the new list.
+      for (const own of [[], [head.id, undonePlace, last]]) {
+        const { lack } = placeIn(head, new Map([...marks, ...marksByList(own)]), last)
+        t.same([lack?.has, lack?.lostFormers], [undonePlace, [id]])
+      }
     }
   }
 )
