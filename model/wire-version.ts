@@ -88,6 +88,9 @@ export const wireOfSkippedNumbers = 17
 /** First version in which exchanges compare a window of keys at a time. */
 export const wireOfWindows = 18
 
+/** First version in which a feed may send a list only that list's own mark. */
+export const wireOfOwnMarks = 18
+
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
 

@@ -23,7 +23,7 @@ import type {
   ListNotes
 } from './list-protocol.ts'
 import { ListUpkeep } from './list-upkeep.ts'
-import { encodeNotes, type ListedPage, pageFor, placeFor, type Wanted } from './listed-changes.ts'
+import { encodeNotes, type ListedPage, needsOtherMarks, pageFor, placeFor, type Wanted } from './listed-changes.ts'
 import { type ListerContext, type ListerStep, type Progress, waitsForNotes } from './lister-context.ts'
 
 export type ChangeListerMessage =
@@ -168,6 +168,10 @@ function answer(asked: Asked, list: ChangeList, isDue: boolean, context: ListerC
   const { request, marks, isNew } = asked
   if (isNew && list.isSaving && !isDue) return false
   const page = isNew ? firstPageOf(list, marks) : pageFor(asked, list, context)
+  if (request.kind === 'list-notes' && request.isPartial === true && needsOtherMarks(page)) {
+    context.send(request.replyTo, { kind: 'marks-needed' })
+    return true
+  }
   const { notes, from, to, lack, isMore } = page
   const isAsExpected = marks.get(list.id)?.[2] === from
   if (!isNew && !isDue && notes.length === 0 && !isMore && isAsExpected) {

@@ -287,6 +287,9 @@ export class FeedSession {
         if (source.list !== list) run.changedMs = this.#ports.now()
         this.#mark(source.advance())
         this.#dropMarks()
+      } else if (reply?.kind === 'marks-needed') {
+        source.isBusy = false
+        source.needsAllMarks = true
       } else this.#askLater(source)
       this.#proceed()
     }

@@ -1,7 +1,7 @@
 import type { ThreadAddress } from '../../bus/bus.ts'
 import type { Mark } from '../../model/feed-position.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
-import { wireOfStoredLists, wireRangeOf } from '../../model/wire-version.ts'
+import { wireOfOwnMarks, wireOfStoredLists, wireRangeOf } from '../../model/wire-version.ts'
 import type { HostView } from '../ring/ring-view.ts'
 import type { Noted } from '../vnode/changes/change-note.ts'
 import { type Lack, undonePlace } from '../vnode/changes/list-head.ts'
@@ -45,7 +45,7 @@ export interface Hole {
   readonly isNewList: boolean
 }
 
-/** What a feed sends with each request. */
+/** What a feed makes a request of. */
 export interface Asking {
   readonly prefix: Key
   /** The marks of all lists; undefined while a feed that begins now takes its first. */
@@ -100,6 +100,8 @@ export class FeedSource {
   isBusy = false
   /** Whether the thread had nothing more to list in its last reply. */
   isAtEnd = false
+  /** Set from a `marks-needed` until the list was read to its end. */
+  needsAllMarks = false
 
   constructor(thread: ThreadAddress, host: HostView, nowMs: number) {
     this.thread = thread
@@ -129,8 +131,12 @@ export class FeedSource {
   request({ prefix, marks, nowMs, sinceMs, waitMs }: Asking): Omit<ListNotes, 'replyTo'> | Omit<ListChanges, 'replyTo'> {
     const rememberedMs = nowMs - sinceMs
     const own = this.list === 0 ? undefined : this.#markAt(this.list, this.#readTo)
+    const wire = wireRangeOf(this.host.version).most
+    const isSteady = this.silentMs === undefined && this.hole === undefined && !this.needsAllMarks
+    if (own !== undefined && isSteady && wire >= wireOfOwnMarks)
+      return { kind: 'list-notes', prefix, marks: own, isPartial: true, rememberedMs, waitMs }
     const all = [...(marks?.values() ?? [])].filter(([list]) => list !== this.list).flat()
-    if (wireRangeOf(this.host.version).most >= wireOfStoredLists)
+    if (wire >= wireOfStoredLists)
       return { kind: 'list-notes', prefix, marks: own === undefined ? marks && all : [...all, ...own], rememberedMs, waitMs }
     const { minted, merged } = this.#earlier ?? { minted: this.#readTo, merged: this.#readTo }
     const place = own === undefined ? { vnode: marks === undefined ? 0 : resumed, known: all } : { vnode: this.list, known: [] }
@@ -161,6 +167,7 @@ export class FeedSource {
     this.list = list
     this.#readTo = to
     this.isAtEnd = !isMore
+    this.needsAllMarks &&= isMore
     this.wallMs = wallMs
     this.lastAskedMs = asked.nowMs
     this.silentMs = undefined

@@ -13,10 +13,17 @@ export interface ListNotes {
   readonly prefix: Key
   /** The feed's marks, as in `FeedPosition`; undefined in the first request of a feed that begins now. */
   readonly marks: readonly number[] | undefined
+  /** Set if `marks` has only that of the thread's list. The reply may then be `marks-needed`. See `wireOfOwnMarks`. */
+  readonly isPartial?: boolean
   /** How far back the feed remembers what it has delivered. Older records are of no use to it. */
   readonly rememberedMs: number
   readonly waitMs: number
-  readonly replyTo: Ref<NotesListed>
+  readonly replyTo: Ref<NotesListed | MarksNeeded>
+}
+
+/** The reply depends on the marks of other lists, so the feed has to ask again with all of them. */
+export interface MarksNeeded {
+  readonly kind: 'marks-needed'
 }
 
 export interface NotesListed {
@@ -194,7 +201,7 @@ export interface ChangesListed {
 export const resumed = -1
 
 /** The replies that a feed server gets. */
-export type ListerReply = NotesListed | ChangesListed | ChangesCounted | ListDescribed
+export type ListerReply = NotesListed | MarksNeeded | ChangesListed | ChangesCounted | ListDescribed
 
 export function listerOn(thread: ThreadAddress): Ref<ChangeSettled | AdoptLists | LendRequest> {
   return refTo(addressOf(thread, changeListerName))

@@ -62,6 +62,11 @@ export function pageFor(wanted: Wanted, list: ChangeList, context: ListerContext
   return { notes, from, to: page.to, lack, isMore: page.to < list.end }
 }
 
+/** Whether a page that was made for the list's own mark alone could differ with the marks of other lists. */
+export function needsOtherMarks({ notes, lack }: ListedPage): boolean {
+  return lack !== undefined || notes.some(({ note }) => note.origins.length > 0)
+}
+
 /** A note that has moved here is not needed if the feed has passed it in a list that had it before. */
 export function isNeeded({ note: { key, origins } }: NumberedNote, { prefix, marks }: Pick<Wanted, 'prefix' | 'marks'>): boolean {
   if (!key.startsWith(prefix)) return false
