@@ -463,6 +463,7 @@ export class HostThreads {
       traceShare: host.tracesShare,
       watchersMax: host.watchers,
       keyIndexBytes: host.keyIndexBytes || threadBytesOf(limits.keyIndexBudget, common.threads),
+      keyListBytes: threadBytesOf(limits.keyListBudget, common.threads),
       events: true
     }
     const config: DataThreadSettings = {

@@ -138,10 +138,12 @@ export const limits = Object.freeze({
   changeRecordsBytesMax: 8 * 1024 * 1024,
   /** Notes that are added to a list between two writes of its head. */
   notesUnsavedMax: 16_384,
-  /** Keys that one data thread lists as the next to expire: once to erase them, and once more while it has feeds. */
-  expiriesHeld: 65_536,
-  /** Deleted keys that one data thread lists. A partition that exceeds its share is scanned for its tombstones instead. */
-  tombstonesHeld: 262_144,
+  /** A list of the next keys to expire has room for this share of the records that its scan reads. Lower: more scans. */
+  expiriesHeldShare: 1 / 4,
+  /** A data thread has room for at least this many such keys: once to erase them, and once more while it has feeds. */
+  expiriesHeldMin: 65_536,
+  /** Memory of one data thread for each of those two, and for its deleted keys. Scans find the keys that do not fit. */
+  keyListBudget: { memoryShare: 1 / 64, bytesMin: 16 * 1024 * 1024, bytesMax: 256 * 1024 * 1024 },
   /** Change feeds that one data thread serves, and the bytes that all of them together use to remember what they delivered. */
   feedsMax: 256,
   feedMemoryBytes: 64 * 1024 * 1024,

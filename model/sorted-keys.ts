@@ -23,6 +23,8 @@ interface Place {
   readonly sharedAfter: number
 }
 
+/** In a `KeyList`, a key includes its bucket, and may begin with a time. */
+const nameBytesMax = limits.keyBytesMax + limits.bucketNameCharactersMax + 8
 const headBytes = 4
 const sharedBits = 6
 const sharedMax = 2 ** sharedBits - 1
@@ -33,7 +35,7 @@ const blockOverheadBytes = 256
 /** A full block is split in halves, so blocks are about this full on average. */
 const usualFill = 2 / 3
 /** The key that was last put together from its entries. */
-const scratch = Buffer.alloc(limits.keyBytesMax)
+const scratch = Buffer.alloc(nameBytesMax)
 
 /**
  * The keys of one bucket with their partitions, in order. They are packed into blocks outside the heap, without the bucket's
@@ -49,6 +51,10 @@ export class SortedKeys {
     this.#prefix = `${bucket}\0`
   }
 
+  get size(): number {
+    return this.#size
+  }
+
   get bytes(): number {
     return this.#blocks.length * (blockBytes + blockOverheadBytes)
   }
@@ -61,7 +67,7 @@ export class SortedKeys {
 
   /** Idempotent. */
   add(partition: number, key: Key): void {
-    assert(key.length - this.#prefix.length <= limits.keyBytesMax, 'a sorted key is within the limit of keys')
+    assert(key.length - this.#prefix.length <= nameBytesMax, 'a sorted key is within the limit of keys')
     const { index, block, at, isFound, sharedBefore, sharedAfter } = this.#find(partition, key)
     if (isFound) return
     const skipped = this.#prefix.length + sharedBefore

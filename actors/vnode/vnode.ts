@@ -11,6 +11,7 @@ import { CorruptRecord } from '../../storage/record-store.ts'
 import { Acknowledgement, refuse, stored } from './writes/acknowledgement.ts'
 import type { NoteRepair, RepairMessage } from './repair/damage-protocol.ts'
 import type { ExpiryMessage } from './deletes/expiry-protocol.ts'
+import { keepExpiries } from './deletes/vnode-expiries.ts'
 import { isBarred } from './barred-hosts.ts'
 import type { FloorMessage, RestoreMessage } from './deletes/floor-protocol.ts'
 import { mergedBytes } from './writes/merged-bytes.ts'
@@ -187,7 +188,6 @@ function waitsForDisk({ partition }: VnodeState, message: VnodeMessage, context:
 
 /** Handles the messages of background work. */
 function maintain(state: VnodeState, message: Background, context: VnodeContext): void {
-  const { erasable } = context.resources.shared
   switch (message.kind) {
     case 'scrub':
     case 'mark-scrub':
@@ -223,12 +223,11 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'owed-recount':
     case 'owed-slice':
       return state.owed.receive(message, context)
-    case 'lend-expiries':
-      return context.send(message.replyTo, { kind: 'expiries-lent', ...erasable.lend(state.partition, message) })
-    case 'return-expiries':
-      return erasable.takeBack(state.partition, message)
+    case 'begin-expiries':
+    case 'update-expiries':
+    case 'complete-expiries':
     case 'drop-expiries':
-      return erasable.drop(state.partition)
+      return keepExpiries(state.partition, message, context)
     default:
       return state.tree.receive(message, state, context)
   }

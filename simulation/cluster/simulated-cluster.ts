@@ -58,6 +58,8 @@ export interface SimulationOptions {
   readonly workBehaviours?: WorkBehaviours
   /** Default: the product's own. */
   readonly floors?: FloorSettings
+  /** See `StoreSettings`. With a small budget, few keys overflow the lists. */
+  readonly keyListBytes?: number
   /**
    * Uid of the first host; the others follow. Clusters that exchange data, such as by a backup, need different uids. Default
    * 1,000.
@@ -454,7 +456,7 @@ export class SimulatedCluster {
         return identity.takeEpoch(thread)
       }
       const dots = dotClockOf(take, store, clock)
-      const settings = memorySettings(this.#defaults(), this.pairBytesMax, false)
+      const settings = { ...memorySettings(this.#defaults(), this.pairBytesMax, false), keyListBytes: this.#options.keyListBytes }
       const keeping = { partition: thread, era: identity.listEra }
       const share = { memory: use, thread, clockOffsetMs: this.clock.now() - clock.now() }
       const resources = storeResources(store, dots, settings, keeping, undefined, undefined, share)

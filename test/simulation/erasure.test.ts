@@ -222,7 +222,7 @@ t.test('erasure: more keys expire in one second than the list holds → all of t
   const keys = Array.from({ length: 120_000 }, (_, index) => keyOfText('b', `k${index}`)).filter(
     key => partitionOf(positionOf(key), 256) === 0
   )
-  t.ok(keys.length > limits.expiriesHeld / 256)
+  t.ok(keys.length > limits.expiriesHeldMin / 256)
   for (const key of keys) client.startPut('h1', key, 'x', 20)
   wait(cluster, 1_000)
   t.equal(recordsIn(cluster).length, keys.length)

@@ -4,7 +4,6 @@ import { agreedTimeOf } from '../../../model/membership/clock-offset.ts'
 import { heldIn } from '../../../model/consistent/held.ts'
 import { type Erasure, erasureOf, nextExpiryOf } from '../../../model/deletes/erasure.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../../model/key.ts'
-import { limits } from '../../../model/limits.ts'
 import { isEntry } from '../../../model/mergeable/entry.ts'
 import { hasVersion, live, merge, type Siblings } from '../../../model/versions/siblings.ts'
 import {
@@ -22,20 +21,19 @@ import { readIfSound } from '../../../storage/record-store.ts'
 import type { CoordinatorMessage, PutReply } from '../../coordinator/coordinator-protocol.ts'
 import { defaultsIn, propertiesOf } from '../../ring/bucket-table.ts'
 import { epochOfAll, isStable, leaderOf, ownersOfAll } from '../../ring/floor-owners.ts'
-import { allBuckets, type BucketChoice } from '../../ring/key-classes.ts'
+import type { BucketChoice } from '../../ring/key-classes.ts'
 import type { RingNews } from '../../ring/ring-news.ts'
 import { participantsOf } from '../../ring/participants.ts'
 import { type HostView, hostsOfAll, vnodeAddressOf, vnodeNameOf } from '../../ring/ring-view.ts'
-import { bucketsWith } from '../../vnode/scans/chosen-keys.ts'
-import type { ErasureList, ErasureListView } from '../../vnode/shared/erasure-lists.ts'
-import type { ExpiriesLent } from '../../vnode/deletes/expiry-protocol.ts'
+import type { ErasureListView } from '../../vnode/shared/erasure-lists.ts'
+import type { ExpiriesBegun, ExpiryUpdate } from '../../vnode/deletes/expiry-protocol.ts'
 import { scanSlice } from '../../vnode/scans/sliced-scan.ts'
-import { Expiries } from '../../vnode/shared/expiries.ts'
+import type { ExpiringKey } from '../../vnode/shared/expiries.ts'
 import type { EraserResources } from '../../vnode/shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import { type FloorAgentMessage, floorAgentName } from '../floors/floor-agent-protocol.ts'
 
-type Reply = VnodeReply | PutReply | ExpiriesLent
+type Reply = VnodeReply | PutReply | ExpiriesBegun
 /** The replies, and two timers: look for expired values; stop waiting for replies, and take the next step. */
 type EraserMessage = Reply | { readonly kind: 'look' } | { readonly kind: 'step' }
 /** What a step did to its pass. If it `waits` for the disk, its message comes again. */
@@ -45,20 +43,26 @@ type EraserContext = Context<EraserMessage, EraserResources>
 /** The work on one partition. */
 interface Pass {
   readonly partition: number
-  /** The keys that the partition's vnode has lent, and those that a scan adds. What is left at the end goes back to it. */
-  readonly list: ErasureList
   readonly ring: RingNews
-  /** Keys to check. Those that still expire afterwards are listed again. */
-  keys: Key[]
+  /** Set if the due keys come from a scan. Otherwise they come from the partition's list. */
+  readonly scan: Scan | undefined
+  /** The last key that was read from the list. Keys that cannot be erased stay listed, and the pass moves on. */
+  listed: ExpiringKey | undefined
+  /** Due keys to check: one page at most. */
+  keys: ExpiringKey[]
   /** The keys whose erasure is in flight. */
-  batch: readonly Key[]
-  /** Set during a scan: the last key that it has read. */
-  after: Key | undefined
-  /** The buckets to scan. */
-  readonly buckets: BucketChoice
+  batch: readonly ExpiringKey[]
   /** What all hosts have confirmed; undefined until they were asked. */
   agreed: { readonly byMs: number; readonly hasHints: boolean } | undefined
   isAsked: boolean
+}
+
+interface Scan {
+  readonly buckets: BucketChoice
+  /** The last key that it has read; undefined at its end. */
+  after: Key | undefined
+  /** Number of `update-expiries` that the vnode was sent. */
+  updates: number
 }
 
 /** How often to look for expired values. */
@@ -119,7 +123,7 @@ class Eraser {
 
   summary(): Record<string, number> {
     const sizes = (this.#partitions ?? []).map(partition => this.#lists.listOf(partition)?.expiries.size ?? 0)
-    return { led: sizes.length, expiring: sizes.reduce((sum, size) => sum + size, this.#pass?.list.expiries.size ?? 0) }
+    return { led: sizes.length, expiring: sizes.reduce((sum, size) => sum + size, 0) }
   }
 
   look(context: EraserContext): void {
@@ -158,49 +162,53 @@ class Eraser {
     this.#timer = this.#asked.size > 0 ? context.after(askMs, { kind: 'step' }) : context.background('expiry', { kind: 'step' })
   }
 
-  /** Borrows keys, reads one page, erases one batch, or ends a pass. */
+  /** Begins a pass, reads one page, erases one batch, or ends a pass. */
   step(message: EraserMessage, context: EraserContext): void {
     this.#asked.clear()
     if (context.postpone('expiry', message)) return
     const pass = this.#pass
     if (pass === undefined) return this.#nextTurn(context)
-    for (const key of pass.batch) relist(pass, key, context)
+    if (pass.batch.length > 0) update(pass, { checked: pass.batch }, context)
     pass.batch = []
     const outcome = this.#advance(pass, message, context)
     if (outcome === 'waits') return
     this.#timer = undefined
     if (outcome === 'advanced') return this.#continue(context)
-    giveBack(pass, context)
+    endScan(pass, context)
     this.#pass = undefined
     this.#nextTurn(context)
   }
 
-  /** Asks the vnode of the next partition for the keys that are due. Its reply begins the pass. */
+  /** Begins the pass of the next partition. Before a scan, its vnode has to begin a new list, which gets the writes meanwhile. */
   #nextTurn(context: EraserContext): void {
     this.#timer = undefined
     const partition = this.#turns.shift()
     const ring = usableRing(context)
     if (partition === undefined || ring === undefined) return
-    const keysMax = limits.expiriesHeld / this.#partitions!.length
-    const loan = { byMs: dueByMs(context), scans: needsScan(this.#lists.listOf(partition), context), keysMax }
+    const begin = { kind: 'begin-expiries', byMs: dueByMs(context), lists: this.#partitions!.length } as const
     const onReply = (reply: Reply): void => {
-      if (reply.kind === 'expiries-lent') this.#pass = passOf(partition, reply, keysMax, ring, context)
+      if (reply.kind === 'expiries-begun') this.#pass = passOf(partition, ring, reply.buckets)
     }
-    this.#ask(ownVnode(partition, context), replyTo => ({ kind: 'lend-expiries', replyTo, ...loan }) as const, onReply, context)
+    if (!needsScan(this.#lists.listOf(partition), context)) this.#pass = passOf(partition, ring)
+    else this.#ask(ownVnode(partition, context), replyTo => ({ ...begin, replyTo }), onReply, context)
     this.#continue(context)
   }
 
   #advance(pass: Pass, message: EraserMessage, context: EraserContext): StepOutcome {
-    const { list, agreed } = pass
+    const { scan, agreed } = pass
     const ring = usableRing(context)
     if (ring === undefined || epochOfAll(ring.view) !== epochOfAll(pass.ring.view)) return 'ended'
     if (pass.isAsked && agreed === undefined) return this.#postpone(context)
-    if (!pass.isAsked && (pass.keys.length > 0 || list.expiries.hasDue(dueByMs(context)))) this.#askAll(pass, context)
-    else if (agreed !== undefined && pass.keys.length > 0) {
-      pass.batch = pass.keys.splice(-keysInFlightMax)
-      for (const key of pass.batch) this.#erase(key, pass, agreed, context)
-    } else if (pass.after !== undefined) return scan(pass, agreed?.byMs ?? dueByMs(context), message, context)
-    else return 'ended'
+    const byMs = agreed?.byMs ?? dueByMs(context)
+    if (scan === undefined) pass.keys = this.#lists.listOf(pass.partition)?.expiries.due(byMs, keysInFlightMax, pass.listed) ?? []
+    if (pass.keys.length === 0) return scan?.after === undefined ? 'ended' : scanPage(pass, scan, byMs, message, context)
+    if (agreed === undefined) this.#askAll(pass, context)
+    else {
+      pass.batch = pass.keys.splice(0, keysInFlightMax)
+      pass.listed = pass.batch.at(-1)
+      // A key that was renewed is listed once for each of its times.
+      for (const key of new Set(pass.batch.map(([each]) => each))) this.#erase(key, pass, agreed, context)
+    }
     return 'advanced'
   }
 
@@ -223,7 +231,6 @@ class Eraser {
       if (answers.length < hosts.length) return
       this.#isPostponed = false
       pass.agreed = { byMs: agreedTimeOf(answers) - graceMs, hasHints: answers.some(({ hints }) => hints) }
-      for (const [key] of pass.list.expiries.take(pass.agreed.byMs)) pass.keys.push(key)
     }
     pass.isAsked = true
     const question = { kind: 'ask-guard', epoch: epochOfAll(view), partition: pass.partition } as const
@@ -338,19 +345,23 @@ function hasWork(list: ErasureListView | undefined, context: EraserContext): boo
   return needsScan(list, context) || list?.expiries.hasDue(dueByMs(context)) === true
 }
 
-function passOf(partition: number, lent: ExpiriesLent, keysMax: number, ring: RingNews, context: EraserContext): Pass {
-  const list = { expiries: new Expiries(keysMax), scannedMs: lent.scannedMs }
-  list.expiries.addAll(lent.keys)
-  const buckets = lent.scannedMs === undefined ? startOver(partition, list, context) : undefined
-  const after = buckets && systemKeysEnd
-  return { partition, list, ring, keys: [], batch: [], after, buckets: buckets ?? allBuckets, agreed: undefined, isAsked: false }
+/** @param buckets those to scan, if any */
+function passOf(partition: number, ring: RingNews, buckets?: BucketChoice): Pass {
+  const scan = buckets && { buckets, after: systemKeysEnd, updates: 0 }
+  return { partition, ring, scan, listed: undefined, keys: [], batch: [], agreed: undefined, isAsked: false }
 }
 
-function giveBack(pass: Pass, context: EraserContext): void {
-  for (const key of pass.keys) relist(pass, key, context)
-  const { expiries, scannedMs } = pass.list
-  const keys = expiries.take(Number.POSITIVE_INFINITY)
-  context.send(ownVnode(pass.partition, context), { kind: 'return-expiries', keys, scannedMs, horizonMs: expiries.horizonMs })
+function update({ partition, scan }: Pass, keys: ExpiryUpdate, context: EraserContext): void {
+  if (scan !== undefined) scan.updates++
+  context.send(ownVnode(partition, context), { kind: 'update-expiries', ...keys })
+}
+
+/** Completes the list, if the pass has scanned all of its buckets. */
+function endScan(pass: Pass, context: EraserContext): void {
+  const { partition, scan, keys } = pass
+  if (scan === undefined || scan.after !== undefined) return
+  if (keys.length > 0) update(pass, { checked: keys }, context)
+  context.send(ownVnode(partition, context), { kind: 'complete-expiries', updates: scan.updates })
 }
 
 /** Whether the partition may have expired values that its list lacks. */
@@ -359,38 +370,23 @@ function needsScan(list: ErasureListView | undefined, context: EraserContext): b
   return list.expiries.horizonMs <= dueByMs(context) && context.now() >= list.scannedMs + rescanMs
 }
 
-/** Empties the list. It stays empty until a value is due, if the summary says when that is. @returns the buckets to scan now */
-function startOver(partition: number, list: ErasureList, context: EraserContext): BucketChoice | undefined {
-  const summary = context.resources.store.summary(partition)
-  let firstMs = summary === undefined ? 0 : Number.POSITIVE_INFINITY
-  for (const { expiresMs } of summary?.buckets.values() ?? []) firstMs = Math.min(firstMs, expiresMs)
-  const buckets = firstMs <= dueByMs(context) ? bucketsWith('expiring', summary) : undefined
-  list.expiries.clear(buckets === undefined ? firstMs : undefined)
-  list.scannedMs = buckets === undefined ? Number.NEGATIVE_INFINITY : undefined
-  return buckets
-}
-
 /** Reads the next page of the partition. Keys that are due join the pass, and those that expire later are listed. */
-function scan(pass: Pass, byMs: number, message: EraserMessage, context: EraserContext): StepOutcome {
-  const { partition, list, after, buckets } = pass
+function scanPage(pass: Pass, scan: Scan, byMs: number, message: EraserMessage, context: EraserContext): StepOutcome {
+  const { partition } = pass
+  const { after, buckets } = scan
   const page = scanSlice({ partition, after, pairsMax: scannedMax, buckets }, 'expiry', message, context)
   if (page === undefined) return 'waits'
   const { pairs, next } = page
+  const found: ExpiringKey[] = []
   for (const { key, record } of pairs) {
     if (outlineOf(record).expiresMs === 0) continue
     const expiresMs = nextExpiryOf(decodeSiblings(record))
-    if (expiresMs <= byMs) pass.keys.push(key)
-    else list.expiries.add(partition, key, expiresMs)
+    if (expiresMs <= byMs) pass.keys.push([key, partition, expiresMs])
+    else if (expiresMs !== Number.POSITIVE_INFINITY) found.push([key, partition, expiresMs])
   }
-  pass.after = next
-  if (next === undefined) list.scannedMs = context.now()
+  if (found.length > 0) update(pass, { found }, context)
+  scan.after = next
   return 'advanced'
-}
-
-/** Lists a key again if it still has a value that expires. */
-function relist({ partition, list }: Pass, key: Key, context: EraserContext): void {
-  const record = readIfSound(context.resources.store, partition, key)
-  if (record !== undefined) list.expiries.add(partition, key, nextExpiryOf(decodeSiblings(record)))
 }
 
 function ignore(): void {}

@@ -2,6 +2,7 @@ import type { Ref } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { admitted, type Floor, isPurgeable, stripped } from '../../../model/deletes/floor.ts'
+import { KeyList } from '../../../model/deletes/key-list.ts'
 import { hintsStart, standInIdOf } from '../../../model/repair/hint.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
@@ -59,17 +60,16 @@ interface Prepared {
 interface Sweep {
   /** The classes whose floors every owner keeps. Other tombstones are only counted: repair would bring them back. */
   readonly agreed: Set<number>
-  /** The listed keys that are left to check. */
-  readonly keys: Key[]
-  /** Set once the summary has shown that the list lacks tombstones: the buckets that are scanned instead, up to `after`. */
+  /** Set once the summary has shown that the list lacks tombstones: the buckets that are scanned instead. */
   buckets: BucketChoice | undefined
+  /** The last key that was checked, in the list or by the scan; undefined at the end. */
   after: Key | undefined
   purged: number
   /** Number of tombstones that remain, by class. */
   readonly left: Map<number, number>
   /** The rounds that wait for a reply, oldest first. */
   readonly waiting: { readonly replyTo: FloorRef; readonly untilMs: number }[]
-  /** Set if a round has asked during the scan, which may have passed keys that can now be purged. Another sweep then follows. */
+  /** Set if a round has asked during the sweep, which may have passed keys that can now be purged. Another sweep then follows. */
   isOutdated?: true
 }
 
@@ -106,15 +106,17 @@ export class VnodeFloors {
   #classes: KeyClasses | undefined
   #sweep: Sweep | undefined
   /** Keys that may have only tombstones. If the summary counts no others, a sweep need not scan. */
-  readonly #deleted = new Set<Key>()
-  /** Those of this thread, which share `limits.tombstonesHeld`. */
+  #deleted = new KeyList()
+  /** Those of this thread, which share `#budgetBytes` for their lists. */
   readonly #partitions: ReadonlySet<number>
+  readonly #budgetBytes: number
 
   constructor(partition: number, records: VnodeRecords, context: VnodeContext) {
     this.#partition = partition
     this.#records = records
     this.#store = context.resources.store
     this.#partitions = context.resources.shared.partitions
+    this.#budgetBytes = context.resources.settings.keyListBytes ?? limits.keyListBudget.bytesMin
     this.#purged = context.metrics.counter(
       'tombstones_purged_total',
       'Tombstones erased after every owner had proved to know them'
@@ -209,7 +211,7 @@ export class VnodeFloors {
     this.#intake = undefined
     // Counted again when the floor agent next asks.
     this.#left = undefined
-    this.#deleted.clear()
+    this.#deleted = new KeyList()
   }
 
   /** A tombstone has been written here. */
@@ -220,7 +222,7 @@ export class VnodeFloors {
 
   /** The next sweep has to check this key. */
   mayBeDeleted(key: Key): void {
-    if (this.#deleted.size < limits.tombstonesHeld / this.#partitions.size) this.#deleted.add(key)
+    if (this.#deleted.bytes < this.#budgetBytes / this.#partitions.size) this.#deleted.add(this.#partition, key)
   }
 
   /**
@@ -313,8 +315,11 @@ export class VnodeFloors {
     context.send(replyTo, {
       kind: 'floor-wanted',
       partition: this.#partition,
-      // The owners differ while their scans purge, so a round would fail.
-      classes: this.#sweep?.buckets !== undefined ? [] : [...wanted].sort((a, b) => a - b),
+      // The owners differ while their sweeps purge, so a round would fail.
+      classes:
+        this.#sweep !== undefined && (this.#sweep.buckets !== undefined || this.#sweep.purged > 0)
+          ? []
+          : [...wanted].sort((a, b) => a - b),
       tombstones: this.#tombstones
     })
   }
@@ -398,14 +403,12 @@ export class VnodeFloors {
 
   #startSweep(classes: readonly number[], replyTo: FloorRef | undefined, context: VnodeContext): void {
     const running = this.#sweep
-    if (running === undefined) context.background('floors', { kind: 'sweep-slice' })
-    // A sweep in progress may have passed keys that can now be purged, so it starts over. A scan does not, or it might never end.
-    if (running?.buckets === undefined) {
-      const { waiting = [], agreed = new Set<number>() } = running ?? {}
-      const keys = [...this.#deleted]
-      this.#sweep = { agreed, keys, buckets: undefined, after: systemKeysEnd, purged: 0, left: new Map(), waiting }
+    // A sweep in progress does not start over, or it might never end.
+    if (running === undefined) {
+      context.background('floors', { kind: 'sweep-slice' })
+      this.#sweep = { agreed: new Set(), buckets: undefined, after: systemKeysEnd, purged: 0, left: new Map(), waiting: [] }
       this.#tombstonesAtSweep = this.#tombstones
-    } else running.isOutdated = true
+    } else if (running.after !== systemKeysEnd) running.isOutdated = true
     for (const n of classes) this.#sweep!.agreed.add(n)
     if (replyTo !== undefined) this.#sweep!.waiting.push({ replyTo, untilMs: context.now() + sweepWaitMs })
   }
@@ -423,13 +426,15 @@ export class VnodeFloors {
       this.#purge(sweep, covered, context)
       sweep.after = page.next
     } else {
-      for (const key of sweep.keys.splice(-slicePairs)) {
+      const listed = this.#deleted.page(slicePairs, sweep.after)
+      for (const [key] of listed) {
+        sweep.after = key
         const record = readIfSound(this.#store, this.#partition, key)
-        this.#deleted.delete(key)
+        this.#deleted.delete(this.#partition, key)
         if (record !== undefined && this.#consider(sweep, key, record, lookup, context)) covered.set(key, record)
       }
       this.#purge(sweep, covered, context)
-      if (sweep.keys.length === 0) this.#scanUnlessListed(sweep, lookup, context)
+      if (listed.length < slicePairs) this.#scanUnlessListed(sweep, lookup, context)
     }
     if (sweep.after === undefined || sweep.waiting.some(({ untilMs }) => untilMs <= context.now())) {
       const left = [...sweep.left.values()].reduce((sum, count) => sum + count, 0)

@@ -10,6 +10,13 @@ export function bucketsWith(count: 'expiring' | 'tombstones', summary: Summary |
   return names.length === 0 ? undefined : { names, isListed: true }
 }
 
+/** How many records a scan of these buckets reads; 0 if there is no summary. */
+export function recordsIn(choice: BucketChoice | undefined, summary: Summary | undefined): number {
+  if (choice === undefined || summary === undefined) return 0
+  const named = choice.names.reduce((sum, name) => sum + (summary.buckets.get(name)?.records ?? 0), 0)
+  return choice.isListed ? named : summary.total('records') - named
+}
+
 /** The first key of the chosen buckets after `after`, damaged or not. Reads one record of each listed bucket at most. */
 export function firstChosen(store: RecordReader, partition: number, after: Key, choice: BucketChoice): Key | undefined {
   for (let from = after; ; ) {

@@ -26,6 +26,8 @@ const nothing = new Uint8Array(0)
 const pageBytesMax = 256 * 1024
 /** Limit on the records counted in one turn. */
 const countedMax = 256
+/** Limit on the expired keys that a count subtracts. It has to read them in the same turn as the summary. */
+const subtractedMax = 1_024
 
 /** Returns one page of the partition in key order, filtered by `buckets` and `below`. */
 export function scan(state: Scanned, message: Scan, context: VnodeContext): void {
@@ -98,7 +100,7 @@ function sendParcel({ partition, repair, floors }: Scanned, message: Scan, wante
 
 /**
  * Counts the live keys by bucket. The summary still counts values that have expired. They are subtracted if the eraser lists them
- * all. Otherwise their buckets are read, one page for each request.
+ * all, and they are few. Otherwise their buckets are read, one page for each request.
  */
 export function count(
   { partition }: Pick<Scanned, 'partition'>,
@@ -125,7 +127,7 @@ export function count(
       add(bucketOf(key), sign, sign * (keyLengthOf(key) + plainRecordLength(siblings.versions, record.length)))
   }
   let unsummed: { after: Key; end?: Key } | undefined = summary === undefined ? { after } : undefined
-  const expired = shared.erasable.expiredBy(partition, nowMs)
+  const expired = shared.erasable.expiredBy(partition, nowMs, subtractedMax)
   const summed = new Set<string>()
   for (const [bucket, { live, liveBytes, expiresMs }] of [...(summary?.buckets ?? [])].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const [start, end] = [`${bucket}\0` as Key, `${bucket}\x01` as Key]

@@ -173,6 +173,8 @@ export interface StoreSettings {
   readonly watchersMax?: number
   /** Memory for the keys of buckets that are listed often; undefined: the least that a host gives by default. */
   readonly keyIndexBytes?: number
+  /** What this thread gets of `limits.keyListBudget`; undefined: the least. */
+  readonly keyListBytes?: number | undefined
   /** Whether accepted writes are published as change events. */
   readonly events: boolean
 }

@@ -16,6 +16,7 @@ import {
   idA,
   prepare,
   raise,
+  replicate,
   restart,
   type Step,
   send,
@@ -129,4 +130,12 @@ t.test('a sweep takes longer than a round waits → it replies in time, goes on,
   play(rig, [prepare, raise([idA, 2]), sweep])
   rig.run(100_000)
   t.equal(onDisk(rig, 'b'), 0)
+})
+
+t.test('the listed tombstones fill several slices, and some have to stay → a sweep checks each once, without a scan', async t => {
+  const rig = rigWith([], 15_000)
+  const deletes = keys.slice(0, 512).map((key, index) => replicate(tombstone(index < 200 ? 2 : 1), { key }))
+  play(rig, deletes, 1)
+  play(rig, [prepare, raise([idA, 1]), send({ kind: 'sweep', n: 3 })])
+  fits(t, rig.replies.at(-1), { kind: 'swept', purged: 312, left: 200 })
 })

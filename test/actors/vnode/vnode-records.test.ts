@@ -47,7 +47,7 @@ for (const [name, way] of Object.entries(ways)) {
     const roots = (): unknown => ask(rig, replyTo => ({ kind: 'roots', classes, replyTo }))
     const context = listContext()
     const list = changes.follow(bucketOf(key), 0, context)
-    erasable.lend(0, { byMs: 0, scans: true, keysMax: 10 })
+    ask(rig, replyTo => ({ kind: 'begin-expiries', byMs: 0, lists: 1, replyTo: replyTo as never }))
     fits(t, roots(), { trees: [{ keys: 0 }] })
     const from = list.end
     ask(rig, replyTo => way(recordOf(vnodeIdOf(9, 1), 1, { expiresMs: 4e12 }), replyTo))
