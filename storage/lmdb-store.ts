@@ -207,11 +207,11 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     if (this.#view === undefined && this.#keepsViews)
       this.#view = { transaction: this.#table.useReadTransaction(), timer: setTimeout(this.#endView, viewMs).unref() }
     const startMs = performance.now()
-    const packed = tableRecord(this.#table, partition, key, this.#view)
+    const framed = tableRecord(this.#table, partition, key, this.#view)
     this.prefetcher.read(performance.now() - startMs)
-    if (packed === undefined) return undefined
+    if (framed === undefined) return undefined
     try {
-      const record = this.#format.read(packed, packed.length, partition, key, cache && this.#allocate)
+      const record = this.#format.read(framed, framed.length, partition, key, cache && this.#allocate)
       cache?.put(partition, key, record)
       return record
     } catch (error) {
@@ -526,9 +526,9 @@ function mergedPage(
         }
       } else if (stored.done !== true) {
         last = storedKey!
-        const packed = stored.value.value
-        bytes += packed.length
-        const record = verified(packed, partition, last, corrupt, format)
+        const framed = stored.value.value
+        bytes += framed.length
+        const record = verified(framed, partition, last, corrupt, format)
         if (record !== undefined) pairs.push({ key: last, record })
       }
       if (storedKey === last && stored.done !== true) stored = older.next()
@@ -538,9 +538,9 @@ function mergedPage(
   }
 }
 
-function verified(packed: Buffer, partition: number, key: Key, corrupt: Key[], format: RecordFormat): Uint8Array | undefined {
+function verified(framed: Buffer, partition: number, key: Key, corrupt: Key[], format: RecordFormat): Uint8Array | undefined {
   try {
-    return format.read(packed, packed.length, partition, key)
+    return format.read(framed, framed.length, partition, key)
   } catch (error) {
     if (!(error instanceof CorruptRecord)) throw error
     corrupt.push(key)

@@ -2,7 +2,7 @@ import { closeSync, constants, openSync, readSync, write } from 'node:fs'
 import { join } from 'node:path'
 import type { Key } from '../../model/key.ts'
 import { entryBytes, readEntry, writeEntry, type EntryView } from '../../storage/log/log-segment.ts'
-import { unpackRecord } from '../../storage/records/record.ts'
+import { unframeRecord } from '../../storage/records/record.ts'
 import type { Completion } from '../../storage/record-store.ts'
 import type { Bench } from '../question.ts'
 import { distinctKeys, keysOf, measurePuts, measureReads, partitionOfNumber, report } from './load.ts'
@@ -63,7 +63,7 @@ class HashIndexedLog {
     readSync(this.#fd, entry, 0, length, Math.floor(place / 2 ** 16))
     const view: EntryView = { partition: 0, key, recordStart: 0, recordEnd: 0 }
     readEntry(entry, 0, entry.length, view)
-    return unpackRecord(entry.subarray(view.recordStart), view.recordEnd - view.recordStart, partition, key)
+    return unframeRecord(entry.subarray(view.recordStart), view.recordEnd - view.recordStart, partition, key)
   }
 
   /** Reads a partition in key order. The log is unordered, so this sorts the index first. */

@@ -100,19 +100,19 @@ export class RecordCipher implements RecordFormat {
   }
 
   /** @throws {UnknownKey} if the record's key is missing. Such a record is not damaged, so it must not be repaired */
-  read(packed: Buffer, length: number, partition: number, key: Key, allocate = Buffer.allocUnsafe): Uint8Array {
-    if (packed[1] !== encryptedFlag || packed[0] !== formatVersion) {
-      const payload = plainFormat.read(packed, length, partition, key, allocate)
+  read(framed: Buffer, length: number, partition: number, key: Key, allocate = Buffer.allocUnsafe): Uint8Array {
+    if (framed[1] !== encryptedFlag || framed[0] !== formatVersion) {
+      const payload = plainFormat.read(framed, length, partition, key, allocate)
       // The checksum does not cover the flags.
-      if (length >= bodyAt && Buffer.isBuffer(this.#decrypted(packed, length, partition, key)))
+      if (length >= bodyAt && Buffer.isBuffer(this.#decrypted(framed, length, partition, key)))
         throw new CorruptRecord(key, 'its flags are those of a plain record, but it is encrypted')
       return payload
     }
     if (length < bodyAt) throw new CorruptRecord(key, `it has ${length} bytes, fewer than its header`)
-    const why = checksumFaultOf(packed, hash32(packed.subarray(idAt, length), recordSeed(partition, key)))
+    const why = checksumFaultOf(framed, hash32(framed.subarray(idAt, length), recordSeed(partition, key)))
     if (why !== undefined) throw new CorruptRecord(key, why)
-    const body = this.#decrypted(packed, length, partition, key)
-    if (body === undefined) throw new UnknownKey(packed.toString('hex', idAt, nonceAt))
+    const body = this.#decrypted(framed, length, partition, key)
+    if (body === undefined) throw new UnknownKey(framed.toString('hex', idAt, nonceAt))
     if (body === 'changed') throw new CorruptRecord(key, 'it was changed without the encryption key')
     const payload = allocate(body.length)
     payload.set(body)
@@ -120,14 +120,14 @@ export class RecordCipher implements RecordFormat {
   }
 
   /** @returns undefined if the record's key is missing, or 'changed' if authentication fails */
-  #decrypted(packed: Buffer, length: number, partition: number, key: Key): Buffer | 'changed' | undefined {
-    const id = packed.toString('hex', idAt, nonceAt)
+  #decrypted(framed: Buffer, length: number, partition: number, key: Key): Buffer | 'changed' | undefined {
+    const id = framed.toString('hex', idAt, nonceAt)
     const secret = this.#keys.find(each => each.id === id)?.secret
     if (secret === undefined) return undefined
-    const decipher = createDecipheriv(algorithm, secret, packed.subarray(nonceAt, tagAt), { authTagLength: tagBytes })
+    const decipher = createDecipheriv(algorithm, secret, framed.subarray(nonceAt, tagAt), { authTagLength: tagBytes })
     decipher.setAAD(this.#placeOf(partition, key))
-    decipher.setAuthTag(packed.subarray(tagAt, bodyAt))
-    const body = decipher.update(packed.subarray(bodyAt, length))
+    decipher.setAuthTag(framed.subarray(tagAt, bodyAt))
+    const body = decipher.update(framed.subarray(bodyAt, length))
     try {
       decipher.final()
     } catch {
@@ -136,8 +136,8 @@ export class RecordCipher implements RecordFormat {
     return body
   }
 
-  isCurrent(packed: Buffer): boolean {
-    return packed[1] === encryptedFlag && packed.toString('hex', idAt, nonceAt) === this.current
+  isCurrent(framed: Buffer): boolean {
+    return framed[1] === encryptedFlag && framed.toString('hex', idAt, nonceAt) === this.current
   }
 
   #beginNonces(): void {

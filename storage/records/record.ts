@@ -17,20 +17,20 @@ export const encryptedFlag = 2
 
 /** How a store writes records to its log and table, and reads them there. */
 export interface RecordFormat {
-  /** Size of the packed record. */
+  /** Size of the framed record. */
   sizeOf(payload: Uint8Array): number
-  /** @returns the end of the packed record in `target` */
+  /** @returns the end of the framed record in `target` */
   write(target: Uint8Array, at: number, partition: number, key: Key, payload: Uint8Array): number
   /**
-   * Verifies a packed record and copies its payload.
-   * @param packed may be longer than the record, because LMDB returns a reused buffer
+   * Verifies a framed record and copies its payload.
+   * @param framed may be longer than the record, because LMDB returns a reused buffer
    * @param length size of the record
    * @param allocate allocates the copy; default: Node's pool of small buffers
    * @throws {CorruptRecord} if the checksum does not match, or the format is unknown
    */
-  read(packed: Buffer, length: number, partition: number, key: Key, allocate?: (bytes: number) => Buffer): Uint8Array
+  read(framed: Buffer, length: number, partition: number, key: Key, allocate?: (bytes: number) => Buffer): Uint8Array
   /** Whether the record is in the current format and, if encrypted, under the current key. */
-  isCurrent(packed: Buffer): boolean
+  isCurrent(framed: Buffer): boolean
 }
 
 /**
@@ -55,7 +55,7 @@ export function writeKey(target: Buffer, at: number, key: string): number {
 }
 
 /** @returns the end of the record in `target` */
-export function packRecord(target: Uint8Array, at: number, partition: number, key: Key, payload: Uint8Array): number {
+export function frameRecord(target: Uint8Array, at: number, partition: number, key: Key, payload: Uint8Array): number {
   target[at] = formatVersion
   target[at + 1] = 0
   writeChecksum(target, at, hash32(payload, recordSeed(partition, key)))
@@ -63,7 +63,7 @@ export function packRecord(target: Uint8Array, at: number, partition: number, ke
   return at + recordHeaderBytes + payload.length
 }
 
-/** @param at start of the packed record */
+/** @param at start of the framed record */
 export function writeChecksum(target: Uint8Array, at: number, checksum: number): void {
   target[at + 2] = checksum
   target[at + 3] = checksum >>> 8
@@ -72,40 +72,40 @@ export function writeChecksum(target: Uint8Array, at: number, checksum: number):
 }
 
 /** @returns undefined if the record has this checksum */
-export function checksumFaultOf(packed: Buffer, actual: number): string | undefined {
-  const stored = (packed[2]! | (packed[3]! << 8) | (packed[4]! << 16) | (packed[5]! << 24)) >>> 0
+export function checksumFaultOf(framed: Buffer, actual: number): string | undefined {
+  const stored = (framed[2]! | (framed[3]! << 8) | (framed[4]! << 16) | (framed[5]! << 24)) >>> 0
   return stored === actual ? undefined : `its checksum is ${actual.toString(16)}, stored is ${stored.toString(16)}`
 }
 
 /** See `RecordFormat.read`. */
-export function unpackRecord(
-  packed: Buffer,
+export function unframeRecord(
+  framed: Buffer,
   length: number,
   partition: number,
   key: Key,
   allocate: (bytes: number) => Buffer = Buffer.allocUnsafe
 ): Uint8Array {
   if (length < recordHeaderBytes) throw new CorruptRecord(key, `it has ${length} bytes, fewer than its header`)
-  if (packed[0] !== formatVersion) throw new CorruptRecord(key, `its format version is ${packed[0]}, expected ${formatVersion}`)
-  if (packed[1] !== 0) throw new CorruptRecord(key, `its flags are ${packed[1]}, none is known`)
+  if (framed[0] !== formatVersion) throw new CorruptRecord(key, `its format version is ${framed[0]}, expected ${formatVersion}`)
+  if (framed[1] !== 0) throw new CorruptRecord(key, `its flags are ${framed[1]}, none is known`)
   const payload = allocate(length - recordHeaderBytes)
-  packed.copy(payload, 0, recordHeaderBytes, length)
-  const why = checksumFaultOf(packed, hash32(payload, recordSeed(partition, key)))
+  framed.copy(payload, 0, recordHeaderBytes, length)
+  const why = checksumFaultOf(framed, hash32(payload, recordSeed(partition, key)))
   if (why !== undefined) throw new CorruptRecord(key, why)
   return payload
 }
 
-/** Like `unpackRecord`, without a copy. @returns undefined if the record is damaged */
-export function payloadView(packed: Buffer, partition: number, key: Key): Uint8Array | undefined {
-  if (packed.length < recordHeaderBytes || packed[0] !== formatVersion || packed[1] !== 0) return undefined
-  const payload = new Uint8Array(packed.buffer, packed.byteOffset + recordHeaderBytes, packed.length - recordHeaderBytes)
-  return checksumFaultOf(packed, hash32(payload, recordSeed(partition, key))) === undefined ? payload : undefined
+/** Like `unframeRecord`, without a copy. @returns undefined if the record is damaged */
+export function payloadView(framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
+  if (framed.length < recordHeaderBytes || framed[0] !== formatVersion || framed[1] !== 0) return undefined
+  const payload = new Uint8Array(framed.buffer, framed.byteOffset + recordHeaderBytes, framed.length - recordHeaderBytes)
+  return checksumFaultOf(framed, hash32(payload, recordSeed(partition, key))) === undefined ? payload : undefined
 }
 
 /** Records that are not encrypted. */
 export const plainFormat: RecordFormat = Object.freeze({
   sizeOf: (payload: Uint8Array) => recordHeaderBytes + payload.length,
-  write: packRecord,
-  read: unpackRecord,
-  isCurrent: (packed: Buffer) => packed[1] === 0
+  write: frameRecord,
+  read: unframeRecord,
+  isCurrent: (framed: Buffer) => framed[1] === 0
 })

@@ -48,27 +48,27 @@ export class TableCompression {
     this.#atMs = now()
   }
 
-  /** @returns the record to store: `packed` itself, or a smaller record of the same versions */
-  toStore(packed: Buffer, partition: number, key: Key): Buffer {
-    if (packed.length < limits.deflatedBytesMin) return packed
+  /** @returns the record to store: `framed` itself, or a smaller record of the same versions */
+  toStore(framed: Buffer, partition: number, key: Key): Buffer {
+    if (framed.length < limits.deflatedBytesMin) return framed
     const startedMs = this.#now()
     const accruedMs = (startedMs - this.#atMs) * limits.tableCompressionShareMax
     this.#allowanceMs = Math.min(limits.tableCompressionMsMax, this.#allowanceMs + accruedMs)
     this.#atMs = startedMs
     if (this.#allowanceMs <= 0) {
       this.#skipped++
-      return packed
+      return framed
     }
-    const record = smallerRecord(packed, partition, key, this.#format)
+    const record = smallerRecord(framed, partition, key, this.#format)
     const spentMs = this.#now() - startedMs
     this.#spentMs += spentMs
     this.#allowanceMs -= spentMs
     if (record === undefined) {
       this.#left++
-      return packed
+      return framed
     }
     this.#smaller++
-    this.#plainBytes += packed.length
+    this.#plainBytes += framed.length
     this.#storedBytes += record.length
     return record
   }
@@ -90,23 +90,23 @@ export class TableCompression {
  *
  * Users' keys contain only siblings. System records (hints, floors, replication notes, marks) have other formats; they are
  * recognized by their keys and never touched. Damaged records are not touched either, so that their checksum keeps failing.
- * @param packed exactly one record
- * @returns a new record with its own bytes; undefined if `packed` should be stored unchanged
+ * @param framed exactly one record
+ * @returns a new record with its own bytes; undefined if `framed` should be stored unchanged
  */
 export function smallerRecord(
-  packed: Buffer,
+  framed: Buffer,
   partition: number,
   key: Key,
   format: RecordFormat = plainFormat
 ): Buffer | undefined {
   if (key <= systemKeysEnd) return undefined
   // An encrypted record has to be read first. Other ones are verified only if they can be compressed at all.
-  const payload = format === plainFormat ? packed.subarray(recordHeaderBytes) : payloadOf(packed, partition, key, format)
+  const payload = format === plainFormat ? framed.subarray(recordHeaderBytes) : payloadOf(framed, partition, key, format)
   const siblings = payload === undefined ? undefined : siblingsIn(payload)
   if (siblings === undefined) return undefined
   const tried = new Set(siblings.versions.filter(isWorthTrying))
   if (tried.size === 0) return undefined
-  if (format === plainFormat && payloadOf(packed, partition, key, format) === undefined) return undefined
+  if (format === plainFormat && payloadOf(framed, partition, key, format) === undefined) return undefined
   let isSmaller = false
   const versions = siblings.versions.map(version => {
     const stored = tried.has(version) ? deflated(version) : undefined
@@ -132,9 +132,9 @@ function siblingsIn(payload: Uint8Array): Siblings | undefined {
 }
 
 /** @returns undefined if the record is damaged, or encrypted under an earlier key */
-function payloadOf(packed: Buffer, partition: number, key: Key, format: RecordFormat): Uint8Array | undefined {
+function payloadOf(framed: Buffer, partition: number, key: Key, format: RecordFormat): Uint8Array | undefined {
   try {
-    return format.read(packed, packed.length, partition, key)
+    return format.read(framed, framed.length, partition, key)
   } catch (error) {
     if (error instanceof CorruptRecord || error instanceof UnknownKey) return undefined
     throw error

@@ -91,16 +91,16 @@ export class TableSummaries {
 
   /** Counts that `after` replaces the table's record of a user's key. @returns false if the summary must be discarded */
   change(table: Table, summary: Summary, partition: number, key: Key, after: Uint8Array | undefined): boolean {
-    const packed = tableRecord(table, partition, key)
-    const before = packed && this.recordIn(packed, partition, key)
-    return (packed === undefined || before !== undefined) && summary.change(key, before, after)
+    const framed = tableRecord(table, partition, key)
+    const before = framed && this.recordIn(framed, partition, key)
+    return (framed === undefined || before !== undefined) && summary.change(key, before, after)
   }
 
-  /** @returns undefined if the record cannot be read; a plain record is not copied, and is valid only as long as `packed` */
-  protected recordIn(packed: Buffer, partition: number, key: Key): Uint8Array | undefined {
-    if (this.#format === plainFormat) return payloadView(packed, partition, key)
+  /** @returns undefined if the record cannot be read; a plain record is not copied, and is valid only as long as `framed` */
+  protected recordIn(framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
+    if (this.#format === plainFormat) return payloadView(framed, partition, key)
     try {
-      return this.#format.read(packed, packed.length, partition, key)
+      return this.#format.read(framed, framed.length, partition, key)
     } catch (error) {
       if (error instanceof CorruptRecord || error instanceof UnknownKey) return undefined
       throw error
@@ -109,9 +109,9 @@ export class TableSummaries {
 
   /** @param name of a bucket; empty for the head, which is missing if it is not intact */
   #payloadOf(table: Table, partition: number, name: string): Uint8Array | undefined {
-    const packed = table.getBinary(headOf(partition) + name)
+    const framed = table.getBinary(headOf(partition) + name)
     try {
-      return packed && plainFormat.read(packed, packed.length, partition, this.seedOf(name))
+      return framed && plainFormat.read(framed, framed.length, partition, this.seedOf(name))
     } catch (error) {
       if (name === '') return undefined
       throw error
@@ -119,10 +119,10 @@ export class TableSummaries {
   }
 
   /** As `recordIn`, for a record from a batch of the log, whose checksum was just verified. */
-  protected newRecordIn(packed: Buffer, partition: number, key: Key): Uint8Array | undefined {
-    return this.#format === plainFormat && packed[1] === 0
-      ? packed.subarray(recordHeaderBytes)
-      : this.recordIn(packed, partition, key)
+  protected newRecordIn(framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
+    return this.#format === plainFormat && framed[1] === 0
+      ? framed.subarray(recordHeaderBytes)
+      : this.recordIn(framed, partition, key)
   }
 
   protected hasHead(table: Table, partition: number): boolean {
@@ -148,21 +148,21 @@ export class SummaryWriter extends TableSummaries {
     for (const key of keys) if (key > systemKeysEnd) buckets.add(bucketOf(key))
     const present = keys.length < bulkKeysMin ? undefined : fewKeysIn(table, partition, keys[0]!, keys.at(-1)!)
     let summary = buckets.size === 0 || this.stamp === undefined ? undefined : this.read(table, partition, buckets)
-    const counts = (counted: Summary, key: Key, packed: Buffer, after: Uint8Array | undefined): boolean => {
-      if (after === undefined && packed.length > 0) return false
+    const counts = (counted: Summary, key: Key, framed: Buffer, after: Uint8Array | undefined): boolean => {
+      if (after === undefined && framed.length > 0) return false
       return present?.has(key) === false
         ? counted.change(key, undefined, after)
         : this.change(table, counted, partition, key, after)
     }
     return {
-      /** @param packed empty for an erasure */
-      count: (key: Key, packed: Buffer): void => {
+      /** @param framed empty for an erasure */
+      count: (key: Key, framed: Buffer): void => {
         const recount = this.#recounts.get(partition)
         const isRecounted = recount !== undefined && key <= recount.after
         if (key <= systemKeysEnd || (summary === undefined && !isRecounted)) return
-        const after = packed.length === 0 ? undefined : this.newRecordIn(packed, partition, key)
-        if (summary !== undefined && !counts(summary, key, packed, after)) summary = undefined
-        if (isRecounted && !counts(recount.summary, key, packed, after)) this.#recounts.delete(partition)
+        const after = framed.length === 0 ? undefined : this.newRecordIn(framed, partition, key)
+        if (summary !== undefined && !counts(summary, key, framed, after)) summary = undefined
+        if (isRecounted && !counts(recount.summary, key, framed, after)) this.#recounts.delete(partition)
       },
       changes: (): TableChange[] => {
         if (buckets.size === 0) return []
@@ -219,9 +219,9 @@ export class SummaryWriter extends TableSummaries {
   }
 
   #entry(partition: number, name: string, payload: Uint8Array | undefined): TableChange {
-    const packed = payload && Buffer.allocUnsafe(plainFormat.sizeOf(payload))
-    if (packed !== undefined) plainFormat.write(packed, 0, partition, this.seedOf(name), payload!)
-    return [headOf(partition) + name, packed]
+    const framed = payload && Buffer.allocUnsafe(plainFormat.sizeOf(payload))
+    if (framed !== undefined) plainFormat.write(framed, 0, partition, this.seedOf(name), payload!)
+    return [headOf(partition) + name, framed]
   }
 }
 

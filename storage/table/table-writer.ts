@@ -335,9 +335,9 @@ export class TableWriter {
       const pairs = content.partitions.get(partition)!
       const recordOf = (key: Key): Buffer => {
         const place = pairs.get(key)!
-        const packed = content.bytes.subarray(placeStart(place), placeStart(place) + placeLength(place))
-        bytes += packed.length
-        return compression?.toStore(packed, partition, key) ?? packed
+        const framed = content.bytes.subarray(placeStart(place), placeStart(place) + placeLength(place))
+        bytes += framed.length
+        return compression?.toStore(framed, partition, key) ?? framed
       }
       await commits.write(this.#spacers.missing(partition))
       let left = pairs.size

@@ -111,7 +111,7 @@ function openTable(directory: string, readOnly: boolean, file?: string, readsAll
 }
 
 /**
- * The pair's packed record in LMDB's reused buffer, valid until the next call. The buffer may be larger than its `length` says.
+ * The pair's framed record in LMDB's reused buffer, valid until the next call. The buffer may be larger than its `length` says.
  */
 export function tableRecord(table: Table, partition: number, key: Key, view?: GetOptions): Buffer | undefined {
   // The library's types leave out the second parameter.

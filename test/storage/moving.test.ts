@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { keyOfText, type Key } from '../../model/key.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
-import { packRecord, recordHeaderBytes } from '../../storage/records/record.ts'
+import { frameRecord, recordHeaderBytes } from '../../storage/records/record.ts'
 import type { TableWriterPort } from '../../storage/table/table-writer-protocol.ts'
 import { openTableForWriting, tablePrefix } from '../../storage/table/table.ts'
 import { isMark } from '../../storage/log/log-position.ts'
@@ -71,7 +71,7 @@ void t.test(
     // All in one turn, so that the view of the table is not renewed in between.
     store.read(1, keyOfText('b', 'other'))
     const packed = Buffer.alloc(recordHeaderBytes + record.length)
-    packRecord(packed, 0, 1, key, record)
+    frameRecord(packed, 0, 1, key, record)
     table.putSync(tablePrefix(1) + key, packed)
     callback(undefined, undefined)
     t.equal(store.figures().memoryTablePairs, 0)

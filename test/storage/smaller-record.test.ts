@@ -7,7 +7,7 @@ import { type Key, keyOfText } from '../../model/key.ts'
 import { merge, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings, haveEqualHeaders } from '../../model/versions/siblings-codec.ts'
 import { deflated, plainVersions } from '../../model/versions/value-coding.ts'
-import { packRecord, recordHeaderBytes, unpackRecord } from '../../storage/records/record.ts'
+import { frameRecord, recordHeaderBytes, unframeRecord } from '../../storage/records/record.ts'
 import { smallerRecord } from '../../storage/table/table-compression.ts'
 import fc from '../properties.ts'
 
@@ -43,7 +43,7 @@ const siblings: fc.Arbitrary<Siblings> = fc
 
 function packed(payload: Uint8Array, at: Key = key): Buffer {
   const record = Buffer.alloc(recordHeaderBytes + payload.length)
-  packRecord(record, 0, partition, at, payload)
+  frameRecord(record, 0, partition, at, payload)
   return record
 }
 
@@ -66,7 +66,7 @@ t.test('smaller record: any siblings → fewer bytes, the same digest, and the s
       if (!record.equals(before)) return false
       if (stored === undefined) return true
       smaller++
-      const bytes = unpackRecord(stored, stored.length, partition, key)
+      const bytes = unframeRecord(stored, stored.length, partition, key)
       return (
         stored.length < record.length &&
         digestOf(bytes) === digestOf(payload) &&
@@ -91,7 +91,7 @@ t.test('smaller record: replicas hold the same versions in different forms → t
       const stored = smallerRecord(packed(a), partition, key)
       if (stored === undefined) return true
       mixed++
-      const small = decodeSiblings(unpackRecord(stored, stored.length, partition, key))
+      const small = decodeSiblings(unframeRecord(stored, stored.length, partition, key))
       const plain = merge(decodeSiblings(a), decodeSiblings(b))
       const merged = [merge(small, decodeSiblings(b)), merge(decodeSiblings(b), small)]
       const digest = digestOf(encodeSiblings(plain))

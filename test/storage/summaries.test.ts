@@ -4,7 +4,7 @@ import t from 'tap'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { MerkleTree } from '../../model/repair/merkle-tree.ts'
 import { digestOf } from '../../model/versions/siblings-codec.ts'
-import { packRecord, recordHeaderBytes } from '../../storage/records/record.ts'
+import { frameRecord, recordHeaderBytes } from '../../storage/records/record.ts'
 import { RecordCipher } from '../../storage/records/record-cipher.ts'
 import type { RecordStore } from '../../storage/record-store.ts'
 import { summariesStart } from '../../storage/table/table-summaries.ts'
@@ -111,7 +111,7 @@ const harms: Record<string, [outcome: string, harm: (table: Table, harness: Lmdb
       for (const file of readdirSync(join(directory, 'log'))) if (file.endsWith('.spare')) rmSync(join(directory, 'log', file))
       const record = recordOf(7, 1)
       const packed = Buffer.alloc(recordHeaderBytes + record.length)
-      packRecord(packed, 0, 1, keyAt(1), record)
+      frameRecord(packed, 0, 1, keyAt(1), record)
       return table.put(tablePrefix(1) + keyAt(1), packed)
     }
   ],

@@ -4,7 +4,7 @@ import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { isDeflated, plainVersions } from '../../model/versions/value-coding.ts'
-import { packRecord, recordHeaderBytes } from '../../storage/records/record.ts'
+import { frameRecord, recordHeaderBytes } from '../../storage/records/record.ts'
 import { TableCompression } from '../../storage/table/table-compression.ts'
 import { put } from '../contract/store-harness.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
@@ -72,7 +72,7 @@ t.test('table compression: its share of the time is used up → further records 
   const compression = new TableCompression(() => (times.length > 1 ? times.shift()! : times[0]!))
   const payload = recordOf(valueOf(1))
   const packed = Buffer.alloc(recordHeaderBytes + payload.length)
-  packRecord(packed, 0, partition, keys[0]!, payload)
+  frameRecord(packed, 0, partition, keys[0]!, payload)
   const isSmaller = (atMs: number, tookMs: number): boolean => {
     times.splice(0, times.length, atMs, atMs + tookMs)
     return compression.toStore(packed, partition, keys[0]!) !== packed
