@@ -378,6 +378,12 @@ export class HostThreads {
     await this.#group.thread(guestDoorThread)?.command('guests', takesGuests)
   }
 
+  /** See `restateVersion`. @throws the version may still be the old one */
+  async restateVersion(): Promise<void> {
+    if ((await this.#group.thread('system')?.command('version', undefined)) !== true)
+      throw new Error('the host has not saved its list of members yet')
+  }
+
   /** Makes the data threads encrypt under the first of these keys. @returns whether all records use it */
   async useKeys(keys: readonly Uint8Array[]): Promise<boolean> {
     const threads = this.#group.threads().filter(({ name }) => name.startsWith('data-'))

@@ -43,7 +43,7 @@ import type { HostTls } from './security/host-tls.ts'
 import { MonitorDoor } from './inspection/monitor-door.ts'
 import { threadBus } from './threads/thread-bus.ts'
 import { ProcessFigures } from './machine/process-figures.ts'
-import { mayResumeEpochs } from './disk/cluster-file.ts'
+import { mayResumeEpochs, restateVersion } from './disk/cluster-file.ts'
 import type { CommonSettings, Embedding } from './threads/thread-settings.ts'
 import { version } from './version.ts'
 
@@ -219,10 +219,12 @@ export class RunningHost implements Host {
           encryption?.cipher,
           this.#log,
           this.#metrics,
-          this.#logDamage
+          this.#logDamage,
+          () => threads.restateVersion()
         )
       )
       this.#table = table
+      await under('data_refused', () => restateVersion(data))
       const common = this.#common()
       await threads.start({ common, table, recordKeys: () => encryption?.keys ?? [], route: this.route, nats: this.nats })
       const busPort = this.#embedding?.exchange.attach(threadAddressOf(this.name, 'main'))
@@ -243,7 +245,7 @@ export class RunningHost implements Host {
       this.#system.start(mainTree)
       this.#certificate?.follow(threads, this.#nats)
       this.#users.start()
-      encryption?.follow(threads)
+      encryption?.follow(threads, table)
       this.#disk = await watchDisk(this.#settings, table, threads, this.#log, this.#metrics)
     } catch (error) {
       await this.#closeParts().catch(() => {})

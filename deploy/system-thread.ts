@@ -24,7 +24,7 @@ import { runThread } from '../runtime/threads/worker-thread.ts'
 import { spareAddressSpace } from '../storage/table/address-space.ts'
 import { storageFault } from '../storage/storage-fault.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
-import { clusterFileIn, runPortIn } from './disk/cluster-file.ts'
+import { clusterFileIn, restateVersion, runPortIn } from './disk/cluster-file.ts'
 import { ThreadOperations } from './inspection/thread-operations.ts'
 import { usersAccepted, usersChanged } from './security/host-users.ts'
 import { usersFileIn } from './security/users-file.ts'
@@ -115,14 +115,12 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
     command(name, argument) {
       if (name === 'tls') return renewTls(settings, argument as TlsMaterial)
       if (name === 'users') return undefined
+      if (name === 'version') return restateVersion(host.data)
       if (name === 'aside') {
         isAside = argument as boolean
         return system.signal<GossipMessage>(gossipAgentOf(host.name), { kind: 'publish' })
       }
-      if (name === usersAccepted) {
-        usersInUse = argument as UserTable
-        return undefined
-      }
+      if (name === usersAccepted) return void (usersInUse = argument as UserTable)
       if (operations.knows(name)) return operations.command(name, argument)
       if (name !== 'fault' || !settings.takesFaults) throw new Error(`the system thread knows no command ${name}`)
       return breakThread(argument as Fault)

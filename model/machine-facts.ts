@@ -30,6 +30,8 @@ export interface DataBytes {
   readonly data_bytes: number
   /** The part that deleted records have left free inside the files. */
   readonly data_free_bytes: number
+  /** Bytes by which compression has shrunk the stored records. Releases up to 0.4.0 leave it out. */
+  readonly data_saved_bytes?: number
 }
 
 /** Earlier releases leave out the `DataBytes`. */

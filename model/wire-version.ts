@@ -91,6 +91,9 @@ export const wireOfWindows = 18
 /** First version in which a feed may send a list only that list's own mark. */
 export const wireOfOwnMarks = 18
 
+/** First version in which a compaction can turn packing on or off. */
+export const wireOfPacking = 18
+
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
 

@@ -15,6 +15,7 @@ import { diskOperations, type FileOperations } from './file-operations.ts'
 import { HotCache, type HotCacheFigures } from './hot-cache.ts'
 import { logExtension, segmentNameOf } from './log/log-segment.ts'
 import { Entry, MemoryTable, type Generation } from './memory-table.ts'
+import { TableRecords } from './packing/table-records.ts'
 import { type OutdatedPage, outdatedPage, outdatedRecordsMax, partitionsIn } from './records/outdated-records.ts'
 import { plainFormat, type RecordFormat } from './records/record.ts'
 import {
@@ -107,6 +108,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   #table: Table
   #readRange: (range: RangeOptions) => TablePairs
   readonly #format: RecordFormat
+  readonly #records: TableRecords
   readonly #summaries: TableSummaries
   readonly #thread: number
   readonly #log: CommitLog
@@ -156,6 +158,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#readRange = rangeReader(this.#table)
     this.#keepsViews = !tableMapOf(options.directory).inPieces
     this.#format = options.format ?? plainFormat
+    this.#records = new TableRecords(this.#format)
     this.#summaries = new TableSummaries(stampOf(options.directory), this.#format)
     this.#thread = options.thread
     this.#tableWriter = options.tableWriter
@@ -211,7 +214,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.prefetcher.read(performance.now() - startMs)
     if (framed === undefined) return undefined
     try {
-      const record = this.#format.read(framed, framed.length, partition, key, cache && this.#allocate)
+      const record = this.#records.read(this.#table, framed, partition, key, cache && this.#allocate, this.#view)
       cache?.put(partition, key, record)
       return record
     } catch (error) {
@@ -219,6 +222,8 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       throw error
     }
   }
+
+  readonly #unframe: Unframe = (framed, partition, key) => this.#records.read(this.#table, framed, partition, key)
 
   readonly #endView = (): void => {
     clearTimeout(this.#view?.timer)
@@ -322,7 +327,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   ): StorePage {
     const newer = this.#memory.after(partition, after, end)
     const older = this.#readRange(tableRange(partition, after, end, isReverse))
-    const page = mergedPage(older, isReverse ? newer.reverse() : newer, partition, isReverse, pairsMax, bytesMax, this.#format)
+    const page = mergedPage(older, isReverse ? newer.reverse() : newer, partition, isReverse, pairsMax, bytesMax, this.#unframe)
     this.#corruptRecords += page.corrupt.length
     if (page.next !== undefined && !isReverse) this.prefetcher.scanned(partition, page.next, page.pairs.length, pairsMax)
     return page
@@ -470,6 +475,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   }
 }
 
+type Unframe = (framed: Buffer, partition: number, key: Key) => Uint8Array
 type TablePairs = Iterator<{ readonly key: string; readonly value: Buffer }>
 
 const forScans = {
@@ -501,7 +507,7 @@ function mergedPage(
   isReverse: boolean,
   pairsMax: number,
   bytesMax: number,
-  format: RecordFormat
+  unframe: Unframe
 ): StorePage {
   const pairs: StoredPair[] = []
   const corrupt: Key[] = []
@@ -527,8 +533,8 @@ function mergedPage(
       } else if (stored.done !== true) {
         last = storedKey!
         const framed = stored.value.value
-        bytes += framed.length
-        const record = verified(framed, partition, last, corrupt, format)
+        const record = verified(framed, partition, last, corrupt, unframe)
+        bytes += (record ?? framed).length
         if (record !== undefined) pairs.push({ key: last, record })
       }
       if (storedKey === last && stored.done !== true) stored = older.next()
@@ -538,9 +544,9 @@ function mergedPage(
   }
 }
 
-function verified(framed: Buffer, partition: number, key: Key, corrupt: Key[], format: RecordFormat): Uint8Array | undefined {
+function verified(framed: Buffer, partition: number, key: Key, corrupt: Key[], unframe: Unframe): Uint8Array | undefined {
   try {
-    return format.read(framed, framed.length, partition, key)
+    return unframe(framed, partition, key)
   } catch (error) {
     if (!(error instanceof CorruptRecord)) throw error
     corrupt.push(key)

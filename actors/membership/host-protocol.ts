@@ -77,7 +77,11 @@ export type HostMessage =
    * Starts a compaction unless one is running, or describes the last one. The reply is `compaction-state`, or `refused`. Releases
    * before wire version 11 do not answer.
    */
-  | { readonly kind: 'begin-compaction' | 'describe-compaction'; readonly replyTo: Ref<HostReply> }
+  | {
+      readonly kind: 'begin-compaction' | 'describe-compaction'
+      readonly packing?: Packing | undefined
+      readonly replyTo: Ref<HostReply>
+    }
   /** A good backup that began at this time is complete. The reply is `backup-noted`. Earlier releases do not answer. */
   | { readonly kind: 'note-backup'; readonly beganMs: number; readonly replyTo: Ref<HostReply> }
   /** Returns load figures of this host. The reply is `host-load`. */
@@ -164,8 +168,13 @@ export interface ProfileState {
   readonly table: ProfileTable | null
 }
 
+/** Whether a table packs its records with dictionaries. */
+export type Packing = 'on' | 'off'
+
 /** A host's last compaction. */
 export interface CompactionState {
+  /** Set if it also packs or unpacks the records. */
+  readonly packing?: Packing
   readonly state: 'running' | 'done' | 'failed'
   /** Wall-clock time of its beginning, which also identifies it. */
   readonly began_ms: number

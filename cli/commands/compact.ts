@@ -1,4 +1,5 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
+import type { Packing } from '../../actors/membership/host-protocol.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import { bytesText, printable } from '../../api/wording.ts'
 import type { CompactionShown } from '../../ops/admin.ts'
@@ -12,6 +13,7 @@ import { jsonLine } from '../text/silent-host.ts'
 
 interface Flags extends AdminFlags {
   readonly host?: string
+  readonly packing?: Packing
 }
 
 const pollMs = 250
@@ -22,21 +24,27 @@ export const notes = `
 The host copies its table, so its disk needs room for the bytes in use; otherwise it refuses. It continues if you interrupt the
 command. If it is already compacting, the command waits for that.
 
---json prints {host, state, began_ms, done_share, bytes_before, bytes_after, error}.`
+New directories pack small records with dictionaries. --packing on makes an older one do so, and packs what it holds. Releases up
+to 0.4.0 then refuse the directory. --packing off unpacks it for them. Both last until the other is given.
+
+--json prints {host, state, began_ms, done_share, bytes_before, bytes_after, error}, and packing if it was given.`
 
 export function define(command: Command, terminal: Terminal): void {
   command
     .description('Return the space that deleted values have left in the files of one host, while it serves.')
     .option('--host <NAME>', 'the host to compact (default: the first that answers)')
+    .addOption(new Option('--packing <MODE>', 'also pack or unpack its records').choices(['on', 'off']))
   addAdminOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const begun = await askAdmin(
         cluster,
         'compact',
-        flags.host === undefined ? {} : { host: flags.host },
+        { ...(flags.host !== undefined && { host: flags.host }), ...(flags.packing && { packing: flags.packing }) },
         flags.timeout,
         'state'
       )
+      if (flags.packing !== undefined && begun.packing !== flags.packing)
+        throw new CommandFailure('the host that answered does not know --packing, and began a plain compaction: upgrade it first')
       const ended = await awaitEnd(terminal, cluster, begun, flags.timeout)
       const { host, bytes_before: before, bytes_after: after, error } = ended
       if (flags.json === true) await terminal.output.write(jsonLine(cluster, ended))

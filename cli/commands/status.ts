@@ -22,13 +22,14 @@ import { type Column, hostTable } from './hosts.ts'
 export const notes = `
 The cluster is healthy if every key can be read and written, every host is up and answers, no actor keeps crashing, and clocks
 agree within 500 ms. The exit status is 1 if some keys have too few copies on hosts that are up. DATA is the size of a host's
-files, RECLAIMABLE the part of it that carillon compact returns to the disk. Problems and warnings are those of carillon doctor,
-such as parked jobs. They change neither the health nor the exit status, and --json has them as findings.
+files, RECLAIMABLE the part of it that carillon compact returns to the disk, and SAVED what compression has taken off its records.
+Problems and warnings are those of carillon doctor, such as parked jobs. They change neither the health nor the exit status, and
+--json has them as findings.
 
 --json prints {cluster, epoch, healthy, reasons: [{code, host, detail}], partitions, replicas, fewest_reachable_replicas,
 partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Each host has clock_offset_ms (positive:
-ahead of the others) and clock_error_ms; if it answers, also uptime_seconds, data_bytes and data_free_bytes. If the cluster has
-something to heal, there is also healing: {state, host, seconds_left, seconds_postponed, detail}.
+ahead of the others) and clock_error_ms; if it answers, also uptime_seconds, data_bytes, data_free_bytes and data_saved_bytes.
+If the cluster has something to heal, there is also healing: {state, host, seconds_left, seconds_postponed, detail}.
 
 While hosts compare replicas, repair has comparison: {partitions, compared, checking, differing, keys_done, keys}. A partition counts
 once for each pair of hosts.
@@ -43,6 +44,7 @@ const statusColumns: readonly Column[] = [
   ['UPTIME', ({ uptime_seconds: seconds }) => (seconds === undefined ? '-' : joined(durationText(seconds)))],
   ['DATA', host => sizeCell(host.data_bytes)],
   ['RECLAIMABLE', host => sizeCell(host.data_free_bytes)],
+  ['SAVED', host => sizeCell(host.data_saved_bytes)],
   ['DC', host => host.dc],
   ['ZONE', host => host.zone],
   ['VERSION', host => host.version]

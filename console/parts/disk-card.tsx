@@ -15,6 +15,7 @@ import { Failure } from './notes.tsx'
 /** What the disk of one host holds, when it will be full, and a button to compact the host's table. */
 export function DiskCard({ host, disk }: { readonly host: HostShown; readonly disk: DiskUse | undefined }) {
   const path = `api/v1/compact?host=${encodeURIComponent(host.name)}`
+  const { data_saved_bytes: saved = 0 } = host
   const colour = useHostColour()(host.name)
   const [begun, setBegun] = useState<CompactionShown | undefined>()
   const polled = usePoll<CompactionShown>(begun && path)
@@ -49,6 +50,7 @@ export function DiskCard({ host, disk }: { readonly host: HostShown; readonly di
           <p>{forecastWords(disk)}</p>
         </>
       )}
+      {saved > 0 && <p>Compression saves {bytesText(saved)} of its records.</p>}
       <Failure text={polled.failure && `Can’t follow the compaction: ${polled.failure}.`} />
       {compaction !== undefined && <p role="status">{compactionWords(compaction)}</p>}
     </Card>

@@ -7,6 +7,7 @@ import { isGone } from '../../model/membership/membership.ts'
 import { versionWithRange, wireRefusal } from '../../model/wire-version.ts'
 import { replaceFile, replaceFileLater } from '../../storage/directory/durable-file.ts'
 import { identityIn, type IdentityTerms, otherHostOf } from '../../storage/directory/host-identity.ts'
+import { hasMark } from '../../storage/directory/packing-marks.ts'
 import { stateFile } from '../../storage/directory/state-files.ts'
 import { versionedContent } from '../../storage/directory/versioned-file.ts'
 import { type Configuration, nameFile } from '../configuration/configuration.ts'
@@ -16,6 +17,13 @@ import { shortageFault } from '../../model/descriptor-shortage.ts'
 import { canOpen } from '../../runtime/descriptors.ts'
 
 const formatVersion = 1
+/**
+ * The version of `cluster.json` while the table may have packed records, which releases up to 0.4.0 would take for damage. They
+ * read this file before they open the table, and ask for the release that wrote it. The content is the same.
+ */
+const packedVersion = 2
+
+const versionFor = (directory: string): number => (hasMark(directory, 'packed') ? packedVersion : formatVersion)
 
 /**
  * Why a host must not start with this directory: it has left the cluster or was removed, so its data is outdated. It would bring
@@ -141,20 +149,33 @@ export function isAloneIn(directory: string): boolean {
 /**
  * `cluster.json` in the data directory: the last known members, so that a restarted host can find them.
  * It is written when the membership changes, not with each heartbeat.
+ * @param tableIn the directory whose table decides the version
  * @throws {VersionedFileError} when loading a file that is damaged, or of an unknown version
  */
-export function clusterFileIn(directory: string): ClusterFile {
+export function clusterFileIn(directory: string, tableIn = directory): ClusterFile {
   const path = stateFile(directory, 'cluster')
   return {
     load() {
       if (!existsSync(path)) return undefined
-      return versionedContent(readFileSync(path, 'utf8'), path, formatVersion)['state'] as ClusterState
+      return versionedContent(readFileSync(path, 'utf8'), path, packedVersion)['state'] as ClusterState
     },
     refusal: () => (canOpen(1) ? undefined : shortageFault),
     save(state) {
-      replaceWithReserve(path, `${JSON.stringify({ version: formatVersion, state }, undefined, 2)}\n`)
+      replaceWithReserve(path, `${JSON.stringify({ version: versionFor(tableIn), state }, undefined, 2)}\n`)
     }
   }
+}
+
+/**
+ * Gives `cluster.json` the version that the table needs. While the system thread runs, no other thread may call this.
+ * @returns false if there is no such file yet
+ */
+export function restateVersion(directory: string): boolean {
+  const path = stateFile(directory, 'cluster')
+  if (!existsSync(path)) return false
+  const { version, state } = versionedContent(readFileSync(path, 'utf8'), path, packedVersion)
+  if (version !== versionFor(directory)) clusterFileIn(directory).save(state as ClusterState)
+  return true
 }
 
 /** What the system thread tells the main thread: see `RunPort`. */

@@ -11,6 +11,7 @@ import { stateFile } from '../../storage/directory/state-files.ts'
 import { tableDirectory } from '../../storage/table/table.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import type { HostThreads } from '../host-threads.ts'
+import type { HostTable } from './host-table.ts'
 import { readTextOfFile } from '../security/host-secrets.ts'
 
 const keyPattern = /^[A-Za-z0-9+/]{43}=$/
@@ -126,6 +127,7 @@ export class HostEncryption {
   /** The cipher for the table writer, which runs on the main thread. */
   readonly cipher: RecordCipher
   #threads: HostThreads | undefined
+  #table: HostTable | undefined
   #timer: Cancellable | undefined
   #lastCheck: Promise<void> = Promise.resolve()
   #isStopped = false
@@ -167,7 +169,8 @@ export class HostEncryption {
   }
 
   /** Starts watching the keys. Call it once the data threads are running. */
-  follow(threads: HostThreads): void {
+  follow(threads: HostThreads, table: HostTable): void {
+    this.#table = table
     this.#threads = threads
     void this.#queueCheck(false)
   }
@@ -197,7 +200,9 @@ export class HostEncryption {
   async #check(forcesRead: boolean): Promise<void> {
     if (forcesRead || this.#host.storageKeysFile !== '') await this.#read()
     const { current } = this.cipher
-    if (!this.#needed.hasOthers(current) || (await this.#threads?.useKeys(this.#keys)) !== true) return
+    if (!this.#needed.hasOthers(current)) return
+    const areDictionariesDone = this.#table?.renewDictionaries() === true
+    if ((await this.#threads?.useKeys(this.#keys)) !== true || !areDictionariesDone) return
     this.#needed.keepOnly(current)
     this.#log.info({ key: current }, 'all records are encrypted under the present key: earlier ones can be removed')
   }
@@ -207,6 +212,9 @@ export class HostEncryption {
     if (keys.length === this.#keys.length && keys.every((key, at) => Buffer.from(key).equals(this.#keys[at]!))) return
     this.#needed.check(keys)
     this.#needed.add(keyIdOf(keys[0]!))
+    // The data threads must know the key before the table writer uses it.
+    this.#keys = [this.#keys[0]!, ...keys]
+    await this.#threads?.useKeys(this.#keys)
     this.#keys = keys
     this.cipher.renew(keys)
     this.#lastWarning = ''

@@ -5,6 +5,8 @@ import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { addressSpaceLeft, spareAddressSpace } from '../../storage/table/address-space.ts'
 import type { DamageListener } from '../../storage/log/sealed-segments.ts'
+import { errorOf } from '../../runtime/supervision/crash.ts'
+import type { PackingHost } from '../../storage/packing/table-packing.ts'
 import type { RecordCipher } from '../../storage/records/record-cipher.ts'
 import { tableMapOf } from '../../storage/table/table.ts'
 import type {
@@ -49,7 +51,8 @@ export class HostTable {
     cipher: RecordCipher | undefined,
     hostLog: Log,
     metrics: Metrics,
-    onDamage: DamageListener
+    onDamage: DamageListener,
+    restateVersion: () => Promise<void>
   ): Promise<HostTable> {
     const log = logOf(hostLog, 'storage')
     spareAddressSpace()
@@ -59,7 +62,8 @@ export class HostTable {
         { left: addressSpaceLeft() },
         'address space is short, so the table is mapped in pieces and reads are slow: raise the limit (ulimit -v)'
       )
-    const { writer, report } = await startTableWriter({ directory, generation, compression, format: cipher, onDamage })
+    const packing = { restateVersion, ...packingReports(log, metrics) }
+    const { writer, report } = await startTableWriter({ directory, generation, compression, format: cipher, onDamage, packing })
     if (report.segments > 0) log.info({ ...report }, 'the commit log of the last run was moved to the table')
     reportCompression(writer, metrics)
     return new HostTable(directory, writer, log, metrics)
@@ -113,6 +117,11 @@ export class HostTable {
     })
   }
 
+  /** See `TableWriter.renewDictionaries`. */
+  renewDictionaries(): boolean {
+    return this.#writer.renewDictionaries()
+  }
+
   async close(): Promise<void> {
     for (const port of this.#ports.keys()) port.close()
     await this.#writer.close()
@@ -135,14 +144,31 @@ export class HostTable {
   }
 }
 
+function packingReports(log: Log, metrics: Metrics): Pick<PackingHost, 'repaired' | 'postponed'> {
+  const repairs = metrics.counter('dictionary_repairs_total', 'Damaged copies of dictionaries that were written again')
+  const failures = metrics.counter('dictionary_failures_total', 'Failed attempts to add or rewrite a dictionary')
+  let hasWarned = false
+  return {
+    repaired(bucket) {
+      repairs.add()
+      log.warn({ bucket }, 'a copy of a dictionary was damaged, and is repaired: check the disk')
+    },
+    postponed(error) {
+      failures.add()
+      if (!hasWarned) log.warn({ error: errorOf(error).message }, 'a dictionary cannot be written, and is retried later')
+      hasWarned = true
+    }
+  }
+}
+
 function reportCompression(writer: TableWriter, metrics: Metrics): void {
-  const records = 'Records of 512 bytes and more that were moved from the log to the table, by whether they were compressed'
+  const records = 'Records of 512 bytes and more that no dictionary shrank enough, by whether they were deflated'
   const outcomes = ['smaller', 'left', 'skipped'] as const
   for (const outcome of outcomes)
     metrics.observe('table_records_compressed_total', records, () => writer.compressionFigures()[outcome], { outcome })
-  const bytes = 'Bytes of the records that were compressed on their way to the table, before and after'
+  const bytes = 'Bytes of the records that were deflated on their way to the table, before and after'
   metrics.observe('table_compressed_bytes_total', bytes, () => writer.compressionFigures().plainBytes, { form: 'plain' })
   metrics.observe('table_compressed_bytes_total', bytes, () => writer.compressionFigures().storedBytes, { form: 'stored' })
-  const seconds = 'Time spent compressing records on their way to the table'
+  const seconds = 'Time spent deflating records on their way to the table'
   metrics.observe('table_compression_seconds_total', seconds, () => writer.compressionFigures().spentMs / 1000)
 }

@@ -48,7 +48,7 @@ export async function setAsideIfHealed(data: string, log: Log): Promise<void> {
   for (const earlier of copiesIn(data)) if (earlier !== copy) await deleteCopy(earlier)
   mkdirSync(copy, { recursive: true })
   if (identityIn(copy) === undefined) {
-    clusterFileIn(copy).save({ cluster: known.cluster, members: [loneRowOf(row)], table: known.table })
+    clusterFileIn(copy, data).save({ cluster: known.cluster, members: [loneRowOf(row)], table: known.table })
     replaceFile(stateFile(copy, 'identity'), `${JSON.stringify(identity)}\n`)
   }
   for (const folder of [folderOf(data), data]) await flushFolder(folder)

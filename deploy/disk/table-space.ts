@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { CompactionState } from '../../actors/membership/host-protocol.ts'
+import type { CompactionState, Packing } from '../../actors/membership/host-protocol.ts'
 import { bytesText } from '../../api/wording.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { DataBytes } from '../../model/machine-facts.ts'
@@ -36,11 +36,12 @@ export class TableSpace {
     const { metrics } = parts
     metrics.observe('data_bytes', 'Bytes of the host’s own files', () => this.bytes().data_bytes)
     metrics.observe('data_free_bytes', 'Bytes that are free inside those files', () => parts.writer.reusableBytes)
+    metrics.observe('data_saved_bytes', 'Bytes by which compression has shrunk the stored records', () => parts.writer.savedBytes)
     const ended = (outcome: string): Counter => metrics.counter('compactions_total', 'Compactions that have ended', { outcome })
     this.#ended = { done: ended('done'), failed: ended('failed') }
   }
 
-  /** Reads only the sizes of a few files, and LMDB's counts of pages. Without a free descriptor, the last sizes count. */
+  /** Reads only the sizes of a few files, and the table's counts. Without a free descriptor, the last sizes count. */
   bytes(): DataBytes {
     const { directory, writer } = this.#parts
     const folders = [directory, tableDirectory(directory), logDirectory(directory), join(directory, 'audit')]
@@ -49,7 +50,7 @@ export class TableSpace {
     } catch (error) {
       if (!isShortage(error)) throw error
     }
-    return { data_bytes: this.#dataBytes, data_free_bytes: writer.reusableBytes }
+    return { data_bytes: this.#dataBytes, data_free_bytes: writer.reusableBytes, data_saved_bytes: writer.savedBytes }
   }
 
   /** Bytes that count as free for the high-water mark. A compaction gives up its copy before the disk is full. */
@@ -58,36 +59,59 @@ export class TableSpace {
   }
 
   /** Starts a compaction, or joins the one that is running. */
-  compact(): CompactionState | Fault {
-    if (this.#running !== undefined) return this.state()
-    const refusal = this.#refusal()
+  compact(packing?: Packing): CompactionState | Fault {
+    if (this.#last?.state === 'running') {
+      if (packing === undefined || packing === this.#last.packing) return this.state()
+      return fault('bad_request', `a compaction without packing=${packing} is running: wait for its end`, { outcome: 'refused' })
+    }
+    const refusal = packing === undefined ? this.#refusal() : this.#packingRefusal(packing)
     if (refusal !== undefined) return refusal
-    const { writer, log, tellStores } = this.#parts
+    const { log } = this.#parts
     const before = this.bytes()
-    const stalled = ({ code, detail }: Fault): void => log.error({ code }, `the end of the compaction is delayed: ${detail}`)
-    const compaction = (this.#running = writer.compact({ tellStores, stalled }))
     const begun: CompactionState = {
       state: 'running',
       began_ms: systemClock.wallMs(),
       done_share: 0,
       bytes_before: before.data_bytes,
       bytes_after: null,
-      error: ''
+      error: '',
+      ...(packing && { packing })
     }
     this.#last = begun
-    log.info({ ...before }, 'a compaction begins')
-    compaction.done.then(
+    log.info({ packing, ...before }, 'a compaction begins')
+    this.#run(begun).then(
       () => this.#end({ ...begun, state: 'done', done_share: 1, bytes_after: this.bytes().data_bytes }),
       (error: unknown) => this.#end({ ...begun, state: 'failed', error: errorOf(error).message })
     )
     return begun
   }
 
+  async #run(begun: CompactionState): Promise<void> {
+    const { directory, writer, log, tellStores } = this.#parts
+    if (begun.packing !== undefined) {
+      await tellStores('empty-log')
+      await writer.repack(begun.packing === 'on', share => {
+        const { freeBytes, keptBytes } = roomForCopy(directory)
+        if (freeBytes + writer.reusableBytes < keptBytes)
+          throw new Error(`only ${bytesText(freeBytes)} of the disk were left: free some space, and try again`)
+        this.#last = { ...begun, done_share: share / 2 }
+      })
+      // Repacking needs no copy, so that the way back to an earlier release is open on every system.
+      const refusal = this.#refusal()
+      if (refusal !== undefined)
+        return log.warn({}, `packing is ${begun.packing}, but the file keeps its size: ${refusal.detail}`)
+    }
+    const stalled = ({ code, detail }: Fault): void => log.error({ code }, `the end of the compaction is delayed: ${detail}`)
+    this.#running = writer.compact({ tellStores, stalled })
+    await this.#running.done
+  }
+
   /** The compaction that is running, or the last one. */
   state(): CompactionState | Fault {
     if (this.#last === undefined) return fault('not_found', 'there was no compaction since this host started')
     if (this.#running === undefined) return this.#last
-    return { ...this.#last, done_share: this.#running.doneShare }
+    const { done_share: repacked } = this.#last
+    return { ...this.#last, done_share: repacked + (1 - repacked) * this.#running.doneShare }
   }
 
   #end(last: CompactionState & { readonly state: 'done' | 'failed' }): void {
@@ -97,6 +121,12 @@ export class TableSpace {
     const { log } = this.#parts
     if (last.state === 'done') log.info({ before: last.bytes_before, after: last.bytes_after }, 'the compaction is done')
     else log.warn({ error: last.error }, 'the compaction failed, and its copy was deleted')
+  }
+
+  #packingRefusal(packing: Packing): Fault | undefined {
+    if (packing === 'off' || this.#parts.writer.canPack) return undefined
+    const detail = 'storage.compression is none, so the host packs nothing: set it to deflate first'
+    return fault('bad_request', detail, { outcome: 'refused' })
   }
 
   #refusal(): Fault | undefined {

@@ -135,7 +135,7 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
         return context.send(message.replyTo, { kind: 'host-machine', machine: context.resources.machine() })
       case 'begin-compaction':
       case 'describe-compaction':
-        return context.send(message.replyTo, compactionReply(host, message.kind === 'begin-compaction', context.resources.space))
+        return context.send(message.replyTo, compactionReply(host, message, context.resources.space))
       case 'note-backup':
         return void context.resources
           .noteBackup(message.beganMs)
@@ -185,8 +185,12 @@ function answerLater<T>(
   )
 }
 
-function compactionReply(host: string, begins: boolean, space: HostInspection['space']): HostReply {
-  const state = begins ? space.compact() : space.state()
+function compactionReply(
+  host: string,
+  { kind, packing }: Extract<HostMessage, { kind: `${string}-compaction` }>,
+  space: HostInspection['space']
+): HostReply {
+  const state = kind === 'begin-compaction' ? space.compact(packing) : space.state()
   return isFault(state) ? refused(state) : { kind: 'compaction-state', host, ...state }
 }
 

@@ -8,6 +8,7 @@ const { any, text, texts, whole, number, choice, flag, list, object, objects, or
 const compaction = json('The compaction', {
   host: text(),
   state: choice(['running', 'done', 'failed']),
+  packing: choice(['on', 'off'], 'Present if the request had it'),
   began_ms: whole('Milliseconds since 1970'),
   done_share: number(),
   bytes_before: whole('Size of all files of the host'),
@@ -122,10 +123,17 @@ export const clusterOperations = {
     route: 'POST /api/v1/compact',
     right: 'operator',
     effect: 'changes',
-    parameters: { host: parameter.host() },
+    parameters: {
+      host: parameter.host(),
+      packing: parameter.choice(
+        ['on', 'off'],
+        '',
+        'Also pack the records with dictionaries from now on, or unpack them for 0.4.0'
+      )
+    },
     reply: { ...compaction, status: 202 },
     errors: [400, 404, 507],
-    handle: (admin, { host }) => admin.compaction(host, 'begin-compaction')
+    handle: (admin, { host, packing }) => admin.compaction(host, 'begin-compaction', packing || undefined)
   }),
   compaction: operation({
     summary: 'Progress or outcome of the last compaction of a host',

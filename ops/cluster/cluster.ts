@@ -36,6 +36,8 @@ export interface HostShown extends ClockShown {
   /** Bytes of the host's own files, and how many are free inside them; absent if the host did not report them. */
   readonly data_bytes?: number
   readonly data_free_bytes?: number
+  /** Bytes by which compression has shrunk its records. */
+  readonly data_saved_bytes?: number
   /** Whole seconds since the host started; absent if it did not report them. */
   readonly uptime_seconds?: number
 }

@@ -5,7 +5,7 @@ export class VersionedFileError extends Error {
 
 /**
  * Parses a JSON file that states its format version, and returns its members.
- * @param version the only version that this release supports
+ * @param version the latest version that this release supports; it reads those from 1 on
  * @throws {VersionedFileError} if the file is damaged or has a different version
  */
 export function versionedContent(text: string, path: string, version: number): Readonly<Record<string, unknown>> {
@@ -19,7 +19,7 @@ export function versionedContent(text: string, path: string, version: number): R
   }
   const members = typeof content === 'object' && content !== null ? (content as Readonly<Record<string, unknown>>) : {}
   const { version: given } = members
-  if (given === version) return members
+  if (typeof given === 'number' && Number.isInteger(given) && given >= 1 && given <= version) return members
   const found = typeof given === 'number' ? given : 'none'
   throw new VersionedFileError(
     `${path} has version ${found}, but this release supports ${version}: use the release that wrote it`

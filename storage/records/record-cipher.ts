@@ -5,6 +5,8 @@ import {
   checksumFaultOf,
   encryptedFlag,
   formatVersion,
+  hasPackedFlag,
+  packedFlag,
   plainFormat,
   type RecordFormat,
   recordHeaderBytes,
@@ -42,6 +44,11 @@ export class UnknownKey extends Error {
   }
 }
 
+/** Size of a record without its header, whether it is encrypted or not. */
+export function bodyBytesOf(framed: Buffer): number {
+  return framed.length - ((framed[1]! & encryptedFlag) === 0 ? recordHeaderBytes : bodyAt)
+}
+
 export function keyIdOf(secret: Uint8Array): KeyId {
   return createHash('sha256').update('carillon record key').update(secret).digest('hex').slice(0, 8)
 }
@@ -51,7 +58,7 @@ export function keyIdOf(secret: Uint8Array): KeyId {
  *
  *     6   u32  id of the key
  *     10  12   nonce: 8 random bytes for each start of a thread, and a counter
- *     22  16   authentication tag, which also covers partition and key
+ *     22  16   authentication tag, which also covers partition, key and whether the record is packed
  *     38  …    encrypted payload
  *
  * The checksum covers all of this, so damage can be detected without the key and is repaired like any other damage.
@@ -82,34 +89,36 @@ export class RecordCipher implements RecordFormat {
     return bodyAt + payload.length
   }
 
-  write(target: Uint8Array, at: number, partition: number, key: Key, payload: Uint8Array): number {
+  write(target: Uint8Array, at: number, partition: number, key: Key, payload: Uint8Array, isPacked = false): number {
+    const flags = encryptedFlag | (isPacked ? packedFlag : 0)
     const { id, secret } = this.#keys[0]!
     const cipher = createCipheriv(algorithm, secret, this.#nextNonce())
-    cipher.setAAD(this.#placeOf(partition, key))
+    cipher.setAAD(this.#placeOf(partition, key, isPacked))
     const body = cipher.update(payload)
     cipher.final()
     const end = at + bodyAt + body.length
     target[at] = formatVersion
-    target[at + 1] = encryptedFlag
+    target[at + 1] = flags
     for (let byte = 0; byte < 4; byte++) target[at + idAt + byte] = Number.parseInt(id.slice(2 * byte, 2 * byte + 2), 16)
     target.set(this.#nonce, at + nonceAt)
     target.set(cipher.getAuthTag(), at + tagAt)
     target.set(body, at + bodyAt)
-    writeChecksum(target, at, hash32(target.subarray(at + idAt, end), recordSeed(partition, key)))
+    writeChecksum(target, at, hash32(target.subarray(at + idAt, end), recordSeed(partition, key, flags)))
     return end
   }
 
   /** @throws {UnknownKey} if the record's key is missing. Such a record is not damaged, so it must not be repaired */
-  read(framed: Buffer, length: number, partition: number, key: Key, allocate = Buffer.allocUnsafe): Uint8Array {
-    if (framed[1] !== encryptedFlag || framed[0] !== formatVersion) {
-      const payload = plainFormat.read(framed, length, partition, key, allocate)
-      // The checksum does not cover the flags.
+  read(framed: Buffer, length: number, partition: number, key: Key, allocate = Buffer.allocUnsafe, isPacked = false): Uint8Array {
+    const flags = encryptedFlag | (isPacked ? packedFlag : 0)
+    if (framed[1] !== flags || framed[0] !== formatVersion) {
+      const payload = plainFormat.read(framed, length, partition, key, allocate, isPacked)
+      // The checksum covers the flags only of packed records.
       if (length >= bodyAt && Buffer.isBuffer(this.#decrypted(framed, length, partition, key)))
         throw new CorruptRecord(key, 'its flags are those of a plain record, but it is encrypted')
       return payload
     }
     if (length < bodyAt) throw new CorruptRecord(key, `it has ${length} bytes, fewer than its header`)
-    const why = checksumFaultOf(framed, hash32(framed.subarray(idAt, length), recordSeed(partition, key)))
+    const why = checksumFaultOf(framed, hash32(framed.subarray(idAt, length), recordSeed(partition, key, flags)))
     if (why !== undefined) throw new CorruptRecord(key, why)
     const body = this.#decrypted(framed, length, partition, key)
     if (body === undefined) throw new UnknownKey(framed.toString('hex', idAt, nonceAt))
@@ -125,7 +134,7 @@ export class RecordCipher implements RecordFormat {
     const secret = this.#keys.find(each => each.id === id)?.secret
     if (secret === undefined) return undefined
     const decipher = createDecipheriv(algorithm, secret, framed.subarray(nonceAt, tagAt), { authTagLength: tagBytes })
-    decipher.setAAD(this.#placeOf(partition, key))
+    decipher.setAAD(this.#placeOf(partition, key, hasPackedFlag(framed)))
     decipher.setAuthTag(framed.subarray(tagAt, bodyAt))
     const body = decipher.update(framed.subarray(bodyAt, length))
     try {
@@ -137,7 +146,7 @@ export class RecordCipher implements RecordFormat {
   }
 
   isCurrent(framed: Buffer): boolean {
-    return framed[1] === encryptedFlag && framed.toString('hex', idAt, nonceAt) === this.current
+    return (framed[1]! & ~packedFlag) === encryptedFlag && framed.toString('hex', idAt, nonceAt) === this.current
   }
 
   #beginNonces(): void {
@@ -151,10 +160,12 @@ export class RecordCipher implements RecordFormat {
     return this.#nonce
   }
 
-  #placeOf(partition: number, key: Key): Buffer {
-    if (key.length + 2 > this.#place.length) this.#place = Buffer.allocUnsafe(key.length + 2)
+  #placeOf(partition: number, key: Key, isPacked: boolean): Buffer {
+    if (key.length + 3 > this.#place.length) this.#place = Buffer.allocUnsafe(key.length + 3)
     this.#place.writeUInt16LE(partition)
-    return this.#place.subarray(0, writeKey(this.#place, 2, key))
+    // No pair's key begins with this byte.
+    this.#place[2] = 0xff
+    return this.#place.subarray(0, writeKey(this.#place, isPacked ? 3 : 2, key))
   }
 }
 

@@ -4,8 +4,15 @@ import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Sibling, Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
-import { deflated, isDeflatable, isDeflated } from '../../model/versions/value-coding.ts'
-import { plainFormat, type RecordFormat, recordHeaderBytes } from '../records/record.ts'
+import {
+  deflated,
+  isDeflatable,
+  isDeflated,
+  MalformedValue,
+  plainRecordLength,
+  plainVersions
+} from '../../model/versions/value-coding.ts'
+import { framedRecord, plainFormat, type RecordFormat, recordHeaderBytes } from '../records/record.ts'
 import { UnknownKey } from '../records/record-cipher.ts'
 import { CorruptRecord } from '../record-store.ts'
 
@@ -115,10 +122,23 @@ export function smallerRecord(
     return { ...version, ...stored }
   })
   if (!isSmaller) return undefined
-  const smaller = encodeSiblings({ context: siblings.context, versions })
-  const record = Buffer.allocUnsafe(format.sizeOf(smaller))
-  format.write(record, 0, partition, key, smaller)
-  return record
+  return framedRecord(format, partition, key, encodeSiblings({ context: siblings.context, versions }))
+}
+
+/** Bytes by which the deflated values of a payload have shrunk. */
+export function deflateSaving(payload: Uint8Array): number {
+  return plainRecordLength(siblingsIn(payload)?.versions ?? [], 0)
+}
+
+/** The payload before its values were deflated; itself if they are malformed. */
+export function inflatedPayload(payload: Uint8Array): Uint8Array {
+  const siblings = siblingsIn(payload)
+  try {
+    return siblings === undefined ? payload : encodeSiblings({ ...siblings, versions: plainVersions(siblings.versions) })
+  } catch (error) {
+    if (error instanceof MalformedValue) return payload
+    throw error
+  }
 }
 
 /** @returns undefined if the bytes are damaged */

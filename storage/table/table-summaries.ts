@@ -6,8 +6,11 @@ import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import { BucketSummary, Summary } from '../../model/repair/summary.ts'
 import { endOfPairs } from './spacers.ts'
 import { logExtension, segmentFile, segmentNameOf, spareExtension } from '../log/log-segment.ts'
-import { payloadView, plainFormat, type RecordFormat, recordHeaderBytes } from '../records/record.ts'
-import { UnknownKey } from '../records/record-cipher.ts'
+import { TableRecords } from '../packing/table-records.ts'
+import { framedRecord, hasPackedFlag, plainFormat, type RecordFormat, recordHeaderBytes } from '../records/record.ts'
+import { bodyBytesOf } from '../records/record-cipher.ts'
+import { deflateSaving } from './table-compression.ts'
+import { savedIn, savingsEntry } from './table-savings.ts'
 import { CorruptRecord, type Recount, scanPageBytesMax } from '../record-store.ts'
 import { logDirectory, type Table, type TableKey, tablePrefix, tablePrefixCharacters, tableRecord } from './table.ts'
 
@@ -59,12 +62,12 @@ export function ensureStamp(directory: string): number | undefined {
 /** Reads the summaries of a table. Each call sees one state of the table, which the caller passes. */
 export class TableSummaries {
   protected readonly stamp: number | undefined
-  readonly #format: RecordFormat
+  protected readonly records: TableRecords
 
   /** @param format that of the records; summaries are not encrypted */
   constructor(stamp: number | undefined, format: RecordFormat) {
     this.stamp = stamp
-    this.#format = format
+    this.records = new TableRecords(format)
   }
 
   /**
@@ -92,19 +95,8 @@ export class TableSummaries {
   /** Counts that `after` replaces the table's record of a user's key. @returns false if the summary must be discarded */
   change(table: Table, summary: Summary, partition: number, key: Key, after: Uint8Array | undefined): boolean {
     const framed = tableRecord(table, partition, key)
-    const before = framed && this.recordIn(framed, partition, key)
+    const before = framed && this.records.peek(table, framed, partition, key)
     return (framed === undefined || before !== undefined) && summary.change(key, before, after)
-  }
-
-  /** @returns undefined if the record cannot be read; a plain record is not copied, and is valid only as long as `framed` */
-  protected recordIn(framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
-    if (this.#format === plainFormat) return payloadView(framed, partition, key)
-    try {
-      return this.#format.read(framed, framed.length, partition, key)
-    } catch (error) {
-      if (error instanceof CorruptRecord || error instanceof UnknownKey) return undefined
-      throw error
-    }
   }
 
   /** @param name of a bucket; empty for the head, which is missing if it is not intact */
@@ -118,13 +110,6 @@ export class TableSummaries {
     }
   }
 
-  /** As `recordIn`, for a record from a batch of the log, whose checksum was just verified. */
-  protected newRecordIn(framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
-    return this.#format === plainFormat && framed[1] === 0
-      ? framed.subarray(recordHeaderBytes)
-      : this.recordIn(framed, partition, key)
-  }
-
   protected hasHead(table: Table, partition: number): boolean {
     return this.#payloadOf(table, partition, '') !== undefined
   }
@@ -134,13 +119,22 @@ export class TableSummaries {
   }
 }
 
+/** A record as it is counted. */
+interface Counted {
+  /** undefined if there is no record. */
+  readonly payload: Uint8Array | undefined
+  readonly savedBytes: number
+}
+
+const noRecord: Counted = Object.freeze({ payload: undefined, savedBytes: 0 })
+
 /**
  * The table writer's part. It turns writes into changes of the summaries, which must be committed in the same transaction. Earlier
  * writes of the partition must be committed before.
  */
 export class SummaryWriter extends TableSummaries {
   /** Recounts in progress: the summary of the keys up to `after`. */
-  readonly #recounts = new Map<number, { readonly summary: Summary; after: Key }>()
+  readonly #recounts = new Map<number, { readonly summary: Summary; after: Key; savedBytes: number }>()
 
   /** Starts to count writes of these keys, which are in order. Call `count` for each, then `changes`. */
   begin(table: Table, partition: number, keys: readonly Key[]) {
@@ -148,36 +142,53 @@ export class SummaryWriter extends TableSummaries {
     for (const key of keys) if (key > systemKeysEnd) buckets.add(bucketOf(key))
     const present = keys.length < bulkKeysMin ? undefined : fewKeysIn(table, partition, keys[0]!, keys.at(-1)!)
     let summary = buckets.size === 0 || this.stamp === undefined ? undefined : this.read(table, partition, buckets)
-    const counts = (counted: Summary, key: Key, framed: Buffer, after: Uint8Array | undefined): boolean => {
-      if (after === undefined && framed.length > 0) return false
-      return present?.has(key) === false
-        ? counted.change(key, undefined, after)
-        : this.change(table, counted, partition, key, after)
-    }
+    let savedBytes = 0
     return {
-      /** @param framed empty for an erasure */
-      count: (key: Key, framed: Buffer): void => {
+      /** @param framed empty for an erasure @param payload spares reading it */
+      count: (key: Key, framed: Buffer, payload?: Uint8Array): void => {
         const recount = this.#recounts.get(partition)
         const isRecounted = recount !== undefined && key <= recount.after
         if (key <= systemKeysEnd || (summary === undefined && !isRecounted)) return
-        const after = framed.length === 0 ? undefined : this.newRecordIn(framed, partition, key)
-        if (summary !== undefined && !counts(summary, key, framed, after)) summary = undefined
-        if (isRecounted && !counts(recount.summary, key, framed, after)) this.#recounts.delete(partition)
+        // The checksum of the log's batch was just verified.
+        const isPlain = this.records.format === plainFormat && framed[1] === 0
+        const known = payload ?? (isPlain ? framed.subarray(recordHeaderBytes) : undefined)
+        const after = framed.length === 0 ? noRecord : this.#counted(table, framed, partition, key, known)
+        const stored = present?.has(key) === false ? undefined : tableRecord(table, partition, key)
+        const before = stored === undefined ? noRecord : this.#counted(table, stored, partition, key)
+        if (before === undefined || after === undefined) {
+          summary = undefined
+          if (isRecounted) this.#recounts.delete(partition)
+          return
+        }
+        savedBytes += after.savedBytes - before.savedBytes
+        if (summary?.change(key, before.payload, after.payload) === false) summary = undefined
+        if (!isRecounted) return
+        recount.savedBytes += after.savedBytes - before.savedBytes
+        if (!recount.summary.change(key, before.payload, after.payload)) this.#recounts.delete(partition)
       },
       changes: (): TableChange[] => {
         if (buckets.size === 0) return []
         if (summary === undefined) return [[headOf(partition), undefined]]
-        return this.hasHead(table, partition)
-          ? this.#entries(partition, summary, buckets)
-          : this.#whole(table, partition, summary)
+        if (!this.hasHead(table, partition)) return this.#whole(table, partition, summary, savedBytes)
+        const changes = this.#entries(partition, summary, buckets)
+        if (savedBytes !== 0) changes.push(savingsEntry(partition, savedIn(table, partition) + savedBytes))
+        return changes
       }
     }
+  }
+
+  /** @returns undefined if the record cannot be read */
+  #counted(table: Table, framed: Buffer, partition: number, key: Key, known?: Uint8Array): Counted | undefined {
+    // Reading may overwrite `framed`.
+    const packedBytes = hasPackedFlag(framed) ? bodyBytesOf(framed) : undefined
+    const payload = known ?? this.records.peek(table, framed, partition, key)
+    return payload && { payload, savedBytes: packedBytes === undefined ? deflateSaving(payload) : payload.length - packedBytes }
   }
 
   /** Counts the next records of a partition. @returns the outcome, and what to commit before it is reported */
   recount(table: Table, partition: number): [Recount, TableChange[]] {
     if (this.stamp === undefined) return ['failed', []]
-    const recount = this.#recounts.get(partition) ?? { summary: new Summary(), after: systemKeysEnd }
+    const recount = this.#recounts.get(partition) ?? { summary: new Summary(), after: systemKeysEnd, savedBytes: 0 }
     const { summary } = recount
     this.#recounts.set(partition, recount)
     let records = 0
@@ -185,15 +196,16 @@ export class SummaryWriter extends TableSummaries {
     const start = `${tablePrefix(partition)}${recount.after}\0`
     for (const { key, value } of table.getRange({ start, end: endOfPairs(partition) })) {
       recount.after = key.slice(tablePrefixCharacters) as Key
-      const record = this.recordIn(value, partition, recount.after)
-      if (record === undefined || !summary.change(recount.after, undefined, record)) summary.damaged++
-      bytes += value.length
+      const record = this.#counted(table, value, partition, recount.after)
+      if (record === undefined || !summary.change(recount.after, undefined, record.payload)) summary.damaged++
+      recount.savedBytes += record?.savedBytes ?? 0
+      bytes += (record?.payload ?? value).length
       if (++records >= stepRecords || bytes >= scanPageBytesMax) return ['more', []]
     }
     this.#recounts.delete(partition)
     const stored = this.read(table, partition)
     const outcome = stored === undefined ? 'missing' : stored.agreesWith(summary) ? 'right' : 'wrong'
-    return [outcome, this.#whole(table, partition, summary)]
+    return [outcome, this.#whole(table, partition, summary, recount.savedBytes)]
   }
 
   /** The last key that a recount in progress has read. */
@@ -206,8 +218,9 @@ export class SummaryWriter extends TableSummaries {
     this.#recounts.clear()
   }
 
-  #whole(table: Table, partition: number, summary: Summary): TableChange[] {
+  #whole(table: Table, partition: number, summary: Summary, savedBytes: number): TableChange[] {
     return [
+      savingsEntry(partition, savedBytes),
       ...entriesOf(table, partition).map((key): TableChange => [key, undefined]),
       this.#entry(partition, '', Buffer.from(String(summary.damaged))),
       ...this.#entries(partition, summary, summary.buckets.keys())
@@ -219,9 +232,7 @@ export class SummaryWriter extends TableSummaries {
   }
 
   #entry(partition: number, name: string, payload: Uint8Array | undefined): TableChange {
-    const framed = payload && Buffer.allocUnsafe(plainFormat.sizeOf(payload))
-    if (framed !== undefined) plainFormat.write(framed, 0, partition, this.seedOf(name), payload!)
-    return [headOf(partition) + name, framed]
+    return [headOf(partition) + name, payload && framedRecord(plainFormat, partition, this.seedOf(name), payload)]
   }
 }
 

@@ -4,11 +4,15 @@ import { basename, dirname, join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
 import { assert } from '../../model/assertion.ts'
 import { backoffMs } from '../../model/backoff.ts'
-import type { Key } from '../../model/key.ts'
+import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Compression } from '../../model/versions/value-coding.ts'
 import { clearCompaction, Compaction, type CompactionOptions } from './compaction.ts'
 import { flushFile, flushFolder } from '../directory/durable-file.ts'
+import { setMark } from '../directory/packing-marks.ts'
+import { repack } from '../packing/repacking.ts'
+import { type NewRecord, type PackingHost, TablePacking } from '../packing/table-packing.ts'
+import { TableRecords } from '../packing/table-records.ts'
 import { Spacers } from './spacers.ts'
 import { directFlag } from '../file-operations.ts'
 import { isMark, LogPosition, segmentsIn } from '../log/log-position.ts'
@@ -22,6 +26,7 @@ import { TableCommits } from './table-commits.ts'
 import { TableCompression, type TableCompressionFigures } from './table-compression.ts'
 import { mapProblem, reusableBytes, type TableFigures } from './table-map.ts'
 import { bytesAfter } from './table-room.ts'
+import { savedInAll } from './table-savings.ts'
 import { ensureStamp, isStamp, SummaryWriter, type TableChange } from './table-summaries.ts'
 import type { RecoveryReport, TableWriterReply, TableWriterRequest } from './table-writer-protocol.ts'
 import { logDirectory, openTableForWriting, tableDirectory, tableFiles, tablePrefix, type Table } from './table.ts'
@@ -41,6 +46,8 @@ export interface TableWriterOptions {
   /** Monotonic clock in ms, for the time budget of compression. */
   readonly now?: () => number
   readonly onDamage?: DamageListener
+  /** Default: no record is packed. */
+  readonly packing?: PackingHost
 }
 
 export interface TableWriterFigures {
@@ -96,6 +103,10 @@ export class TableWriter {
   readonly #onDamage: DamageListener | undefined
   readonly #summaries: SummaryWriter
   readonly #compression: TableCompression | undefined
+  readonly #packing: TablePacking
+  #isRepairQueued = false
+  /** Known until the next attempt ends. */
+  #savedBytes: number | undefined
   #tail: Promise<unknown> = Promise.resolve()
   #closed = false
   #wakeRetry: (() => void) | undefined
@@ -116,14 +127,19 @@ export class TableWriter {
     this.#generation = options.generation
     this.#onDamage = options.onDamage
     this.#isTableNew = !existsSync(join(tableDirectory(options.directory), 'data.mdb'))
+    if (this.#isTableNew && options.packing !== undefined) setMark(options.directory, 'packs')
     this.#table = openTableForWriting(options.directory)
     this.#spacers = new Spacers(this.#table)
-    this.#position = new LogPosition(options.directory, this.#table, async change => {
-      await this.#commits.write([change])
+    const commit = async (changes: readonly TableChange[]): Promise<void> => {
+      await this.#commits.write(changes)
       await this.#awaitFlush()
-    })
-    this.#summaries = new SummaryWriter(ensureStamp(options.directory), options.format ?? plainFormat)
+    }
+    this.#position = new LogPosition(options.directory, this.#table, change => commit([change]))
+    const records = new TableRecords(options.format ?? plainFormat)
+    this.#summaries = new SummaryWriter(ensureStamp(options.directory), records.format)
     this.#compression = options.compression === 'deflate' ? new TableCompression(options.now, options.format) : undefined
+    const written = { table: () => this.#table, commit }
+    this.#packing = new TablePacking(options.directory, written, records, this.#compression, options.packing)
   }
 
   /** Handles a request of a thread. `reply` may be called several times, in later turns. */
@@ -147,7 +163,9 @@ export class TableWriter {
   recover(): Promise<RecoveryReport> {
     return this.#inOrder(async () => {
       if (!this.#isTableNew) await this.#position.check()
-      return await this.#attempt(() => this.#recover(undefined))
+      const report = await this.#attempt(() => this.#recover(undefined))
+      await this.#attempt(() => this.#packing.repair())
+      return report
     })
   }
 
@@ -157,6 +175,7 @@ export class TableWriter {
 
   /** Starts a compaction, unless one is running. @returns the one that runs */
   compact(options: CompactionOptions): Compaction {
+    if (this.#closed) throw new Error('the host stops')
     if (this.#compaction !== undefined) return this.#compaction
     const compaction = new Compaction(
       {
@@ -182,6 +201,31 @@ export class TableWriter {
     if (this.#closed) return 0
     const figures = this.#table.getStats() as unknown as Parameters<typeof reusableBytes>[0]
     return reusableBytes(figures) + bytesAfter(tableFiles(this.#directory).data, (figures.lastPageNumber + 1) * figures.pageSize)
+  }
+
+  /** Bytes by which compression has shrunk the records that the table holds. */
+  get savedBytes(): number {
+    return this.#closed ? 0 : (this.#savedBytes ??= savedInAll(this.#table))
+  }
+
+  get canPack(): boolean {
+    return this.#packing.isPossible
+  }
+
+  /** See `repack`. Run one at a time. */
+  repack(isOn: boolean, progress: (share: number) => void): Promise<void> {
+    const write = (partition: number, records: ReadonlyMap<Key, NewRecord>): Promise<void> => this.#rewrite(partition, records)
+    return repack({ packing: this.#packing, table: () => this.#table, step: work => this.#step(work), write }, isOn, progress)
+  }
+
+  /** Has the dictionaries encrypted under the current key, in the background. @returns whether they all are */
+  renewDictionaries(): boolean {
+    if (this.#closed || this.#isRepairQueued) return false
+    if (this.#packing.dictionaries.areCurrent) return true
+    this.#isRepairQueued = true
+    const end = (): boolean => (this.#isRepairQueued = false)
+    this.#step(() => this.#packing.repair()).then(end, end)
+    return false
   }
 
   compressionFigures(): TableCompressionFigures {
@@ -227,7 +271,22 @@ export class TableWriter {
     } finally {
       await commits.ended()
       this.#running = undefined
+      this.#savedBytes = undefined
     }
+  }
+
+  /** One attempt between two segments. It is not retried, because segments would wait behind it. */
+  #step<T>(work: () => Promise<T>): Promise<T> {
+    return this.#inOrder(async () => {
+      if (this.#closed) throw new Error('the host stops')
+      try {
+        return await this.#attempt(work)
+      } catch (error) {
+        this.#failures++
+        this.#summaries.forget()
+        throw await this.#explained(error)
+      }
+    })
   }
 
   get #commits(): TableCommits {
@@ -275,7 +334,7 @@ export class TableWriter {
       const sealed = await this.#sealed.read(request.path, name, request.bytes, () => reply({ kind: 'damaged', id: request.id }))
       if (sealed === undefined) return undefined
       const { content, repaired } = sealed
-      await this.#position.advance(name, content, () => this.#apply(content, this.#compression))
+      await this.#position.advance(name, content, () => this.#apply(content, true))
       this.#applied = request.path
       if (repaired.length > 0) this.#onDamage?.repaired(repaired)
       // A file that was damaged may lie on a bad part of the disk.
@@ -306,7 +365,7 @@ export class TableWriter {
       if (damage.length > 0) this.#onDamage?.lost(damage)
       else if (flaws.length > 0) this.#onDamage?.repaired(flaws)
       // A thread waits for this before it can serve requests, so records are stored without compression.
-      await this.#position.advance(name, content, () => this.#apply(content, undefined))
+      await this.#position.advance(name, content, () => this.#apply(content, false))
       // Damaged files are kept for inspection.
       await this.#remove(path, damage.length > 0 ? path + damagedExtension : undefined)
       total.segments++
@@ -321,7 +380,7 @@ export class TableWriter {
     return total
   }
 
-  async #apply(content: SegmentContent, compression: TableCompression | undefined): Promise<void> {
+  async #apply(content: SegmentContent, compresses: boolean): Promise<void> {
     const figures = this.#table.getStats() as unknown as TableFigures & { readonly treeLeafPageCount: number }
     const total = pairsIn(content)
     const problem = mapProblem(figures, total, content.bytes.length)
@@ -330,19 +389,22 @@ export class TableWriter {
     const commits = this.#commits
     const pairsBefore = this.#pairs
     let bytes = 0
+    const shrunkBuckets = new Set<string>()
     let pausedAt = this.#pairs
     for (const partition of [...content.partitions.keys()].sort((a, b) => a - b)) {
       const pairs = content.partitions.get(partition)!
-      const recordOf = (key: Key): Buffer => {
+      const recordOf = (key: Key): NewRecord => {
         const place = pairs.get(key)!
         const framed = content.bytes.subarray(placeStart(place), placeStart(place) + placeLength(place))
         bytes += framed.length
-        return compression?.toStore(framed, partition, key) ?? framed
+        if (framed.length === 0) shrunkBuckets.add(bucketOf(key))
+        return compresses ? this.#packing.toStore(framed, partition, key) : { framed }
       }
       await commits.write(this.#spacers.missing(partition))
       let left = pairs.size
       for (const keys of commits.slices([...pairs.keys()].sort(), key => key.length + placeLength(pairs.get(key)!))) {
         await commits.write(await this.#changesOf(partition, keys, recordOf, turn))
+        await this.#packing.learn()
         left -= keys.length
         // The rest of the partition builds on the summary of this part, so this part must not fail after it.
         if (bytes <= commitBytesMax && left === 0) continue
@@ -358,17 +420,35 @@ export class TableWriter {
     }
     assert(this.#pairs - pairsBefore === total, 'each pair of a segment is written once')
     await this.#awaitFlush()
+    for (const bucket of shrunkBuckets) await this.#packing.releaseIfEmpty(bucket)
     this.#segments++
   }
 
-  /** The writes of some keys of a partition, and of its summary. @param recordOf returns no bytes for an erasure */
-  async #changesOf(partition: number, keys: readonly Key[], recordOf: (key: Key) => Buffer, turn: Turn): Promise<TableChange[]> {
+  /** Replaces records of the table by other forms of themselves. */
+  async #rewrite(partition: number, records: ReadonlyMap<Key, NewRecord>): Promise<void> {
+    const bytesOf = (key: Key): number => key.length + records.get(key)!.framed.length
+    for (const keys of this.#commits.slices([...records.keys()], bytesOf)) {
+      const bytes = keys.reduce((sum, key) => sum + bytesOf(key), 0)
+      const problem = mapProblem(this.#table.getStats() as unknown as TableFigures, keys.length, bytes)
+      if (problem !== undefined) throw new Error(problem)
+      await this.#commits.write(await this.#changesOf(partition, keys, key => records.get(key)!, new Turn()))
+      await this.#commits.committed()
+    }
+  }
+
+  /** The writes of some keys of a partition, and of its summary. */
+  async #changesOf(
+    partition: number,
+    keys: readonly Key[],
+    recordOf: (key: Key) => NewRecord,
+    turn: Turn
+  ): Promise<TableChange[]> {
     const prefix = tablePrefix(partition)
     const summary = this.#summaries.begin(this.#table, partition, keys)
     const changes: TableChange[] = []
     for (const key of keys) {
-      const record = recordOf(key)
-      summary.count(key, record)
+      const { framed: record, payload } = recordOf(key)
+      summary.count(key, record, payload)
       changes.push([prefix + key, record.length === 0 ? undefined : record])
       const isDue = (++this.#pairs & 0x3f) === 0 || record.length >= limits.deflatedBytesMin
       if (isDue && turn.isOver) await turn.next()
@@ -382,6 +462,8 @@ export class TableWriter {
       const [outcome, changes] = this.#summaries.recount(this.#table, partition)
       await this.#commits.write(changes)
       await this.#commits.committed()
+      // The scrub has each partition counted, and so checks the dictionaries too.
+      if (outcome !== 'more') await this.#packing.repair()
       return { kind: 'recounted', id, outcome, after: this.#summaries.positionOf(partition) }
     } catch {
       this.#failures++

@@ -8,6 +8,13 @@ import { isSummaryRight } from '../contract/store-harness.ts'
 export const writerPartitions = 8
 export const writerKeys = 500
 
+/** Options of the table writer. Its clock stands still, so nothing is deflated, and records are read as they were written. */
+export const packingOnly = {
+  compression: 'deflate',
+  now: () => 0,
+  packing: { restateVersion: () => Promise.resolve(), repaired: console.error, postponed: console.error }
+} as const
+
 export function writerKey(number: number): Key {
   return keyOfText('kill', `key-${number % writerKeys}`)
 }
@@ -19,6 +26,7 @@ export function writerPartition(number: number): number {
 /** A version with this counter and a value of varying length. Some are tombstones, and some expire. */
 export function writerRecord(number: number): Buffer {
   const value = Buffer.alloc(20 + ((number * 37) % 1500), 97 + (number % 26))
+  value.write('what all values share')
   return Buffer.from(recordOf(1, number + 1, { value, tombstone: number % 7 === 0, expiresMs: number % 11 === 0 ? number : 0 }))
 }
 

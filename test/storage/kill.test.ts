@@ -11,12 +11,25 @@ import { tableDamage, walkTable } from '../../storage/table/table-check.ts'
 import type { TableWriterRequest } from '../../storage/table/table-writer-protocol.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
 import { put } from '../contract/store-harness.ts'
-import { verifyWrites, writerKey } from './continuous-writer.ts'
+import { packingOnly, verifyWrites, writerKey, writerPartitions, writerRecord } from './continuous-writer.ts'
 import { Acknowledged, writeUntilKilled } from './killed-writer.ts'
 import { tableWriterOf } from './lmdb-harness.ts'
 
 /** Set CARILLON_KILL_ROUNDS=100 for a long run. */
 const rounds = Number(process.env.CARILLON_KILL_ROUNDS ?? 20)
+
+/** Gives the bucket a dictionary, from other partitions than those of the killed writers. @returns the bytes saved so far */
+async function addDictionary(directory: string): Promise<number> {
+  const { writer } = await startTableWriter({ directory, ...packingOnly })
+  const store = LmdbStore.open({ directory, thread: 0, generation: 0, tableWriter: tableWriterOf(writer) })
+  await Promise.all(
+    Array.from({ length: 2_000 }, (_, at) => put(store, writerPartitions + (at >> 8), writerKey(at), writerRecord(at)))
+  )
+  await store.close()
+  const { savedBytes } = writer
+  await writer.close()
+  return savedBytes
+}
 
 void t.test(
   `I2: killed with SIGKILL at ${rounds} random moments, also at each point of a compaction → every acknowledged write is kept`,
@@ -26,12 +39,18 @@ void t.test(
     t.teardown(() => rmSync(directory, { recursive: true, force: true }))
     const acknowledged = new Acknowledged()
     let recovered = 0
+    t.ok((await addDictionary(directory)) > 0, 'the bucket is packed')
     for (let round = 1; round <= rounds; round++) {
       await writeUntilKilled(directory, round, Math.floor(Math.random() * 200), acknowledged, child => child.kill('SIGKILL'))
       t.equal(tableDamage(directory), undefined)
       const { writer, report } = await startTableWriter({ directory })
       recovered += report.segments
-      t.same(readdirSync(join(directory, 'table')).sort(), ['data.mdb', 'lock.mdb'])
+      t.same(
+        readdirSync(join(directory, 'table'))
+          .filter(file => file.includes('.mdb'))
+          .sort(),
+        ['data.mdb', 'lock.mdb']
+      )
       if (report.damage.length > 0) t.fail(`round ${round}: ${report.damage.join('; ')}`)
       const store = LmdbStore.open({ directory, thread: 0, generation: round, tableWriter: tableWriterOf(writer) })
       verifyWrites(store, acknowledged.any)

@@ -8,6 +8,7 @@ import type { RecordStore } from '../../storage/record-store.ts'
 import {
   connectTableWriter,
   type RecoveryReport,
+  type StoreOrder,
   type TableWriterClient,
   type TableWriterReply,
   type TableWriterRequest
@@ -34,6 +35,8 @@ export class LmdbHarness implements StoreHarness {
   files = new FaultyFiles()
   writer: TableWriter | undefined
   report: RecoveryReport | undefined
+  /** Gives a compaction's order to the store. */
+  tell: (order: StoreOrder) => Promise<void> = () => Promise.resolve()
   #store: LmdbStore | undefined
   #generation = 0
 
@@ -76,7 +79,7 @@ export class LmdbHarness implements StoreHarness {
       directory: this.directory,
       thread: 0,
       generation: this.#generation,
-      tableWriter: tableWriterOf(writer),
+      tableWriter: { ...tableWriterOf(writer), onOrder: obey => void (this.tell = obey) },
       files: this.files,
       ...this.#options
     })

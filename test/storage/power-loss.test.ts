@@ -54,7 +54,12 @@ void t.test(
       mountImage()
       const { writer, report } = await startTableWriter({ directory })
       recovered += report.segments
-      t.same(readdirSync(join(directory, 'table')).sort(), ['data.mdb', 'lock.mdb'])
+      t.same(
+        readdirSync(join(directory, 'table'))
+          .filter(file => file.includes('.mdb'))
+          .sort(),
+        ['data.mdb', 'lock.mdb']
+      )
       t.same(report.damage, [], 'only torn tails')
       const store = LmdbStore.open({ directory, thread: 0, generation: round, tableWriter: tableWriterOf(writer) })
       const pairs = verifyWrites(store, acknowledged.flushed)

@@ -4,7 +4,7 @@ import type { CompactionOptions } from '../../storage/table/compaction.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { connectTableWriter, type StoreOrder, type TableWriterRequest } from '../../storage/table/table-writer-protocol.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
-import { ContinuousWriter } from './continuous-writer.ts'
+import { ContinuousWriter, packingOnly } from './continuous-writer.ts'
 
 /**
  * What a process does besides writing, by its generation: nothing, compact until it reaches a point and stay there, or compact
@@ -50,7 +50,7 @@ if (isMainThread) {
 } else {
   const { directory, course } = workerData as { directory: string; course: (typeof courses)[number] }
   const port = parentPort!
-  const { writer } = await startTableWriter({ directory })
+  const { writer } = await startTableWriter({ directory, ...packingOnly })
   let obeyed: (value?: unknown) => void = () => {}
   port.on('message', (request: TableWriterRequest | StoreOrder) =>
     typeof request === 'string' ? obeyed() : writer.handle(request, reply => port.postMessage(reply))

@@ -24,12 +24,14 @@ import { decodeWords, differingChildren, differingKeys, encodeListed } from '../
 import { MalformedValue, plainVersions } from '../../../model/versions/value-coding.ts'
 import { hash32 } from '../../../model/hash.ts'
 import { plainFormat, recordHeaderBytes, recordSeed, writeChecksum } from '../../../storage/records/record.ts'
+import { pack, packedBytesMax, unpack } from '../../../storage/packing/packed-payload.ts'
 import { CorruptRecord } from '../../../storage/record-store.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
 import { hostileJson, jsonLike } from '../hostile-json.ts'
 import { drawnSiblings } from './siblings-drawn.ts'
 
 const key = keyOfText('users', 'k')
+const stretches = Buffer.from('{"venue":"Concertgebouw","category":"balcony","seat":')
 const nowMs = 1_800_000_000_000
 const siblingsNow = encodeSiblings({ context: { vector: [2 ** 20, 3], cloud: [] }, versions: [] })
 const outlineNow = outlineOf(siblingsNow)
@@ -76,6 +78,23 @@ export const recordParsers: readonly FuzzedParser[] = [
       return copy
     },
     call: bytes => plainFormat.read(bytes, bytes.length, 7, key),
+    refusals: [CorruptRecord]
+  }),
+  fuzzed<Buffer>({
+    name: 'packed record',
+    covers: ['storage/packing/packed-payload.ts'],
+    make(draw) {
+      const parts = draw.list(16, () => (draw.chance(0.5) ? draw.bytes(64) : stretches.subarray(draw.below(stretches.length))))
+      const payload = Buffer.concat([stretches, ...parts])
+      const packed = pack(payload, { id: 7, stretches })
+      assert.ok(packed === undefined || unpack(packed, key, () => stretches).equals(payload))
+      return packed ?? payload
+    },
+    call(bytes) {
+      const payload = unpack(bytes, key, id => (id === 7 ? stretches : undefined))
+      assert.ok(payload.length <= packedBytesMax)
+      return payload
+    },
     refusals: [CorruptRecord]
   }),
   fuzzed<Buffer>({

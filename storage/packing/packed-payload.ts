@@ -1,0 +1,58 @@
+import lz4 from 'lz4-napi'
+import type { Key } from '../../model/key.ts'
+import { CorruptRecord } from '../record-store.ts'
+
+/*
+ * What a packed record holds in place of its payload:
+ *
+ *     0  u32  id of the dictionary, little endian
+ *     4  u32  size of the payload
+ *     8  …    an LZ4 block
+ */
+const [sizeAt, blockAt] = [4, 8]
+
+/** Larger payloads gain little from a dictionary. Readers refuse them, so this is a part of the format. */
+export const packedBytesMax = 8 * 1024
+
+export interface Dictionary {
+  readonly id: number
+  readonly stretches: Buffer
+}
+
+/** @returns undefined unless the result is smaller than the payload */
+export function pack(payload: Uint8Array, { id, stretches }: Dictionary): Buffer | undefined {
+  if (payload.length > packedBytesMax) return undefined
+  // The library writes the size before the block.
+  const block = lz4.compressSync(asBuffer(payload), stretches)
+  if (sizeAt + block.length >= payload.length) return undefined
+  const packed = Buffer.allocUnsafe(sizeAt + block.length)
+  packed.writeUInt32LE(id)
+  packed.set(block, sizeAt)
+  return packed
+}
+
+/**
+ * @param stretchesOf finds a dictionary by its id
+ * @returns memory of the library, which is costly to keep: copy it
+ * @throws {CorruptRecord} if the bytes are malformed, or their dictionary is lost
+ */
+export function unpack(bytes: Uint8Array, key: Key, stretchesOf: (id: number) => Buffer | undefined): Buffer {
+  const packed = asBuffer(bytes)
+  if (packed.length <= blockAt) throw new CorruptRecord(key, `it is packed into only ${packed.length} bytes`)
+  const size = packed.readUInt32LE(sizeAt)
+  if (size > packedBytesMax) throw new CorruptRecord(key, `it claims ${size} bytes, over the limit of ${packedBytesMax}`)
+  const stretches = stretchesOf(packed.readUInt32LE(0))
+  if (stretches === undefined) throw new CorruptRecord(key, 'both copies of its dictionary are damaged')
+  let payload: Buffer
+  try {
+    payload = lz4.uncompressSync(packed.subarray(sizeAt), stretches)
+  } catch (error) {
+    throw new CorruptRecord(key, `it cannot be unpacked: ${(error as Error).message}`)
+  }
+  if (payload.length !== size) throw new CorruptRecord(key, `it has ${payload.length} bytes but claims ${size}`)
+  return payload
+}
+
+function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+}

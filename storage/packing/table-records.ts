@@ -1,0 +1,57 @@
+import type { GetOptions } from 'lmdb'
+import { bucketOf, type Key } from '../../model/key.ts'
+import { CorruptRecord } from '../record-store.ts'
+import { hasPackedFlag, payloadView, plainFormat, type RecordFormat } from '../records/record.ts'
+import { UnknownKey } from '../records/record-cipher.ts'
+import type { Table } from '../table/table.ts'
+import { dictionariesMax, dictionaryName, readDictionary } from './dictionary-copies.ts'
+import { unpack } from './packed-payload.ts'
+
+/** Turns the records of a table into their payloads: it verifies, decrypts and unpacks them, in that order. */
+export class TableRecords {
+  readonly format: RecordFormat
+  /** By id. Never stale: a dictionary does not change, and its id is not used again. */
+  readonly #stretches = new Map<number, Buffer>()
+
+  constructor(format: RecordFormat) {
+    this.format = format
+  }
+
+  /**
+   * As `RecordFormat.read`. It may overwrite LMDB's reused buffer.
+   * @param view the snapshot that the record is from, since a later one may lack its dictionary
+   */
+  read(
+    table: Table,
+    framed: Buffer,
+    partition: number,
+    key: Key,
+    allocate: (bytes: number) => Buffer = Buffer.allocUnsafe,
+    view?: GetOptions
+  ): Uint8Array {
+    if (!hasPackedFlag(framed)) return this.format.read(framed, framed.length, partition, key, allocate)
+    const packed = this.format.read(framed, framed.length, partition, key, undefined, true)
+    const unpacked = unpack(packed, key, id => this.#stretches.get(id) ?? this.#load(table, id, key, view))
+    const payload = allocate(unpacked.length)
+    payload.set(unpacked)
+    return payload
+  }
+
+  /** @returns undefined if the record cannot be read; a plain record is not copied, and is valid only as long as `framed` */
+  peek(table: Table, framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
+    if (this.format === plainFormat && !hasPackedFlag(framed)) return payloadView(framed, partition, key)
+    try {
+      return this.read(table, framed, partition, key)
+    } catch (error) {
+      if (error instanceof CorruptRecord || error instanceof UnknownKey) return undefined
+      throw error
+    }
+  }
+
+  #load(table: Table, id: number, key: Key, view: GetOptions | undefined): Buffer | undefined {
+    const stretches = readDictionary(table, this.format, dictionaryName(id, bucketOf(key)), undefined, view)?.stretches
+    if (this.#stretches.size >= dictionariesMax) this.#stretches.clear()
+    if (stretches !== undefined) this.#stretches.set(id, stretches)
+    return stretches
+  }
+}
