@@ -172,6 +172,17 @@ t.test('pass: a record cannot be merged → later keys are repaired, and nothing
   t.ok(areEqual(pair.cluster.machines))
 })
 
+t.test('pass: the disk of the leader is full, and both lack records → the peer gets its own, and the pass gives up', async t => {
+  const pair = new Pair()
+  pair.place('h1', first, undefined)
+  pair.place('h2', last, undefined)
+  startAll(pair.cluster)
+  pair.cluster.machine('h1').disk.full = true
+  pair.until(() => pair.has('h2', last), 30_000)
+  pair.until(() => pair.reports.some(passOf) && pair.reports.at(-1)!.pass === undefined, 30_000)
+  t.notOk(pair.reports.some(({ isCurrent }) => isCurrent))
+})
+
 t.test('exchange: a key is written all the time → its partition is compared without a scan', async t => {
   const pair = new Pair(busy)
   pair.keepWriting([middle])

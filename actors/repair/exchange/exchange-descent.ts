@@ -76,8 +76,9 @@ export class ExchangeDescent {
     const answered: [P, Uint8Array, Uint8Array][] = []
     for (const portion of portions) {
       const [ours, theirs] = sides.map(side => side.get(nameOf(portion.tree))?.[2])
-      if (ours === undefined || theirs === undefined) portion.tree.state = 'unanswered'
-      else answered.push([portion, ours, theirs])
+      if (ours !== undefined && theirs !== undefined) answered.push([portion, ours, theirs])
+      // A failed merge outdates its window. The failure has to count, or the pass would try that window forever.
+      else if (portion.tree.state !== 'failed') portion.tree.state = 'unanswered'
     }
     return answered
   }

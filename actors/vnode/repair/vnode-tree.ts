@@ -70,7 +70,9 @@ export class VnodeTree {
   /** Trees that a scan is building. It goes on if the requests that wait for it time out. */
   #scan: ClassTrees | undefined
   #classesHash = 0
+  /** The partition's count of failed writes, and the store's `failures`, when they were last acted on. */
   #faults = 0
+  #failures = 0
   #trust: Trust = 'trusted'
   #waiters: Waiter[] = []
   #isScheduled = false
@@ -159,14 +161,17 @@ export class VnodeTree {
     }
   }
 
-  /** A failed write is no longer in the store, so all that includes it is wrong. */
+  /** A failed write is no longer in the store, so all that includes it is wrong. One that was refused at once never was. */
   #checkFaults(context: VnodeContext): void {
-    const faults = context.resources.shared.writeFaults.countIn(this.#partition)
+    const { store, shared } = context.resources
+    const faults = shared.writeFaults.countIn(this.#partition)
     if (faults === this.#faults) return
     this.#faults = faults
+    if (store.failures === this.#failures) return
+    this.#failures = store.failures
     this.#scan = undefined
     this.#replaceTrees(undefined)
-    this.#windows.clear()
+    this.#windows.outdate()
   }
 
   #replaceTrees(trees: ClassTrees | undefined): void {

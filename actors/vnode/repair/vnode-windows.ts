@@ -39,6 +39,8 @@ interface OpenWindow {
   readonly keys: KeyWindow
   readonly range?: Range
   watch?: Watch | undefined
+  /** Set if a write has failed, so that its digests may be wrong. */
+  readonly isOutdated?: true
   usedMs: number
 }
 
@@ -80,8 +82,9 @@ export class VnodeWindows {
     }
   }
 
-  clear(): void {
-    this.#windows = []
+  /** A write has failed. The keys that were listed can still be fetched, so that a host with a full disk hands out what it has. */
+  outdate(): void {
+    this.#windows = this.#windows.map(({ id, n, keys, usedMs }) => ({ id, n, keys, usedMs, isOutdated: true }))
   }
 
   close({ window, n }: WindowName): void {
@@ -101,6 +104,7 @@ export class VnodeWindows {
   /** As `keysOf`, but only if the window has read all keys up to `last`, or to the end if that is undefined. */
   keysUpTo(name: WindowName, last: Key | undefined, context: VnodeContext): KeyWindow | undefined {
     const open = this.#use(name, context)
+    if (open?.isOutdated) return undefined
     const reached = open?.range?.reached
     return reached === undefined || (last !== undefined && last <= reached) ? open?.keys : undefined
   }

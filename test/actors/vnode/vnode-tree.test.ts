@@ -30,6 +30,7 @@ type RigMessage =
   | { readonly kind: 'set'; readonly key: Key; readonly counter: number }
   | { readonly kind: 'erase'; readonly key: Key; readonly isDamaged?: true }
   | { readonly kind: 'crash' }
+  | { readonly kind: 'refuse-write' }
 
 const partition = 3
 const vnodeId = vnodeIdOf(7, 1)
@@ -57,6 +58,8 @@ const treeActor: Behaviour<VnodeTree, RigMessage, undefined, ThreadResources> = 
         store.erase(partition, message.key, completion)
         return tree.changed(message.key, before, undefined)
       }
+      case 'refuse-write':
+        return completion.settled('the memory table is full')
       case 'crash':
         throw new Error('crashed on purpose')
       default:
@@ -308,7 +311,7 @@ const drops: Record<string, (rig: Rig) => unknown> = {
   }
 }
 for (const [what, drop] of Object.entries(drops))
-  t.test(`window: ${what} → it refuses all requests until it is read again`, async t => {
+  t.test(`window: ${what} → it is not compared until it is read again`, async t => {
     const rig = rigWith(keys)
     const answers = () => [
       handle(rig, { kind: 'nodes', ...inWindow, nodes: [0] }).kind,
@@ -317,10 +320,24 @@ for (const [what, drop] of Object.entries(drops))
     ]
     fill(rig, systemKeysEnd)
     drop(rig)
-    t.same(answers(), ['failed', 'failed', 'failed'])
+    t.same(answers(), ['failed', 'failed', what === 'a write fails' ? 'fetched' : 'failed'])
     fill(rig, systemKeysEnd)
     t.same(answers(), ['nodes', 'listed', 'fetched'])
   })
+
+t.test('check of a tree: the store refuses a write before each slice → the check ends, and windows stay', async t => {
+  const rig = rigWith(keys)
+  fill(rig, systemKeysEnd)
+  const scan = rig.store.scan.bind(rig.store)
+  rig.store.scan = (...asked) => {
+    rig.tell({ kind: 'refuse-write' })
+    return scan(...asked)
+  }
+  rig.tell({ kind: 'doubt' })
+  const isDoubted = () => 'isDoubted' in handle(rig, { kind: 'roots', classes: classes[0], replyTo: inWindow.replyTo })
+  t.same([isDoubted(), isDoubted()], [true, false])
+  t.equal(handle(rig, { kind: 'nodes', ...inWindow, nodes: [0] }).kind, 'nodes')
+})
 
 const writes: Record<string, RigMessage> = {
   'a key is added': { kind: 'set', key: keyOfText('most', 'new'), counter: 2 },
