@@ -114,7 +114,7 @@ async function undelivered(core: StoreCore, view: RingView, { dc, version }: Han
   })
 }
 
-/** Starts the jobs of a stage, or checks that each has had a whole run since, which left nothing to do. */
+/** Starts the jobs of a stage, or checks that each has made a complete comparison since. */
 async function compare(
   core: StoreCore,
   view: RingView,
@@ -142,12 +142,12 @@ async function compare(
     const item = items.get(pair)!
     // A run in progress began too early.
     const wanted = progress.runs[at] ?? item.runs + (item.state === 'running' ? 2 : 1)
-    return item.runs >= wanted && isClean(item) ? 0 : wanted
+    return (item.last_complete_run ?? (isClean(item) ? item.runs : 0)) >= wanted ? 0 : wanted
   })
   return { progress: { ...progress, jobs: hashOf(pairs), runs }, waitsFor: runs.some(wanted => wanted > 0) ? [text] : [] }
 }
 
-/** Up to 0.4.0, a run that finds its peer unreachable ends as done, too, but has compared no tree. */
+/** For hosts up to 0.4.0. There, a run that finds its peer unreachable ends as done, too, but has compared no tree. */
 function isClean({ state, unfinished, last_loss: loss, figures }: WorkItem): boolean {
   return state === 'waiting' && unfinished === false && loss?.completed !== false && (figures['trees'] ?? 0) > 0
 }

@@ -4,13 +4,15 @@ import { vnodeNameOf } from '../../actors/ring/ring-view.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { withValue } from '../../model/consistent/held.ts'
-import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { type Key, keyInPartition, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { nodeAt, treeHashOf } from '../../model/repair/merkle-tree.ts'
 import { emptySiblings } from '../../model/versions/siblings.ts'
 import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { Admin } from '../../ops/admin.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { BackupOperator } from './backup-rig.ts'
 import { datacenters, owedOnDisk, partitions } from './datacenters-cluster.ts'
+import { place, recordOf } from './exchange-cluster.ts'
 
 const seats = Array.from({ length: 12 }, (_, at) => keyOfText('seats', `row-${at}`))
 const seat = seats[0]!
@@ -216,3 +218,37 @@ t.test(
     t.same(rig.client.values('h2', seat), ['sold'])
   }
 )
+
+t.test('handover: large partitions always differ, so each run of the bridge leaves a pass → it completes', async t => {
+  const rig = await site({ seed: 59, hosts: 1, scanRecordMs: 2, weather: { delayMinMs: 40, delayMaxMs: 50 } })
+  const { cluster } = rig
+  // Too large to take their passes together.
+  const large = [1, 2].map(partition =>
+    Array.from({ length: 16_400 }, (_, at) => keyInPartition(`b\0${at}-`, partition, partitions))
+  )
+  const record = recordOf(7, 1, 1)
+  for (const machine of cluster.machines) {
+    cluster.stop(machine.name)
+    for (const key of large.flat()) place(machine, key, record, partitions)
+    cluster.start(machine.name)
+  }
+  // Writes at the datacenter that stays, whose replication lags behind.
+  const busy = large.map(keys => keys.filter(key => nodeAt(1, treeHashOf(key)) === 1).slice(0, 64))
+  const writer = cluster.client('writer', undefined)
+  const terms = {
+    kind: 'replicate',
+    resolver: 'siblings',
+    durability: 'flushed',
+    replyTo: refTo(addressOf(writer.thread, 'none'))
+  }
+  const write = (turn: number): void => {
+    for (const [at, keys] of busy.entries()) {
+      const message = { key: keys[turn % keys.length]!, siblings: recordOf(8, turn, 1), ...terms }
+      writer.send(refTo<typeof message>(addressOf(threadAddressOf('h2', 'data-0'), vnodeNameOf(at + 1))), message)
+    }
+    cluster.simulation.at(cluster.clock.now() + 40, () => write(turn + 1))
+  }
+  write(1)
+  rig.run(10_000)
+  t.equal(await rig.handOver(() => rig.run(2_000)), 'handed over')
+})
