@@ -24,7 +24,7 @@ export interface ListingPage extends Pick<ListingPlan, 'strength' | 'readLevel'>
   readonly coverage: number
 }
 
-type Buckets = Pick<RingKeeperReply, 'table' | 'defaults'>
+export type Buckets = Pick<RingKeeperReply, 'table' | 'defaults'>
 
 /** How long owners are retried, unless the caller has a timeout. */
 const retryMsDefault = 3_000
@@ -57,25 +57,6 @@ export async function listPage(
   if (invalid !== undefined) throw errorOf(invalid)
   checkDirection(query.reverse, view)
   return await new PageReader(core, buckets, query, keys).read(positionIn(query, view.partitions), view.partitions)
-}
-
-/** Whether the bucket has any value, according to one replica per partition. @throws {StoreError} a partition is unreachable */
-export async function hasKeys(core: StoreCore, buckets: Buckets, bucket: string): Promise<boolean> {
-  const query = {
-    bucket,
-    prefix: nothing,
-    limit: 1,
-    bytesMax: roundBytesMax,
-    content: 'keys',
-    level: 'one',
-    strict: true
-  } as const
-  for (let cursor: string | undefined = ''; cursor !== undefined; ) {
-    const page: ListingPage = await listPage(core, buckets, { cursor, ...query })
-    if (page.pairs.length > 0) return true
-    cursor = page.cursor
-  }
-  return false
 }
 
 class PageReader {
@@ -117,11 +98,11 @@ class PageReader {
 
   /** Adds the keys beyond `start` to the page. @returns the key beyond which the next page begins; undefined at the end */
   async #fill(partitions: readonly number[], start: Key | undefined): Promise<Key | undefined> {
-    const { limit, level, bytesMax } = this.#query
+    const { limit, level, bytesMax, roundsMax } = this.#query
     const whole = rangeOf(this.#query)
     if (whole.after >= whole.end) return undefined
     let last = start ?? (whole.isReverse ? whole.end : whole.after)
-    for (let factor = 1; ; factor *= 4) {
+    for (let round = 1, factor = 1; ; round++, factor *= 4) {
       // One key more than fits shows whether the listing continues.
       const pairsMax = Math.min(roundPairsMax, factor * (limit + 1 - this.#pairs.length))
       const { keys, next } = await this.#round(partitions, rangeBeyond(whole, last), pairsMax)
@@ -134,7 +115,7 @@ class PageReader {
           last = copies.key
         }
       }
-      if (next === undefined || this.#bytes >= bytesMax || !this.#hasTime()) return next
+      if (next === undefined || this.#bytes >= bytesMax || round === roundsMax || !this.#hasTime()) return next
       last = next
     }
   }

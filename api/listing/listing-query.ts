@@ -32,6 +32,8 @@ export interface ListingQuery {
   readonly level: (typeof listingLevels)[number] | 'union'
   /** Fail instead of omitting a partition that does not answer. */
   readonly strict: boolean
+  /** The page ends after this many rounds, even if it has no key yet. */
+  readonly roundsMax?: number
   /** How long the caller waits for the page, in milliseconds. */
   readonly timeoutMs?: number | undefined
 }

@@ -21,7 +21,7 @@ import {
 } from '../../model/wire-version.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
-import { hasKeys } from '../../api/listing/listing-page.ts'
+import { hasKeys } from '../../api/listing/bucket-contents.ts'
 import { answered } from '../host-questions.ts'
 import { type BucketSizes, sizesOfBuckets } from './bucket-sizes.ts'
 import { isKnownToAll, misfitOf, unconfirmedFault, notYetConsistent, withoutHome } from './consistent-bucket.ts'

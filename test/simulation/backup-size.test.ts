@@ -159,3 +159,25 @@ t.test('known ranges: a host of 0.4.0 ignores them → the same cut; out of orde
   const wanted = { partition: 0, epoch: '', from: ['h1'], hints: [], owing: [], bucket: undefined, pairsMax: 64 }
   await t.rejects(site.during(page({ ...wanted, after: keyAt(2), known: [[keyAt(1), '']] })), /"known" is not valid/)
 })
+
+t.test('whether a bucket has keys: it has many tombstones → few of them are read', async t => {
+  const { site, disks, put, whileStopped } = rigOf(t, 0)
+  const { context, versions } = decodeSiblings(recordOf(7, 1, 0))
+  const tombstone = encodeSiblings({ context, versions: [{ ...versions[0]!, tombstone: true }] })
+  whileStopped(() => {
+    for (let index = 0; index < 3_000; index++) put(keyAt(index), tombstone)
+    put(keyAt(3_000), recordOf(7, 2))
+  })
+  const setType = async (): Promise<void> => {
+    disks.scanned = 0
+    await site.admin('h1', 'bucket-set', { bucket: 'b', properties: { type: 'counter' } })
+  }
+  await t.rejects(setType(), /has keys/)
+  t.ok(disks.scanned < 1_000, `${disks.scanned} were read`)
+  whileStopped(() => {
+    put(keyAt(3_000), undefined)
+    put(keyInPartition('c\0', 0, partitions), recordOf(7, 3))
+  })
+  await setType()
+  t.ok(disks.scanned < 1_000, `${disks.scanned} were read`)
+})
