@@ -1,8 +1,9 @@
 import type { Fault } from '../../model/fault.ts'
 import type { SnapshotPlace } from '../../model/feed-position.ts'
+import { rangeOfPrefix } from '../../model/key-range.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { GetReply, GetRequest } from '../coordinator/coordinator-protocol.ts'
-import { bucketOf, type Key, keyBefore, partitionOf, positionOf } from '../../model/key.ts'
+import { bucketOf, type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { coordinatorAddressOf, type HostView, isReachable, ownersOf, vnodeAddressOf } from '../ring/ring-view.ts'
 import { mergedBytes } from '../vnode/writes/merged-bytes.ts'
 import type { Page, VnodeReply } from '../vnode/vnode-protocol.ts'
@@ -114,7 +115,8 @@ export class FeedReads {
       if (areEnough([...pages.keys()])) done(this.#merged(place, [...pages.values()]))
       else if (left === 0) retry()
     }
-    const request = { kind: 'scan', after: place.after ?? keyBefore(this.#prefix), pairsMax, keysOnly: false } as const
+    const { after, end } = rangeOfPrefix(this.#prefix)
+    const request = { kind: 'scan', after: place.after ?? after, end, pairsMax, keysOnly: false } as const
     for (const host of asked)
       this.#ports.ask<VnodeReply>(vnodeAddressOf(host, partition), request, scanTimeoutMs, reply => answered(host, reply))
   }

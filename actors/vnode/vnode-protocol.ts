@@ -135,6 +135,8 @@ export type VnodeMessage =
       readonly keysOnly: boolean
       /** Limits the page to these buckets. Only for a vnode of the same host: earlier releases ignore it. */
       readonly buckets?: BucketChoice | undefined
+      /** Instead of `buckets`: the key before which the scan ends. Hosts before wire version 18 ignore it. */
+      readonly end?: Key | undefined
       /** Set by a transfer: the page is wanted as a parcel. Earlier releases ignore this, and reply with `pairs`. */
       readonly framed?: ParcelWanted | undefined
       /**

@@ -46,7 +46,7 @@ function rigOf(t: Test, pairs: number) {
     this.prefetcher.fetchScan = (partition, _, pairsMax, done) =>
       void cluster.clock.after(partition === 0 ? pairsMax * disks.recordMs : 0, done)
     const page = scan.apply(this, range)
-    if (range[1]?.startsWith('_groups') !== true) disks.scanned += page.pairs.length
+    disks.scanned += page.pairs.length
     return page
   }
   const whileStopped = (change: () => void): void => {
@@ -158,6 +158,11 @@ t.test('known ranges: a host of 0.4.0 ignores them → the same cut; out of orde
   await backUp()
   const wanted = { partition: 0, epoch: '', from: ['h1'], hints: [], owing: [], bucket: undefined, pairsMax: 64 }
   await t.rejects(site.during(page({ ...wanted, after: keyAt(2), known: [[keyAt(1), '']] })), /"known" is not valid/)
+})
+
+t.test('backup: its list of groups → no records of other buckets are read for it', async t => {
+  const { scans } = await rigOf(t, 600).backUp()
+  t.ok(scans < 1.1, `${scans} scans`)
 })
 
 t.test('whether a bucket has keys: it has many tombstones → few of them are read', async t => {

@@ -35,8 +35,9 @@ export function scan(state: Scanned, message: Scan, context: VnodeContext): void
   if (message.known !== undefined) return sendChanges(state, message, message.known, context)
   // A listing asks for one key more than fits on its page, to see whether more follow.
   const pairsMax = Math.min(message.pairsMax, limits.listPageMax + 1)
-  const { after = systemKeysEnd, buckets, work } = message
-  const page = scanSlice({ partition: state.partition, after, pairsMax, buckets }, work, message, context)
+  const { after = systemKeysEnd, buckets, end, work } = message
+  const limit = buckets === undefined ? { end } : { buckets }
+  const page = scanSlice({ partition: state.partition, after, pairsMax, ...limit }, work, message, context)
   if (page === undefined) return
   if (page.corrupt.length > 0) state.repair.foundAll(page.corrupt, context)
   const pairs: { key: Key; siblings: Uint8Array }[] = []
