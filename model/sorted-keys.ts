@@ -1,5 +1,5 @@
 import { assert } from './assertion.ts'
-import type { Key } from './key.ts'
+import { type Key, pointerBucketOf } from './key.ts'
 import { isInRange, type KeyRange } from './key-range.ts'
 import { limits } from './limits.ts'
 
@@ -24,7 +24,7 @@ interface Place {
 }
 
 /** In a `KeyList`, a key includes its bucket, and may begin with a time. */
-const nameBytesMax = limits.keyBytesMax + limits.bucketNameCharactersMax + 8
+const nameBytesMax = limits.keyBytesMax + pointerBucketOf('').length + limits.bucketNameCharactersMax + 8
 const headBytes = 4
 const sharedBits = 6
 const sharedMax = 2 ** sharedBits - 1

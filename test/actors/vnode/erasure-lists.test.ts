@@ -1,6 +1,6 @@
 import t from 'tap'
 import { Expiries, type ExpiringKey } from '../../../actors/vnode/shared/expiries.ts'
-import { keyOfText } from '../../../model/key.ts'
+import { keyOfText, pointerBucketOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { fits } from '../../patterns.ts'
 import fc from '../../properties.ts'
@@ -47,6 +47,14 @@ t.test('count: too many listed keys have expired for one turn → it goes on in 
       .find(({ kind }) => kind === 'counted')
   fits(t, counted(300), { buckets: [], next: undefined })
   t.type(counted(1_100)?.next, 'string')
+})
+
+t.test('expiries: the longest keys of the bucket with the longest name → listed', async t => {
+  const bucket = pointerBucketOf('b'.repeat(limits.bucketNameCharactersMax))
+  const keys = ['a', 'b', 'c', 'd', 'e', 'f'].map(letter => keyOfText(bucket, letter.repeat(limits.keyBytesMax)))
+  const list = new Expiries()
+  for (const each of keys) list.add(0, each, 1_000)
+  t.same(list.expiredBy(1_000, 99), new Set(keys))
 })
 
 t.test('expiries: one second has more keys than fit → the list stays full, and ends at that second', async t => {
