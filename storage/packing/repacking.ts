@@ -26,6 +26,8 @@ export interface RepackedTable {
 export async function repack(source: RepackedTable, isOn: boolean, progress: (share: number) => void): Promise<void> {
   const { packing } = source
   const { dictionaries } = packing
+  // A pass skips the records that it cannot read, and their dictionary is then removed.
+  await source.step(() => packing.repair())
   await source.step(() => packing.turn(isOn))
   // This pass finds the dictionaries. The next one applies them to the records that came before.
   if (isOn) await pass(source, share => progress(share / 2))

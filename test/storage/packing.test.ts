@@ -98,6 +98,16 @@ t.test(
   }
 )
 
+t.test('dictionary: both copies are damaged while the host runs → unpacking repairs them first, and loses nothing', async t => {
+  const rig = await packed(new PackingRig(t))
+  await rig.restart()
+  const [name] = await rig.dictionaries()
+  for (const partition of copyPartitions) await rig.harness.corrupt(partition, name!)
+  await rig.writer.repack(false, () => {})
+  await rig.restart()
+  t.strictSame([await rig.differences(), rig.repairs], [[], 2])
+})
+
 t.test('dictionary: it goes with the last record of its bucket, but an older snapshot still reads it', async t => {
   const rig = await packed(new PackingRig(t))
   const expected = rig.model.get(key)
