@@ -3,6 +3,7 @@ import { rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { flushFolder } from '../directory/durable-file.ts'
+import { hasMark } from '../directory/packing-marks.ts'
 import {
   bySegment,
   logExtension,
@@ -33,6 +34,11 @@ interface Position {
 const firstPosition: Position = { step: 1, numbers: {} }
 /** The keys of all summaries are longer. */
 const positionKey = summariesStart
+/**
+ * Precedes the position's JSON in a table that may have packed records. 0.4.0 would erase those as damaged, and the version in
+ * `cluster.json` keeps it out only while that file is there. It fails to parse this, and quotes ten characters in its error.
+ */
+const packedNotice = 'needs >0.4'
 /** The thread in the names of the marks. No host has that many. */
 const markThread = 65_534
 /** The mark with this number says that there is another one. A copy may miss that one while it is renamed. */
@@ -88,7 +94,8 @@ export class LogPosition {
     this.#commit = commit
     const bytes = table.getBinary(positionKey)
     this.#isDamaged = bytes !== undefined && (bytes.length <= 4 || bytes.readUInt32LE(0) !== crc32(bytes.subarray(4)))
-    if (bytes !== undefined && !this.#isDamaged) this.#position = JSON.parse(bytes.toString('utf8', 4)) as Position
+    if (bytes === undefined || this.#isDamaged) return
+    this.#position = JSON.parse(bytes.toString('utf8', 4).replace(packedNotice, '')) as Position
   }
 
   /** Call it before the first recovery, unless the table is new. @throws {Error} if no crash can have left these files */
@@ -150,6 +157,11 @@ export class LogPosition {
     }
   }
 
+  /** Adds or removes `packedNotice`, as the next segment would. Call it between segments. */
+  async restate(): Promise<void> {
+    if (this.#position !== undefined) await this.#save(this.#position)
+  }
+
   /** @param steps those of the marks */
   async #mismatch(steps: readonly number[], segments: readonly SegmentName[]): Promise<string | undefined> {
     if (this.#position === undefined) return segments.length === 0 ? undefined : 'the table is older than the log'
@@ -169,7 +181,8 @@ export class LogPosition {
   }
 
   async #save(position: Position): Promise<void> {
-    const bytes = Buffer.concat([Buffer.alloc(4), Buffer.from(JSON.stringify(position))])
+    const notice = hasMark(this.#directory, 'packed') ? packedNotice : ''
+    const bytes = Buffer.concat([Buffer.alloc(4), Buffer.from(notice + JSON.stringify(position))])
     bytes.writeUInt32LE(crc32(bytes.subarray(4)))
     await this.#commit([positionKey, bytes])
     this.#position = position

@@ -213,9 +213,10 @@ export class TableWriter {
   }
 
   /** See `repack`. Run one at a time. */
-  repack(isOn: boolean, progress: (share: number) => void): Promise<void> {
+  async repack(isOn: boolean, progress: (share: number) => void): Promise<void> {
     const write = (partition: number, records: ReadonlyMap<Key, NewRecord>): Promise<void> => this.#rewrite(partition, records)
-    return repack({ packing: this.#packing, table: () => this.#table, step: work => this.#step(work), write }, isOn, progress)
+    await repack({ packing: this.#packing, table: () => this.#table, step: work => this.#step(work), write }, isOn, progress)
+    await this.#step(() => this.#position.restate())
   }
 
   /** Has the dictionaries encrypted under the current key, in the background. @returns whether they all are */

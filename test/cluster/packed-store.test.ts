@@ -1,6 +1,6 @@
 // test: seconds 300
 import { execFile } from 'node:child_process'
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
@@ -64,6 +64,9 @@ await t.test(
     await rejectsWith(t, earlier.openStore({ data }), { message })
     await rejectsWith(t, run(await buildOf(beforePacking), 'host', '--data', data), { message })
     t.strictSame(checksumsIn(data), before)
+
+    rmSync(stateFile(data, 'cluster'))
+    await rejectsWith(t, run(await buildOf(beforePacking), 'status', '--data', data), { message: /needs >0\.4/ })
 
     await run(carillonPath, 'compact', '--packing', 'off', '--data', data)
     t.equal(await intactIn(earlier.openStore({ data })), count)
