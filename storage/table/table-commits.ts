@@ -12,6 +12,11 @@ const transactionPages = 16
 const freeListBytesMax = 1024 * 1024
 /** Entries that are passed to LMDB in one turn. */
 const sliceEntriesMax = 8_192
+/**
+ * A write waits while more changes than this are not committed. In a large table each change copies a page, and LMDB never returns
+ * the memory or the disk space of its largest transaction. Lower: more flushes.
+ */
+export const inFlightChangesMax = 8_192
 
 interface Figures extends TableFigures {
   readonly free: { readonly treeLeafPageCount: number; readonly overflowPages: number }
@@ -28,7 +33,8 @@ export class TableCommits {
   #figures: Figures
   /** Resolves when all writes so far are passed to LMDB or refused. */
   #passed: Promise<void> = Promise.resolve()
-  readonly #inFlight = new Set<Promise<unknown>>()
+  /** Commits, with the number of their changes. */
+  readonly #inFlight = new Map<Promise<unknown>, number>()
   /** The most that the commits in flight can take of the disk. */
   #inFlightBytes = 0
   /** What is left of the last `secureRoom`, if each write since has taken the most that it can. */
@@ -71,7 +77,7 @@ export class TableCommits {
   /** Waits until all writes so far have ended, in whatever way. */
   async ended(): Promise<void> {
     await this.#passed
-    await Promise.allSettled(this.#inFlight)
+    await Promise.allSettled(this.#inFlight.keys())
   }
 
   /** As `ended`. @throws {Error} the cause of the first failure */
@@ -86,12 +92,17 @@ export class TableCommits {
     const { pageSize, free } = this.#figures
     let bytes = transactionPages * pageSize + Math.min(freeListBytesMax, (free.treeLeafPageCount + free.overflowPages) * pageSize)
     for (const change of changes) bytes += this.#roomFor(changeBytes(change))
+    while (this.#inFlightChanges > inFlightChangesMax) await Promise.race(this.#inFlight.keys()).catch(this.#fail)
     if (!this.#hasRoom(bytes)) await this.#makeRoom(bytes)
     if (this.#failure !== undefined) return
     this.#securedBytes -= bytes
     this.#inFlightBytes += bytes
     // LMDB gets the writes of one turn in one transaction.
     for (const [key, value] of changes) this.#track(value === undefined ? this.#table.remove(key) : this.#table.put(key, value))
+  }
+
+  get #inFlightChanges(): number {
+    return [...this.#inFlight.values()].reduce((sum, changes) => sum + changes, 0)
   }
 
   #roomFor(entryBytes: number): number {
@@ -104,7 +115,7 @@ export class TableCommits {
 
   async #makeRoom(bytes: number): Promise<void> {
     // Commits usually take far less than they may.
-    await Promise.allSettled(this.#inFlight)
+    await Promise.allSettled(this.#inFlight.keys())
     if (this.#hasRoom(bytes)) return
     assert(this.isIdle, 'the table is extended only between commits')
     this.#figures = this.#table.getStats() as unknown as Figures
@@ -112,8 +123,9 @@ export class TableCommits {
   }
 
   #track(commit: Promise<unknown>): void {
-    if (this.#inFlight.has(commit)) return
-    this.#inFlight.add(commit)
+    const changes = this.#inFlight.get(commit) ?? 0
+    this.#inFlight.set(commit, changes + 1)
+    if (changes > 0) return
     const end = (): void => {
       this.#inFlight.delete(commit)
       if (this.isIdle) this.#inFlightBytes = 0

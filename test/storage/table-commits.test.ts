@@ -2,9 +2,10 @@
 import { mkdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { changeBytes, TableCommits } from '../../storage/table/table-commits.ts'
+import { changeBytes, inFlightChangesMax, TableCommits } from '../../storage/table/table-commits.ts'
 import type { TableChange } from '../../storage/table/table-summaries.ts'
 import { openTableForWriting, tableDirectory, tableFiles } from '../../storage/table/table.ts'
+import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
 import { rejectsWith } from '../patterns.ts'
 
@@ -32,6 +33,22 @@ function tableOnSmallDisk(t: Test) {
   }
   return { table, path, write, others: join(disk, 'others') }
 }
+
+t.test('table: writes come faster than commits → they wait, so transactions stay small', async t => {
+  const directory = temporaryDirectory(t)
+  mkdirSync(tableDirectory(directory))
+  const table = openTableForWriting(directory)
+  t.teardown(() => table.close())
+  const commits = new TableCommits(table, tableFiles(directory).data)
+  let behindMax = 0
+  for (let written = 0; written < 30_000; written += 1_000) {
+    await commits.write(changesOf(written, 1_000, 10))
+    behindMax = Math.max(behindMax, written - table.getKeysCount({ start: 'a' }))
+  }
+  await commits.committed()
+  t.ok(behindMax <= inFlightChangesMax, `${behindMax} changes were in flight before a write`)
+  t.equal(table.getKeysCount({ start: 'a' }), 30_000)
+})
 
 for (const bytes of [200, 1_900, 3_000, 9_000])
   t.test(`table: values of ${bytes} bytes on a disk that fills twice → refused before LMDB fails`, needsRoot(), async t => {
