@@ -12,7 +12,7 @@ import { CommitLog } from './log/commit-log.ts'
 import type { CommitLogOwner, SealedSegment } from './log/commit-log-owner.ts'
 import { tableRange } from './table/spacers.ts'
 import { diskOperations, type FileOperations } from './file-operations.ts'
-import { HotCache, type HotCacheFigures } from './hot-cache.ts'
+import { HotCache, type HotCacheFigures, Slabs } from './hot-cache.ts'
 import { logExtension, segmentNameOf } from './log/log-segment.ts'
 import { Entry, MemoryTable, type Generation } from './memory-table.ts'
 import { TableRecords } from './packing/table-records.ts'
@@ -103,7 +103,8 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   readonly #memory = new MemoryTable()
   readonly #cache: HotCache | undefined
   readonly #readCache: ReadCacheWriter | undefined
-  readonly #allocate: ((bytes: number) => Buffer) | undefined
+  /** For reads that are not cached. In Node's pool they would lie between written records, which the memory table keeps alive. */
+  readonly #slabs = new Slabs()
   readonly #refused = new RefusedWrites(setImmediate)
   #table: Table
   #readRange: (range: RangeOptions) => TablePairs
@@ -167,7 +168,6 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       options.hotCacheBytes === undefined || options.hotCacheBytes === 0 ? undefined : new HotCache(options.hotCacheBytes)
     this.#cache = cache
     this.#readCache = options.readCache
-    this.#allocate = cache === undefined ? undefined : bytes => cache.allocate(bytes)
     this.prefetcher = new TablePrefetcher({
       directory: options.directory,
       threads: options.threads ?? 1,
@@ -214,7 +214,8 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.prefetcher.read(performance.now() - startMs)
     if (framed === undefined) return undefined
     try {
-      const record = this.#records.read(this.#table, framed, partition, key, cache && this.#allocate, this.#view)
+      const allocate = (bytes: number): Buffer => (cache ?? this.#slabs).allocate(bytes)
+      const record = this.#records.read(this.#table, framed, partition, key, allocate, this.#view)
       cache?.put(partition, key, record)
       return record
     } catch (error) {

@@ -81,7 +81,7 @@ export interface Prefetcher {
 export interface RecordStore {
   readonly prefetcher: Prefetcher
   /**
-   * @param isLast the record is about to be replaced, so it is not worth caching
+   * @param isLast the record is not worth caching, for example because it is about to be replaced or to enter the read cache
    * @returns the record, or undefined if there is none; it is shared with the store and must not be changed
    * @throws {CorruptRecord} if the record fails its checksum; this is never reported as 'not found'
    */

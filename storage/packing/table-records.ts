@@ -5,7 +5,11 @@ import { hasPackedFlag, payloadView, plainFormat, type RecordFormat } from '../r
 import { UnknownKey } from '../records/record-cipher.ts'
 import type { Table } from '../table/table.ts'
 import { dictionariesMax, dictionaryName, readDictionary } from './dictionary-copies.ts'
-import { unpack } from './packed-payload.ts'
+import { packedBytesMax, unpack } from './packed-payload.ts'
+
+/** Holds one packed payload at a time, until it is unpacked. */
+const scratch = Buffer.allocUnsafeSlow(packedBytesMax)
+const inScratch = (bytes: number): Buffer => (bytes <= scratch.length ? scratch.subarray(0, bytes) : Buffer.allocUnsafe(bytes))
 
 /** Turns the records of a table into their payloads: it verifies, decrypts and unpacks them, in that order. */
 export class TableRecords {
@@ -30,7 +34,7 @@ export class TableRecords {
     view?: GetOptions
   ): Uint8Array {
     if (!hasPackedFlag(framed)) return this.format.read(framed, framed.length, partition, key, allocate)
-    const packed = this.format.read(framed, framed.length, partition, key, undefined, true)
+    const packed = this.format.read(framed, framed.length, partition, key, inScratch, true)
     const unpacked = unpack(packed, key, id => this.#stretches.get(id) ?? this.#load(table, id, key, view))
     const payload = allocate(unpacked.length)
     payload.set(unpacked)

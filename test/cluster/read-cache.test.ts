@@ -142,6 +142,24 @@ t.test(`a read cache of 4 KiB: writes, expiry, clears, a full disk and killed th
   t.ok(seen.codes.has('precondition_failed') && seen.codes.has('storage_full'), `writes failed with ${[...seen.codes].join()}`)
 })
 
+t.test('a record of the table is read → it enters the read cache or the hot cache, not both', async t => {
+  const options = { data: temporaryDirectory(t), timeoutMs: 20_000 }
+  const value = 'x'.repeat(400)
+  const keys = Array.from({ length: 100 }, (_, at) => `key-${at}`)
+  const first = await openStore(options)
+  await Promise.all(keys.map(key => first.bucket('plain').set(key, value)))
+  await first.close()
+  const { store } = await twoStores(t, options)
+  const areHot = async (): Promise<boolean> => {
+    const [, bytes] = /^carillon_hot_cache_bytes\S* (\d+)$/m.exec(String(await store.admin('metrics', {})))!
+    return Number(bytes) > keys.length * value.length
+  }
+  await Promise.all(keys.map(key => store.bucket('plain').get(key)))
+  t.notOk(await areHot())
+  await Promise.all(keys.map(key => store.bucket('plain').get(key, { receipt: true })))
+  t.ok(await areHot())
+})
+
 t.test('an embedded store with a read cache', async t => {
   const { options, store, other, hits } = await twoStores(t, { timeoutMs: 20_000 })
   const plain = store.bucket<number>('plain')

@@ -62,10 +62,11 @@ export function listGet(
   const groups = groupNeedsOf(routed.request, routed.route, 'read')
   // Only the vnode of a future owner can answer for it.
   if (!isEnough(reachableOf(set) & presentOf(set), routed, groups)) return false
-  const record = state.reader.read(partition, routed.request.key)
-  if (record === 'ask-vnode') return false
   const { readCache } = context.resources.shared
-  if (readCache !== undefined && mayBeCached(routed, context)) readCache.publish(routed.request.key, record)
+  const isPublished = readCache !== undefined && mayBeCached(routed, context)
+  const record = state.reader.read(partition, routed.request.key, isPublished)
+  if (record === 'ask-vnode') return false
+  if (isPublished) readCache.publish(routed.request.key, record)
   const open = state.getList
   const list = open instanceof GetList && open.takes(routed) ? open : new GetList(state, context)
   if (list !== open) {

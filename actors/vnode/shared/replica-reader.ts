@@ -52,13 +52,14 @@ export class ReplicaReader {
   }
 
   /**
+   * @param isLast see `RecordStore.read`
    * @returns `ask-vnode` if only the vnode can answer: it has not started or keeps hints, the host is missing data, the key is a
    * probe key, or the record is damaged
    */
-  read(partition: number, key: Key): Uint8Array | undefined | 'ask-vnode' {
+  read(partition: number, key: Key, isLast = false): Uint8Array | undefined | 'ask-vnode' {
     if (!this.#ring.hasAllData || this.#hints.partition(partition)?.targets.size !== 0 || isProbeKey(key)) return 'ask-vnode'
     try {
-      const record = this.#store.read(partition, key)
+      const record = this.#store.read(partition, key, isLast)
       this.count(partition)
       return record
     } catch {
