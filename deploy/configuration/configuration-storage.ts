@@ -8,7 +8,7 @@ export const storageSettings = {
     enum: ['deflate', 'none'],
     default: 'deflate',
     description:
-      'Whether the host compresses values on disk and in its cache. After a write is acknowledged, it packs small records with a dictionary, and deflates larger values with at most a tenth of a core. `none`: values are stored as received, and reads use less CPU. A bucket’s `compression` overrides it.'
+      'Whether the host compresses values on disk and in its cache. After a write is acknowledged, it packs small records with a dictionary, and deflates larger values with at most a tenth of a core. `none`: values are stored as received, and reads use less CPU. A bucket with `compression: deflate` has its values deflated in any case.'
   }),
   storageHighWater: Type.Number({
     key: 'storage.highWater',
