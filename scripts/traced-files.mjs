@@ -26,6 +26,7 @@ export function writeTracedFiles(top) {
   const lines = [
     '// Never run: it names files for file tracers, which copy those that are installed.',
     ...modules.map(path => `import('${path}')`),
+    "require('lz4-napi')",
     ...platforms.flatMap(name => platformFiles.map(file => `try { require('${name}${file}') } catch {}`))
   ]
   writeFileSync(join(top, imports['#traced-files'].default), `${lines.join('\n')}\n`)

@@ -1,4 +1,5 @@
-import lz4 from 'lz4-napi'
+import { createRequire } from 'node:module'
+import type * as Lz4 from 'lz4-napi'
 import type { Key } from '../../model/key.ts'
 import { CorruptRecord } from '../record-store.ts'
 
@@ -23,7 +24,7 @@ export interface Dictionary {
 export function pack(payload: Uint8Array, { id, stretches }: Dictionary): Buffer | undefined {
   if (payload.length > packedBytesMax) return undefined
   // The library writes the size before the block.
-  const block = lz4.compressSync(asBuffer(payload), stretches)
+  const block = lz4().compressSync(asBuffer(payload), stretches)
   if (sizeAt + block.length >= payload.length) return undefined
   const packed = Buffer.allocUnsafe(sizeAt + block.length)
   packed.writeUInt32LE(id)
@@ -43,9 +44,11 @@ export function unpack(bytes: Uint8Array, key: Key, stretchesOf: (id: number) =>
   if (size > packedBytesMax) throw new CorruptRecord(key, `it claims ${size} bytes, over the limit of ${packedBytesMax}`)
   const stretches = stretchesOf(packed.readUInt32LE(0))
   if (stretches === undefined) throw new CorruptRecord(key, 'both copies of its dictionary are damaged')
+  // A library that fails to load must not pass for a damaged record.
+  const { uncompressSync } = lz4()
   let payload: Buffer
   try {
-    payload = lz4.uncompressSync(packed.subarray(sizeAt), stretches)
+    payload = uncompressSync(packed.subarray(sizeAt), stretches)
   } catch (error) {
     throw new CorruptRecord(key, `it cannot be unpacked: ${(error as Error).message}`)
   }
@@ -55,4 +58,11 @@ export function unpack(bytes: Uint8Array, key: Key, stretchesOf: (id: number) =>
 
 function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+}
+
+let library: typeof Lz4 | undefined
+
+/** Not an import, since bundlers fail on its binary, also for programs that only connect. Opening a table loads it. */
+export function lz4(): typeof Lz4 {
+  return (library ??= createRequire(import.meta.url)('lz4-napi') as typeof Lz4)
 }

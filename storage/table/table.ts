@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { type GetOptions, open, type RootDatabase } from 'lmdb'
 import type { Key } from '../../model/key.ts'
 import { addressSpaceLeft } from './address-space.ts'
+import { lz4 } from '../packing/packed-payload.ts'
 import { writeKey } from '../records/record.ts'
 import { bytesIn, tableMapFor, type TableMap } from './table-map.ts'
 
@@ -90,6 +91,8 @@ function diskBytesOf(directory: string): number {
 }
 
 function openTable(directory: string, readOnly: boolean, file?: string, readsAll = false): Table {
+  // Later, no file descriptor may be free.
+  lz4()
   const map = tableMapOf(directory)
   const options = {
     path: file ?? tableDirectory(directory),
