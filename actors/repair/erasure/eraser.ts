@@ -122,7 +122,7 @@ class Eraser {
   }
 
   summary(): Record<string, number> {
-    const sizes = (this.#partitions ?? []).map(partition => this.#lists.listOf(partition)?.expiries.size ?? 0)
+    const sizes = (this.#partitions ?? []).map(partition => this.#lists.listOf(partition)?.size ?? 0)
     return { led: sizes.length, expiring: sizes.reduce((sum, size) => sum + size, 0) }
   }
 
@@ -143,7 +143,7 @@ class Eraser {
     for (const partition of startsOver ? all : [])
       if (this.#lists.listOf(partition) !== undefined) context.send(ownVnode(partition, context), { kind: 'drop-expiries' })
     this.#partitions = partitions
-    this.#turns = partitions.filter(partition => startsOver || hasWork(this.#lists.listOf(partition), context))
+    this.#turns = partitions.filter(partition => startsOver || hasWork(partition, context))
     if (this.#turns.length > 0) this.#continue(context)
   }
 
@@ -200,7 +200,7 @@ class Eraser {
     if (ring === undefined || epochOfAll(ring.view) !== epochOfAll(pass.ring.view)) return 'ended'
     if (pass.isAsked && agreed === undefined) return this.#postpone(context)
     const byMs = agreed?.byMs ?? dueByMs(context)
-    if (scan === undefined) pass.keys = this.#lists.listOf(pass.partition)?.expiries.due(byMs, keysInFlightMax, pass.listed) ?? []
+    if (scan === undefined) pass.keys = this.#lists.due(pass.partition, byMs, keysInFlightMax, pass.listed)
     if (pass.keys.length === 0) return scan?.after === undefined ? 'ended' : scanPage(pass, scan, byMs, message, context)
     if (agreed === undefined) this.#askAll(pass, context)
     else {
@@ -341,8 +341,9 @@ function ownVnode(partition: number, { thread }: EraserContext): Ref<VnodeMessag
   return refTo(addressOf(thread, vnodeNameOf(partition)))
 }
 
-function hasWork(list: ErasureListView | undefined, context: EraserContext): boolean {
-  return needsScan(list, context) || list?.expiries.hasDue(dueByMs(context)) === true
+function hasWork(partition: number, context: EraserContext): boolean {
+  const { erasable } = context.resources.shared
+  return needsScan(erasable.listOf(partition), context) || erasable.due(partition, dueByMs(context), 1).length > 0
 }
 
 /** @param buckets those to scan, if any */
@@ -367,7 +368,7 @@ function endScan(pass: Pass, context: EraserContext): void {
 /** Whether the partition may have expired values that its list lacks. */
 function needsScan(list: ErasureListView | undefined, context: EraserContext): boolean {
   if (list?.scannedMs === undefined) return true
-  return list.expiries.horizonMs <= dueByMs(context) && context.now() >= list.scannedMs + rescanMs
+  return list.horizonMs <= dueByMs(context) && context.now() >= list.scannedMs + rescanMs
 }
 
 /** Reads the next page of the partition. Keys that are due join the pass, and those that expire later are listed. */

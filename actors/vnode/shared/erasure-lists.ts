@@ -1,5 +1,5 @@
 import type { Key } from '../../../model/key.ts'
-import type { Expiries } from './expiries.ts'
+import type { Expiries, ExpiringKey } from './expiries.ts'
 
 /** The keys of one partition that expire next. */
 export interface ErasureList {
@@ -10,17 +10,21 @@ export interface ErasureList {
   updates: number
 }
 
-export interface ErasureListView {
-  readonly expiries: Pick<Expiries, 'size' | 'horizonMs' | 'hasDue' | 'due'>
-  readonly scannedMs: number | undefined
-}
+/** Plain values, so that a recording of the eraser can hold them. */
+export type ErasureListView = Pick<Expiries, 'size' | 'horizonMs'> & Readonly<Pick<ErasureList, 'scannedMs'>>
 
 /** A list for each partition in which this thread erases expired values. Its vnode keeps it, and the eraser reads it. */
 export class ErasureLists {
   readonly byPartition = new Map<number, ErasureList>()
 
   listOf(partition: number): ErasureListView | undefined {
-    return this.byPartition.get(partition)
+    const list = this.byPartition.get(partition)
+    return list && { size: list.expiries.size, horizonMs: list.expiries.horizonMs, scannedMs: list.scannedMs }
+  }
+
+  /** See `Expiries.due`. */
+  due(partition: number, nowMs: number, keysMax: number, after?: ExpiringKey): ExpiringKey[] {
+    return this.byPartition.get(partition)?.expiries.due(nowMs, keysMax, after) ?? []
   }
 
   /** Includes every key with a value that has expired; undefined if the list may lack some, or if they are over `keysMax`. */

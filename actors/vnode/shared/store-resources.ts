@@ -73,7 +73,7 @@ interface SharedView {
   readonly partitions: ReadonlySet<number>
   readonly hints: HintCounts
   readonly owed: Pick<OwedLedger, 'isOpen' | 'figures' | 'oldestMs' | 'pending'>
-  readonly erasable: Pick<ErasureLists, 'listOf'>
+  readonly erasable: Pick<ErasureLists, 'listOf' | 'due'>
   readonly clock: Pick<SteadyClock, 'timeAt'>
   /** These two are ways to read the store, and keep their counts and queues to themselves. */
   readonly reader: ReplicaReader

@@ -52,7 +52,7 @@ for (const [name, way] of Object.entries(ways)) {
     const from = list.end
     ask(rig, replyTo => way(recordOf(vnodeIdOf(9, 1), 1, { expiresMs: 4e12 }), replyTo))
     fits(t, roots(), { trees: [{ keys: 1 }] })
-    t.same([changes.expiries.size, erasable.listOf(0)!.expiries.size], [1, 1])
+    t.same([changes.expiries.size, erasable.listOf(0)!.size], [1, 1])
     const noted = list.after(from, 10, context).notes.map(({ note }) => [note.key, note.expires])
     t.same(noted, name === 'a transfer' ? [] : [[key, true]])
   })
