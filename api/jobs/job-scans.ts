@@ -68,6 +68,7 @@ export class JobScans {
   #idlePolls = 0
   #visitedBefore = 0
   #nextParked: StoreKey | undefined
+  #sweepPauseMs = sweepMs
   #collisionsBefore = 0
 
   constructor(host: ScanHost) {
@@ -157,7 +158,9 @@ export class JobScans {
     const { leads, next } = await this.#page(this.#nextParked ?? parkedPrefix, `${parkedPrefix}~`, parkedPerSweep)
     this.#nextParked = next
     await Promise.all(leads.filter(({ name }) => !behind.has(name)).map(lead => this.#host.take(lead)))
-    return Math.min(sweepMsMax, Math.max(sweepMs, sweepPauseFactor * idleMs))
+    // It at most doubles, since a single slow sweep may only mean that this process was frozen.
+    this.#sweepPauseMs = Math.min(sweepMsMax, 2 * this.#sweepPauseMs, Math.max(sweepMs, sweepPauseFactor * idleMs))
+    return this.#sweepPauseMs
   }
 
   #namesBeside(behind: ReadonlySet<string>): string[] {
