@@ -67,8 +67,8 @@ t.test('audit: every admin request over NATS → noted, unless it is one that on
     })
     // Some ask again until a host answers.
     await (isReading && name !== 'backup-begin' ? Promise.race([ended, pause(100)]) : ended)
-    // A clear writes keys, and the audit holds no writes of keys.
-    t.same(noted, (isReading && name !== 'backup-begin') || name === 'clear' ? [] : [name], name)
+    // A clear writes keys, and the audit holds no writes of keys. A piece is noted with the request that uses it.
+    t.same(noted, (isReading && name !== 'backup-begin') || ['clear', 'restore-piece'].includes(name) ? [] : [name], name)
     if (!isReading || name === 'log-levels-get') continue
     t.same(
       [...sent].filter(kind => !readingMessage.test(kind)),

@@ -27,6 +27,7 @@ import { NameWriter, writeValue } from '../../../simulation/recording/value-code
 import {
   batchHeaderBytes,
   endMark,
+  flushedBefore,
   entryBytes,
   isBatchBegun,
   sealBatch,
@@ -169,7 +170,7 @@ function sealedLog(bytes: Buffer): Buffer {
   for (let at = segmentHeaderBytes; at + batchHeaderBytes <= copy.length && isBatchBegun(copy, at); ) {
     const size = batchHeaderBytes + copy.readUInt32LE(at + 8)
     if (at + size > copy.length) break
-    sealBatch(copy.subarray(at, at + size), size, seed, at)
+    sealBatch(copy.subarray(at, at + size), size, seed, flushedBefore(copy, at))
     at += size
   }
   return copy
