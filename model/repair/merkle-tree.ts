@@ -178,12 +178,6 @@ export function firstChildOf(node: number): number {
   return levelStarts[level + 1]! + (node - levelStarts[level]!) * treeFanOut
 }
 
-/** @param node any but the root */
-export function parentOf(node: number): number {
-  const level = levelOf(node)
-  return levelStarts[level - 1]! + Math.floor((node - levelStarts[level]!) / treeFanOut)
-}
-
 /**
  * Computes two independent 32-bit hashes of the key into `hash`. It reads the string itself, because the bytes are often not at
  * hand.

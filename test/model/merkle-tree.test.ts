@@ -6,7 +6,6 @@ import {
   levelOf,
   MerkleTree,
   nodeAt,
-  parentOf,
   treeDepthMax,
   treeFanOut,
   treeHashOf
@@ -74,8 +73,6 @@ t.test('merkle tree: each node is the XOR of its children, and has the same valu
     for (const node of nodesOf(Math.min(depth, 2))) {
       if (tree.high(node) !== deep.high(node) || tree.low(node) !== deep.low(node)) t.fail(`node ${node} at depth ${depth}`)
       if (levelOf(node) === depth) continue
-      if (node !== parentOf(firstChildOf(node)) || node !== parentOf(firstChildOf(node) + 15))
-        t.fail(`the parent of the children of ${node}`)
       let high = 0
       let low = 0
       for (let child = 0; child < treeFanOut; child++) {
