@@ -8,7 +8,7 @@ import { askTargets } from './targets/setting.ts'
 /*
  * `node build/bench/density.js [--quick] [--pairs 2000000] [--steps 1,4000,200000,join,backup,purge] [--within 600] [--rate 200]
  * [--program OTHER/build/deploy/carillon.js] [--json]`
- * Three real hosts hold the pairs in 8 partitions. A number among the steps is a repair of so many missed writes; those run first.
+ * Three real hosts hold the pairs in 8 partitions. A number among the steps is a repair of that many missed writes; those run first.
  * A step has `--within` seconds for its writes, and as many for what it measures. If it fails, its row says why, and the next
  * step begins with what it left. `pass_scans` says how often each host read the differing partitions, and `check_scans` how often
  * it read all its data for the check that `repair` orders. Needs Linux.

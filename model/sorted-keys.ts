@@ -59,7 +59,7 @@ export class SortedKeys {
     return this.#blocks.length * (blockBytes + blockOverheadBytes)
   }
 
-  /** About what `bytes` would be with so many keys like the present ones. */
+  /** Estimates `bytes` for this number of keys, from the size of the present ones. */
   bytesFor(keys: number): number {
     const entryBytes = this.#blocks.reduce((sum, { used }) => sum + used, 0) / Math.max(1, this.#size)
     return Math.ceil((keys * entryBytes) / (usualFill * blockBytes)) * (blockBytes + blockOverheadBytes)

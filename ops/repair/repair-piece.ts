@@ -30,7 +30,7 @@ export class RepairPiece {
     this.#runWanted = item.runs + (item.state === 'running' ? 2 : 1)
   }
 
-  /** Whether it could run at any time. If not, nobody waits for it. */
+  /** Whether it could run at any time. If not, the repair does not wait for it. */
   get hasBegun(): boolean {
     return this.state === 'complete' || this.#readyMs > Number.NEGATIVE_INFINITY
   }

@@ -52,8 +52,8 @@ class Pair {
     this.#partitions = options.partitions ?? partitions
     this.cluster = stoppedCluster({ seed: 5, hosts: 2, threads: 1, partitions, workBehaviours: behaviours, ...options })
     for (const host of ['h1', 'h2']) for (const { key, record } of filler) this.place(host, key, record)
-    this.cluster.simulation.watch(({ from, to, message: any }) => {
-      const message = any as Seen
+    this.cluster.simulation.watch(({ from, to, message: sent }) => {
+      const message = sent as Seen
       if (message.kind === 'keep-comparison') {
         const { trees, runMs } = message.comparison
         this.reports.push({ ...trees.find(tree => tree.partition === 0)!, runMs })
