@@ -14,7 +14,7 @@ import { tableRange } from './table/spacers.ts'
 import { diskOperations, type FileOperations } from './file-operations.ts'
 import { HotCache, type HotCacheFigures, Slabs } from './hot-cache.ts'
 import { logExtension, segmentNameOf } from './log/log-segment.ts'
-import { Entry, MemoryTable, type Generation } from './memory-table.ts'
+import { Entry, MemoryTable, type Section } from './memory-table.ts'
 import { TableRecords } from './packing/table-records.ts'
 import { type OutdatedPage, outdatedPage, outdatedRecordsMax, partitionsIn } from './records/outdated-records.ts'
 import { plainFormat, type RecordFormat } from './records/record.ts'
@@ -34,7 +34,7 @@ import type { ReadCacheWriter } from './read-cache.ts'
 import { RefusedWrites } from './refused-writes.ts'
 import { logDirectory, openTableForReading, tableMapOf, tableRecord, type Table, tablePrefixCharacters } from './table/table.ts'
 import { TablePrefetcher } from './table/table-prefetcher.ts'
-import { stampOf, stepRecords, TableSummaries } from './table/table-summaries.ts'
+import { directoryStampOf, stepRecords, TableSummaries } from './table/table-summaries.ts'
 import type { TableWriterPort } from './table/table-writer-protocol.ts'
 
 export interface LmdbStoreOptions {
@@ -90,10 +90,10 @@ const logToMemoryMax = 4
  * A record can be in four layers. The first one that knows its key answers a read:
  * 1. The read cache, which only the program of an embedded store reads. It has settled records, and is never stale: a write
  *    removes its key before any read can see the write. The key returns once its latest write has settled.
- * 2. The memory table, newest generation first. It has every write that the view may lack, settled or not, erasures included.
+ * 2. The memory table, newest section first. It has every write that the view may lack, settled or not, erasures included.
  * 3. The hot cache, with copies of the table's records. It has no key that the memory table has: a write drops the copy, and only
- *    a read that misses the memory table adds one. So a refused write or a dropped generation uncovers nothing stale.
- * 4. The view of the table. It may be stale, but only for keys of the memory table: it is renewed before a generation is dropped.
+ *    a read that misses the memory table adds one. So a refused write or a dropped section uncovers nothing stale.
+ * 4. The view of the table. It may be stale, but only for keys of the memory table: it is renewed before a section is dropped.
  *
  * Scans and summaries use neither cache.
  * @see docs/storage.md
@@ -160,7 +160,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#keepsViews = !tableMapOf(options.directory).inPieces
     this.#format = options.format ?? plainFormat
     this.#records = new TableRecords(this.#format)
-    this.#summaries = new TableSummaries(stampOf(options.directory), this.#format)
+    this.#summaries = new TableSummaries(directoryStampOf(options.directory), this.#format)
     this.#thread = options.thread
     this.#tableWriter = options.tableWriter
     options.tableWriter.onOrder?.(order => (order === 'reopen' ? this.#reopen(options) : this.#emptyLog()))
@@ -271,7 +271,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     if (this.#readCache?.remove(entry.key) === true) this.#republish(entry, this.#readCache)
     this.#log.append(entry)
     if (entry.previous === undefined) this.#cache?.drop(entry.partition, entry.key)
-    assert(entry.generation?.number === this.#memory.newest, 'a write goes to the newest generation')
+    assert(entry.section?.number === this.#memory.newest, 'a write goes to the newest section')
     if (costlyAssertions.areOn)
       assert(this.#cache?.has(entry.partition, entry.key) !== true, 'the hot cache has no key of the memory table')
     return true
@@ -432,7 +432,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
 
   // ---- the log's owner
 
-  begun(number: number): Generation {
+  begun(number: number): Section {
     return this.#memory.begin(number)
   }
 

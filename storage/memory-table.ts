@@ -11,9 +11,9 @@ export class Entry {
   readonly flushed: boolean
   /** Undefined once it is settled. */
   completion: Completion | undefined
-  /** The entry that it replaced in its generation, kept while it may still be refused. */
+  /** The entry that it replaced in its section, kept while it may still be refused. */
   previous: Entry | undefined
-  generation: Generation | undefined
+  section: Section | undefined
 
   constructor(partition: number, key: Key, record: Uint8Array | undefined, flushed: boolean, completion: Completion) {
     this.partition = partition
@@ -22,7 +22,7 @@ export class Entry {
     this.flushed = flushed
     this.completion = completion
     this.previous = undefined
-    this.generation = undefined
+    this.section = undefined
   }
 }
 
@@ -34,7 +34,7 @@ function bytesOf(entry: Entry): number {
 }
 
 /** The content of one log segment, with the newest write of each key. */
-export class Generation {
+export class Section {
   /** The segment's number. */
   number: number
   /** Pairs by partition. Looked up for every read and write. */
@@ -50,14 +50,14 @@ export class Generation {
   }
 
   put(entry: Entry): void {
-    assert(entry.generation === undefined && entry.completion !== undefined, 'an entry is added once, before it is settled')
+    assert(entry.section === undefined && entry.completion !== undefined, 'an entry is added once, before it is settled')
     const pairs = (this.partitions[entry.partition] ??= new Map<Key, Entry>())
     const previous = pairs.get(entry.key)
     if (previous === undefined) this.pairs++
     else this.bytes -= bytesOf(previous)
     this.bytes += bytesOf(entry)
     entry.previous = previous
-    entry.generation = this
+    entry.section = this
     pairs.set(entry.key, entry)
   }
 
@@ -81,7 +81,7 @@ export class Generation {
 
   /** Removes a refused entry. If there are several for one key, start with the newest. */
   undo(entry: Entry): void {
-    assert(entry.generation === this, 'an entry is removed from its own generation')
+    assert(entry.section === this, 'an entry is removed from its own section')
     const pairs = this.partitions[entry.partition]
     if (pairs === undefined || pairs.get(entry.key) !== entry) return
     this.bytes -= bytesOf(entry)
@@ -93,59 +93,59 @@ export class Generation {
       this.bytes += bytesOf(entry.previous)
       pairs.set(entry.key, entry.previous)
     }
-    assert(this.pairs > 0 ? this.bytes > 0 : this.bytes === 0, 'a generation counts only the bytes of its entries')
+    assert(this.pairs > 0 ? this.bytes > 0 : this.bytes === 0, 'a section counts only the bytes of its entries')
   }
 }
 
-/** Writes that LMDB does not have yet. There is one generation for each log segment, so that dropping a segment costs nothing. */
+/** Writes that LMDB does not have yet. There is one section for each log segment, so that dropping a segment costs nothing. */
 export class MemoryTable {
   /** Newest first, so their numbers descend. */
-  readonly #generations: Generation[] = []
+  readonly #sections: Section[] = []
 
-  begin(number: number): Generation {
-    assert(number > this.newest, 'the numbers of generations rise')
-    const generation = new Generation(number)
-    this.#generations.unshift(generation)
-    return generation
+  begin(number: number): Section {
+    assert(number > this.newest, 'the numbers of sections rise')
+    const section = new Section(number)
+    this.#sections.unshift(section)
+    return section
   }
 
   /** Number of the newest segment. */
   get newest(): number {
-    return this.#generations[0]?.number ?? 0
+    return this.#sections[0]?.number ?? 0
   }
 
   get newestBytes(): number {
-    return this.#generations[0]?.bytes ?? 0
+    return this.#sections[0]?.bytes ?? 0
   }
 
   /** Whether LMDB has all writes of segment `number` and older ones. */
   hasMoved(number: number): boolean {
-    return this.#generations.every(generation => generation.number > number || generation.pairs === 0)
+    return this.#sections.every(section => section.number > number || section.pairs === 0)
   }
 
   /** Drops a segment that LMDB has. */
   drop(number: number): void {
-    const at = this.#generations.findIndex(generation => generation.number === number)
-    assert(at >= 0, 'a generation is dropped once')
+    const at = this.#sections.findIndex(section => section.number === number)
+    assert(at >= 0, 'a section is dropped once')
     // An older entry that stayed would hide the newer record in the table.
-    assert(this.hasMoved(number - 1), 'generations reach the table oldest first')
-    this.#generations.splice(at, 1)
+    assert(this.hasMoved(number - 1), 'sections reach the table oldest first')
+    this.#sections.splice(at, 1)
   }
 
-  /** Drops generation `number` and newer ones, whose writes were all refused. */
+  /** Drops section `number` and newer ones, whose writes were all refused. */
   abandon(number: number): void {
-    while (this.#generations.length > 0 && this.#generations[0]!.number >= number) {
-      const { pairs } = this.#generations.shift()!
-      assert(pairs === 0, 'an abandoned generation is empty')
+    while (this.#sections.length > 0 && this.#sections[0]!.number >= number) {
+      const { pairs } = this.#sections.shift()!
+      assert(pairs === 0, 'an abandoned section is empty')
     }
   }
 
   /** @returns the newest write of the pair; an entry without a record if it was erased */
   get(partition: number, key: Key): Entry | undefined {
-    for (let at = 0; at < this.#generations.length; at++) {
-      const generation = this.#generations[at]!
-      if (generation.pairs === 0) continue
-      const entry = generation.partitions[partition]?.get(key)
+    for (let at = 0; at < this.#sections.length; at++) {
+      const section = this.#sections[at]!
+      if (section.pairs === 0) continue
+      const entry = section.partitions[partition]?.get(key)
       if (entry !== undefined) return entry
     }
     return undefined
@@ -154,8 +154,8 @@ export class MemoryTable {
   /** The newest entry of each key of the partition after `after` and before `end`, sorted by key. */
   after(partition: number, after: Key | undefined, end?: Key): Entry[] {
     let newest: Entry[] = []
-    for (const generation of this.#generations) {
-      const older = generation.between(partition, after, end)
+    for (const section of this.#sections) {
+      const older = section.between(partition, after, end)
       if (newest.length === 0) newest = older
       // The sort is stable, so the newest entry of a key comes first.
       else if (older.length > 0)
@@ -169,13 +169,13 @@ export class MemoryTable {
 
   get bytes(): number {
     let bytes = 0
-    for (let at = 0; at < this.#generations.length; at++) bytes += this.#generations[at]!.bytes
+    for (let at = 0; at < this.#sections.length; at++) bytes += this.#sections[at]!.bytes
     return bytes
   }
 
   get pairs(): number {
     let pairs = 0
-    for (const generation of this.#generations) pairs += generation.pairs
+    for (const section of this.#sections) pairs += section.pairs
     return pairs
   }
 }

@@ -44,7 +44,16 @@ import { VnodeStrays } from './moves/vnode-strays.ts'
 import { VnodeTree } from './repair/vnode-tree.ts'
 import { VnodeVoter } from './writes/vnode-voter.ts'
 import { conditionFault } from './writes/write-condition.ts'
-import { rivalStampOf, stampOf, withVersion, writtenContext, isCrowded, roomFault, sizeAfter, sizeOf } from './writes/minting.ts'
+import {
+  rivalStampOf,
+  mintedStampOf,
+  withVersion,
+  writtenContext,
+  isCrowded,
+  roomFault,
+  sizeAfter,
+  sizeOf
+} from './writes/minting.ts'
 
 type Background =
   | TreeMessage
@@ -283,7 +292,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
     return refuse(message.replyTo, beginsEpoch, context)
   const counter = dots.next()
   const { value, contentType, expiresMs, tombstone } = message
-  const modifiedMs = isErased(message) ? message.modifiedMs : stampOf(message.modifiedMs, local, message.resolver)
+  const modifiedMs = isErased(message) ? message.modifiedMs : mintedStampOf(message.modifiedMs, local, message.resolver)
   const sibling = { vnode: dots.vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
   const resolved = withVersion(message, local, sibling, dots.hasNoGaps, context)
   if ('code' in resolved) return refuse(message.replyTo, resolved, context)

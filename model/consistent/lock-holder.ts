@@ -1,5 +1,5 @@
 import type { Sibling } from '../versions/siblings.ts'
-import { stampOf } from './shown-value.ts'
+import { shownStampOf } from './shown-value.ts'
 
 /*
  * The value of a lock names its claim. In an embedded store it also names the opening of the store, with which its holder ends.
@@ -44,5 +44,5 @@ export function withoutFence(contentType: string): string {
 /** The fence that a renewal names, or else that of the latest write. A holder cannot have a higher one than that. */
 export function fenceOf(lock: Pick<Sibling, 'contentType' | 'modifiedMs'>): number {
   const [, named] = /;\s*fence=([1-9]\d*)\s*(?:;|$)/.exec(lock.contentType) ?? []
-  return named === undefined ? stampOf(lock) : Math.min(Number(named), stampOf(lock))
+  return named === undefined ? shownStampOf(lock) : Math.min(Number(named), shownStampOf(lock))
 }

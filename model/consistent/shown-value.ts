@@ -27,13 +27,13 @@ export function neverWritten(wallMs: number): Sibling {
 /** The record that clients get for a value or a delete. */
 export function shownRecord(value: Sibling | undefined): Siblings {
   if (value === undefined) return emptySiblings
-  const version = { ...value, vnode: stampsId, counter: stampOf(value), contentType: withoutBallot(value.contentType) }
+  const version = { ...value, vnode: stampsId, counter: shownStampOf(value), contentType: withoutBallot(value.contentType) }
   return { context: shownContext(value), versions: [version] }
 }
 
 /** The context of `shownRecord`. */
 export function shownContext(value: Sibling | undefined): CausalContext {
-  return value === undefined ? emptyContext : { vector: [stampsId, stampOf(value)], cloud: none }
+  return value === undefined ? emptyContext : { vector: [stampsId, shownStampOf(value)], cloud: none }
 }
 
 /** The digest of `shownRecord`, which is the value's ETag. */
@@ -50,7 +50,7 @@ export function stampIn({ vector }: CausalContext): number {
 const noBytes = new Uint8Array(0)
 const none: readonly number[] = Object.freeze([])
 
-export function stampOf({ modifiedMs }: Pick<Sibling, 'modifiedMs'>): number {
+export function shownStampOf({ modifiedMs }: Pick<Sibling, 'modifiedMs'>): number {
   return Math.max(1, modifiedMs * stampsPerMs)
 }
 

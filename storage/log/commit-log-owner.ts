@@ -1,6 +1,6 @@
 import type { Fault } from '../../model/fault.ts'
 import type { FileOperations } from '../file-operations.ts'
-import type { Generation } from '../memory-table.ts'
+import type { Section } from '../memory-table.ts'
 import type { RecordFormat } from '../records/record.ts'
 
 export interface CommitLogOptions {
@@ -29,11 +29,11 @@ export interface SealedSegment {
 }
 
 export interface CommitLogOwner {
-  /** Entries appended from now on go to segment `number`: start a generation of the memory table. */
-  begun(number: number): Generation
+  /** Entries appended from now on go to segment `number`: start a section of the memory table. */
+  begun(number: number): Section
   sealed(segment: SealedSegment): void
   /** The disk rejected a write. In this turn, everything unsettled is refused and removed from the memory table. */
   failed(fault: Fault): void
-  /** Generation `number` and newer ones will never be sealed. They are empty. */
+  /** Section `number` and newer ones will never be sealed. They are empty. */
   abandoned(number: number): void
 }

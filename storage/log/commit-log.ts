@@ -4,7 +4,7 @@ import type { FileOperations } from '../file-operations.ts'
 import { Batch, settle, settleCommitted, undoUnsettled } from './log-batch.ts'
 import { canWriteDirectly, LogFile } from './log-file.ts'
 import { batchHeaderBytes, entryBytes, sealBatch, segmentHeaderBytes, seriesSegments, startsSeries } from './log-segment.ts'
-import type { Entry, Generation } from '../memory-table.ts'
+import type { Entry, Section } from '../memory-table.ts'
 import { SegmentHandOver } from './segment-hand-over.ts'
 import { storageFault } from '../storage-fault.ts'
 
@@ -182,7 +182,7 @@ export class CommitLog {
 
   // ---- gathering
 
-  #plan(memory?: Generation): LogFile {
+  #plan(memory?: Section): LogFile {
     const { directory, generation, thread } = this.#options
     const number = ++this.#numbers
     return new LogFile(directory, { generation, thread, number }, memory ?? this.#owner.begun(number))
@@ -425,8 +425,8 @@ export class CommitLog {
     retry.unref()
   }
 
-  /** Rewrites the generation's entries, which are all settled. */
-  #carry(memory: Generation): void {
+  /** Rewrites the section's entries, which are all settled. */
+  #carry(memory: Section): void {
     for (const pairs of memory.partitions) {
       for (const entry of pairs?.values() ?? []) {
         const bytes = entryBytes(entry.key, entry.record, this.#options.format)

@@ -44,7 +44,7 @@ export class Batch {
 /** Removes unsettled entries from the memory table, newest first, which restores its earlier state. */
 export function undoUnsettled(batches: readonly Batch[]): void {
   for (const { entries } of batches.toReversed()) {
-    for (const entry of entries.toReversed()) if (entry.completion !== undefined) entry.generation!.undo(entry)
+    for (const entry of entries.toReversed()) if (entry.completion !== undefined) entry.section!.undo(entry)
   }
 }
 

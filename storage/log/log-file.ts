@@ -14,7 +14,7 @@ import {
   type SegmentName,
   writeEntry
 } from './log-segment.ts'
-import type { Generation } from '../memory-table.ts'
+import type { Section } from '../memory-table.ts'
 import type { RecordFormat } from '../records/record.ts'
 
 const openFlags = constants.O_RDWR | constants.O_CREAT
@@ -29,8 +29,8 @@ export class LogFile {
   readonly name: SegmentName
   readonly path: string
   readonly seed: number
-  /** The generation of the memory table with the same entries. */
-  readonly memory: Generation
+  /** The section of the memory table with the same entries. */
+  readonly memory: Section
   fd = -1
   /** The same file, opened with O_DSYNC: one call instead of write and fdatasync. */
   directFd = -1
@@ -47,7 +47,7 @@ export class LogFile {
   /** Unflushed batches that contain the entries of the files in `replaces`. */
   carrying = 0
 
-  constructor(directory: string, name: SegmentName, memory: Generation) {
+  constructor(directory: string, name: SegmentName, memory: Section) {
     this.name = name
     this.path = join(directory, segmentFile(name))
     this.seed = segmentSeed(name)

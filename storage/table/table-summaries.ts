@@ -40,14 +40,14 @@ export function isStamp(file: string): boolean {
 }
 
 /** @returns undefined if the directory has no stamp, or several */
-export function stampOf(directory: string): number | undefined {
+export function directoryStampOf(directory: string): number | undefined {
   const [file, other] = readdirSync(logDirectory(directory)).filter(isStamp)
   return file === undefined || other !== undefined ? undefined : segmentNameOf(file)!.number
 }
 
 /** Creates the stamp if it is missing. @returns undefined if the disk refuses; no summary is then kept until the next start */
 export function ensureStamp(directory: string): number | undefined {
-  if (stampOf(directory) !== undefined) return stampOf(directory)
+  if (directoryStampOf(directory) !== undefined) return directoryStampOf(directory)
   const log = logDirectory(directory)
   const name = segmentFile({ generation: 0, thread: stampThread, number: randomInt(1, 2 ** 32) })
   try {
@@ -56,7 +56,7 @@ export function ensureStamp(directory: string): number | undefined {
   } catch {
     return undefined
   }
-  return stampOf(directory)
+  return directoryStampOf(directory)
 }
 
 /** Reads the summaries of a table. Each call sees one state of the table, which the caller passes. */

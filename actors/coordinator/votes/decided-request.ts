@@ -1,5 +1,5 @@
 import { isTouched } from '../../../model/deletes/clearing.ts'
-import { nextModifiedMs, shownDigest, shownRecord, stampIn, stampOf } from '../../../model/consistent/shown-value.ts'
+import { nextModifiedMs, shownDigest, shownRecord, stampIn, shownStampOf } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { bucketOf, lockBucket } from '../../../model/key.ts'
 import { type Sibling, stampOfTouch, stampOfWrite } from '../../../model/versions/siblings.ts'
@@ -115,6 +115,6 @@ function hasOutdatedContext(request: Write, before: Sibling | undefined, isLive:
   if (request.kind === 'put' && request.isContextImplied === true) return false
   if (request.kind === 'delete' && isTouched(before, request.clears?.winner, jobs && continuesRecord)) return false
   const stamp = stampIn(context)
-  if (stamp === stampOf(before)) return false
+  if (stamp === shownStampOf(before)) return false
   return isLive || (request.kind === 'put' && request.mode === 'put' && stamp !== 0)
 }

@@ -2,7 +2,7 @@ import type { Ref } from '../../../bus/bus.ts'
 import { assert, costlyAssertions } from '../../../model/assertion.ts'
 import { backoffMs } from '../../../model/backoff.ts'
 import { type Held, heldIn, mergeHeld, withIntent, withValue } from '../../../model/consistent/held.ts'
-import { neverWritten, stampOf, timeOfStamp } from '../../../model/consistent/shown-value.ts'
+import { neverWritten, shownStampOf, timeOfStamp } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { type Key, lockBucket } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
@@ -201,7 +201,7 @@ export class Decision {
       value !== undefined &&
       this.#attempts === 0 &&
       round >= Math.floor(context.wallMs()) &&
-      timeOfStamp(stampOf(value) + stampsPerWriteMax * this.#requests.length) === round &&
+      timeOfStamp(shownStampOf(value) + stampsPerWriteMax * this.#requests.length) === round &&
       this.#needsNoPromise(context) &&
       state.decisions.settled.has(this.#key, value, this.#ring, context.resources.dots)
     )

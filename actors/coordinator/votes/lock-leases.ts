@@ -1,4 +1,4 @@
-import { stampOf } from '../../../model/consistent/shown-value.ts'
+import { shownStampOf } from '../../../model/consistent/shown-value.ts'
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { hasEnded } from '../../../model/consistent/lock-holder.ts'
@@ -64,11 +64,11 @@ export class LockLeases {
       return effect
     }
     const leftMs = Math.ceil(this.#leftMs(key, value, time))
-    if (this.#known.get(key)?.stamp !== stampOf(value)) {
+    if (this.#known.get(key)?.stamp !== shownStampOf(value)) {
       this.#known.delete(key)
       // Forgetting a lock only makes it expire later.
       if (this.#known.size >= limits.locksTimedMax) this.#known.delete(this.#known.keys().next().value!)
-      this.#known.set(key, { stamp: stampOf(value), sinceMs: time.nowMs, untilMs: time.nowMs + leftMs })
+      this.#known.set(key, { stamp: shownStampOf(value), sinceMs: time.nowMs, untilMs: time.nowMs + leftMs })
     }
     const shown = { ...value, expiresMs: leftMs > 0 ? Math.floor(time.wallMs) + leftMs : longAgoMs }
     return { ...effect, value: shown, refusal: refusal && { ...refusal, retryAfterMs: leftMs } }
@@ -76,7 +76,7 @@ export class LockLeases {
 
   #leftMs(key: Key, value: Sibling, { nowMs, wallMs, opening }: LeaseTime): number {
     const known = this.#known.get(key)
-    const ageMs = known?.stamp === stampOf(value) ? nowMs - known.sinceMs : 0
+    const ageMs = known?.stamp === shownStampOf(value) ? nowMs - known.sinceMs : 0
     const takenMs = Math.floor(value.modifiedMs)
     const leftMs = Math.max(0, value.expiresMs - takenMs - ageMs)
     if (!hasEnded(value.value, opening)) return leftMs

@@ -30,8 +30,8 @@ export interface GroupFacts {
   /** The thread that the record names: this one, another that is `serving` members, or a `former` one. */
   readonly writer: 'this' | 'serving' | 'former'
   readonly use: Use
-  /** That of the record which the present run follows; undefined if it follows none. */
-  readonly generation: number | undefined
+  /** The `generation` of the record which the present run follows; undefined if it follows none. */
+  readonly resetId: number | undefined
   /** The owner that this host has known so far. */
   readonly owner?: GroupOwner | undefined
   readonly first: FirstRequest | undefined
@@ -62,14 +62,14 @@ export type GroupDecision =
 
 /** Decides what a host does after it has read a group's record. The first rule that applies counts. */
 export function decide(facts: GroupFacts): GroupDecision {
-  const { stored, writer, use, generation, first, hasRequests, needsGap } = facts
+  const { stored, writer, use, resetId, first, hasRequests, needsGap } = facts
   const record = recordIn(stored)
   if (record !== undefined && writer === 'serving') return { kind: 'move', to: record.writer }
   // A gap that began without the record would be forgotten once that is read.
   if (needsGap && stored !== 'unknown') return { kind: 'start-over' }
 
   const isIdle = use !== 'active'
-  const isOvertaken = record !== undefined && (record.generation !== generation || (writer === 'former' && isIdle))
+  const isOvertaken = record !== undefined && (record.generation !== resetId || (writer === 'former' && isIdle))
   // A member that leaves has confirmed changes, which a record has to get.
   const isNeeded = !isIdle || first !== undefined || (record !== undefined && hasRequests)
   if (!isNeeded && (isOvertaken || isNewGroup(facts))) return { kind: 'end' }
@@ -98,9 +98,9 @@ export function recordIn(stored: Stored): GroupRecord | undefined {
 }
 
 /** Whether neither a record nor the present run says where the group is. The run of a removed group does not count. */
-function isNewGroup({ stored, use, generation }: GroupFacts): boolean {
+function isNewGroup({ stored, use, resetId }: GroupFacts): boolean {
   if (use === 'new') return recordIn(stored) === undefined
-  return stored === 'none' && generation !== undefined && (use === 'empty' || use === 'unused')
+  return stored === 'none' && resetId !== undefined && (use === 'empty' || use === 'unused')
 }
 
 function asksToMove({ member, since }: FirstRequest, use: Use): boolean {

@@ -90,7 +90,7 @@ export class GroupOrderRun {
     const { writer, members, localMembers, owner } = record
     // All existing keys do not include a delete that is failing.
     const pending = start.isFirst ? { pending: record.pending, failingCount: failingOf(record).length } : {}
-    const kept = { generation: this.#nextGeneration(record), writer, members, localMembers, owner, ...pending }
+    const kept = { generation: this.#nextResetId(record), writer, members, localMembers, owner, ...pending }
     if (start.isFirst || start.from !== undefined)
       return this.#records.write(record, { position: to, mayRepeat: true, ...kept }, seen, done)
     const session = new FeedSession(start, this.#ports)
@@ -115,7 +115,7 @@ export class GroupOrderRun {
       if (fingerprint !== '') pending.push({ key, skipped: fingerprint })
       const place = { position, mayRepeat, writer, members, localMembers, pending, handled, owner }
       const failingCount = (record.failingCount ?? 1) - 1
-      this.#records.write(record, { generation: this.#nextGeneration(record), failingCount, ...place }, seen, done)
+      this.#records.write(record, { generation: this.#nextResetId(record), failingCount, ...place }, seen, done)
     }
     if ((record.members ?? record.pending) === undefined || !this.#threads.has(writer)) return inRecord()
     const request = { kind: 'skip-failing-key', bucket, prefix, group, key, generation }
@@ -126,7 +126,7 @@ export class GroupOrderRun {
     })
   }
 
-  #nextGeneration({ generation }: GroupRecord): number {
+  #nextResetId({ generation }: GroupRecord): number {
     return Math.max(generation + 1, Math.floor(this.#ports.wallMs()))
   }
 

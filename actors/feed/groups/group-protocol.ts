@@ -77,7 +77,7 @@ export interface GroupDescribed {
 export interface SkipFailingKey extends GroupName {
   readonly kind: 'skip-failing-key'
   readonly key: string
-  /** That of the record. */
+  /** The reset id of the record. */
   readonly generation: number
   readonly replyTo: Ref<FailingKeySkipped | Refused>
 }

@@ -23,7 +23,7 @@ export interface GroupPlace {
   readonly handled?: readonly string[] | undefined
   /** Whether consumers may have received changes after the position. */
   readonly mayRepeat: boolean
-  /** Rises with each reset. Among concurrent records the highest counts, so no host can undo a reset. */
+  /** The reset id, which rises with each reset. Among concurrent records the highest counts, so no host can undo a reset. */
   readonly generation: number
   /** Members that may hold changes of the writer. Missing if there are none, or if an earlier release wrote the record. */
   readonly members?: readonly string[] | undefined
@@ -190,7 +190,7 @@ export class GroupRecords {
   }
 }
 
-/** Concurrent positions of one generation are all safe, since each host stores only what its own consumers confirmed. */
+/** Concurrent positions of one reset id are all safe, since each host stores only what its own consumers confirmed. */
 function foundIn(bytes: Uint8Array): FoundGroup {
   const siblings = decodeSiblingsOrEmpty(bytes)
   const [record, ...rivals] = plainVersions(siblings.versions)

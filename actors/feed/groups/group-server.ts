@@ -70,8 +70,8 @@ interface Run {
   readonly repeatsUntilMs: number
   anchor: Anchor
   isAwaiting: boolean
-  /** That of the stored record; undefined until the group is known to have one. */
-  generation: number | undefined
+  /** The `generation` of the stored record; undefined until the group is known to have one. */
+  resetId: number | undefined
   saved: GroupPlace | undefined
 }
 
@@ -168,8 +168,8 @@ export class GroupServer {
     if (this.#sync.isWanted) this.#syncNow()
   }
 
-  skip({ key, generation }: SkipFailingKey, done: (outcome: FailingKeySkipped['outcome'] | Fault) => void): void {
-    if (this.#state !== 'serving' || generation !== this.#run.generation) return done('not-served')
+  skip({ key, generation: resetId }: SkipFailingKey, done: (outcome: FailingKeySkipped['outcome'] | Fault) => void): void {
+    if (this.#state !== 'serving' || resetId !== this.#run.resetId) return done('not-served')
     if (!this.#run.group.skip(`${this.#name.bucket}\0${key}` as Key)) return done('not-failing')
     this.#sync.replyAfter(why => done(why ?? 'skipped'))
     this.#syncNow()
@@ -224,13 +224,13 @@ export class GroupServer {
         wallMs: feeds.wallMs,
         firstNumber: () => Math.floor(random() * firstNumberMax),
         again: keys => session.again(keys),
-        keepsPending: () => this.#run.generation !== undefined && keepsPendingKeys(feeds.view()),
+        keepsPending: () => this.#run.resetId !== undefined && keepsPendingKeys(feeds.view()),
         failed: (failure, isStored) => attemptFailed(this.#name, failure, isStored)
       }
     )
     const repeatsUntilMs = mayRepeat ? feeds.now() + leaseMs : 0
-    const generation = record?.generation
-    return { session, group, repeatsUntilMs, anchor: anchor ?? 'none', isAwaiting: false, generation, saved: undefined }
+    const resetId = record?.generation
+    return { session, group, repeatsUntilMs, anchor: anchor ?? 'none', isAwaiting: false, resetId, saved: undefined }
   }
 
   /** A position that is of no use here, such as `sinceGap`, leads to a gap. If no position would do, the feed ends. */
@@ -246,10 +246,10 @@ export class GroupServer {
         : this.#begin({ ...beginning, since: unknown, mayRepeat: true, handled: undefined }, record)
     }
     const holders = this.#run.group.holders()
-    const { generation } = this.#run
+    const { resetId } = this.#run
     this.session.end()
     this.#run = this.#runFrom(start, beginning, record)
-    this.#run.group.await(holders, feeds.now() + leaseMs, generation !== undefined && generation !== record?.generation)
+    this.#run.group.await(holders, feeds.now() + leaseMs, resetId !== undefined && resetId !== record?.generation)
     if (record !== undefined && (this.#state === 'new' || record.writer !== records.thread)) this.#awaitMembersOf(record)
     const waiting = [...this.#waiting.values()]
     this.#waiting.clear()
@@ -360,7 +360,7 @@ export class GroupServer {
   }
 
   #factsWith(stored: Stored): GroupFacts {
-    const { group, generation } = this.#run
+    const { group, resetId } = this.#run
     const record = recordIn(stored)
     const isOwn = record === undefined || record.writer === this.#ports.records.thread
     const pull = this.#held.find(({ share }) => share.leavesAfter === undefined)
@@ -368,7 +368,7 @@ export class GroupServer {
       stored,
       writer: isOwn ? 'this' : this.#servesMembers(record) ? 'serving' : 'former',
       use: this.#use,
-      generation,
+      resetId,
       owner: this.#owner,
       first: pull && {
         caller: pull.client === undefined ? embedder : pull.share.caller,
@@ -384,7 +384,7 @@ export class GroupServer {
   /** If this run ends because another host has served the group, its members may have overwritten newer work of that host's. */
   #settleDoubts(record: GroupRecord): void {
     const { feeds, records } = this.#ports
-    const isForeign = record.writer !== records.thread && record.generation === this.#run.generation
+    const isForeign = record.writer !== records.thread && record.generation === this.#run.resetId
     const hasMoved = this.#servesMembers(record)
     if (isForeign && !hasMoved && this.#use === 'active') return
     if (isForeign && keepsPendingKeys(feeds.view()))
@@ -420,13 +420,13 @@ export class GroupServer {
     })
   }
 
-  #save({ record, rivals, seen }: FoundGroup, position: string, generation: number, success: SyncSuccess): void {
+  #save({ record, rivals, seen }: FoundGroup, position: string, resetId: number, success: SyncSuccess): void {
     assert(position !== '', 'a group stores a position only once it has one')
     const run = this.#run
     const mayRepeat = !run.group.isSettled || this.#ports.feeds.now() < run.repeatsUntilMs
     const place: GroupPlace = {
       position,
-      generation,
+      generation: resetId,
       mayRepeat,
       owner: this.#owner,
       ...this.#namedMembers(),
@@ -440,7 +440,7 @@ export class GroupServer {
     if (handled !== undefined) run.anchor = 'none'
     this.#ports.records.write(this.#name, place, seen, why => {
       run.saved = why === undefined ? place : undefined
-      if (why === undefined) [run.generation, this.#silent] = [generation, undefined]
+      if (why === undefined) [run.resetId, this.#silent] = [resetId, undefined]
       if (isPlain || (why === undefined && handled === undefined)) run.anchor = 'record'
       this.#onSynced(why ?? success)
     })

@@ -26,7 +26,7 @@ import { updateFault } from '../writes/value-update.ts'
 import type { VnodeOwed } from './vnode-owed.ts'
 import type { HintInspected, HintMessage, VnodeReply, Write } from '../vnode-protocol.ts'
 import { conditionFault } from '../writes/write-condition.ts'
-import { stampOf, withVersion, writtenContext, noSize, roomFault, sizeAfter, sizeOf } from '../writes/minting.ts'
+import { mintedStampOf, withVersion, writtenContext, noSize, roomFault, sizeAfter, sizeOf } from '../writes/minting.ts'
 
 const hintKeys: NoteKeys = { end: hintsEnd, receiverOf: targetOfHint, startOf: hintsStartOf }
 const pageBytesMax = 256 * 1024
@@ -87,7 +87,7 @@ export class VnodeHints {
     const vnode = standInIdOf(dots.vnode)
     const counter = dots.next()
     const { value, contentType, expiresMs, tombstone } = message
-    const modifiedMs = stampOf(message.modifiedMs, known, message.resolver)
+    const modifiedMs = mintedStampOf(message.modifiedMs, known, message.resolver)
     const sibling = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
     const resolved = withVersion(message, local, sibling, this.#hints.isComplete && dots.hasNoGaps, context)
     if ('code' in resolved) return refuse(message.replyTo, resolved, context)

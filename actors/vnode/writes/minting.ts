@@ -84,7 +84,7 @@ export function isCrowded(before: KeySize, after: KeySize): boolean {
  * Timestamp for a new version. In a last-write-wins bucket it is later than that of any known version, so that the later write
  * wins even if the hosts' clocks differ.
  */
-export function stampOf(modifiedMs: number, known: Siblings, resolver: Resolver): number {
+export function mintedStampOf(modifiedMs: number, known: Siblings, resolver: Resolver): number {
   if (resolver !== 'last-write-wins') return modifiedMs
   return stampOfWrite(Math.max(modifiedMs, (newest(known)?.modifiedMs ?? -1) + 1))
 }

@@ -17,7 +17,7 @@ import {
   shownContext,
   shownRecord,
   stampIn,
-  stampOf
+  shownStampOf
 } from '../../../model/consistent/shown-value.ts'
 import { shownVersions } from '../../../model/mergeable/folded.ts'
 import { emptySiblings, merge, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
@@ -188,7 +188,7 @@ t.test(
     t.equal(digest(record), digest(again))
     t.equal(shownVersions(again, 0)[0]?.contentType, 'application/json')
     const next = { modifiedMs: nextModifiedMs(first, 5) }
-    t.equal(stampOf(next), stampOf(first) + 1, 'the clock went back')
+    t.equal(shownStampOf(next), shownStampOf(first) + 1, 'the clock went back')
     t.equal(nextModifiedMs(first, 1_800_000_000_000.5), 1_800_000_000_000)
   }
 )

@@ -12,12 +12,12 @@ const usual: GroupFacts = {
   stored: record,
   writer: 'this',
   use: 'active',
-  generation: 7,
+  resetId: 7,
   first: undefined,
   hasRequests: false,
   needsGap: false
 }
-const started = { use: 'new', generation: undefined } as const
+const started = { use: 'new', resetId: undefined } as const
 const unstored = { stored: 'none', ...started } as const
 const unread = { stored: 'unknown', ...started } as const
 const removed = { stored: 'none', use: 'empty' } as const
@@ -45,8 +45,8 @@ const cases: readonly (readonly [setting: string, facts: Partial<GroupFacts>, de
   ['another host has written, but members ask here', { writer: 'former' }, keep],
   ['another host has written, and a member returns', { writer: 'former', use: 'quiet', ...continues }, resume],
   ['another host has written, and no member asks', { writer: 'former', use: 'quiet' }, end],
-  ['a reset with members', { generation: 6 }, resume],
-  ['a reset without members', { generation: 6, use: 'empty' }, end],
+  ['a reset with members', { resetId: 6 }, resume],
+  ['a reset without members', { resetId: 6, use: 'empty' }, end],
   ['a host takes over for a new member', { ...started, ...asks({ startsFirst: true }) }, resume],
   ['a host takes over for a running member', { ...started, ...continues }, resume],
   ['a host takes over for a member that leaves', { hasRequests: true, ...started }, resume],
@@ -89,7 +89,7 @@ const cases: readonly (readonly [setting: string, facts: Partial<GroupFacts>, de
   ['a removed group', removed, end],
   ['a removed group gets a member', { ...removed, ...asks() }, begin('', false)],
   ['a removed group still has members', { stored: 'none', use: 'quiet' }, keep],
-  ['a group that lives in memory gets a member', { ...removed, generation: undefined, ...asks() }, keep]
+  ['a group that lives in memory gets a member', { ...removed, resetId: undefined, ...asks() }, keep]
 ]
 
 for (const [setting, facts, decision] of cases)
