@@ -28,7 +28,7 @@ curl http://HOST:PORT/api/v1/explain/users/alice
     is null. Without a cursor they return the whole list; commands and \`store.admin\` then join the pages if they have to.
   - \`locks\` always returns a page, with a \`cursor\` while there are \`more\`.
   - \`log\` and \`audit\` set \`more\` if they left out older entries. Ask for those with \`until\`.
-- \`host\` asks another host. A host with \`reached: false\`, or in \`silent\`, did not answer or runs an earlier release. A key that
+- \`host\` asks another host. A host with \`reached: false\`, or in \`silent\`, did not answer. A key that
   is not text is in \`key_base64\`.
 
 | request | HTTP | right | purpose |
