@@ -19,8 +19,8 @@ import { mediansInTurns } from './turns.ts'
 /*
  * `npm install --prefix FOLDER ioredis@6 @nats-io/kv@3 @nats-io/transport-node@3 etcd3@1`
  * `node build/bench/everyday.js --clients FOLDER [--million] [--quick] [--seconds 0.5] [--rounds 3] [--json]`
- * Measures `openStore` beside SQLite and Redis, and then three hosts beside NATS KV and etcd. With `--million`, it measures only the
- * reads of the first three, among a million keys and in rounds of 1.5 s.
+ * Measures `openStore` beside SQLite and Redis, and then three hosts beside NATS KV and etcd. With `--million`, it measures only
+ * gets, listings and sets of the first three, among a million keys and in rounds of 1.5 s.
  */
 interface Table {
   readonly keys: number
@@ -66,7 +66,8 @@ const million: Table = {
   ...oneMachine,
   keys: 1_000_000,
   seconds: 1.5,
-  rows: [['get'], ['ten entries by prefix']],
+  // Sets come last, since they leave work behind.
+  rows: [['get'], ['ten entries by prefix'], ['set']],
   // The threads of `openStore` may still be moving writes to its table.
   async prepare(_systems, _keys, isQuick) {
     const processes = async () => [{ pid: process.pid, role: 'hosts' as const }]

@@ -6,9 +6,10 @@ import type { Bench } from '../question.ts'
 import { short } from '../targets/judgement.ts'
 import { cpuUs } from '../targets/processes.ts'
 import { say, type TargetSetting } from '../targets/setting.ts'
-import type { ShapedCluster } from './shaped-cluster.ts'
+import { dataThreadsOf, type ShapedCluster } from './shaped-cluster.ts'
 
-const keys = keysOf(20_000)
+/** Keys grow with a cluster. Otherwise more sets of a larger one would replace each other before they reach a table. */
+const keysPerThread = 6_000
 const value = valuesOf(100, Math.random)()
 const inFlightPerThread = 128
 /** At a fixed rate, a later reply counts as the failure `late`. */
@@ -30,6 +31,7 @@ export interface MixedFigures {
  * @param rate requests a second to all hosts together; by default each reply causes the next request
  */
 export async function mixedLoad(cluster: ShapedCluster, seconds: number, rate = 0): Promise<MixedFigures> {
+  const keys = keysOf((keysPerThread * dataThreadsOf(cluster)) / cluster.clusters)
   const requesters: NatsRequester[] = []
   try {
     for (const server of cluster.servers) requesters.push(await NatsRequester.connect({ servers: [server] }))
@@ -65,12 +67,12 @@ export async function mixedLoad(cluster: ShapedCluster, seconds: number, rate = 
 }
 
 /**
- * Loads a new cluster for 5 s, and Carillon for `--warm-up` seconds more for each data thread, since each compiles its own code.
+ * Loads a cluster for 5 s, and Carillon for `--warm-up` seconds more for each data thread, since each compiles its own code.
  * Prints the cost of each step, which shows whether it has stopped falling.
  * @returns the cost in the first step, in µs
  */
 export async function warmUp(cluster: ShapedCluster, bench: Bench, { isQuick }: TargetSetting): Promise<number> {
-  const threads = cluster.system === 'Carillon' ? cluster.hosts * cluster.threads : 0
+  const threads = cluster.system === 'Carillon' ? dataThreadsOf(cluster) : 0
   const seconds = isQuick ? 0.5 : 5 + threads * bench.option('warm-up', 5)
   const costs: number[] = []
   say(`warming up for ${seconds} s`)

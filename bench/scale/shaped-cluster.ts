@@ -1,5 +1,6 @@
 import { mkdirSync, mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import { flagValue } from '../flag-value.ts'
 import { createBucketAndFindLeader, natsKvRecipe, natsServerPath, urlOf } from '../peers/nats-kv.ts'
 import { kvOperations } from '../peers/nats-kv-target.ts'
@@ -9,8 +10,12 @@ import { type RunningPeer, startPeer } from '../peers/replicas.ts'
 import type { Reply } from '../peers/target.ts'
 import { say, type TargetSetting } from '../targets/setting.ts'
 import { TargetCluster } from '../targets/target-cluster.ts'
+import type { TargetHost } from '../targets/target-host.ts'
+import type { Slowdown } from './slow-clocks.ts'
 
 const [hostsMin, hostsMax, threadsMax] = [3, 24, 16]
+/** Time for the order to slow the clocks to reach all hosts. */
+const slowdownAheadMs = 1_000
 const noPayload = new Uint8Array(0)
 
 export interface Shape {
@@ -18,6 +23,12 @@ export interface Shape {
   readonly hosts: number
   /** Data threads of each host; 1 for NATS KV. */
   readonly threads: number
+  /** Separate clusters that the hosts form. Several are a control: they scale perfectly, and show what sharing a machine costs. */
+  readonly clusters: number
+}
+
+export function dataThreadsOf({ hosts, threads }: Shape): number {
+  return hosts * threads
 }
 
 /** Requests to one bucket. A get of a missing key succeeds. */
@@ -36,51 +47,77 @@ export interface ShapedCluster extends Shape {
   buckets(requester: NatsRequester): readonly Requests[]
   /** Sum of a metric over all hosts. Only Carillon has it. */
   metric?(name: string): Promise<number>
+  /** From now on, a second of the hosts lasts `factor` seconds. */
+  slowClocks?(factor: number): Promise<void>
   stop(): Promise<void>
 }
 
-/** Reads `--clusters`: `6` is six hosts, `3x4` is three with four data threads each, and `kv6` is six servers of NATS KV. */
+/**
+ * Reads `--clusters`: `6` is six hosts, `3x4` is three with four data threads each, `6/3` is six in separate clusters of three,
+ * and `kv6` is six servers of NATS KV.
+ */
 export function chosenShapes(fallback: string): Shape[] {
   return (flagValue('--clusters') ?? fallback).split(',').map(word => {
-    const [, servers, hosts = servers, threads = 1] = /^(?:kv(\d+)|(\d+)(?:x([1-9]\d*))?)$/.exec(word) ?? []
+    const [, servers, hosts = servers, each = hosts, threads = 1] =
+      /^(?:kv(\d+)|(\d+)(?:\/(\d+))?(?:x([1-9]\d*))?)$/.exec(word) ?? []
     const shape: Shape = {
       system: servers === undefined ? 'Carillon' : 'NATS KV',
       hosts: Number(hosts),
-      threads: Number(threads)
+      threads: Number(threads),
+      clusters: Number(hosts) / Number(each)
     }
-    if (shape.hosts >= hostsMin && shape.hosts <= hostsMax && shape.threads <= threadsMax) return shape
+    const isDivided = Number.isInteger(shape.clusters) && shape.clusters > 0 && Number(each) >= hostsMin
+    if (isDivided && shape.hosts <= hostsMax && shape.threads <= threadsMax) return shape
     throw new RangeError(
-      `--clusters has "${word}": write 6, 3x4 or kv6, with ${hostsMin} to ${hostsMax} hosts and at most ${threadsMax} threads`
+      `--clusters has "${word}": write 6, 3x4, 6/3 or kv6, with up to ${hostsMax} hosts in equal clusters of at least ${hostsMin}, and at most ${threadsMax} threads`
     )
   })
 }
 
-/** Starts an empty cluster, which stops at the latest when the benchmark ends. */
-export async function startShape(shape: Shape, setting: TargetSetting): Promise<ShapedCluster> {
+/**
+ * Starts an empty cluster, which stops at the latest when the benchmark ends.
+ * @param canSlow whether Carillon's hosts get `slowClocks`
+ */
+export async function startShape(shape: Shape, setting: TargetSetting, canSlow = false): Promise<ShapedCluster> {
   say(`starting ${shape.hosts} hosts of ${shape.system}`)
-  const cluster = shape.system === 'Carillon' ? await startCarillon(shape, setting.data) : await startKvServers(shape)
+  if (shape.system === 'Carillon') return startCarillon(shape, setting, canSlow)
+  const cluster = await startKvServers(shape)
   setting.atEnd(() => cluster.stop())
   return cluster
 }
 
-async function startCarillon(shape: Shape, data: string): Promise<ShapedCluster> {
-  const { hosts, threads } = shape
+async function startCarillon(shape: Shape, { data, atEnd }: TargetSetting, canSlow: boolean): Promise<ShapedCluster> {
+  const { threads, clusters } = shape
+  const preload = `${process.env['NODE_OPTIONS'] ?? ''} --import ${new URL('./slow-clocks.js', import.meta.url).href}`
+  const environment = { CARILLON_THREADS: String(threads), ...(canSlow && { NODE_OPTIONS: preload }) }
+  const hosts: TargetHost[] = []
+  // The data is not needed again, and with slow clocks a clean stop would take long.
+  const stop = async (): Promise<void> => void (await Promise.all(hosts.map(host => host.stop('SIGKILL'))))
+  atEnd(stop)
   mkdirSync(data, { recursive: true })
-  const environment = { CARILLON_THREADS: String(threads) }
-  const cluster = await TargetCluster.start(mkdtempSync(join(data, 'hosts-')), hosts, undefined, undefined, '', environment)
+  while (hosts.length < shape.hosts) {
+    const folder = mkdtempSync(join(data, 'hosts-'))
+    hosts.push(...(await TargetCluster.start(folder, shape.hosts / clusters, undefined, undefined, '', environment)).hosts)
+  }
+  const slowClocks = async (factor: number): Promise<void> => {
+    const slowdown: Slowdown = { kind: 'slow-clocks', factor, fromMs: Date.now() + slowdownAheadMs }
+    for (const host of hosts) host.send(slowdown)
+    await wait(slowdownAheadMs)
+  }
   return {
     ...shape,
-    name: `Carillon, ${hosts} hosts${threads > 1 ? ` with ${threads} threads` : ''}`,
-    servers: cluster.servers,
-    pids: cluster.pids,
+    ...(canSlow && { slowClocks }),
+    name: `Carillon, ${shape.hosts} hosts${threads > 1 ? ` with ${threads} threads` : ''}${clusters > 1 ? ` in ${clusters} clusters` : ''}`,
+    servers: hosts.map(host => host.nats),
+    pids: hosts.flatMap(host => host.pids),
     buckets: requester => [
       {
         get: key => requester.request(`carillon.kv.get.bench.${key}`, noPayload).then(rejectFailure),
         put: (key, value) => requester.request(`carillon.kv.set.bench.${key}`, value).then(rejectFailure)
       }
     ],
-    metric: name => cluster.metric(name),
-    stop: () => cluster.stop()
+    metric: async name => (await Promise.all(hosts.map(host => host.metric(name)))).reduce((sum, each) => sum + each),
+    stop
   }
 }
 

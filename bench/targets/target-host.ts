@@ -105,6 +105,11 @@ export class TargetHost {
     await until(`all processes of ${this.name} have exited`, () => tree.every(pid => !isAlive(pid)), stopMsMax)
   }
 
+  /** Sends a message to its process. */
+  send(message: object): void {
+    this.#child?.send(message)
+  }
+
   /** Process ids of the host and its child processes. */
   get pids(): number[] {
     return this.#child === undefined ? [] : this.#tree(this.#child.pid!)

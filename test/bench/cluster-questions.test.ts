@@ -5,14 +5,19 @@ import { fits } from '../patterns.ts'
 
 const linuxOnly = { skip: process.platform !== 'linux' && 'needs Linux' }
 
-t.test('scale: more threads, and more servers of NATS KV → a cost for each, and the version of the peer', linuxOnly, async t => {
-  const { rows } = await answerOf('scale.js', ['--quick'])
-  t.same(
-    rows.map(({ what }) => what.replace(/2\.\d+\.\d+/, 'VERSION')),
-    ['Carillon, 3 hosts with 2 threads', 'NATS KV VERSION, 4 servers']
-  )
-  for (const { what, cost } of rows) t.ok(Number(cost) > 0, what)
-})
+t.test(
+  'scale: more threads, and more servers of NATS KV → a cost by each method, and the version of the peer',
+  linuxOnly,
+  async t => {
+    const { rows } = await answerOf('scale.js', ['--quick'])
+    const methods = ['', ': warmer', ': warmer, SCHED_BATCH', ': warmer, slow clocks', ': the model']
+    t.same(
+      rows.map(({ what }) => what.replace(/2\.\d+\.\d+/, 'VERSION')),
+      [...methods.map(method => `Carillon, 3 hosts with 2 threads${method}`), 'NATS KV VERSION, 4 servers']
+    )
+    for (const { what, cost } of rows) t.ok(Number(cost) > 0, what)
+  }
+)
 
 t.test('overload: three hosts → a row for each multiple, with requests that were served and written', linuxOnly, async t => {
   const { rows } = await answerOf('overload.js', ['--quick', '--clusters', '3'])
