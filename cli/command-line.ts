@@ -1,4 +1,5 @@
 import { Command, CommanderError } from 'commander'
+import { limits } from '../model/limits.ts'
 import { type CommandNeeds, explainNeeds } from './connection/command-needs.ts'
 import { sentenceOf } from './text/sentence.ts'
 import { CommandFailure, done, failed, usage, UsageError, type Status, type Terminal } from './terminal.ts'
@@ -89,6 +90,7 @@ async function programOf(
     .commandsGroup('Help:')
     .helpCommand('help [command]', 'print the help of a command')
     .exitOverride()
+    .hook('preAction', (_, command) => stretchTimeouts(command, terminal.uptimeMs?.() ?? 0))
     .configureHelp({ helpWidth })
     .configureOutput({
       writeOut: text => void texts.push(terminal.output.write(text)),
@@ -114,6 +116,17 @@ async function programOf(
     throw new CommanderError(usage, 'carillon.noCommand', '')
   }
   return program
+}
+
+/** A connection or a request may take this many times as long as the command took to load, which is usually well below 0.5 s. */
+const timeoutPerLoadTime = 3
+
+/** Raises the default timeouts on a slow machine. A higher default for all would delay the report of every silent host. */
+function stretchTimeouts(command: Command, loadMs: number): void {
+  const neededMs = Math.min(limits.requestTimeoutMsMax, Math.round(timeoutPerLoadTime * loadMs))
+  for (const name of ['connectTimeout', 'timeout'])
+    if (command.getOptionValueSource(name) === 'default' && command.getOptionValue(name) < neededMs)
+      command.setOptionValueWithSource(name, neededMs, 'default')
 }
 
 /** Replaces Commander's suggestions, which go by spelling alone: they take `create` for `reset`. */

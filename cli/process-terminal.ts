@@ -34,6 +34,7 @@ export function processTerminal(environment: Readonly<Record<string, string | un
     errors: sinkOf(process.stderr, isPlain),
     screen: processScreen(process.stdin, process.stdout, environment['TERM'] === 'dumb'),
     clock: systemClock,
+    uptimeMs: () => performance.now(),
     environment: clientEnvironment(environment),
     async connect(options) {
       const { connectCluster } = await import('./connection/nats-cluster.ts')

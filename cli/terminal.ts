@@ -11,6 +11,8 @@ export interface Terminal {
   /** For commands that show a changing picture. Undefined if the output or the input is not a terminal. */
   readonly screen?: Screen | undefined
   readonly clock: Clock
+  /** Time since the process began. Undefined if the command has no process of its own. */
+  readonly uptimeMs?: () => number
   /** Values of the environment, for flags that are not given. */
   readonly environment: ClientEnvironment
   /** Connects to a cluster. Rejects with a readable error if no host answers. */

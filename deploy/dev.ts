@@ -5,6 +5,7 @@ import { setTimeout as wait } from 'node:timers/promises'
 import { restartWindow } from '../model/restart-window.ts'
 import { systemClock } from '../runtime/time/system-clock.ts'
 import { isGone } from '../model/membership/membership.ts'
+import { patience } from '../model/patience.ts'
 import { clusterFileIn } from './disk/cluster-file.ts'
 import { prepareData } from './disk/data-room.ts'
 import { type DevProgress, tellProgress } from './dev-progress.ts'
@@ -52,7 +53,6 @@ export interface DevHost extends HostSite {
   readonly dc: string
 }
 
-const readyMsMax = 60_000
 const readyPollMs = 100
 const askMsMax = 1_000
 const restartsMax = 20
@@ -130,8 +130,7 @@ export class DevCluster {
     if (this.#isStopping) return
     for (const host of this.hosts) this.#launch(host)
     launched()
-    const waitMs = readyMsMax * (this.#options.datacenters ?? 1)
-    const deadlineMs = systemClock.now() + waitMs
+    const deadlineMs = systemClock.now() + patience.startMs
     const names = this.hosts.map(host => host.name)
     const { token } = this.#options
     // The list of hosts costs them more, so it is only requested when all are ready.
@@ -144,7 +143,7 @@ export class DevCluster {
         if (this.#isStopping) return
         if (this.#startFailure !== undefined) throw new Error(this.#startFailure)
         if (systemClock.now() > deadlineMs)
-          throw new Error(`${host.name} is not ready after ${waitMs / 1000} s: its log is above`)
+          throw new Error(`${host.name} is not ready after ${patience.startMs / 1000} s: its log is above`)
         await wait(readyPollMs)
       }
     }

@@ -23,6 +23,7 @@ import type { HostSettings } from './configuration/configuration-schema.ts'
 import { hostPort, type TlsMaterial } from '../bus/nats/nats-tls.ts'
 import { addressOfHost } from './configuration/configuration-security.ts'
 import type { User, UserTable } from '../model/access/user-table.ts'
+import { patience } from '../model/patience.ts'
 import { runOutdated, runRefused } from './disk/cluster-file.ts'
 import { continuedOpening } from './embedded/shared-folder.ts'
 import { guestDoorThread } from './threads/embedded-bus.ts'
@@ -50,7 +51,6 @@ import {
   type Embedding
 } from './threads/thread-settings.ts'
 
-const closeMsMax = 20_000
 const readinessMsMax = 500
 const answerMsMax = 1_000
 /** Longest time from a profile's last sample to the thread's answer, on an overloaded machine. */
@@ -164,6 +164,7 @@ export class HostThreads {
       module: moduleOf(`${kind}-thread`),
       configure: () => withBusPort(configure(), embedding?.exchange.attach(threadAddressOf(host.name, name))),
       logLevel: log.threadLevel,
+      startMs: patience.startMs,
       launch,
       resourceLimits: this.#isEmbedded && kind !== 'api' ? embeddedHeapOf(kind, host.hotCacheBytes) : hostHeapOf(kind)
     })
@@ -209,7 +210,7 @@ export class HostThreads {
 
   async #startGroup(): Promise<void> {
     await this.#group.start()
-    this.httpPort = (await this.#group.thread('api')?.command('port', undefined)) as number
+    this.httpPort = (await this.#group.thread('api')?.command('port', undefined, patience.stepMs)) as number
   }
 
   /** The directory has lost writes. The new uid is durable on return. Threads that run start again under it, with the same data. */
@@ -238,6 +239,11 @@ export class HostThreads {
     await this.#starting?.catch(() => {})
   }
 
+  /** Name of the first thread that does not run yet. Threads start in order. */
+  get awaited(): string | undefined {
+    return this.#group.threads().find(({ state }) => state !== 'running')?.name
+  }
+
   /** @returns the last epoch and counter of each data thread that ended cleanly */
   async stop(): Promise<ReadonlyMap<number, Epoch>> {
     await this.#settle()
@@ -248,7 +254,7 @@ export class HostThreads {
       Array.from({ length: this.#threads }, async (_, index) => {
         const last = await this.#group
           .thread(`data-${index}`)
-          ?.command('close', undefined, closeMsMax)
+          ?.command('close', undefined, patience.stepMs)
           .catch(() => undefined)
         if (last !== undefined) lasts.set(index, last as Epoch)
       })
@@ -348,7 +354,7 @@ export class HostThreads {
   /** Lets the host confirm changes of users up to this table. @throws the system thread did not answer */
   async confirmUsers(table: UserTable): Promise<void> {
     const system = this.#group.thread('system')
-    if (system?.state === 'running') await system.command(usersAccepted, table)
+    if (system?.state === 'running') await system.command(usersAccepted, table, patience.stepMs)
   }
 
   /**
@@ -359,7 +365,7 @@ export class HostThreads {
   async tellRoom(fullShare: number): Promise<void> {
     this.#fullShare = fullShare
     const running = this.#group.threads().filter(({ name, state }) => name.startsWith('data-') && state === 'running')
-    await Promise.all(running.map(thread => thread.command('room', fullShare)))
+    await Promise.all(running.map(thread => thread.command('room', fullShare, patience.stepMs)))
   }
 
   /** Tells other hosts and clients whether to avoid this one. A system thread that is being replaced learns it later. */
@@ -375,12 +381,12 @@ export class HostThreads {
   async takeGuests(takesGuests: boolean): Promise<void> {
     if (takesGuests === this.#takesGuests) return
     this.#takesGuests = takesGuests
-    await this.#group.thread(guestDoorThread)?.command('guests', takesGuests)
+    await this.#group.thread(guestDoorThread)?.command('guests', takesGuests, patience.stepMs)
   }
 
   /** See `restateVersion`. @throws the version may still be the old one */
   async restateVersion(): Promise<void> {
-    if ((await this.#group.thread('system')?.command('version', undefined)) !== true)
+    if ((await this.#group.thread('system')?.command('version', undefined, patience.stepMs)) !== true)
       throw new Error('the host has not saved its list of members yet')
   }
 
@@ -388,13 +394,15 @@ export class HostThreads {
   async useKeys(keys: readonly Uint8Array[]): Promise<boolean> {
     const threads = this.#group.threads().filter(({ name }) => name.startsWith('data-'))
     if (threads.some(({ state }) => state !== 'running')) return false
-    return (await Promise.all(threads.map(thread => thread.command('keys', keys)))).every(isDone => isDone === true)
+    return (await Promise.all(threads.map(thread => thread.command('keys', keys, patience.stepMs)))).every(
+      isDone => isDone === true
+    )
   }
 
   /** Sends a command to the running threads. A thread that is still starting gets it later, from `#replaced`. */
   async #tellRunning(command: 'tls' | 'users', argument: unknown): Promise<void> {
     const running = this.#group.threads().filter(thread => thread.state === 'running')
-    await Promise.all(running.map(thread => thread.command(command, argument)))
+    await Promise.all(running.map(thread => thread.command(command, argument, patience.stepMs)))
   }
 
   /** Updates a restarted thread: certificate, users and disk space may have changed since it got its settings. */
@@ -406,7 +414,7 @@ export class HostThreads {
     for (const [command, argument] of Object.entries({ tls: this.#renewedTls, users: this.#users, room, guests })) {
       if (argument === undefined) continue
       thread
-        ?.command(command, argument)
+        ?.command(command, argument, patience.stepMs)
         .catch((error: Error) => this.#log.warn({ thread: name, error: error.message }, `a thread did not accept new ${command}`))
     }
   }

@@ -45,6 +45,7 @@ import { threadBus } from './threads/thread-bus.ts'
 import { ProcessFigures } from './machine/process-figures.ts'
 import { mayResumeEpochs, restateVersion } from './disk/cluster-file.ts'
 import type { CommonSettings, Embedding } from './threads/thread-settings.ts'
+import { logStartProgress } from './start-progress.ts'
 import { version } from './version.ts'
 
 export interface Host extends AsyncDisposable {
@@ -185,32 +186,26 @@ export class RunningHost implements Host {
   }
 
   async #start(): Promise<void> {
+    let waitsFor = (): string => 'nats-server'
+    const progress = logStartProgress(systemClock, this.#log, () => waitsFor())
     try {
       this.#process = new ProcessFigures(this.#metrics)
       await under('data_refused', () => this.#users.load())
       const threads = (this.#threads = this.#newThreads())
       threads.prepare()
       if (this.#settings.busServers.length === 0 && this.#embedding === undefined)
-        this.#nats = await under('nats_unusable', () =>
-          startHostNats({
-            settings: this.#settings,
-            certificate: this.#certificate,
-            log: this.#log,
-            metrics: this.#metrics,
-            audit: this.#audit,
-            users: this.#users.current,
-            lives: this.#natsLives,
-            fail: error => this.#fail(error)
-          })
-        )
+        this.#nats = await under('nats_unusable', () => this.#startNats())
+      waitsFor = () => 'a connection to nats-server'
       this.#monitor = await this.#openMonitor()
       if (this.#nats !== undefined)
         this.#routes = await HostRoutes.watch(this.#nats, this.#settings, this.#certificate?.material, logOf(this.#log, 'bus'))
       const { data, storageCompression } = this.#settings
+      waitsFor = () => 'the storage keys'
       const encryption = await under('data_refused', () =>
         HostEncryption.open(this.#settings, systemClock, logOf(this.#log, 'storage'), this.#metrics)
       )
       this.#encryption = encryption
+      waitsFor = () => 'the table and the recovery of its log'
       const table = await under('data_refused', () =>
         HostTable.open(
           data,
@@ -226,6 +221,7 @@ export class RunningHost implements Host {
       this.#table = table
       await under('data_refused', () => restateVersion(data))
       const common = this.#common()
+      waitsFor = () => (threads.awaited === undefined ? 'the bus' : `the thread ${threads.awaited}`)
       await threads.start({ common, table, recordKeys: () => encryption?.keys ?? [], route: this.route, nats: this.nats })
       const busPort = this.#embedding?.exchange.attach(threadAddressOf(this.name, 'main'))
       const bus = await threadBus({ ...common, busPort }, 'main', 'a', this.#log)
@@ -248,11 +244,26 @@ export class RunningHost implements Host {
       encryption?.follow(threads, table)
       this.#disk = await watchDisk(this.#settings, table, threads, this.#log, this.#metrics)
     } catch (error) {
+      progress.cancel()
       await this.#closeParts().catch(() => {})
       throw error
     }
+    progress.cancel()
     const { generation, wasClean } = this.#identity
     this.#log.info({ http: this.http, nats: this.nats, generation, wasClean }, 'the host runs')
+  }
+
+  #startNats(): Promise<NatsServer> {
+    return startHostNats({
+      settings: this.#settings,
+      certificate: this.#certificate,
+      log: this.#log,
+      metrics: this.#metrics,
+      audit: this.#audit,
+      users: this.#users.current,
+      lives: this.#natsLives,
+      fail: error => this.#fail(error)
+    })
   }
 
   #newThreads(): HostThreads {

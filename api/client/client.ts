@@ -121,7 +121,8 @@ interface Opening {
   readonly mayPass: (error: unknown) => boolean
 }
 
-async function retried<R>(attempt: () => Promise<R>, mayRetry: (error: unknown) => boolean): Promise<R> {
+/** Repeats an attempt to connect, with short pauses, while its failure may pass. */
+export async function retried<R>(attempt: () => Promise<R>, mayRetry: (error: unknown) => boolean): Promise<R> {
   while (true) {
     try {
       return await attempt()

@@ -9,6 +9,7 @@ import { reconnectPauseMs } from './reconnect-pause.ts'
 import { greetingServers, nameInGreeting, serversBeside } from './server-search.ts'
 import { ServerSession, type Wanted } from './server-session.ts'
 import { lingering, propagation } from './server-waits.ts'
+import { patience } from '../../model/patience.ts'
 
 /** Silence is counted in ticks, so that a thread that was busy or suspended itself does not blame the server. */
 const tickMs = 1_000
@@ -283,13 +284,15 @@ export class HostConnection {
 
 /** @param left `host:port` of the server to try last; '' for none */
 async function openSession(options: HostConnectionOptions, left: string, waits: boolean): Promise<ServerSession> {
-  const { servers, tls, name } = options
+  const { servers, tls, name, owner } = options
   const nc = await connectToNats({
     servers: serversBeside(left, servers, []),
     noRandomize: true,
     ...loginOptions(options),
     ...(tls === undefined ? {} : natsTls(tls, servers)),
     name,
+    // No other server can replace a host's own, so giving up early would gain nothing.
+    ...(owner === 'host' ? { timeout: patience.handshakeMs } : {}),
     waitOnFirstConnect: waits,
     reconnect: false,
     pingInterval: neverMs,

@@ -3,13 +3,13 @@ import { accessSync, constants, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { patience } from '../../model/patience.ts'
 
 /** Debian installs daemons in folders that are not on an ordinary user's PATH. */
 const systemFolders = ['/usr/sbin', '/usr/local/sbin', '/usr/local/bin', '/opt/homebrew/bin']
 /** Folder used by earlier versions of the checkout's set-up. */
 const checkoutFolder = join(fileURLToPath(import.meta.url), '../../../../.setup/bin')
 const versionMin = [2, 9] as const
-const answerMsMax = 5_000
 /** For each minor release, the first patch that fixes the flaws described at `isStoppable`. Later minors never had them. */
 const soundPatches: Readonly<Record<string, number>> = { '2.11': 17, '2.12': 8 }
 
@@ -77,8 +77,9 @@ export function isExecutable(path: string): boolean {
 
 async function checked(path: string): Promise<NatsBinary> {
   const output = await new Promise<string>((resolve, reject) => {
-    execFile(path, ['--version'], { timeout: answerMsMax }, (error, stdout, stderr) => {
+    execFile(path, ['--version'], { timeout: patience.stepMs }, (error, stdout, stderr) => {
       if (error === null) resolve(stdout + stderr)
+      else if (error.killed === true) reject(new Error(`${path} did not report its version within ${patience.stepMs} ms`))
       else reject(new Error(`${path} does not run as nats-server: ${error.message}`))
     })
   })

@@ -1,5 +1,6 @@
 import type { User } from '../../model/access/user-table.ts'
 import { certificateLogin } from '../../model/access/user-token.ts'
+import { patience } from '../../model/patience.ts'
 import { isToken } from '../bus.ts'
 import { gatewayNameOf, gatewayText, type NatsGateway } from './nats-gateway.ts'
 import { hostPort, type ServerTlsFiles } from '../nats/nats-tls.ts'
@@ -78,8 +79,10 @@ const applicationUser = 'app'
  */
 const routeRetries = 300
 
-/** Seconds for a TLS handshake. The default of 2 is too short on an overloaded machine. */
-const tlsTimeout = 5
+/** For a TLS handshake, and for a login. The server derives the limit for a client's login from that for its handshake. */
+const handshakeSeconds = patience.handshakeMs / 1_000
+/** A gateway tries the servers of another datacenter in turn and for ever. Each frozen one delays its fail-over by this much. */
+const gatewayHandshakeSeconds = 5
 
 /**
  * The configuration of a host's nats-server. It uses accounts only: with `authorization {}` beside a system account, servers
@@ -126,7 +129,7 @@ ${config.leaf === undefined ? '' : leafText(config.leaf, port(ports.leaf ?? -1))
   name: ${quoted(requestPrefix)}
   host: ${quoted(bindHost)}
   port: ${port(ports.route)}
-${advertised('  advertise', config.advertise, ports.route)}${tlsBlock(config.tls, true)}${required === undefined ? '' : `  authorization { user: ${quoted(routeUser)}, password: ${quoted(secret(required))}, timeout: 2 }\n`}  connect_retries: ${routeRetries}
+${advertised('  advertise', config.advertise, ports.route)}${tlsBlock(config.tls, true)}${required === undefined ? '' : `  authorization { user: ${quoted(routeUser)}, password: ${quoted(secret(required))}, timeout: ${handshakeSeconds} }\n`}  connect_retries: ${routeRetries}
   routes: ${list(config.routes.flatMap(route => routeUrls(route, config.routeSecrets)))}
 }
 ${gatewayOf(config)}`
@@ -137,7 +140,7 @@ function leafText({ user, password }: Credentials, ownPort: number): string {
   return `leafnodes {
   host: "127.0.0.1"
   port: ${ownPort}
-  authorization { user: ${quoted(user)}, password: ${quoted(secret(password))}, account: ${applicationAccount} }
+  authorization { user: ${quoted(user)}, password: ${quoted(secret(password))}, account: ${applicationAccount}, timeout: ${handshakeSeconds} }
 }
 `
 }
@@ -154,7 +157,7 @@ function gatewayOf({ advertise, bindHost, cluster, gateway, routeSecrets, tls }:
     { ...gateway, port: port(gateway.port) },
     shown,
     advertiseLine,
-    tlsBlock(tls, true),
+    tlsBlock(tls, true, gatewayHandshakeSeconds),
     route => routeUrl(route, routeSecret).replace('nats-route:', 'nats:')
   )
 }
@@ -169,10 +172,10 @@ function advertised(name: string, host: string | undefined, port: number): strin
   return host === undefined || port < 1 ? '' : `${name}: ${quoted(hostPort(host, port))}\n`
 }
 
-function tlsBlock(tls: ServerTlsFiles | undefined, asksPeers: boolean): string {
+function tlsBlock(tls: ServerTlsFiles | undefined, asksPeers: boolean, seconds = handshakeSeconds): string {
   if (tls === undefined) return ''
   const { caFile, certFile, keyFile } = tls
-  return `tls { ca_file: ${quoted(caFile)}, cert_file: ${quoted(certFile)}, key_file: ${quoted(keyFile)}, verify: ${asksPeers}, timeout: ${tlsTimeout} }\n`
+  return `tls { ca_file: ${quoted(caFile)}, cert_file: ${quoted(certFile)}, key_file: ${quoted(keyFile)}, verify: ${asksPeers}, timeout: ${seconds} }\n`
 }
 
 /** One URL with each secret. The server keeps the connection that the other one accepts, and gives up the rest. */

@@ -1,4 +1,5 @@
 import { isToken } from '../bus.ts'
+import { patience } from '../../model/patience.ts'
 
 /** Connection of a nats-server to those of other datacenters. */
 export interface NatsGateway {
@@ -55,7 +56,7 @@ export function gatewayText(
   name: "${gatewayNameOf(cluster, dc)}"
   host: "${bindHost}"
   port: ${port}
-${advertised}${tls}${secret === undefined ? '' : `  authorization { user: "route", password: "${secret}", timeout: 2 }\n`}  connect_retries: ${gatewayRetries}
+${advertised}${tls}${secret === undefined ? '' : `  authorization { user: "route", password: "${secret}", timeout: ${patience.handshakeMs / 1_000} }\n`}  connect_retries: ${gatewayRetries}
   gateways: [
 ${known.join('\n')}
   ]

@@ -11,6 +11,7 @@ import { type Credentials, type NatsConfig, natsConfigText, type NatsPorts, type
 import type { NatsGateway } from './nats-gateway.ts'
 import { hostPort, type ServerTlsFiles } from '../nats/nats-tls.ts'
 import { usableCores } from './usable-cores.ts'
+import { patience } from '../../model/patience.ts'
 
 /** Spaces at the end of the file. They reserve room on the disk for a longer text. */
 const spareBytes = 16 * 1024
@@ -38,10 +39,9 @@ export async function writeConfigFile(path: string, text: string): Promise<void>
  * little long-lived garbage, and more threads only wake each other. Saves a third of the CPU time per operation.
  */
 const goSettings = Object.freeze({ GOMAXPROCS: String(Math.max(1, Math.floor(usableCores() / 4))), GOGC: '200' })
-const readyMsMax = 10_000
 const readyPollMs = 5
 const leafMsMax = 250
-const reloadMsMax = 5_000
+/** The server stores nothing, so killing a slow one does no harm. */
 const stopMsMax = 5_000
 const lastLinesMax = 20
 
@@ -359,7 +359,7 @@ async function portsOf(running: Running, directory: string, hasMonitor: boolean)
   void running.ended.then(how => {
     exit = how
   })
-  for (let waitedMs = 0; waitedMs < readyMsMax; waitedMs += readyPollMs) {
+  for (let waitedMs = 0; waitedMs < patience.stepMs; waitedMs += readyPollMs) {
     if (exit !== undefined)
       throw new Error(
         `nats-server ended before it was ready (code ${exit.code}, signal ${exit.signal}): ${exit.lines.join(' | ')}`
@@ -369,7 +369,7 @@ async function portsOf(running: Running, directory: string, hasMonitor: boolean)
     if (ports !== undefined) return { ...ports, ...(await leafPortOf(running)) }
     await wait(readyPollMs)
   }
-  throw new Error(`nats-server was not ready within ${readyMsMax} ms: ${running.lines.join(' | ')}`)
+  throw new Error(`nats-server was not ready within ${patience.stepMs} ms: ${running.lines.join(' | ')}`)
 }
 
 async function readPorts(file: string, hasMonitor: boolean): Promise<NatsPorts | undefined> {
@@ -410,8 +410,8 @@ function reloaded(running: Running): Promise<void> {
       else reject(error)
     }
     const timer = setTimeout(
-      () => settle(new Error(`nats-server did not reload its configuration within ${reloadMsMax} ms`)),
-      reloadMsMax
+      () => settle(new Error(`nats-server did not reload its configuration within ${patience.stepMs} ms`)),
+      patience.stepMs
     )
     running.onLine = line => {
       if (line.includes('Reloaded server configuration')) settle(undefined)

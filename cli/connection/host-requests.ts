@@ -14,7 +14,8 @@ const pauseShare = 0.05
 const attemptsMax = 5
 /** While a change is unanswered, its host is probed at this interval. */
 const probeIntervalMs = 600
-const probeTimeoutMs = 600
+/** A probe may also take as long as the first contact with its host did. */
+const probeTimeoutMsMin = 600
 /** Probes in a row that fail before the change is considered lost. A lower value would give up on slow hosts. */
 const probesMissedMax = 4
 const probesAtOnce = 4
@@ -137,8 +138,9 @@ export class HostRequests {
 
   /** Sends several probes at once: servers of earlier releases route a request to any host, including a silent one. */
   #isUp(host: HostContact): Promise<boolean> {
+    const timeoutMs = Math.max(probeTimeoutMsMin, Math.ceil(host.tookMs))
     const probes = Array.from({ length: probesAtOnce }, async () => {
-      const outcome = await this.#send(host, 'bucket-get', { bucket: 'default' }, probeTimeoutMs)
+      const outcome = await this.#send(host, 'bucket-get', { bucket: 'default' }, timeoutMs)
       if ('error' in outcome && outcome.error.code === 'timeout') throw new Error('no sign')
     })
     return Promise.any(probes).then(

@@ -1,6 +1,7 @@
 import { isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import { retried } from '../../api/client/client.ts'
 import type { ClientSettings } from '../../api/client/client-options.ts'
-import { ClusterConnection } from '../../api/client/connection/cluster-connection.ts'
+import { ClusterConnection, isSilence } from '../../api/client/connection/cluster-connection.ts'
 import { errorOf, StoreError } from '../../api/client/errors.ts'
 import { nearServerOf } from '../../api/client/connection/near-server.ts'
 import { loginIn } from '../../bus/nats/nats-login.ts'
@@ -21,6 +22,8 @@ export interface HostContact {
   readonly host: string
   readonly connection: ClusterConnection
   readonly ring: RingView
+  /** How long it took to connect and get the ring. It shows how slow the machines and the network are. */
+  readonly tookMs: number
   /** Time of the last answer, on the monotonic clock. */
   heardMs: number
 }
@@ -36,20 +39,20 @@ async function contactOf(
   greeted: (greeting: Greeting) => void
 ): Promise<HostContact> {
   const { cluster, servers } = settings
+  const beganMs = performance.now()
   const tls = tlsFor(server, servers, settings.tls)
   const greeting = await greetingOf(server, signal, tls)
   greeted(greeting)
-  const connection = await ClusterConnection.connect({
-    servers: [server],
-    cluster,
-    ...loginIn(settings),
-    tls
-  })
+  const connection = await retried(
+    () => ClusterConnection.connect({ servers: [server], cluster, ...loginIn(settings), tls }),
+    error => isSilence(error) && !signal.aborted
+  )
   const close = (): void => void connection.close()
   signal.addEventListener('abort', close)
   try {
     const ring = await ringOf(connection, signal)
-    return { server, host: greeting.host, connection, ring, heardMs: performance.now() }
+    const heardMs = performance.now()
+    return { server, host: greeting.host, connection, ring, tookMs: heardMs - beganMs, heardMs }
   } catch (error) {
     close()
     throw error
@@ -86,6 +89,7 @@ async function ringOf(connection: ClusterConnection, signal: AbortSignal): Promi
         }
       )
     }
+    if (signal.aborted) return giveUp()
     signal.addEventListener('abort', giveUp)
     ask(ringPauseMsMin)
   })

@@ -6,7 +6,7 @@ x-host: &host
   # Only host-1 builds the image, since builds of one tag at the same time can fail.
   pull_policy: never
   restart: unless-stopped
-  stop_grace_period: 60s
+  stop_grace_period: 180s
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -20,11 +20,12 @@ x-host: &host
       - CMD
       - node
       - -e
-      - "fetch('https://' + process.env.CARILLON_ADVERTISE + ':7070/healthz?ready').then(a => process.exit(a.ok ? 0 : 1), () => process.exit(1))"
+      - "fetch('https://' + process.env.CARILLON_ADVERTISE + ':7070/healthz?ready', { signal: AbortSignal.timeout(5000 + 2 * performance.now()) }).then(a => process.exit(a.ok ? 0 : 1), () => process.exit(1))"
     interval: 10s
-    timeout: 5s
+    # Each check starts Node, which takes long on a slow machine. The limit of its request grows with that time.
+    timeout: 60s
     retries: 6
-    start_period: 60s
+    start_period: 600s
 
 x-settings: &settings
   CARILLON_BIND: 0.0.0.0

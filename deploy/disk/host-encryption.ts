@@ -13,10 +13,10 @@ import type { HostSettings } from '../configuration/configuration-schema.ts'
 import type { HostThreads } from '../host-threads.ts'
 import type { HostTable } from './host-table.ts'
 import { readTextOfFile } from '../security/host-secrets.ts'
+import { patience } from '../../model/patience.ts'
 
 const keyPattern = /^[A-Za-z0-9+/]{43}=$/
 const keysMax = 16
-const commandMsMax = 30_000
 
 /**
  * Reads the keys that encrypt records from the file, the command or the setting. Returns no keys if none of these is set.
@@ -44,7 +44,7 @@ export async function readRecordKeys(
 
 function outputOf(command: string): Promise<string> {
   return new Promise((resolve, reject) => {
-    exec(command, { timeout: commandMsMax }, (error, stdout) => {
+    exec(command, { timeout: patience.stepMs }, (error, stdout) => {
       // The error leaves out the command's output, which may contain a secret.
       if (error === null) resolve(stdout)
       else reject(new Error(`storage.keysCommand failed (${error.code ?? error.signal}): run it by hand to see why`))

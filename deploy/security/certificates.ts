@@ -6,6 +6,7 @@ import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { certificateName } from '../../model/access/certificate-name.ts'
 import { isUserName } from '../../model/access/user-table.ts'
+import { patience } from '../../model/patience.ts'
 
 export interface CertificateOrder {
   /** Created if missing, with access for this user only. */
@@ -26,7 +27,6 @@ export interface CertificateOrder {
 /** A certificate is valid only while its authority is, so the authority has to outlast many renewals: 20 years. */
 const authorityDays = 7_305
 const dayMs = 86_400_000
-const opensslMsMax = 20_000
 /** Loopback names, so that commands on the host itself can use them. */
 const ownNames = ['localhost', '127.0.0.1', '::1']
 const keyOptions = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
@@ -172,7 +172,7 @@ function fileName(host: string): string {
 function openssl(directory: string, words: readonly string[]): Promise<void> {
   return new Promise((resolve, reject) => {
     const old = process.umask(0o077)
-    const child = execFile('openssl', [...words], { cwd: directory, timeout: opensslMsMax }, (error, _, stderr) => {
+    const child = execFile('openssl', [...words], { cwd: directory, timeout: patience.stepMs }, (error, _, stderr) => {
       if (error === null) return resolve()
       const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT'
       const detail = stderr.trim().split('\n').slice(-2).join(' ').slice(0, 400)

@@ -18,7 +18,7 @@ export interface ThreadLifeOptions {
   readonly resourceLimits: ResourceLimits | undefined
   readonly launch?: NodeLaunch | undefined
   readonly heartbeatMs: number
-  /** How long the event loop may be blocked before the thread is terminated. */
+  /** How long the event loop of a started program may be blocked before the thread is terminated. */
   readonly silenceMs: number
   /** Time limit for the start of its program. Until that has started, time spent waiting for a core or the disk does not count. */
   readonly startMs: number
@@ -167,6 +167,7 @@ export class ThreadLife {
     try {
       await this.ask('start', undefined, remote => remote.start(given))
       this.#startingMs = this.#ownTime = undefined
+      this.#silentMs = 0
     } catch (error) {
       this.#cause ??= errorOf(error)
       await this.terminate(this.#cause)
@@ -268,8 +269,8 @@ export class ThreadLife {
       this.#silentMs = beat === this.#lastBeat ? this.#silentMs + passedMs : Math.min(passedMs, (this.#clock.now() - beat) | 0)
       if (this.#startingMs !== undefined) this.#startingMs += passedMs
       this.#lastBeat = beat
-      // Before the first heartbeat, the thread is loading its modules.
-      const allowedMs = beat === 0 ? startMs : silenceMs
+      // Until its program has started, the thread loads modules and data, which blocks its event loop.
+      const allowedMs = this.#ownTime !== undefined ? startMs : silenceMs
       if (this.#silentMs > allowedMs) {
         void this.terminate(new Error(`the thread ${name} was silent for ${allowedMs} ms: its event loop is blocked`))
       } else if ((this.#startingMs ?? 0) > startMs) void this.terminate(this.#late('start', startMs))

@@ -4,6 +4,7 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ownLaunch } from '../../model/node-launch.ts'
+import { patience } from '../../model/patience.ts'
 import { PageSet, runPagesMax } from './page-set.ts'
 import { TablePage } from './table-page.ts'
 import { tableDirectory } from './table.ts'
@@ -17,8 +18,8 @@ const noPage = 2 ** 48 - 1
 /** More levels than a tree of LMDB can have. */
 const levelsMax = 64
 /** Time limit of the walk. An intact file needs far less. */
-const walkMsMin = 60_000
-const walkBytesPerMs = 10_000
+const walkMsMin = patience.startMs
+const walkBytesPerMs = 1_000
 
 export interface Meta {
   readonly pageBytes: number

@@ -17,6 +17,20 @@ const base = {
 }
 const gatewayIn = (text: string): string => text.slice(text.indexOf('gateway {'))
 
+t.test(
+  'nats configuration: TLS and secrets → handshakes and logins get a minute, but a gateway soon tries the next server',
+  async t => {
+    const tls = { caFile: '/ca', certFile: '/cert', keyFile: '/key', asksClients: false }
+    const gateway = { dc: 'dc1', port: 7970, remotes: new Map() }
+    const text = natsConfigText({ ...base, tls, gateway, routeSecrets: ['secret'], leaf: credentials('leaf') })
+    const timeouts = [...text.matchAll(/(tls|authorization) \{.*timeout: (\d+)/g)].map(
+      ([, block, seconds]) => `${block} ${seconds}`
+    )
+    // Clients, leaf nodes, routes, gateways.
+    t.same(timeouts, ['tls 60', 'authorization 60', 'tls 60', 'authorization 60', 'tls 5', 'authorization 60'])
+  }
+)
+
 t.test('nats configuration: a gateway bound to all addresses → it announces the advertised one to other datacenters', async t => {
   const gateway = { dc: 'dc1', port: 7970, remotes: new Map([['dc2', ['b.example:7970']]]) }
   t.match(gatewayIn(natsConfigText({ ...base, gateway, advertise: 'a.example' })), /^ {2}advertise: "a\.example:7970"$/m)

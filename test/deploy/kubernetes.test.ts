@@ -12,6 +12,7 @@ import { fits } from '../patterns.ts'
 import { ajv, checkCommand, checked, folder, read, settingsOf, type Tree } from './deployment-files.ts'
 import { kubernetesSchemas, kustomizationSchema } from './schemas/kubernetes-schema.ts'
 import { tool, unless } from './tool.ts'
+import { patience } from '../../model/patience.ts'
 
 const manifests: Tree[] = ['namespace', 'access', 'services', 'host', 'disruption', 'network'].flatMap(name =>
   parseAllDocuments(read(`kubernetes/base/${name}.yaml`), { version: '1.1' }).map(document => document.toJS() as Tree)
@@ -82,7 +83,7 @@ t.test('Kubernetes manifests → valid, and their names, ports, probes and setti
   for (const file of [own.tlsCa, own.tlsCert, own.tlsKey]) t.equal(dirname(file), mounts.get('tls'))
   t.ok(own.data.startsWith(`${mounts.get('data')}/`), 'the data is on the volume')
   t.equal(variables['CARILLON_CONFIG'], pod()['initContainers'][0].command[2])
-  t.ok(pod()['terminationGracePeriodSeconds'] > Number(host['lifecycle'].preStop.exec.command[1]) + 60)
+  t.ok(pod()['terminationGracePeriodSeconds'] > Number(host['lifecycle'].preStop.exec.command[1]) + patience.stopMs / 1_000)
 })
 
 t.test('Kubernetes probes: a host that requires a token → their paths answer without it', async t => {

@@ -155,8 +155,8 @@ t.test(
   'threads: a start takes longer than all limits but makes progress → it completes; one that is stuck → it is ended',
   { skip: process.platform !== 'linux' },
   async t => {
-    const outcomeOf = async (start: NonNullable<ThreadFixtureConfig['start']>, limitMs: number): Promise<string> => {
-      const limits = { heartbeatMs: 200, silenceMs: limitMs, startMs: 3_500 }
+    const outcomeOf = async (start: NonNullable<ThreadFixtureConfig['start']>, startMs: number): Promise<string> => {
+      const limits = { heartbeatMs: 200, silenceMs: 300, startMs }
       const { threads } = group([thread('one', { ...limits, fixture: () => ({ start }) })])
       const outcome = await threads.start().then(
         () => 'started',
@@ -165,8 +165,13 @@ t.test(
       await threads.stop()
       return outcome
     }
-    const outcomes = [outcomeOf('crawls', 3_000), outcomeOf('spins', 300), outcomeOf('sleeps', 300), outcomeOf('waits', 3_000)]
-    fits(t, await Promise.all(outcomes), [/^started$/, /silent for 300 ms/, /silent for 300 ms/, /'start' within 3500 ms/])
+    const outcomes = [
+      outcomeOf('crawls', 3_500),
+      outcomeOf('spins', 1_000),
+      outcomeOf('sleeps', 3_500),
+      outcomeOf('waits', 3_500)
+    ]
+    fits(t, await Promise.all(outcomes), [/^started$/, / 1000 ms/, / 3500 ms/, /'start' within 3500 ms/])
   }
 )
 

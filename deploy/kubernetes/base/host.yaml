@@ -29,7 +29,7 @@ spec:
       # A service named carillon would set environment variables with the prefix of our settings.
       enableServiceLinks: false
       # After preStop, a host needs seconds to stop. Killing it loses no data, but makes the next start slower.
-      terminationGracePeriodSeconds: 90
+      terminationGracePeriodSeconds: 190
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
