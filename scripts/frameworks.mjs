@@ -22,7 +22,15 @@ const usage = `Usage: npm run frameworks -- [options] [${projects.join(' | ')}]â
 
 /** As in a user's shell: without the variables that npm sets for the scripts of this checkout. */
 const inherited = Object.entries(process.env).filter(([name]) => !/^npm_(?!config_)|^npm_config_local_prefix$/.test(name))
-const environment = { ...Object.fromEntries(inherited), NEXT_TELEMETRY_DISABLED: '1', DO_NOT_TRACK: '1', NO_UPDATE_NOTIFIER: '1' }
+/** No tool checks for updates, or reports its use or its crashes. */
+const environment = {
+  ...Object.fromEntries(inherited),
+  NEXT_TELEMETRY_DISABLED: '1',
+  DO_NOT_TRACK: '1',
+  NO_UPDATE_NOTIFIER: '1',
+  BUN_ENABLE_CRASH_REPORTING: '0',
+  DENO_NO_UPDATE_CHECK: '1'
+}
 const install = ['install', '--prefer-offline', '--no-audit', '--no-fund', '--no-package-lock']
 
 function readArguments() {

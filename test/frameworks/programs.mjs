@@ -5,13 +5,17 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
+import { basename } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 
 const pollMs = 100
 
-/** Starts Node with these arguments. Its output is collected, and printed if the check fails. */
-export function start(args, env = {}) {
-  const child = spawn(process.execPath, args, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
+// Each program adds a listener for the exit.
+process.setMaxListeners(0)
+
+/** Starts Node, or another runtime, with these arguments. Its output is collected, and printed if the check fails. */
+export function start(args, env = {}, runtime = process.execPath) {
+  const child = spawn(runtime, args, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = once(child, 'close').then(([status, signal]) => status ?? signal)
   const stop = (signal = 'SIGTERM') => {
     child.kill(signal)
@@ -19,15 +23,15 @@ export function start(args, env = {}) {
   }
   const program = { output: '', ended, stop }
   for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', text => (program.output += text))
-  process.on('exit', status => status !== 0 && console.log(`--- node ${args.join(' ')}\n${program.output}`))
+  process.on('exit', status => status !== 0 && console.log(`--- ${basename(runtime)} ${args.join(' ')}\n${program.output}`))
   return program
 }
 
-/** Runs Node to its end, which must have status 0. @returns its output */
-export async function run(args, env) {
-  const program = start(args, env)
+/** Runs a program to its end, which must have status 0. @returns its output */
+export async function run(args, env, runtime = process.execPath) {
+  const program = start(args, env, runtime)
   const status = await program.ended
-  if (status !== 0) throw new Error(`node ${args.join(' ')} ended with ${status}`)
+  if (status !== 0) throw new Error(`${basename(runtime)} ${args.join(' ')} ended with ${status}`)
   return program.output
 }
 
