@@ -11,7 +11,7 @@ import { fits } from '../patterns.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
 import { buildOf, lastRelease, unlessInHistory } from './earlier-build.ts'
 
-/** The first commit of each format, the last release without stored summaries, the first with them, and the last four releases. */
+/** The first commit of each format, and each release. */
 const formats = [
   { commit: 'f7faa76', storageKeys: '' },
   { commit: 'c540143', storageKeys: Buffer.alloc(32, 7).toString('base64') },

@@ -2,11 +2,13 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { wireRange } from '../../model/wire-version.ts'
+import { lastRelease } from '../cluster/earlier-build.ts'
 import { read, root } from './checkout.ts'
 
 const { version } = JSON.parse(read('package.json')) as { version: string }
 const headings = [...read('CHANGELOG.md').matchAll(/^## (\S+)/gm)].map(([, name]) => name)
-const releases = [...read('docs/deployment.md').matchAll(/^\| (\d+\.\d+\.\d+)[^|]*\| `(\S+)` \| (\d+) to (\d+) \|/gm)].map(
+const isReleased = headings[0] !== 'Unreleased'
+const releases = [...read('docs/deployment.md').matchAll(/^\| (\d+\.\d+\.\d+)[^|]*\| `?([^|`]+)`? \| (\d+) to (\d+) \|/gm)].map(
   ([, number, commit = '', least, most]) => ({ number, commit, wire: { least: Number(least), most: Number(most) } })
 )
 
@@ -36,15 +38,20 @@ t.test('release: the lockfile, the changelog and the table of releases → begin
     0,
     'docs/deployment.md, and no other row has it'
   )
-  t.equal(releases[0]?.commit, `v${version}`)
-  if (headings[0] !== 'Unreleased') t.strictSame(releases[0]?.wire, wireRange)
+  t.equal(releases[0]?.commit, isReleased ? 'this one' : lastRelease)
+  if (isReleased) t.strictSame(releases[0]?.wire, wireRange)
 })
 
-t.test('release: an earlier one in the table → this build has its wire version, and a test upgrades from it', async t => {
-  const upgrades = ['mixed-versions', 'older-releases'].map(name => read(`test/cluster/${name}.test.ts`)).join('')
-  t.ok(releases.length > 5, `${releases.length} releases`)
-  for (const { commit, wire } of releases.slice(1)) {
+t.test('release: an earlier one in the table → named by its commit; tests upgrade from it, and open its data', async t => {
+  const sourceOf = (name: string): string => read(`test/cluster/${name}.test.ts`).replaceAll('lastRelease', `'${lastRelease}'`)
+  const upgrades = sourceOf('mixed-versions') + sourceOf('older-releases')
+  const earlier = releases.slice(isReleased ? 1 : 0)
+  t.ok(earlier.length > 5, `${earlier.length} releases`)
+  t.equal(earlier[0]?.commit, lastRelease)
+  for (const { commit, wire } of earlier) {
+    t.match(commit, /^[0-9a-f]{7,40}$/)
     t.ok(wireRange.least <= wire.most, commit)
-    t.match(upgrades, `wire: ${wire.most},`, commit)
+    t.match(upgrades, `commit: '${commit}', wire: ${wire.most},`)
+    t.match(sourceOf('earlier-data'), `commit: '${commit}',`)
   }
 })
