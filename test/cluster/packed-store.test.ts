@@ -8,6 +8,7 @@ import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { openStore, type Store } from '../../index.ts'
+import { hasMark } from '../../storage/directory/packing-marks.ts'
 import { stateFile } from '../../storage/directory/state-files.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
@@ -15,6 +16,8 @@ import { buildOf, libraryOf, unlessInHistory } from './earlier-build.ts'
 
 /** 0.4.0, the last release that cannot unpack. */
 const beforePacking = '92f3f40d'
+/** The first commit of the packed format. */
+const firstPacking = '90f2ddcf'
 const count = 2_000
 const valueOf = (key: string) => ({ key, venue: 'Concertgebouw', category: 'balcony', refundable: false })
 const run = (...words: string[]) => promisify(execFile)(process.execPath, words, { timeout: 60_000 })
@@ -92,3 +95,21 @@ await t.test(
     t.equal(await intactIn(opened), count)
   }
 )
+
+for (const keys of [{}, { storageKeys: Buffer.alloc(32, 3).toString('base64') }])
+  await t.test(
+    `records that ${firstPacking} has packed${'storageKeys' in keys ? ' and encrypted' : ''} → all are read with its dictionary`,
+    { skip: await unlessInHistory(firstPacking) },
+    async t => {
+      const options = { data: join(temporaryDirectory(t), 'data'), ...keys }
+      const earlier = await libraryOf(firstPacking)
+      await fill(earlier.openStore(options))
+      {
+        await using store = await earlier.openStore(options)
+        // The values are too small to be deflated, so only a dictionary saves anything.
+        t.ok((await store.admin('cluster')).hosts[0]!.data_saved_bytes! > 20 * count, 'they are packed')
+      }
+      t.ok(hasMark(options.data, 'packed'))
+      t.equal(await intactIn(openStore(options)), count)
+    }
+  )
