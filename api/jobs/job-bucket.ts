@@ -1,4 +1,4 @@
-import { deleted, emptyRecord, type JobRecord, type JobState, updated } from '../../model/jobs/job-record.ts'
+import { deleted, emptyRecord, type JobRecord, lacksValue, type JobState, updated } from '../../model/jobs/job-record.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { abortable, type CallOptions, checkAbort } from '../client/calls/abort.ts'
@@ -121,7 +121,7 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     const wanted = ifMatchOf(ifMatch)
     await this.#commit(key, others, (record, _, etag) => {
       checkMatch(wanted, record, etag)
-      return record.value === undefined ? undefined : deleted(record)
+      return lacksValue(record) ? undefined : deleted(record)
     })
   }
 

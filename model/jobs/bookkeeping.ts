@@ -6,9 +6,14 @@ import type { JobRecord } from './job-record.ts'
  * saves no key from a clear. See docs/decisions/0057-jobs.md.
  */
 
-/** Whether `after` has the value of `before`, and only jobs that it had, with the same data. */
+/** The name of a foreign member that `after` adds or changes. */
+export function addedMemberOf(before: JobRecord, after: JobRecord): string | undefined {
+  return after.foreign && [...after.foreign].find(([name, json]) => before.foreign?.get(name) !== json)?.[0]
+}
+
+/** Whether `after` has the value of `before`, and only jobs and foreign members that it had, with the same data. */
 export function addsNothing(before: JobRecord, after: JobRecord): boolean {
-  if (before.value !== after.value) return false
+  if (before.value !== after.value || addedMemberOf(before, after) !== undefined) return false
   const earlier = new Map(before.jobs.map(job => [job.id, job]))
   return after.jobs.every(({ id, name, data }) => {
     const job = earlier.get(id)

@@ -4,7 +4,7 @@ import type { JobRecord, Lease, StoredJob } from './job-record.ts'
 import { keyFault } from '../key.ts'
 import { limits } from '../limits.ts'
 import { isObject } from '../value-checks.ts'
-import { type JsonMembers, jsonOfBody, jsonTextOf, membersOf } from '../json-text.ts'
+import { jsonOfBody, jsonTextOf, membersOf } from '../json-text.ts'
 import type { Sibling } from '../versions/siblings.ts'
 import { MalformedValue, plainVersion } from '../versions/value-coding.ts'
 
@@ -23,19 +23,23 @@ export function isJobName(name: unknown): name is string {
   return typeof name === 'string' && namePattern.test(name)
 }
 
-export function envelopeOf({ value, jobs, lease }: JobRecord): Uint8Array {
-  const head = JSON.stringify({ envelope: 1, jobs, lease })
-  return Buffer.from(value === undefined ? head : `${head.slice(0, -1)},"value":${value}}`)
+export function envelopeOf({ value, jobs, lease, foreign }: JobRecord): Uint8Array {
+  const head = JSON.stringify({ envelope: 1, jobs, lease }).slice(0, -1)
+  return Buffer.from(`${head}${value === undefined ? '' : `,"value":${value}`}${foreignText(foreign)}}`)
+}
+
+function foreignText(foreign: JobRecord['foreign']): string {
+  return foreign === undefined ? '' : Array.from(foreign, ([name, json]) => `,${JSON.stringify(name)}:${json}`).join('')
 }
 
 /** The size that workers can make the envelope grow to. An update has to fit with it, so that its jobs can be claimed and parked. */
-export function largestBytesOf({ value = '', jobs }: JobRecord): number {
-  let bytes = envelopeBytes + Buffer.byteLength(value)
+export function largestBytesOf({ value = '', jobs, foreign }: JobRecord): number {
+  let bytes = envelopeBytes + Buffer.byteLength(value) + Buffer.byteLength(foreignText(foreign))
   for (const { name, data } of jobs) bytes += jobBytes + name.length + Buffer.byteLength(JSON.stringify(data))
   return bytes
 }
 
-/** The value stays text, so that workers write it back unchanged. @returns undefined if the bytes are something else */
+/** Values stay text, so that workers write them back unchanged. @returns undefined if the bytes are something else */
 export function recordIn(bytes: Uint8Array): JobRecord | undefined {
   const json = jsonOfBody(bytes)
   if (isFault(json)) return undefined
@@ -43,13 +47,8 @@ export function recordIn(bytes: Uint8Array): JobRecord | undefined {
   if (isFault(members) || members.get('envelope') !== '1') return undefined
   const { jobs, lease } = json.value as Readonly<Record<string, unknown>>
   if (!Array.isArray(jobs) || !jobs.every(isJob) || (lease !== undefined && !isLease(lease))) return undefined
-  return { value: members.get('value'), jobs, lease }
-}
-
-/** The name of a member that `envelopeOf` would not write back. @param envelope bytes that `recordIn` accepts */
-export function foreignMemberIn(envelope: Uint8Array): string | undefined {
-  const members = membersOf(jsonIn(envelope)!, 'the record') as JsonMembers
-  return [...members.keys()].find(name => !memberNames.includes(name))
+  const foreign = [...members].filter(([name]) => !memberNames.includes(name))
+  return { value: members.get('value'), jobs, lease, ...(foreign.length > 0 && { foreign: new Map(foreign) }) }
 }
 
 /** The text as `recordIn` would find it in an envelope. @returns undefined if the bytes are not JSON */

@@ -39,6 +39,8 @@ export interface JobRecord {
   readonly value: string | undefined
   readonly jobs: readonly StoredJob[]
   readonly lease: Lease | undefined
+  /** Further members that a program has written into the envelope, as JSON by name. Never empty. Only a delete drops them. */
+  readonly foreign?: ReadonlyMap<string, string> | undefined
 }
 
 /** Time and chance for one try of a change. */
@@ -61,22 +63,22 @@ export const emptyRecord: JobRecord = Object.freeze({ value: undefined, jobs: []
 
 const lostError = 'its worker died, stalled or lost its connection'
 
-export function isEmpty({ value, jobs, lease }: JobRecord): boolean {
-  return value === undefined && jobs.length === 0 && lease === undefined
+export function isEmpty(record: JobRecord): boolean {
+  return lacksValue(record) && !hasWork(record)
 }
 
 export function hasWork({ jobs, lease }: JobRecord): boolean {
   return jobs.length > 0 || lease !== undefined
 }
 
-/** Whether there is an envelope, but no value in it. Conditions, feeds of values, clears and restores take the key as missing. */
+/** Whether there is an envelope without a value or a foreign member. Conditions, clears and restores take the key as missing. */
 export function lacksValue(record: JobRecord | undefined): boolean {
-  return record !== undefined && record.value === undefined
+  return record !== undefined && record.value === undefined && record.foreign === undefined
 }
 
 /** Whether the key was deleted while a job ran. */
 export function isOnlyLeased(record: JobRecord | undefined): boolean {
-  return record?.lease !== undefined && record.value === undefined && record.jobs.length === 0
+  return record?.lease !== undefined && lacksValue(record) && record.jobs.length === 0
 }
 
 /** The pointers that have to exist, each with the name of its job. */
@@ -123,15 +125,15 @@ export function updated(record: JobRecord, value: string, orders: ReadonlyMap<st
       ...(failedMs !== undefined && { error, failedMs })
     })
   }
-  return { value, jobs, lease: record.lease }
+  return { ...record, value, jobs }
 }
 
 export function deleted({ lease }: JobRecord): JobRecord {
   return { ...emptyRecord, lease }
 }
 
-export function withoutJob({ value, jobs, lease }: JobRecord, id: string): JobRecord {
-  return { value, jobs: jobs.filter(job => job.id !== id), lease }
+export function withoutJob(record: JobRecord, id: string): JobRecord {
+  return { ...record, jobs: record.jobs.filter(job => job.id !== id) }
 }
 
 /** The job is due now, and has all its attempts again. */
@@ -217,8 +219,8 @@ function postponed(job: StoredJob, parks: boolean, now: Moment): StoredJob {
   return { ...job, pointer: pointerAt(now.wallMs + pauseMs, now.newId()) }
 }
 
-function withJob({ value, jobs, lease }: JobRecord, changed: StoredJob): JobRecord {
-  return { value, jobs: jobs.map(job => (job.id === changed.id ? changed : job)), lease }
+function withJob(record: JobRecord, changed: StoredJob): JobRecord {
+  return { ...record, jobs: record.jobs.map(job => (job.id === changed.id ? changed : job)) }
 }
 
 function shortened(error: string): string {

@@ -2,7 +2,7 @@ import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import { hasBallot } from '../../model/consistent/ballot.ts'
 import { shownRecord } from '../../model/consistent/shown-value.ts'
-import { hasWork } from '../../model/jobs/job-record.ts'
+import { hasWork, lacksValue } from '../../model/jobs/job-record.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'
@@ -83,7 +83,7 @@ export async function restoreByValue(
 export function isBareEnvelope(siblings: Siblings, { jobs }: JobsProperty, nowMs: number): boolean {
   const shown = jobs === 'on' ? valuesOf(siblings, nowMs).at(-1) : undefined
   const record = shown && recordIn(shown.value)
-  return record !== undefined && record.value === undefined && record.jobs.length === 0
+  return record !== undefined && lacksValue(record) && record.jobs.length === 0
 }
 
 /** As `restoreByValue`, in a bucket with jobs. @throws {StoreError} precondition_failed if the key changes meanwhile */

@@ -138,7 +138,7 @@ t.test('jobs: a plain update takes the envelope for the value → refused, with 
     t.equal((await plain.get(key))!.etag, etag)
   }
   const earlier = { envelope: 1, jobs: [], value: 1, grams: 2 }
-  for (let imports = 0; imports < 2; imports++) await plain.set('imported', earlier)
+  for (const grams of [1, 2]) await plain.set('imported', { ...earlier, grams })
   t.strictSame((await plain.get('imported'))!.value, earlier)
 })
 

@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
 import { envelopeOf, recordIn } from '../../model/jobs/envelope.ts'
-import { claimed, type JobRecord, renewed } from '../../model/jobs/job-record.ts'
+import { claimed, emptyRecord, type JobRecord, renewed } from '../../model/jobs/job-record.ts'
 import { keyOfText } from '../../model/key.ts'
 import { ClientProcess } from '../../simulation/programs/client-process.ts'
 import { ProgramWorld } from '../../simulation/programs/program-world.ts'
@@ -77,6 +77,7 @@ play("a program's write has the mark → it passes no limit", async (t, { proces
   for (const jobs of [[job, job], ...changes.map(change => [{ ...job, ...change }])])
     await rejectsWith(t, put('t', { ...record, jobs }, etag), refused)
   await rejectsWith(t, put('t', large, etag), refused)
+  await rejectsWith(t, put('t', { ...record, foreign: new Map([['seat', '1']]) }, etag), refused)
   await rejectsWith(t, put('new', record, ''), refused)
   const removal = { key: keyOfText('trips', 't'), context: undefined, ifMatch: etag, isBookkeeping: true }
   await rejectsWith(t, process.core.delete(removal, {}, 5_000), refused)
@@ -137,4 +138,42 @@ play('a rate refuses updates at any of their steps → none leaves its reservati
   await world.pause(3_000)
   t.ok(refused.length > 10)
   for (const key of refused) t.notOk(await plain.has(key))
+})
+
+const members = { 'seat "a"': [12], note: 'aisle '.repeat(300) }
+const foreign = new Map(Object.entries(members).map(([name, value]) => [name, JSON.stringify(value)]))
+
+for (const value of ['"booked"', undefined])
+  play(`foreign members beside the value ${value} → workers, a repair and updates keep them, until a delete`, async (t, rig) => {
+    const { world, store, trips, plain, read, put } = rig
+    const { record } = (await read('t'))!
+    await plain.delete('t')
+    await put('t', { ...record, value, foreign }, '', false)
+    const remind = ({ attempt }: { attempt: number }): void => {
+      if (attempt === 1) throw new Error('busy')
+    }
+    world.spawn(trips.work({ remind }, { onError() {} }))
+    await world.pause(10_000)
+    await store.admin('jobs-repair', { bucket: 'trips' })
+    await world.pause(3_000)
+    t.strictSame((await read('t'))?.record, { ...emptyRecord, value, foreign })
+    await rejectsWith(t, plain.create('t', 1), { code: 'key_exists' })
+    await rig.set('t', 'bill')
+    await plain.set('t', 'paid')
+    fits(t, (await plain.get('t'))!.value, { value: 'paid', jobs: [{ name: 'bill' }], ...members })
+    await put('t', { ...emptyRecord, value, foreign }, '', false)
+    await trips.delete('t')
+    t.equal(await read('t'), undefined)
+  })
+
+play('a worker of 0.4.0 leaves foreign members out, or deletes their key as empty → the host keeps them', async (t, rig) => {
+  const { process, read, put } = rig
+  const { record } = (await read('t'))!
+  await put('a', { ...record, foreign }, '', false)
+  await put('a', { ...record, jobs: [] }, (await read('a'))!.etag)
+  t.strictSame((await read('a'))?.record, { ...record, jobs: [], foreign })
+  await put('b', { ...record, value: undefined, foreign }, '', false)
+  const removal = { key: keyOfText('trips', 'b'), context: undefined, ifMatch: (await read('b'))!.etag, isBookkeeping: true }
+  await process.core.delete(removal, {}, 5_000)
+  t.strictSame((await read('b'))?.record, { ...emptyRecord, foreign })
 })

@@ -71,7 +71,7 @@ function effectOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: 
   const { value, contentType } = write.kind === 'merged' ? write.stored : isTouch ? before! : decided.stored
   const tombstone = isDelete && write.kind !== 'merged'
   // The stamp of a lock is its fence, and follows its round.
-  const isRenewal = write.kind === 'bookkeeping' || (isTouch && bucketOf(request.key) !== lockBucket)
+  const isRenewal = write.isBookkeeping || (isTouch && bucketOf(request.key) !== lockBucket)
   const modifiedMs = isRenewal ? stampOfTouch(before!) : stampOfWrite(nextModifiedMs(before, wallMs))
   const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone }
   return { decided, value: after, isChange: true, refusal: undefined }

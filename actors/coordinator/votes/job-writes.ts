@@ -1,6 +1,6 @@
 import { type Fault, fault } from '../../../model/fault.ts'
-import { addsNothing, isBookkeeping } from '../../../model/jobs/bookkeeping.ts'
-import { envelopeOf, foreignMemberIn, jsonIn, largestBytesOf, recordIn, recordInVersion } from '../../../model/jobs/envelope.ts'
+import { addedMemberOf, addsNothing, isBookkeeping } from '../../../model/jobs/bookkeeping.ts'
+import { envelopeOf, jsonIn, largestBytesOf, recordIn, recordInVersion } from '../../../model/jobs/envelope.ts'
 import { deleted, emptyRecord, hasWork, type JobRecord, lacksValue } from '../../../model/jobs/job-record.ts'
 import { isTooDeep, jsonDepthMax } from '../../../model/json-text.ts'
 import { keyLengthOf } from '../../../model/key.ts'
@@ -15,14 +15,15 @@ export interface JobTerms {
   toStore(value: TypedValue): TypedValue
 }
 
-/** `as-given` and `bookkeeping` store what the request says. `merged` stores an envelope instead, even for a delete. */
+/** `as-given` stores what the request says. `merged` stores an envelope instead, even for a delete. */
 export type JobWrite =
-  | { readonly kind: 'as-given' | 'bookkeeping' | 'unchanged' }
-  | { readonly kind: 'merged'; readonly stored: TypedValue }
+  | { readonly kind: 'unchanged' }
+  | { readonly kind: 'as-given'; readonly isBookkeeping: boolean }
+  | { readonly kind: 'merged'; readonly stored: TypedValue; readonly isBookkeeping: boolean }
   | { readonly kind: 'refused'; readonly why: Fault }
 
-export const asGiven: JobWrite = Object.freeze({ kind: 'as-given' })
-const bookkeeping: JobWrite = Object.freeze({ kind: 'bookkeeping' })
+export const asGiven: JobWrite = Object.freeze({ kind: 'as-given', isBookkeeping: false })
+const bookkeeping: JobWrite = Object.freeze({ kind: 'as-given', isBookkeeping: true })
 
 const wouldExpire = refusal(
   'the jobs of this key would expire with its value: use a ttl of 0, and set a job that deletes the key'
@@ -67,12 +68,13 @@ export function jobWriteOf(
     const keepsExpiry = expiresMs === live!.expiresMs || (expiresMs === 0 && hasWork(before))
     // The fence of a plain value writes it again as it is.
     const after = given ?? (hasWork(before) ? undefined : { ...emptyRecord, value: jsonIn(request.value) ?? '' })
-    return keepsExpiry && after !== undefined && isBookkeeping(before, after, request.value.length) ? bookkeeping : notBookkeeping
+    const isValid = keepsExpiry && after !== undefined && isBookkeeping(before, after, request.value.length)
+    return isValid ? bookkeepingOf(before, after, terms) : notBookkeeping
   }
-  const foreign = given && foreignMemberIn(request.value)
-  if (foreign !== undefined && (lacksValue(given) || (before !== undefined && changesEnvelope(request, live!))))
+  const foreign = given && before && addedMemberOf(before, given)
+  if (foreign !== undefined && updatesEnvelope(request, live!))
     return refusal(
-      `the envelope of a key with jobs cannot keep the member ${JSON.stringify(foreign.slice(0, 64))}: ` +
+      `the update sets the member ${JSON.stringify(foreign.slice(0, 64))} in the key's envelope, and not in its value: ` +
         'change the value through store.withJobs, or write it without the envelope'
     )
   if (before === undefined || !hasWork(before) || request.mode === 'touch') return asGiven
@@ -81,16 +83,21 @@ export function jobWriteOf(
   if (request.mode === 'create')
     return expiresMs === 0 ? mergedIfFits(request, { ...given, lease: before.lease }, terms) : wouldExpire
   // Workers of earlier releases set no mark, but only workers change a lease.
-  return given.lease?.untilMs !== before.lease?.untilMs && addsNothing(before, given) ? bookkeeping : asGiven
+  return given.lease?.untilMs !== before.lease?.untilMs && addsNothing(before, given)
+    ? bookkeepingOf(before, given, terms)
+    : asGiven
 }
 
-/** Earlier releases stored envelopes with foreign members. Restores and fences have to write those as they are. */
-function changesEnvelope(request: PutRequest, live: Sibling): boolean {
-  const { value } = plainVersion(live)
-  const record = recordIn(value)
+/** Workers up to 0.4.0 leave foreign members out, so the host puts them back. */
+function bookkeepingOf({ foreign }: JobRecord, after: JobRecord, terms: JobTerms): JobWrite {
+  return foreign?.size === after.foreign?.size ? bookkeeping : merged({ ...after, foreign }, terms, true)
+}
+
+/** Whether the writer has read an envelope, which it may have taken for the value. Imports and mirrors write without a read. */
+function updatesEnvelope({ ifMatch, context }: PutRequest, live: Sibling): boolean {
+  const record = recordIn(plainVersion(live).value)
   // A restore replaces an envelope without a value, but does not name its ETag.
-  if (record === undefined || (lacksValue(record) && request.ifMatch === '')) return false
-  return Buffer.compare(value, request.value) !== 0
+  return record !== undefined && (ifMatch !== '' || (context !== undefined && !lacksValue(record)))
 }
 
 function plainWriteOf(request: PutRequest, before: JobRecord, terms: JobTerms): JobWrite {
@@ -108,7 +115,10 @@ function mergedIfFits(request: PutRequest, after: JobRecord, terms: JobTerms): J
 
 function deleteOf(request: DeleteRequest, before: JobRecord | undefined, terms: JobTerms, wallMs: number): JobWrite {
   const hasNoValue = lacksValue(before)
-  if (request.isBookkeeping) return hasNoValue ? asGiven : notBookkeeping
+  if (request.isBookkeeping) {
+    if (before === undefined || before.value !== undefined) return notBookkeeping
+    return hasNoValue ? asGiven : bookkeepingOf(before, emptyRecord, terms)
+  }
   if (before?.lease === undefined || before.lease.untilMs <= wallMs) return asGiven
   // That is how a worker of an earlier release ends the lease of a deleted key.
   if (hasNoValue && request.ifMatch !== '' && request.ifMatch !== '*') return asGiven
@@ -121,8 +131,8 @@ export function continuesRecord(version: Sibling, found: Sibling): boolean {
   return before !== undefined && after !== undefined && addsNothing(before, after)
 }
 
-function merged(record: JobRecord, terms: JobTerms): JobWrite {
-  return { kind: 'merged', stored: terms.toStore({ value: envelopeOf(record), contentType: 'application/json' }) }
+function merged(record: JobRecord, terms: JobTerms, isBookkeeping = false): JobWrite {
+  return { kind: 'merged', stored: terms.toStore({ value: envelopeOf(record), contentType: 'application/json' }), isBookkeeping }
 }
 
 function refusal(detail: string): JobWrite {
