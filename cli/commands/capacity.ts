@@ -17,7 +17,7 @@ type Bounded = keyof typeof capacityBounds
 const requiredOptions: readonly (readonly [Bounded, flags: string, description: string, QuantityUnit])[] = [
   ['keys', '--keys <N>', 'number of keys today', 'count'],
   ['keyBytes', '--key-bytes <BYTES>', 'average size of a key', 'bytes'],
-  ['valueBytes', '--value-bytes <BYTES>', 'average size of a value, as stored', 'bytes'],
+  ['valueBytes', '--value-bytes <BYTES>', 'average size of a value, as clients send it', 'bytes'],
   ['readsPerSecond', '--reads-per-second <N>', 'gets per second at peak', 'count'],
   ['writesPerSecond', '--writes-per-second <N>', 'puts and deletes per second at peak', 'count']
 ]
@@ -34,23 +34,29 @@ const defaultedOptions: readonly (readonly [
   ['w', '--w <N>', 'replicas that acknowledge a put (every put still goes to all)', 'count', ''],
   ['growthPerYear', '--growth-per-year <SHARE>', 'yearly growth of keys and rates', 'share', '0'],
   ['years', '--years <N>', 'years that the cluster has to last', 'count', '0'],
-  ['hotShare', '--hot-share <SHARE>', 'share of the keys that is read from memory', 'share', ''],
+  ['compressTo', '--compress-to <SHARE>', 'size of a record after compression: about 50% for JSON', 'share', ''],
+  ['hotShare', '--hot-share <SHARE>', 'share of the data that must fit into the page cache', 'share', ''],
+  ['listedShare', '--listed-share <SHARE>', 'share of the keys in buckets that are listed often', 'share', '0'],
+  ['expiringShare', '--expiring-share <SHARE>', 'share of the keys in buckets with expiring values', 'share', '0'],
+  ['deletedShare', '--deleted-share <SHARE>', 'share of the keys that is deleted but not yet purged', 'share', '0'],
   ['rewritten', '--rewritten <SHARE>', 'share of the keys that is overwritten through other replicas', 'share', ''],
   ['failures', '--failures <N>', 'hosts that may be down while the others carry the full load', 'count', ''],
   ['hostCpu', '--host-cpu <CORES>', 'CPU cores of a host', 'count', ''],
   ['hostMemory', '--host-memory <BYTES>', 'memory of a host', 'bytes', '16GB'],
   ['hostDisk', '--host-disk <BYTES>', 'disk of a host', 'bytes', '500GB'],
+  ['hostIops', '--host-iops <N>', 'reads and writes per second of a host’s disk', 'count', ''],
   ['hostNetwork', '--network <BITS>', 'network bandwidth of a host, one way', 'network', '1Gbit'],
   ['cpuUse', '--cpu-use <SHARE>', 'highest share of CPU to use: latency grows beyond it', 'share', ''],
   ['memoryUse', '--memory-use <SHARE>', 'highest share of memory to use', 'share', ''],
   ['diskUse', '--disk-use <SHARE>', 'highest share of disk space to use', 'share', ''],
+  ['iopsUse', '--iops-use <SHARE>', 'highest share of disk operations to use', 'share', ''],
   ['networkUse', '--network-use <SHARE>', 'highest share of network bandwidth to use', 'share', '']
 ]
 
 export const notes = `
 Numbers may have units: 10M, 16GB, 512MiB, 1Gbit, 30%. The exit status is 1 if no cluster is large enough.
 
---json prints {hosts, decided_by, partitions, per_host, use: {cpu, memory, disk, network}, plan, formulae, constants}.`
+--json prints {hosts, decided_by, partitions, per_host, use: {cpu, memory, disk, network, iops}, warnings, plan, formulae, constants}.`
 
 /** Contacts no cluster. Exits with status 1 if even the largest cluster is too small. */
 export function define(command: Command, terminal: Terminal): void {
@@ -94,7 +100,8 @@ function estimateOf(plan: Flags): CapacityEstimate {
   return estimate
 }
 
-function shownAsJson({ plan: flags, hosts, decidedBy, host, use }: CapacityEstimate): object {
+function shownAsJson(estimate: CapacityEstimate): object {
+  const { plan: flags, hosts, decidedBy, host, use } = estimate
   const { json: _, ...plan } = flags as Flags
   return {
     hosts,
@@ -105,27 +112,59 @@ function shownAsJson({ plan: flags, hosts, decidedBy, host, use }: CapacityEstim
       disk_bytes: Math.ceil(use.disk.needed),
       memory_bytes: Math.ceil(use.memory.needed),
       network_bytes_per_second: Math.ceil(use.network.needed),
+      disk_operations_per_second: Math.ceil(use.iops.needed),
+      data_threads: host.threads,
       cpu_cores: use.cpu.needed,
       put_us: host.putUs,
       get_us: host.getUs,
       join_seconds: Math.ceil(host.joinSeconds),
       disk: host.disk,
-      memory: host.memory
+      memory: host.memory,
+      iops: host.iops
     },
     use: Object.fromEntries(Object.entries(use).map(([name, { needed, allowed }]) => [name, needed / allowed])),
+    warnings: warningsOf(estimate),
     plan
   }
 }
 
 async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFormulae: boolean): Promise<string> {
-  const { plan, hosts, decidedBy, host, use } = estimate
-  const percent = (share: number): string => `${(share * 100).toFixed(share < 0.1 ? 1 : 0)} %`
+  const { plan, hosts, decidedBy, host } = estimate
   const reason =
     decidedBy === 'replicas'
       ? `the minimum for n = ${plan.n}, with ${counted(plan.failures, 'host')} allowed to be down`
       : `fewer would not have enough ${resourceNames[decidedBy]}`
+  const keys = Math.ceil(host.pairs) === 1 ? '1 key' : `${countText(host.pairs)} keys`
+  const head = [
+    labelled(terminal.output, '', `${counted(hosts, 'host')}: ${reason}.`),
+    labelled(
+      terminal.output,
+      '',
+      `The fullest host holds ${keys}, at ${(totalOf(host.disk) / Math.max(1, host.pairs)).toFixed(0)} B of disk each.`
+    ),
+    labelled(terminal.output, '', `It needs about ${timeText(host.joinSeconds)} to join.`),
+    labelled(terminal.output, '', `Create the cluster with ${host.partitions} partitions.`),
+    ...warningsOf(estimate).map(warning => labelled(terminal.output, '', warning)),
+    ''
+  ].join('\n')
+  const table = await tableOf(terminal.output, ['PER HOST', 'NEEDED', 'AVAILABLE', 'USED', 'DETAILS'], resourceRows(estimate))
+  if (!hasFormulae) return `${head}\n${table}\n--formulae shows how this is worked out, and where each constant was measured.\n`
+  const formulae = await tableOf(
+    terminal.output,
+    ['WHAT', 'FORMULA'],
+    capacityFormulae.map(([name, formula]) => [name, formula])
+  )
+  const constants = Object.values(capacityConstants).map(({ value, unit, what, where }) => [
+    `${Number.isInteger(value) ? value : Number(value.toPrecision(6))} ${unit}`.trim(),
+    `${what}: ${where}`
+  ])
+  return `${head}\n${table}\n${formulae}\n${await tableOf(terminal.output, ['CONSTANT', 'WHAT, AND WHERE IT WAS MEASURED'], constants)}`
+}
+
+function resourceRows({ plan, host, use }: CapacityEstimate): string[][] {
+  const percent = (share: number): string => `${(share * 100).toFixed(share < 0.1 ? 1 : 0)} %`
   const { disk, memory } = host
-  const rows = [
+  return [
     [
       'CPU',
       `${use.cpu.needed.toFixed(2)} cores`,
@@ -148,6 +187,13 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
       partsText(disk)
     ],
     [
+      'IOPS',
+      countText(use.iops.needed),
+      countText(plan.hostIops),
+      percent(use.iops.needed / plan.hostIops),
+      partsText(host.iops, countText)
+    ],
+    [
       'network',
       `${bytesText(use.network.needed, 'decimal')}/s`,
       `${bytesText(plan.hostNetwork, 'decimal')}/s`,
@@ -155,38 +201,29 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
       'in each direction'
     ]
   ]
-  const keys = Math.ceil(host.pairs) === 1 ? '1 key' : `${Math.ceil(host.pairs).toLocaleString('en-US')} keys`
-  const head = [
-    labelled(terminal.output, '', `${counted(hosts, 'host')}: ${reason}.`),
-    labelled(
-      terminal.output,
-      '',
-      `The fullest host holds ${keys}, at ${(totalOf(disk) / Math.max(1, host.pairs)).toFixed(0)} B of disk each.`
-    ),
-    labelled(terminal.output, '', `It needs about ${timeText(host.joinSeconds)} to join.`),
-    labelled(terminal.output, '', `Create the cluster with ${host.partitions} partitions.`),
-    ...(hosts > hostsAdvisedMax ? [labelled(terminal.output, '', tooManyHosts)] : []),
-    ''
-  ].join('\n')
-  const table = await tableOf(terminal.output, ['PER HOST', 'NEEDED', 'AVAILABLE', 'USED', 'DETAILS'], rows)
-  if (!hasFormulae) return `${head}\n${table}\n--formulae shows how this is worked out, and where each constant was measured.\n`
-  const formulae = await tableOf(
-    terminal.output,
-    ['WHAT', 'FORMULA'],
-    capacityFormulae.map(([name, formula]) => [name, formula])
-  )
-  const constants = Object.values(capacityConstants).map(({ value, unit, what, where }) => [
-    `${Number.isInteger(value) ? value : Number(value.toPrecision(6))} ${unit}`.trim(),
-    `${what}: ${where}`
-  ])
-  return `${head}\n${table}\n${formulae}\n${await tableOf(terminal.output, ['CONSTANT', 'WHAT, AND WHERE IT WAS MEASURED'], constants)}`
 }
 
 /** See docs/capacity.md, What breaks first. */
 const hostsAdvisedMax = 300
 const tooManyHosts = `A cluster of over ${hostsAdvisedMax} hosts may not work: use larger hosts, or several clusters.`
 
-const resourceNames = Object.freeze({ cpu: 'CPU', memory: 'memory', disk: 'disk space', network: 'network bandwidth' })
+const overBudgetTexts = Object.freeze({
+  keyIndexes: 'The key indexes may not fit, which slows listings: raise keyIndexBytes.',
+  expiryLists: 'The lists of expiries do not fit, so each expiry costs more scanning: use more or larger hosts.',
+  tombstoneLists: 'The lists of tombstones do not fit, so purges scan their buckets: use more or larger hosts.'
+})
+
+function warningsOf({ hosts, host }: CapacityEstimate): string[] {
+  return [...(hosts > hostsAdvisedMax ? [tooManyHosts] : []), ...host.overBudget.map(holder => overBudgetTexts[holder])]
+}
+
+const resourceNames = Object.freeze({
+  cpu: 'CPU',
+  memory: 'memory',
+  disk: 'disk space',
+  network: 'network bandwidth',
+  iops: 'disk operations'
+})
 
 const partNames: Readonly<Record<string, string>> = Object.freeze({
   hotCache: 'hot cache',
@@ -194,12 +231,24 @@ const partNames: Readonly<Record<string, string>> = Object.freeze({
   trees: 'Merkle trees',
   routes: 'NATS routes',
   pages: 'pages being written',
+  pageCache: 'page cache',
+  keyIndexes: 'key indexes',
+  expiryLists: 'lists of expiries',
+  tombstoneLists: 'lists of tombstones',
+  logFlushes: 'log flushes',
+  tableWrites: 'table writes',
+  coldReads: 'cold reads',
   waiting: 'freed pages'
 })
 
-function partsText(parts: Readonly<Record<string, number>>): string {
+function countText(count: number): string {
+  return Math.ceil(count).toLocaleString('en-US')
+}
+
+function partsText(parts: Readonly<Record<string, number>>, textOf = (bytes: number) => bytesText(bytes, 'decimal')): string {
   return Object.entries(parts)
-    .map(([name, bytes]) => joined(`${partNames[name] ?? name} ${bytesText(bytes, 'decimal')}`))
+    .filter(([, amount]) => amount > 0)
+    .map(([name, amount]) => joined(`${partNames[name] ?? name} ${textOf(amount)}`))
     .join(', ')
 }
 

@@ -1,5 +1,6 @@
 import { usableCores } from '../../bus/server/usable-cores.ts'
 import { limits } from '../../model/limits.ts'
+import { budgetBytesOf, type MemoryBudget } from '../../model/memory-budget.ts'
 import type { Log } from '../../runtime/log.ts'
 import { addressSpaceLeft } from '../../storage/table/address-space.ts'
 import type { HostSettings, SettingName } from '../configuration/configuration-schema.ts'
@@ -39,16 +40,9 @@ export function fittingThreads(cores: number, memoryBytes: number, hotCacheBytes
   return Math.max(1, Math.min(Math.ceil(cores) - 1, byMemory, limits.dataThreadsMax))
 }
 
-/** A default that follows the memory: the share of all data threads together, and the bounds for each. */
-interface MemoryBudget {
-  readonly memoryShare: number
-  readonly bytesMin: number
-  readonly bytesMax: number
-}
-
-/** What one of the data threads gets of a budget. */
+/** What one of the data threads gets of a budget on this machine. */
 export function threadBytesOf(budget: MemoryBudget, threads: number, memoryBytes = usableMemory().bytes): number {
-  return Math.min(budget.bytesMax, Math.max(budget.bytesMin, Math.floor((memoryBytes * budget.memoryShare) / threads)))
+  return budgetBytesOf(budget, threads, memoryBytes)
 }
 
 /**

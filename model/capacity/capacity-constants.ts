@@ -13,6 +13,7 @@ function constant(value: number, unit: string, what: string, where: string): Con
 
 const batchMetrics = 'carillon_bus_messages_out_total ÷ carillon_bus_batches_out_total, 256 in flight'
 const muchData = 'joins with values of 100 and 500 bytes; bench/targets/much-data.ts checks it'
+const spreadCommits = 'storage/table/table-writer.ts: spread'
 const idleMeshes = 'meshes of 12 and 30 bare nats-servers'
 
 /**
@@ -64,6 +65,29 @@ export const capacityConstants = Object.freeze({
     'docs/storage.md: The log keeps up to three'
   ),
   logEntryBytes: constant(9, 'B', 'overhead of an entry in the log', 'docs/storage.md, Log segment'),
+  flushesMax: constant(
+    1_300,
+    '/s',
+    'flushes of a data thread’s log, beyond which writes share them',
+    'bench/embedded.ts: flushed writes, one by one'
+  ),
+  flushShareMax: constant(
+    1 / 3,
+    '',
+    'share of the allowed IOPS for flushes',
+    'chosen: on a busy disk, more writes share a flush'
+  ),
+  commitPauseSeconds: constant(0.02, 's', 'pause between the commits of a segment', spreadCommits),
+  commitsMax: constant(100, '', 'commits over which a segment is spread', spreadCommits),
+  commitPairsMin: constant(16, '', 'pairs in such a commit, at least', spreadCommits),
+  spreadLeavesMin: constant(2_048, '', 'leaves of a table from which segments are spread', spreadCommits),
+  commitPages: constant(
+    8,
+    'pages',
+    'written by each commit: roots, summaries and the list of free pages',
+    'estimated; bench/capacity.ts checks it against the bytes written'
+  ),
+  scrubSeconds: constant(86_400, 's', 'time in which the scrub reads the whole table', 'docs/storage.md, Damaged records'),
   heapBytes: constant(
     170e6,
     'B',
@@ -96,6 +120,18 @@ export const capacityConstants = Object.freeze({
     'largest memory table of a data thread',
     'model/limits.ts: memoryTableBytesMax'
   ),
+  indexByteBytes: constant(
+    1.7,
+    'B/B',
+    'key index for a byte of a random key; similar keys need far less',
+    'docs/http.md: 60 B for a UUID'
+  ),
+  listEntryBytes: constant(
+    17,
+    'B',
+    'overhead of a key in a list, whose blocks are half full: head 4, time 5, bucket 8',
+    'model/deletes/key-list.ts'
+  ),
   treeBytes: constant(1_024, 'B', 'the top of a partition’s Merkle tree, whatever its size', 'model/repair/summary.ts'),
   joinPairUs: constant(18, 'µs', 'time for a joining host to fetch a pair', muchData),
   joinByteUs: constant(0.07, 'µs/B', 'extra time for each byte of key and value', muchData),
@@ -118,7 +154,25 @@ export const capacityConstants = Object.freeze({
   natsBytes: constant(90, 'B', 'overhead of a NATS message', 'its protocol lines, with subjects'),
   gossipBytes: constant(437, 'B/s', 'gossip of a host', 'bench/membership.ts'),
   loadFactor: constant(1.1, '', 'a host holds at most this multiple of its share, plus one partition', 'decision 2'),
-  shareWanted: constant(30, '', 'partitions that a host should hold at least', 'decision 2')
+  shareWanted: constant(30, '', 'partitions that a host, and if possible a data thread, should hold at least', 'decision 2'),
+  partitionPairsWanted: constant(
+    1e6,
+    '',
+    'pairs that a partition should hold at most',
+    'chosen: a scan of 5 s, by docs/storage.md, Measured'
+  ),
+  threadPartitionsMax: constant(
+    1_024,
+    '',
+    'partitions that a data thread should hold at most',
+    'chosen: four times as many as in the benchmarks'
+  ),
+  ringPlacesMax: constant(
+    250_000,
+    '',
+    'partitions × hosts at which the rings of a join take 250 ms',
+    'docs/capacity.md, What breaks first'
+  )
 })
 
 /** No formula uses these, but programs may read them from `carillon capacity --json`. */

@@ -1,18 +1,22 @@
+import { limits } from '../limits.ts'
 import { capacityConstants as known } from './capacity-constants.ts'
 import type { CapacityPlan } from './capacity-plan.ts'
+import { type KeyHolder, type KeyMemory, keyMemoryOf } from './key-memory.ts'
+import { evenPartitions, partitionsFor } from './partition-count.ts'
 import { requestCost } from './request-cost.ts'
-import { type TablePages, tablePages } from './table-pages.ts'
+import { type TablePages, tablePages, writtenPages } from './table-pages.ts'
 
 /** Resources that the fullest host of a cluster needs at a given size. */
 export interface Demand {
-  /** Chosen when the cluster is created: enough for even shares at this size. */
+  /** Chosen when the cluster is created: see `partitionsFor`. */
   readonly partitions: number
+  readonly threads: number
   /** Highest share of all keys of which one host holds a replica. */
   readonly share: number
   /** Number of keys of which the host holds a replica. */
   readonly pairs: number
   readonly disk: { readonly table: number; readonly waiting: number; readonly log: number }
-  readonly memory: {
+  readonly memory: KeyMemory['bytes'] & {
     readonly heaps: number
     readonly code: number
     readonly hotCache: number
@@ -20,7 +24,11 @@ export interface Demand {
     readonly trees: number
     readonly routes: number
     readonly pages: number
+    readonly pageCache: number
   }
+  readonly overBudget: readonly KeyHolder[]
+  /** Disk operations a second. Each page counts as one, although the system may merge neighbours. */
+  readonly iops: { readonly logFlushes: number; readonly tableWrites: number; readonly coldReads: number; readonly scrub: number }
   /** CPU time of a put and a get, in µs, summed over all participating hosts. */
   readonly putUs: number
   readonly getUs: number
@@ -32,8 +40,6 @@ export interface Demand {
   readonly joinSeconds: number
 }
 
-const partitionsDefault = 256
-const partitionsMax = 65_536
 const valueBytesMeasured = 100
 /** Setup of the measurements behind the service times: three hosts, N=3, R=2. */
 const measured = { peers: 2, replicas: 3, reads: 2 }
@@ -41,12 +47,12 @@ const measured = { peers: 2, replicas: 3, reads: 2 }
 /** @param hosts at least N */
 export function demandOf(plan: CapacityPlan, hosts: number): Demand {
   const { n, hostCpu } = plan
-  const partitions = partitionsFor(hosts, n)
-  const share = Math.min(1, (known.loadFactor.value * n) / hosts + 1 / partitions)
+  const share = Math.min(1, (known.loadFactor.value * n) / hosts + 1 / evenPartitions(hosts, n))
   const growth = (1 + plan.growthPerYear) ** plan.years
   const [reads, writes] = [plan.readsPerSecond * growth, plan.writesPerSecond * growth]
   const pairs = plan.keys * growth * share
-  const threads = Math.max(1, Math.floor(hostCpu) - 1)
+  const threads = Math.min(limits.dataThreadsMax, Math.max(1, Math.floor(hostCpu) - 1))
+  const partitions = partitionsFor(plan.keys * growth, hosts, threads, n)
   const recordBytes = plan.valueBytes + known.recordBytes.value + plan.rewritten * (n - 1) * known.vectorEntryBytes.value
   const keyBytes = plan.keyBytes + known.keyBytes.value
   const entryBytes = keyBytes + recordBytes + known.logEntryBytes.value
@@ -54,31 +60,46 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
   // Data moved to the table in one batch: the segments of all threads. Larger records do not reduce the number of pairs.
   const batchPairs = writes * share * known.segmentSeconds.value
   const segmentBytes = Math.min(known.segmentBytes.value, (batchPairs * entryBytes) / threads)
-  const pages = tablePages(pairs, keyBytes, recordBytes, plan.keyOrder, partitions * share, batchPairs)
+  const pages = tablePages(pairs, keyBytes, recordBytes * plan.compressTo, plan.keyOrder, partitions * share, batchPairs)
   const cost = requestCost(hosts, threads)
   const [putUs, getUs] = [putTime(plan, cost), getTime(plan, cost)]
   // While some hosts are down, the others take over their requests. The fullest host gets more than the average.
   const requestShare = Math.min(1, known.loadFactor.value / Math.max(1, hosts - plan.failures))
+  const disk = diskOf(pages, segmentBytes * threads)
+  const keyMemory = keyMemoryOf(plan, pairs, threads)
+  const memory = {
+    heaps: known.heapBytes.value + threads * known.youngHeapBytes.value,
+    code: known.codeBytes.value,
+    hotCache: Math.min(threads * known.hotCacheBytesMin.value, pairs * cachedBytes),
+    memoryTable: Math.min(
+      threads * known.memoryTableBytesMax.value,
+      2 * batchPairs * (entryBytes + known.memoryEntryBytes.value)
+    ),
+    trees: partitions * share * known.treeBytes.value,
+    routes: (hosts - 1) * known.routeBytes.value,
+    pages: disk.waiting,
+    pageCache: plan.hotShare * disk.table,
+    ...keyMemory.bytes
+  }
+  // The page cache takes all memory that is left, which may be more than the hot share.
+  const cachedShare = Math.max(0, plan.hostMemory * plan.memoryUse - totalOf(memory) + memory.pageCache) / disk.table
+  const load = {
+    // The writes of a host that is down reach the others as hints.
+    writes: writes * Math.min(1, n * requestShare),
+    reads: reads * Math.min(1, replicasAsked(n, plan.r) * requestShare),
+    coldShare: Math.max(0, 1 - cachedShare),
+    entryBytes,
+    threads
+  }
   return {
     partitions,
+    threads,
     share,
     pairs,
-    disk: diskOf(pages, segmentBytes * threads),
-    memory: {
-      heaps: known.heapBytes.value + threads * known.youngHeapBytes.value,
-      code: known.codeBytes.value,
-      hotCache: Math.max(
-        Math.min(threads * known.hotCacheBytesMin.value, pairs * cachedBytes),
-        plan.hotShare * pairs * cachedBytes
-      ),
-      memoryTable: Math.min(
-        threads * known.memoryTableBytesMax.value,
-        2 * batchPairs * (entryBytes + known.memoryEntryBytes.value)
-      ),
-      trees: partitions * share * known.treeBytes.value,
-      routes: (hosts - 1) * known.routeBytes.value,
-      pages: pages.waiting * known.pageBytes.value
-    },
+    disk,
+    memory,
+    overBudget: keyMemory.overBudget,
+    iops: iopsOf(plan, pages, load),
     putUs,
     getUs,
     cpu: ((writes * putUs + reads * getUs) * requestShare + (hosts - 1) * known.routeSecondUs.value) / 1e6,
@@ -90,14 +111,29 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
   }
 }
 
-/**
- * The smallest number of partitions that gives each host enough of them. It is chosen when the cluster is created, for its final
- * size.
- */
-export function partitionsFor(hosts: number, n: number): number {
-  let partitions = partitionsDefault
-  while ((partitions * n) / hosts < known.shareWanted.value && partitions < partitionsMax) partitions *= 2
-  return partitions
+/** What the store of one host has to do. */
+interface StoreLoad {
+  /** Records a second. */
+  readonly writes: number
+  readonly reads: number
+  /** Share of the table that is not in the page cache. */
+  readonly coldShare: number
+  readonly entryBytes: number
+  readonly threads: number
+}
+
+function iopsOf(plan: CapacityPlan, table: TablePages, load: StoreLoad): Demand['iops'] {
+  const { writes, reads, coldShare, entryBytes, threads } = load
+  const batchSeconds = Math.min(known.segmentSeconds.value, (threads * known.segmentBytes.value) / (writes * entryBytes))
+  // Even if new keys ascend, overwrites go anywhere.
+  const scatteredShare = plan.keyOrder === 'ascending' ? plan.rewritten : 1
+  return {
+    logFlushes: Math.min(writes, threads * known.flushesMax.value, plan.hostIops * plan.iopsUse * known.flushShareMax.value),
+    tableWrites: writtenPages(table, writes * batchSeconds, scatteredShare, threads) / batchSeconds,
+    // A write first reads its record. Branches are few, and stay in the cache.
+    coldReads: (reads + writes * scatteredShare) * coldShare * (1 + table.ownPages),
+    scrub: (table.used * coldShare) / known.scrubSeconds.value
+  }
 }
 
 export function totalOf(parts: Readonly<Record<string, number>>): number {
@@ -110,7 +146,8 @@ function diskOf({ used, waiting }: TablePages, segmentBytes: number): Demand['di
 }
 
 const putMessages = (n: number): number => 2 + 2 * (n - 1)
-const getMessages = (n: number, r: number): number => 2 + 2 * (r - 1) + 2 * known.askAllShare.value * (n - r)
+const replicasAsked = (n: number, r: number): number => r + known.askAllShare.value * (n - r)
+const getMessages = (n: number, r: number): number => 2 * replicasAsked(n, r)
 
 /** The measured time grows with the number of bus messages. @param cost see `requestCost` */
 function putTime({ n, valueBytes }: CapacityPlan, cost: number): number {

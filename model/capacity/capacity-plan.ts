@@ -5,9 +5,11 @@ import { type KeyOrder, keyOrders } from './table-pages.ts'
 export interface CapacityPlan {
   /** Number of distinct keys today. */
   readonly keys: number
-  /** Average size of a key without its bucket's name, and of a value as stored. */
+  /** Average size of a key without its bucket's name, and of a value as clients send it. */
   readonly keyBytes: number
   readonly valueBytes: number
+  /** Share of a record's size that is left after the table has compressed it. */
+  readonly compressTo: number
   readonly readsPerSecond: number
   readonly writesPerSecond: number
   readonly n: number
@@ -17,8 +19,12 @@ export interface CapacityPlan {
   /** Growth of both keys and request rates: 0.5 is 50 % more each year. */
   readonly growthPerYear: number
   readonly years: number
-  /** Share of the keys whose values should be served from memory. */
+  /** Share of the table that must fit into the page cache. */
   readonly hotShare: number
+  /** Shares of the keys: in buckets that are listed often, in buckets with expiring values, and deleted but not yet purged. */
+  readonly listedShare: number
+  readonly expiringShare: number
+  readonly deletedShare: number
   /** Share of the keys that have also been written at other replicas. Their versions have an entry for each. */
   readonly rewritten: number
   readonly keyOrder: KeyOrder
@@ -29,23 +35,31 @@ export interface CapacityPlan {
   readonly hostMemory: number
   readonly hostDisk: number
   readonly hostNetwork: number
+  /** Reads and writes a second of its disk. */
+  readonly hostIops: number
   /** Share of each resource that may be in use. */
   readonly cpuUse: number
   readonly memoryUse: number
   readonly diskUse: number
   readonly networkUse: number
+  readonly iopsUse: number
 }
 
 const anyOrder: KeyOrder = 'any'
 
-/** A host with four cores, 16 GB of memory, a 500 GB disk and a gigabit network. Keys, sizes and rates have no default. */
+/** A host with four cores, 16 GB of memory, a 500 GB SSD and a gigabit network. Keys, sizes and rates have no default. */
 export const capacityDefaults = Object.freeze({
   n: 3,
   r: 2,
   w: 2,
   growthPerYear: 0,
   years: 0,
+  // Random or encrypted values do not shrink.
+  compressTo: 1,
   hotShare: 0.2,
+  listedShare: 0,
+  expiringShare: 0,
+  deletedShare: 0,
   rewritten: 1,
   keyOrder: anyOrder,
   failures: 1,
@@ -53,10 +67,12 @@ export const capacityDefaults = Object.freeze({
   hostMemory: 16e9,
   hostDisk: 500e9,
   hostNetwork: 125e6,
+  hostIops: 20_000,
   cpuUse: 0.6,
   memoryUse: 0.8,
   diskUse: 0.7,
-  networkUse: 0.5
+  networkUse: 0.5,
+  iopsUse: 0.7
 })
 
 interface Bound {
@@ -78,12 +94,18 @@ export const capacityBounds: Readonly<Record<Exclude<keyof CapacityPlan, 'keyOrd
   growthPerYear: { least: 0, most: 100 },
   years: { least: 0, most: 20 },
   hotShare: { least: 0, most: 1 },
+  compressTo: { least: 0.01, most: 1 },
+  listedShare: { least: 0, most: 1 },
+  expiringShare: { least: 0, most: 1 },
+  deletedShare: { least: 0, most: 1 },
   rewritten: { least: 0, most: 1 },
   failures: { least: 0, most: 64, isInteger: true },
   hostCpu: { least: 1, most: 1_024 },
   hostMemory: { least: 1e8, most: 1e14 },
   hostDisk: { least: 1e8, most: 1e16 },
   hostNetwork: { least: 1e5, most: 1e11 },
+  hostIops: { least: 10, most: 1e9 },
+  iopsUse: { least: 0.01, most: 1 },
   cpuUse: { least: 0.01, most: 1 },
   memoryUse: { least: 0.01, most: 1 },
   diskUse: { least: 0.01, most: 1 },
@@ -102,5 +124,9 @@ export function checkedCapacityPlan(plan: CapacityPlan): CapacityPlan {
   if (!keyOrders.includes(plan.keyOrder)) throw new RangeError(`keyOrder is ${plan.keyOrder}: expected ${keyOrders.join(' or ')}`)
   for (const name of ['r', 'w'] as const)
     if (plan[name] > plan.n) throw new RangeError(`${name} is ${plan[name]}: use at most n = ${plan.n}`)
+  if (plan.compressTo < 1 && plan.valueBytes > limits.deflatedBytesMax)
+    throw new RangeError(
+      `compressTo is ${plan.compressTo}, but values of over ${limits.deflatedBytesMax} bytes are not compressed: use 1`
+    )
   return plan
 }

@@ -2,14 +2,14 @@ import { limits } from '../limits.ts'
 import { capacityConstants as known } from './capacity-constants.ts'
 import { type Demand, demandOf, totalOf } from './capacity-demand.ts'
 import { type CapacityPlan, checkedCapacityPlan } from './capacity-plan.ts'
-import { measuredCosts } from './request-cost.ts'
+import { doublingCostMax, measuredCosts } from './request-cost.ts'
 
-export const capacityResources = ['cpu', 'memory', 'disk', 'network'] as const
+export const capacityResources = ['cpu', 'memory', 'disk', 'network', 'iops'] as const
 export type CapacityResource = (typeof capacityResources)[number]
 
 /** How much of a resource is needed, and how much may be used. */
 export interface ResourceUse {
-  /** Cores, bytes, or bytes a second. */
+  /** Cores, bytes, or bytes or disk operations a second. */
   readonly needed: number
   /** Capacity of a host times the share of it that may be in use. */
   readonly allowed: number
@@ -59,7 +59,8 @@ function usedOf(plan: CapacityPlan, host: Demand): Record<CapacityResource, Reso
     cpu: { needed: host.cpu, allowed: plan.hostCpu * plan.cpuUse },
     memory: { needed: totalOf(host.memory), allowed: plan.hostMemory * plan.memoryUse },
     disk: { needed: totalOf(host.disk), allowed: plan.hostDisk * plan.diskUse },
-    network: { needed: host.network, allowed: plan.hostNetwork * plan.networkUse }
+    network: { needed: host.network, allowed: plan.hostNetwork * plan.networkUse },
+    iops: { needed: totalOf(host.iops), allowed: plan.hostIops * plan.iopsUse }
   }
 }
 
@@ -75,13 +76,17 @@ function costsText(kind: keyof typeof measuredCosts): string {
 /** The formulae with their constants filled in, as shown by the command and in the documentation. */
 export const capacityFormulae: readonly (readonly [name: string, formula: string])[] = Object.freeze([
   ['growth', '(1 + growth per year) ^ years, of keys and rates'],
-  ['share', `min(1, ${known.loadFactor.value} × n ÷ hosts + 1 ÷ partitions), of the keys on the fullest host`],
+  ['share', `min(1, ${known.loadFactor.value} × n ÷ hosts + 1 ÷ fewest partitions), of the keys on the fullest host`],
+  [
+    'partitions',
+    `a power of two from 256, at the fewest ${known.shareWanted.value} replicas a host; more for as many a data thread and ${known.partitionPairsWanted.value} keys each, up to ${known.threadPartitionsMax.value} a data thread and ${known.ringPlacesMax.value} ÷ hosts`
+  ],
   ['pairs', 'keys × growth × share'],
   [
     'record',
     `value + ${known.recordBytes.value} B + rewritten × (n − 1) × ${known.vectorEntryBytes.value} B; key + ${known.keyBytes.value} B; in the table ${known.nodeBytes.value} B more`
   ],
-  ['k', `⌊(${known.pageBytes.value} − ${known.pageHeaderBytes.value}) ÷ (key + record)⌋ pairs to a full leaf`],
+  ['k', `⌊(${known.pageBytes.value} − ${known.pageHeaderBytes.value}) ÷ (key + record × compress to)⌋ pairs to a full leaf`],
   [
     'leaf',
     `ascending keys ${known.ascendingFill.value} k; any order ${known.splitFill.value} (k + 1)(H(k + 1) − H((k + 1) ÷ 2)); records above half a page get pages of their own`
@@ -93,11 +98,17 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ['segment', `min(${known.segmentBytes.value / 2 ** 20} MiB, ${known.segmentSeconds.value} s of writes)`],
   [
     'memory',
-    `${(known.heapBytes.value + known.codeBytes.value) / 1e6} MB + ${known.youngHeapBytes.value / 2 ** 20} MiB a data thread + hot cache + memory table + ${known.treeBytes.value} B a partition + ${known.routeBytes.value / 1e6} MB a route + pages of a batch`
+    `${(known.heapBytes.value + known.codeBytes.value) / 1e6} MB + ${known.youngHeapBytes.value / 2 ** 20} MiB a data thread + hot cache + memory table + ${known.treeBytes.value} B a partition + ${known.routeBytes.value / 1e6} MB a route + pages of a batch + key indexes + lists + page cache`
   ],
   [
     'hot cache',
-    `(record + ${known.hotEntryBytes.value} B) × hot share × pairs, but at least ${known.hotCacheBytesMin.value / 2 ** 20} MiB a data thread if the pairs fill that; hotCacheBytes sets it for each data thread`
+    `(record + ${known.hotEntryBytes.value} B) × pairs, at most ${known.hotCacheBytesMin.value / 2 ** 20} MiB a data thread`
+  ],
+  ['page cache', 'hot share × table'],
+  ['key indexes', `listed share × pairs × key × ${known.indexByteBytes.value}, within their budget`],
+  [
+    'lists',
+    `2 (key + ${known.listEntryBytes.value} B) × pairs × (deleted share + 2 × ${limits.expiriesHeldShare} × expiring share), within their budgets`
   ],
   [
     'memory table',
@@ -105,7 +116,7 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ],
   [
     'cost of size',
-    `for hosts (${costsText('hosts')}) × for data threads (${costsText('threads')}); at other sizes, each doubling adds as much as between the nearest two`
+    `for hosts (${costsText('hosts')}) × for data threads (${costsText('threads')}); a doubling multiplies it by 1 to ${doublingCostMax.hosts} for hosts, or to ${doublingCostMax.threads} for threads; beyond these sizes, it adds their average`
   ],
   [
     'CPU of a put',
@@ -115,6 +126,17 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ['bus messages', `put 2 + 2 (n − 1), get 2 + 2 (r − 1) + ${2 * known.askAllShare.value} (n − r)`],
   ['cores', `(puts a second × µs + gets a second × µs) × ${known.loadFactor.value} ÷ (hosts − failures)`],
   ['network', 'bytes of puts and gets, by the same share, one way'],
+  [
+    'log flushes',
+    `one for each write, at most ${known.flushesMax.value} a second on a data thread, and ${known.flushShareMax.value.toFixed(2)} of the allowed IOPS`
+  ],
+  [
+    'table writes',
+    `for a batch of b writes, p (1 − e^(−b ÷ p)) of the p pages on each level of the tree + 1 a long record + ${known.commitPages.value} a commit`
+  ],
+  ['cold share', '1 − (allowed memory that is left for the page cache) ÷ table'],
+  ['cold reads', 'cold share × (reads + writes of replicas) × (1 + pages of a long record)'],
+  ['scrub', 'cold share × pages of the table, each day'],
   ['join', `pairs × (${known.joinPairUs.value} µs + ${known.joinByteUs.value} µs a byte), or as long as the network needs`],
-  ['hosts', 'the smallest number, at least n, that keeps CPU, memory, disk and network within their allowed shares']
+  ['hosts', 'the smallest number, at least n, that keeps CPU, memory, disk, IOPS and network within their allowed shares']
 ])

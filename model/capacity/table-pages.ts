@@ -9,6 +9,15 @@ export interface TablePages {
   readonly used: number
   /** Pages waiting to be reused, since LMDB never overwrites a page in place. */
   readonly waiting: number
+  readonly pairs: number
+  /** Leaves that hold pairs, the pairs in each, and the children of a branch page. */
+  readonly leaves: number
+  readonly leafPairs: number
+  readonly fanOut: number
+  /** Partitions that hold pairs. */
+  readonly ends: number
+  /** Pages of a record that is too long for its leaf; otherwise 0. */
+  readonly ownPages: number
 }
 
 /**
@@ -36,14 +45,53 @@ export function tablePages(
   const leaf = perLeaf(isLong ? known.nodeBytes.value + keyBytes + pageNumberBytes : whole, room, order)
   const ends = Math.min(partitions, pairs)
   const leaves = pairs / leaf + ends * (1 / 2 + known.fencePages.value)
-  const branches = leaves / Math.max(1, perLeaf(known.nodeBytes.value + keyBytes, room, order) - 1)
+  const fanOut = Math.max(2, perLeaf(known.nodeBytes.value + keyBytes, room, order))
+  const branches = leaves / (fanOut - 1)
   const used = leaves + branches + pairs * ownPages
   // In random order, each key of a batch hits a random leaf. In ascending order, they share the last leaf of each partition.
-  const chance = order === 'ascending' ? ends : (pairs / leaf) * -Math.expm1(-(batchPairs * leaf) / Math.max(1, pairs))
+  const chance = order === 'ascending' ? ends : pagesHit(pairs / leaf, batchPairs)
   // Rounded up to pages, a record of at least half a page takes at most twice its size.
   const touchedOwn = isLong ? (2 * Math.min(batchPairs, pairs) * recordBytes) / known.pageBytes.value : 0
   const touched = Math.min(leaves, chance) + touchedOwn
-  return { used, waiting: known.copiesOfTouched.value * touched }
+  return {
+    used,
+    waiting: known.copiesOfTouched.value * touched,
+    pairs,
+    leaves: pairs / leaf + ends / 2,
+    leafPairs: leaf,
+    fanOut,
+    ends,
+    ownPages
+  }
+}
+
+/**
+ * Pages that are written to move a batch to the table. Its keys are sorted, so each leaf and branch is written once, however many
+ * of them it holds. In a small table they share pages. In a large one, each has a leaf and a branch to itself. The pages of
+ * a long record lie together, and count as one.
+ * @param scatteredShare share of the batch that goes to random leaves; the rest goes to the ends of the partitions
+ * @param segments number of segments that make up the batch
+ */
+export function writtenPages(table: TablePages, batchPairs: number, scatteredShare: number, segments: number): number {
+  const scattered = batchPairs * scatteredShare
+  const appended = batchPairs - scattered
+  const ends = pagesHit(table.ends, appended)
+  let pages = table.ownPages > 0 ? pagesHit(table.pairs, batchPairs) : 0
+  for (let level = table.leaves, pagePairs = table.leafPairs; level > 1; level /= table.fanOut, pagePairs *= table.fanOut)
+    pages += pagesHit(level, scattered + Math.max(ends, appended / pagePairs))
+  const spread = Math.min(
+    segments * known.commitsMax.value,
+    known.segmentSeconds.value / known.commitPauseSeconds.value,
+    batchPairs / known.commitPairsMin.value,
+    table.ends
+  )
+  const commits = Math.max(Math.min(segments, batchPairs), table.used < known.spreadLeavesMin.value ? 0 : spread)
+  return pages + commits * known.commitPages.value
+}
+
+/** How many of the pages get at least one of the random keys. */
+function pagesHit(pages: number, keys: number): number {
+  return pages * -Math.expm1(-keys / Math.max(1, pages))
 }
 
 const pageNumberBytes = 8

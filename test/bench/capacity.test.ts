@@ -33,6 +33,11 @@ t.test('capacity: three hosts with 20,000 pairs → disk use is near the estimat
   const { rows } = JSON.parse(out) as Answer
   const row = (what: string) => rows.find(each => each.what.startsWith(what))
   t.equal(row('pages in use')?.outcome, 'within 15 %', JSON.stringify(row('pages in use')))
+  for (const kind of ['random', 'JSON']) {
+    t.equal(row(`${kind} values: bytes a pair`)?.outcome, 'within 15 %', kind)
+    const pages = row(`${kind} values: pages a put, 400`)!
+    if (pages.outcome !== 'not measured') t.ok(Math.abs(pages.predicted / pages.measured! - 1) < 0.3, JSON.stringify(pages))
+  }
   // Over a quarter of this estimate is for free pages. They only come with later batches, and a fast machine needs just one or two.
   t.ok(row('table')!.measured! < 1.25 * row('table')!.predicted, JSON.stringify(row('table')))
   const memory = row('memory')

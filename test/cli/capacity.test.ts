@@ -55,7 +55,7 @@ t.test('carillon capacity → the number of hosts and the use of each resource, 
   const terminal = new TestTerminal()
   t.equal(await run(terminal, 'capacity', ...load), 0)
   t.match(terminal.out, /^\d+ hosts: /)
-  for (const resource of ['CPU', 'memory', 'disk', 'network']) t.match(terminal.out, new RegExp(`^${resource} `, 'm'))
+  for (const resource of ['CPU', 'memory', 'disk', 'IOPS', 'network']) t.match(terminal.out, new RegExp(`^${resource} `, 'm'))
   t.strictSame(terminal.connections, [])
 })
 
@@ -69,11 +69,11 @@ t.test('carillon capacity --formulae → every formula, and every constant with 
 
 t.test('carillon capacity --json → the same figures, with the constants', async t => {
   const terminal = new TestTerminal()
-  t.equal(await run(terminal, 'capacity', ...load, '--host-disk', '4GB', '--json'), 0)
+  t.equal(await run(terminal, 'capacity', ...load, '--host-disk', '4GB', '--host-cpu', '16', '--json'), 0)
   const answer = JSON.parse(terminal.out)
   t.equal(answer.decided_by, 'disk')
   t.ok(answer.hosts > 3 && answer.use.disk <= 1)
-  t.same(Object.keys(answer.use), ['cpu', 'memory', 'disk', 'network'])
+  t.same(Object.keys(answer.use), ['cpu', 'memory', 'disk', 'network', 'iops'])
   t.equal(answer.constants.pageBytes.value, 4_096)
 })
 
@@ -86,6 +86,7 @@ t.test(
       [[...load, '--n', '17'], /Expected 1 to 16/, 2],
       [[...load, '--r', '4'], /r is 4: use at most n = 3/, 2],
       [[...load, '--keys', '1.5'], /keys is 1.5: use a whole number/, 2],
+      [[...load, '--value-bytes', '100KiB', '--compress-to', '50%'], /values of over 65536 bytes/, 2],
       [[...load, '--key-order', 'none'], /any, ascending/, 2],
       [[...load, '--keys', '9T', '--host-disk', '1GB'], /larger hosts, or several clusters/, 1]
     ]
@@ -96,6 +97,12 @@ t.test(
     }
   }
 )
+
+t.test('carillon capacity: a slow disk, and more listed keys than an index holds → it names both', async t => {
+  const terminal = new TestTerminal()
+  await run(terminal, 'capacity', ...load, '--keys', '400M', '--host-iops', '3k', '--listed-share', '100%', '--host-cpu', '8')
+  t.match(terminal.out, /not have enough disk operations.*raise keyIndexBytes/s)
+})
 
 t.test('docs/capacity.md → its example has the command’s present output', async t => {
   const document = readFileSync('docs/capacity.md', 'utf8')
@@ -108,7 +115,7 @@ t.test('docs/capacity.md → its example has the command’s present output', as
 t.test('capacity: a load that needs thousands of hosts → a warning, which a small one does not get', async t => {
   const [small, large] = [new TestTerminal(), new TestTerminal()]
   await run(small, 'capacity', ...load)
-  await run(large, 'capacity', ...load.slice(0, -1), '5M')
+  await run(large, 'capacity', ...load, '--keys', '50G')
   t.same(
     [small, large].map(({ out }) => out.includes('may not work')),
     [false, true]

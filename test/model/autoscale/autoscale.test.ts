@@ -218,7 +218,7 @@ t.test(
       decide(settings, { ...ready, growing: 9, shrinking: 9 }, observed(count, load)).memory.wanted?.hosts
     const fillsFive = (0.6 * 5) / 3 / requestCost(5)
     t.same(
-      [0.99, 1.01, 9].map(times => wanted(3, { cpu: fillsFive * times })),
+      [0.999, 1.001, 9].map(times => wanted(3, { cpu: fillsFive * times })),
       [5, 6, 6],
       'at most twice as many'
     )

@@ -1,5 +1,7 @@
+import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { capacityConstants as known } from '../../../model/capacity/capacity-constants.ts'
+import { measuredCosts } from '../../../model/capacity/request-cost.ts'
 import { tablePages } from '../../../model/capacity/table-pages.ts'
 import { limits } from '../../../model/limits.ts'
 import { encodeSiblings } from '../../../model/versions/siblings-codec.ts'
@@ -46,6 +48,32 @@ t.test('capacity: pairs of 100 bytes → within 15 % of the leaf pages measured 
     ['any', 263]
   ] as const)
     t.ok(Math.abs(perPair(order) / measured - 1) < 0.15, `${order}: ${perPair(order).toFixed(0)} B, measured ${measured}`)
+})
+
+/** The cells of all table rows in a section of docs/performance.md. */
+function publishedRows(heading: string): string[][] {
+  const sections = readFileSync('docs/performance.md', 'utf8').split(/^## /m)
+  const lines = sections.find(section => section.startsWith(`${heading}\n`))!.split('\n')
+  return lines
+    .filter(line => line.startsWith('| '))
+    .map(line =>
+      line
+        .split('|')
+        .slice(1, -1)
+        .map(cell => cell.replaceAll('*', '').trim())
+    )
+}
+
+t.test('capacity: the costs of more hosts and threads → those of docs/performance.md', async t => {
+  const rows = publishedRows('More hosts and threads')
+  const costOf = (cluster: string): number => Number.parseFloat(rows.find(([name]) => name === cluster)?.[1] ?? '')
+  for (const [hosts, cost] of measuredCosts.hosts.slice(1)) t.equal(cost, costOf(`${hosts} hosts`))
+  for (const [threads, cost] of measuredCosts.threads.slice(1)) t.equal(cost, costOf(`3 hosts with ${threads} threads`))
+})
+
+t.test('capacity: the CPU of a get and a put → that of the first row of docs/performance.md', async t => {
+  const [head = [], first = []] = publishedRows('Figures')
+  t.equal(`${known.getUs.value} / ${known.putUs.value}`, first[head.findIndex(name => name.includes('CPU'))])
 })
 
 t.test('capacity: every constant names its source', async t => {

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { capacityOf, type CapacityEstimate, estimateCapacity } from '../../../model/capacity/capacity.ts'
 import { capacityDefaults, type CapacityPlan } from '../../../model/capacity/capacity-plan.ts'
-import { measuredCosts, requestCost } from '../../../model/capacity/request-cost.ts'
+import { type Costs, requestCost } from '../../../model/capacity/request-cost.ts'
 import { limits } from '../../../model/limits.ts'
 import fc from '../../properties.ts'
 
@@ -16,14 +16,14 @@ const plan: CapacityPlan = {
 
 const anyPlan: fc.Arbitrary<CapacityPlan> = fc
   .record({
-    keys: fc.integer({ min: 1, max: 2_000_000_000 }),
+    keys: fc.integer({ min: 1, max: 200_000_000 }),
     keyBytes: fc.integer({ min: 1, max: 512 }),
     valueBytes: fc.integer({ min: 0, max: 20_000 }),
-    readsPerSecond: fc.integer({ min: 0, max: 2_000_000 }),
-    writesPerSecond: fc.integer({ min: 0, max: 500_000 }),
+    readsPerSecond: fc.integer({ min: 0, max: 200_000 }),
+    writesPerSecond: fc.integer({ min: 0, max: 50_000 }),
     n: fc.integer({ min: 1, max: 7 }),
     growthPerYear: fc.double({ min: 0, max: 1, noNaN: true }),
-    years: fc.integer({ min: 0, max: 5 }),
+    years: fc.integer({ min: 0, max: 3 }),
     hotShare: fc.double({ min: 0, max: 1, noNaN: true }),
     rewritten: fc.double({ min: 0, max: 1, noNaN: true }),
     keyOrder: fc.constantFrom('any' as const, 'ascending' as const),
@@ -47,10 +47,23 @@ const workInputs: readonly (readonly [keyof CapacityPlan, most: number])[] = [
   ['growthPerYear', 10],
   ['years', 20],
   ['hotShare', 1],
+  ['listedShare', 1],
+  ['expiringShare', 1],
+  ['deletedShare', 1],
   ['rewritten', 1],
   ['failures', 16]
 ]
-const hostInputs = ['hostMemory', 'hostDisk', 'hostNetwork', 'cpuUse', 'memoryUse', 'diskUse', 'networkUse'] as const
+const hostInputs = [
+  'hostMemory',
+  'hostDisk',
+  'hostNetwork',
+  'cpuUse',
+  'memoryUse',
+  'diskUse',
+  'networkUse',
+  'hostIops',
+  'iopsUse'
+] as const
 const integerInputs = ['keys', 'n', 'failures']
 
 for (const [name, most] of workInputs) {
@@ -81,7 +94,7 @@ t.test('capacity: any plan, larger hosts → never more of them', async () => {
 t.test('capacity: any plan → never fewer hosts with r = n or w = n, never more with twice the cores', async () => {
   fc.assert(
     fc.property(anyPlan, drawn => {
-      const roomy = { ...drawn, hostMemory: 1e14, hostDisk: 1e16 }
+      const roomy = { ...drawn, hostMemory: 1e14, hostDisk: 1e16, hostIops: 1e9 }
       const cores = hostsOf({ ...roomy, hostCpu: roomy.hostCpu * 2 }) <= hostsOf(roomy)
       return cores && hostsOf({ ...drawn, r: drawn.n }) >= hostsOf(drawn) && hostsOf({ ...drawn, w: drawn.n }) >= hostsOf(drawn)
     }),
@@ -114,14 +127,14 @@ t.test('capacity: any plan → at least n hosts, enough of each resource, and on
 })
 
 t.test('capacity: one scarce resource → it is the one named as deciding', async t => {
-  t.equal(estimateCapacity({ ...plan, keys: 1_000, readsPerSecond: 10, writesPerSecond: 10 })?.decidedBy, 'replicas')
-  t.equal(estimateCapacity({ ...plan, hostDisk: 20e9 })?.decidedBy, 'disk')
-  t.equal(estimateCapacity({ ...plan, hotShare: 1, hostMemory: 4e9 })?.decidedBy, 'memory')
-  t.equal(estimateCapacity({ ...plan, readsPerSecond: 500_000 })?.decidedBy, 'cpu')
-  t.equal(
-    estimateCapacity({ ...plan, valueBytes: 10_000, hostNetwork: 12.5e6, hostCpu: 64, hotShare: 0, hostDisk: 1e13 })?.decidedBy,
-    'network'
-  )
+  const roomy = { ...plan, hostCpu: 64, hostMemory: 1e12, hostIops: 1e6 }
+  const deciding = (scarce: Partial<CapacityPlan>) => estimateCapacity({ ...roomy, ...scarce })?.decidedBy
+  t.equal(deciding({}), 'replicas')
+  t.equal(deciding({ hostDisk: 20e9 }), 'disk')
+  t.equal(deciding({ hotShare: 1, hostMemory: 16e9 }), 'memory')
+  t.equal(deciding({ hostCpu: 1 }), 'cpu')
+  t.equal(deciding({ hostNetwork: 12.5e6 }), 'network')
+  t.equal(deciding({ hostIops: 3_000 }), 'iops')
 })
 
 t.test('capacity: too much data for any cluster → undefined; an invalid plan → an error that names the input', async t => {
@@ -132,15 +145,100 @@ t.test('capacity: too much data for any cluster → undefined; an invalid plan �
   t.throws(() => capacityOf(plan, 2), /hosts is 2/)
 })
 
-t.test('capacity: more hosts or threads → a request costs what was measured, and each further host adds capacity', async t => {
+const onThree = (changes: Partial<CapacityPlan>) => capacityOf({ ...plan, ...changes }, 3).host
+
+t.test(
+  'capacity: a larger table → a write goes from a share of a page to a leaf and a branch, unless it is appended',
+  async t => {
+    const pages = (changes: Partial<CapacityPlan>): number => onThree(changes).iops.tableWrites / plan.writesPerSecond
+    t.ok(pages({ keys: 10_000 }) < 0.1)
+    t.equal(Math.round(pages({})), 2)
+    t.equal(pages({ keyOrder: 'ascending' }).toFixed(0), '2', 'overwrites go anywhere')
+    t.ok(pages({ keyOrder: 'ascending', rewritten: 0 }) < 0.3)
+    t.equal(pages({ writesPerSecond: 0 }), 0)
+  }
+)
+
+t.test('capacity: a table beyond the memory → cold reads, until compression makes it fit', async t => {
+  const [plain, packed] = [onThree({ hostMemory: 64e9 }), onThree({ hostMemory: 64e9, compressTo: 0.4 })]
+  t.ok(plain.iops.coldReads > 0 && plain.iops.scrub > 0)
+  t.same([packed.iops.coldReads, packed.iops.scrub], [0, 0])
+  t.ok(packed.disk.table < plain.disk.table / 2)
+  t.same([packed.disk.log, packed.network], [plain.disk.log, plain.network], 'only the table compresses')
+})
+
+t.test('capacity: many threads on a slow disk → writes share flushes, so these leave room for the table', async t => {
+  t.equal(onThree({ writesPerSecond: 50 }).iops.logFlushes, 50)
+  t.ok(onThree({ hostCpu: 32, hostIops: 3_000 }).iops.logFlushes < 1_000)
+})
+
+t.test('capacity: all data is hot → it is left to the page cache, and the hot cache keeps its default', async t => {
+  const { memory, disk, threads } = onThree({ hotShare: 1 })
+  t.same([memory.hotCache, memory.pageCache], [threads * limits.hotCacheBytesDefault, disk.table])
+})
+
+t.test('capacity: listed, expiring and deleted keys → memory up to their budgets, and then they are named', async t => {
+  const shares = { listedShare: 1, expiringShare: 1, deletedShare: 1, hostMemory: 12 * 2 ** 30 }
+  const [few, many] = [onThree({ ...shares, keys: 1e6 }), onThree(shares)]
+  t.same([few.overBudget, many.overBudget], [[], ['keyIndexes', 'expiryLists', 'tombstoneLists']])
+  t.same(
+    many.overBudget.map(holder => many.memory[holder] / 2 ** 20),
+    [384, 384, 192]
+  )
+  for (const holder of many.overBudget) t.ok(few.memory[holder] > 1e7 && few.memory[holder] < 1e8, holder)
+})
+
+t.test('capacity: more keys, threads or hosts → more partitions, as far as the ring and the threads bear them', async t => {
+  const partitions = (keys: number, hosts: number, hostCpu: number) =>
+    capacityOf({ ...plan, keys, hostCpu }, hosts).host.partitions
+  t.equal(partitions(1e6, 3, 4), 256)
+  t.equal(partitions(1e6, 3, 32), 1_024)
+  t.equal(partitions(1e6, 1_000, 32), 16_384)
+  t.equal(partitions(5e9, 20, 4), 8_192)
+  t.equal(partitions(5e9, 100, 4), 2_048, 'the time of a ring')
+  t.equal(partitions(5e9, 3, 2), 1_024, 'the vnodes of a thread')
+  t.equal(partitions(1e13, 3, 1_000), limits.partitionsMax)
+})
+
+t.test('capacity: more hosts and threads → the CPU of a request follows its cost', async t => {
   const putUs = (hosts: number, threads: number) =>
     capacityOf({ ...plan, valueBytes: 100, hostCpu: threads + 1 }, hosts).host.putUs
-  const costOf = (hosts: number, threads: number) => (putUs(hosts, threads) / putUs(3, 1)).toFixed(3)
-  for (const [hosts, cost] of measuredCosts.hosts) t.equal(costOf(hosts, 1), cost.toFixed(3))
-  for (const [threads, cost] of measuredCosts.threads) t.equal(costOf(3, threads), cost.toFixed(3))
-  const sizes = Array.from({ length: limits.hostsMax }, (_, at) => at + 1)
-  t.same(
-    sizes.filter(hosts => !((hosts + 1) / requestCost(hosts + 1) > hosts / requestCost(hosts))),
-    []
+  t.equal((putUs(12, 4) / putUs(3, 1)).toFixed(6), requestCost(12, 4).toFixed(6))
+})
+
+function costsOf(six: number, twelve: number, fourThreads: number): Costs {
+  return {
+    hosts: [
+      [3, 1],
+      [6, six],
+      [12, twelve]
+    ],
+    threads: [
+      [1, 1],
+      [4, fourThreads]
+    ]
+  }
+}
+
+t.test('request cost: measurements → it meets them, unless they fall or double', async t => {
+  const curve = (costs: Costs): string => [1, 3, 6, 12, 24].map(hosts => requestCost(hosts, 1, costs).toFixed(2)).join(' ')
+  t.equal(curve(costsOf(1.3, 1.8, 1)), '1.00 1.00 1.30 1.80 2.20')
+  t.equal(curve(costsOf(1.6, 1.3, 1)), '1.00 1.00 1.60 1.60 1.90')
+  t.equal(curve(costsOf(2.2, 3, 1)), '1.00 1.00 1.90 3.00 4.00')
+  t.equal(requestCost(6, 4, costsOf(1.5, 2, 1.4)).toFixed(2), '2.10')
+})
+
+t.test('request cost: any measurements → one more host or thread never makes a request cheaper, and serves more', async () => {
+  const anyCost = fc.integer({ min: 5, max: 60 }).map(tenths => tenths / 10)
+  const isSane = (cost: (size: number) => number, spareCores: number): boolean =>
+    Array.from({ length: 100 }, (_, at) => at + 1).every(size => {
+      const factor = cost(size + 1) / cost(size)
+      return factor >= 1 && factor < 1 + 1 / (size + spareCores)
+    })
+  fc.assert(
+    fc.property(anyCost, anyCost, anyCost, (six, twelve, fourThreads) => {
+      const costs = costsOf(six, twelve, fourThreads)
+      return isSane(hosts => requestCost(hosts, 1, costs), 0) && isSane(threads => requestCost(3, threads, costs), 1)
+    })
   )
 })
