@@ -1,3 +1,8 @@
+import { randomFillSync } from 'node:crypto'
+
+/** Values are cut from this many random bytes, which is far more than a dictionary holds. */
+const poolBytes = 4 * 1024 * 1024
+
 /** Returns the index of the next key: 0 ≤ index < count. */
 export type KeyChooser = () => number
 
@@ -45,13 +50,13 @@ function log1pOver(x: number): number {
   return Math.abs(x) > 1e-8 ? Math.log1p(x) / x : 1 - x / 2
 }
 
-/** Make values that do not compress. They differ in their first eight bytes. */
+/** Make values that do not compress, not even with a dictionary. Their first eight bytes count them. */
 export function valuesOf(bytes: number, random: () => number): () => Uint8Array {
-  const pattern = new Uint8Array(bytes)
-  for (let at = 0; at < bytes; at += 1) pattern[at] = Math.floor(random() * 256)
+  const pool = randomFillSync(new Uint8Array(poolBytes + bytes))
   let serial = 0
   return () => {
-    const value = pattern.slice()
+    const from = Math.floor(random() * poolBytes)
+    const value = pool.slice(from, from + bytes)
     serial += 1
     for (let at = 0, left = serial; at < Math.min(bytes, 8); at += 1, left = Math.floor(left / 256)) value[at] = left % 256
     return value

@@ -10,7 +10,7 @@ import { dataThreadsOf, type ShapedCluster } from './shaped-cluster.ts'
 
 /** Keys grow with a cluster. Otherwise more sets of a larger one would replace each other before they reach a table. */
 const keysPerThread = 6_000
-const value = valuesOf(100, Math.random)()
+const value = valuesOf(100, Math.random)
 const inFlightPerThread = 128
 /** At a fixed rate, a later reply counts as the failure `late`. */
 const servedMsMax = 1_000
@@ -54,7 +54,7 @@ export async function mixedLoad(cluster: ShapedCluster, seconds: number, rate = 
       const work = (): Promise<unknown> => {
         const index = Math.floor(Math.random() * keys.length)
         const bucket = buckets[index % buckets.length]!
-        return sent++ % 2 === 0 ? bucket.get(keys[index]!) : bucket.put(keys[index]!, value)
+        return sent++ % 2 === 0 ? bucket.get(keys[index]!) : bucket.put(keys[index]!, value())
       }
       return drive(work, load, undefined, isOver)
     })

@@ -1,8 +1,7 @@
-import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
-import { keysOf } from '../peers/workload.ts'
+import { keysOf, valuesOf } from '../peers/workload.ts'
 import type { Bucket } from '../../api/client/bucket.ts'
 import { connect } from '../../api/client/client.ts'
 import { say, type TargetSetting } from './setting.ts'
@@ -56,8 +55,7 @@ export async function storedPairs(setting: TargetSetting, pairs: number, bytes =
   }
   const bucket = store.bucket<Uint8Array>('bench')
   const keys = keysOf(pairs)
-  // Values that resemble each other would be packed to almost nothing.
-  const value = (): Uint8Array => randomBytes(bytes)
+  const value = valuesOf(bytes, Math.random)
   if (!isStored) {
     await store.admin('bucket-set', { bucket: 'bench', properties: { resolver: 'last-write-wins' } })
     await writeAll(keys, key => bucket.put(key, value(), { durability: 'committed' }))
