@@ -4,7 +4,7 @@ import type { ClusterShown } from '../ops/cluster/cluster.ts'
 import { currentAccess, listenToAccess, forgetToken, hasToken, type Access, keepToken } from './access.ts'
 import { IsEmbedded } from './embedded.ts'
 import { useWatched, WatchedCluster } from './health.ts'
-import { isEmbedded, type Level } from './model/attention.ts'
+import { type Concern, isEmbedded, type Level } from './model/attention.ts'
 import { mayOperate } from './model/rights.ts'
 import { oneLine } from './model/text.ts'
 import { ActorsPage } from './pages/actors.tsx'
@@ -20,6 +20,7 @@ import { UsersPage } from './pages/users.tsx'
 import { Empty } from './parts/card.tsx'
 import { HostNames } from './parts/host-name.tsx'
 import { iconOf, Mark } from './parts/mark.tsx'
+import { WithCode } from './parts/notes.tsx'
 import { SilentHost } from './parts/silent-host.tsx'
 import { inOrder } from './parts/table.tsx'
 import { clusterPath } from './paths.ts'
@@ -110,11 +111,7 @@ export function App() {
         {access === 'open' ? (
           <WatchedCluster.Provider value={watched}>
             <SilentHost cluster={cluster} />
-            {worst !== undefined && page !== pages[0] && (
-              <p class={`problem ${worst.level}`} role="status">
-                <strong>{oneLine(worst.title)}.</strong> <a href={hashOf('')}>See what to do</a>
-              </p>
-            )}
+            {worst !== undefined && page !== pages[0] && <Problem concern={worst} page={page} />}
             {isAllowed(page) ? (
               <IsEmbedded.Provider value={embedded}>
                 <page.Content route={route} />
@@ -132,6 +129,19 @@ export function App() {
         )}
       </main>
     </HostNames.Provider>
+  )
+}
+
+/** Links to the remedy on the overview. If that would only lead back to this page, it gives the remedy itself. */
+function Problem({ concern: { level, title, next, link }, page }: { readonly concern: Concern; readonly page: Page }) {
+  const leadsHere = link?.[0].split('?', 1)[0] === hashOf(page.name)
+  return (
+    <p class={`problem ${level}`} role="status">
+      <strong>
+        <WithCode text={oneLine(title)} />.
+      </strong>{' '}
+      {leadsHere ? <WithCode text={next} /> : <a href={hashOf('')}>See what to do</a>}
+    </p>
   )
 }
 

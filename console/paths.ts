@@ -21,3 +21,6 @@ export function actorPath(host: string, actor: string, rest = ''): string {
 export function livePath(host: string): string {
   return `api/v1/history?live=true&host=${encodeURIComponent(host)}`
 }
+
+export const jobsPath = 'api/v1/jobs'
+export const jobsTimeoutMs = 15_000

@@ -21,6 +21,8 @@ export interface PollOptions {
 }
 
 const everyMsDefault = 2_000
+/** The effects of a change take a while, so the pauses after it begin this short, and grow back to the interval. */
+const pauseAfterChangeMs = 1_000
 /** Maximum number of paths whose last answers are cached, so that a page shows them at once when the user returns to it. */
 const pollsMax = 64
 const polls = new Map<string, Poll>()
@@ -38,6 +40,7 @@ class Poll {
   readonly #path: string
   readonly #options: Required<PollOptions>
   state: Polled<unknown> = initialState
+  changedAtMs = -Infinity
   #timer: ReturnType<typeof setTimeout> | undefined
   #request: AbortController | undefined
 
@@ -84,7 +87,8 @@ class Poll {
     }
     this.#request = undefined
     for (const listener of this.listeners) listener(this.state)
-    if (isWatched(this)) this.#timer = setTimeout(() => this.wake(), everyMs)
+    const pauseMs = Math.min(everyMs, Math.max(pauseAfterChangeMs, (performance.now() - this.changedAtMs) / 3))
+    if (isWatched(this)) this.#timer = setTimeout(() => this.wake(), pauseMs)
   }
 }
 
@@ -105,9 +109,12 @@ listenToAccess(access => {
   refreshAll()
 })
 
-/** Polls a path again without waiting for its interval. Call it after a change. */
+/** Polls a path at once, and more often for a while. Call it after a change. */
 export function refresh(path: string): void {
-  polls.get(path)?.wake()
+  const poll = polls.get(path)
+  if (poll === undefined) return
+  poll.changedAtMs = performance.now()
+  poll.wake()
 }
 
 /** @param path if undefined, nothing is polled */

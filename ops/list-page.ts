@@ -31,9 +31,9 @@ export function pageOf<R>(
   return { rows, cursor: rows.length < rest.length ? cursorAfter(nameOf(rows.at(-1)!)) : null }
 }
 
-/** As many of the first rows as fit into a page, and at least one. */
-export function fittingRows<R>(rows: readonly R[]): readonly R[] {
-  let bytes = 0
+/** As many of the first rows as fit into a page, and at least one. @param takenBytes what else the page holds */
+export function fittingRows<R>(rows: readonly R[], takenBytes = 0): readonly R[] {
+  let bytes = takenBytes
   const end = rows.findIndex(row => (bytes += Buffer.byteLength(JSON.stringify(row)) + 1) > pageBytesMax)
   return end < 0 ? rows : rows.slice(0, Math.max(1, end))
 }

@@ -4,7 +4,16 @@ import { counted, durationText } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { JobRepair } from '../../ops/jobs/job-repair.ts'
-import { changedText, changeSteps, type JobsShown, type JobVerb, remarksOn } from '../../ops/jobs/job-words.ts'
+import {
+  changedText,
+  changeSteps,
+  errorLines,
+  type JobsShown,
+  type JobVerb,
+  remarksOnCounts,
+  remarksOnFailures,
+  remarksOnList
+} from '../../ops/jobs/job-words.ts'
 import { confirm } from '../confirmation.ts'
 import { askAdmin } from '../connection/cluster-shapes.ts'
 import { defineForward } from '../forward/forward-command.ts'
@@ -42,6 +51,7 @@ interface ChangeFlags extends AdminFlags, BucketFlag {
 
 const timeoutMsDefault = 15_000
 const bucketHeadings = ['BUCKET', 'RUNNING', 'DUE', 'LATE', 'PARKED', 'FAILING', 'OLDEST DUE']
+const failureHeadings = ['FAILED JOB', 'BUCKET', 'PARKED', 'FAILING', 'ERRORS']
 const jobHeadings = ['KEY', 'JOB', 'BUCKET', 'STATE', 'FOR', 'ATTEMPTS', 'ERROR']
 const none = 'no bucket has jobs\n'
 const changes = [
@@ -50,9 +60,10 @@ const changes = [
 ] as const
 
 export const notes = `A job is due if its time has come and it does not run. After a minute it also counts as late. A parked job has used up its
-attempts. A failing job is tried again, and may also count as due or running. Other jobs that wait for their time are not shown. In
-each bucket, counting stops after ${limits.jobsCountedMax} jobs whose time has come, and as many failing and parked ones. The exit status is 1 if a
-bucket could not be counted or repaired. --json prints {buckets, jobs}, and causes if jobs have failed.
+attempts, or failed permanently. A failing job is tried again, and may also count as due or running. Other jobs that are scheduled
+for later are not counted. In each bucket, counting stops after ${limits.jobsCountedMax} jobs whose time has come, and as many failing and parked
+ones. The exit status is 1 if a bucket could not be counted or repaired. --json prints {buckets, jobs}. If jobs have failed, it adds
+failures (by name) and causes (by name and error).
 
 The list names the jobs whose keys you may read. Retry and cancel need a grant to write the key. Repair needs an operator, or a
 grant to write the whole bucket. It is safe while programs run.
@@ -113,14 +124,22 @@ async function listText({ output }: Terminal, shown: JobsShown): Promise<string>
   const jobs = shown.jobs.map(({ key, name, bucket, state, age_ms: ageMs, attempts, error }) => {
     return [keyLine(Buffer.from(key)), name, bucket, state, durationText(ageMs / 1_000), attempts, error ?? '']
   })
-  const remarks = remarksOn(shown)
+  const failures = (shown.failures ?? []).map(each => [
+    each.name,
+    each.bucket,
+    each.parked,
+    each.failing,
+    errorLines(each, 1).join('; ')
+  ])
+  const remarks = [...remarksOnCounts(shown), ...remarksOnFailures(shown), ...remarksOnList(shown)]
   if (shown.jobs.some(({ state }) => state === 'parked'))
     remarks.push(
       'A parked job stays until you run carillon jobs retry KEY JOB, or carillon jobs cancel KEY JOB. Both also take --all.'
     )
   const parts = [await tableOf(output, bucketHeadings, counts)]
+  if (failures.length > 0) parts.push(await tableOf(output, failureHeadings, failures))
   if (jobs.length > 0) parts.push(await tableOf(output, jobHeadings, jobs))
-  if (remarks.length > 0) parts.push(`${remarks.flatMap(each => wrapped(each, widthOf(output))).join('\n')}\n`)
+  parts.push(`${remarks.flatMap(each => wrapped(each, widthOf(output))).join('\n')}\n`)
   return parts.join('\n')
 }
 

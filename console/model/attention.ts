@@ -85,7 +85,8 @@ export function findingConcerns(findings: readonly Finding[]): Concern[] {
   return findings
     .filter(({ code }) => !shownLive.has(code))
     .map(({ severity, code, hosts, detail, remedy }) => {
-      const [what = '', ...why] = detail.split(': ')
+      // A colon in a finding about a group belongs to its prefix.
+      const [what = '', ...why] = code.startsWith('group_') ? [detail] : detail.split(': ')
       const link = findingLinks[code.split('_', 1)[0]!]
       return {
         level: severity === 'problem' ? 'bad' : 'warn',

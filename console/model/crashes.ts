@@ -79,7 +79,7 @@ function withLoss(crashes: Crash[], host: string, item: WorkItem): Crash[] {
   const progress = loss.completed ? 'completed' : waitWords({ host, item })
   const work = {
     title: titles[loss.successor ?? 'none'],
-    text: `Job: ${workWords(item)} (${progress})`,
+    text: `Task: ${workWords(item)} (${progress})`,
     isTaken: loss.successor !== null
   }
   const [event, reason] = {

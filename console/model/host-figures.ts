@@ -234,24 +234,25 @@ export const measures = {
   }),
   latency: measure('Latency, p99', millisecondsText, 1, { gets: figure('get_p99_ms'), puts: figure('put_p99_ms') }, 'largest'),
   errors: measure('Errors', rateText, 1, { failed: figure('failed_per_second'), refused: figure('refused_per_second') }),
-  cores: measure('Processor cores', coresText, 0.5, { 'in use': figure('cpu_cores') }),
+  cores: measure('CPU cores', coresText, 0.5, { 'in use': figure('cpu_cores') }),
   memory: measure('Memory', bytesText, 2 ** 20, { resident: figure('memory_bytes') }),
-  pauses: measure('Longest pause of a thread', millisecondsText, 10, { pause: figure('event_loop_delay_ms') }, 'largest'),
+  pauses: measure('Event loop delay', millisecondsText, 10, { longest: figure('event_loop_delay_ms') }, 'largest'),
   data: measure('Data on disk', bytesText, 2 ** 20, { 'own files': figure('data_bytes') }),
   disk: measure('Disk in use', percentText, 100, { 'all files': diskPercent }, 'largest'),
-  hints: measure('Writes kept for other hosts', countText, 10, { waiting: figure('hints_pending') })
+  hints: measure('Hints', countText, 10, { pending: figure('hints_pending') })
 }
 
-/** The latest value of a measure or of one of its parts, as text. */
-export function latestText(history: HostHistoryShown, { read, textOf }: Pick<Measure, 'read' | 'textOf'>): string {
-  const value = read(history, history.times.length - 1)
-  return value === null ? '–' : textOf(value)
+/** Reads the latest interval that all hosts have reported, so that the values of single hosts add up to the whole. */
+export function jointValue(
+  all: readonly HostHistoryShown[]
+): (read: Reading, part?: readonly HostHistoryShown[]) => number | null {
+  const times = jointTimes(all).slice(-1)
+  return (read, part = all) => joinedFigure(part, times, read, 'sum')[0] ?? null
 }
 
 /** How many requests the hosts serve now, and how many of them fail. */
 export function loadSentence(histories: readonly HostHistoryShown[]): string {
-  const times = jointTimes(histories).slice(-1)
-  const now = (read: Reading): number | null => joinedFigure(histories, times, read, 'sum')[0] ?? null
+  const now = jointValue(histories)
   const [requests, failed] = [now(measures.requests.read), now(figure('failed_per_second')) ?? 0]
   if (requests === null) return 'The first figures arrive within ten seconds.'
   const who = histories.length === 1 ? `${oneLine(histories[0]!.host, 64)} serves` : `${histories.length} hosts serve`
@@ -265,9 +266,14 @@ export function highestLines<T extends { readonly values: readonly (number | nul
   return lines.filter(line => highest.includes(line))
 }
 
-/** The last `count` of the joint times. They reach back before the first figures, so that an axis shows the whole range. */
-export function rangeTimes(histories: readonly HostHistoryShown[], count: number): number[] {
-  const [end, interval = 0] = [jointTimes(histories).at(-1), histories[0]?.interval_seconds]
+/** A minute, so that the axis has a label. */
+const rangeTimesMin = 7
+
+/** The last `countMax` of the joint times. A shorter history fills the chart. */
+export function rangeTimes(histories: readonly HostHistoryShown[], countMax: number): number[] {
+  const times = jointTimes(histories)
+  const [end, interval = 0] = [times.at(-1), histories[0]?.interval_seconds]
+  const count = Math.min(countMax, Math.max(rangeTimesMin, times.length))
   return end === undefined ? [] : Array.from({ length: count }, (_, index) => end - (count - 1 - index) * interval)
 }
 

@@ -19,19 +19,19 @@ export function workWords({ kind, subject }: WorkRow['item']): string {
   const name = oneLine(subject, 64)
   switch (kind) {
     case 'handoff':
-      return `deliver writes kept for ${name}`
+      return `hand off hints to ${name}`
     case 'exchange':
       return `compare replicas with ${name}`
     case 'bridge':
       return `compare replicas with ${name}, in another datacenter`
     case 'replicate':
-      return `send new writes to datacenter ${name}`
+      return `replicate to datacenter ${name}`
     case 'scrub':
-      return `check the records of thread ${name}`
+      return `scrub the records of thread ${name}`
     case 'clear':
-      return 'forget data that it no longer owns'
+      return 'delete data that it no longer owns'
     case 'scale':
-      return 'decide how many hosts the load needs'
+      return 'autoscale the cluster'
     default:
       return oneLine(kind, 64)
   }
@@ -56,9 +56,10 @@ export function workSentence(work: WorkShown): string {
   const blocked = items.filter(({ ready }) => !ready).length
   const silent = work.hosts.filter(({ reached }) => !reached).map(({ host }) => host)
   const parts = [
-    running === 0 ? 'No repair runs at the moment.' : `${counted(running, 'job')} ${running === 1 ? 'runs' : 'run'}.`
+    running === 0 ? 'No repair runs at the moment.' : `${counted(running, 'task')} ${running === 1 ? 'runs' : 'run'}.`
   ]
-  if (blocked > 0) parts.push(`${counted(blocked, 'job')} ${blocked === 1 ? 'waits' : 'wait'} for hosts that are down or moving.`)
+  if (blocked > 0)
+    parts.push(`${counted(blocked, 'task')} ${blocked === 1 ? 'waits' : 'wait'} for hosts that are down or moving.`)
   if (silent.length > 0) parts.push(`No answer from ${silent.map(name => oneLine(name, 64)).join(', ')}.`)
   return parts.join(' ')
 }

@@ -199,7 +199,7 @@ function OneHost({ shown, work }: { readonly shown: HostTree; readonly work: Wor
         {isDown && (
           <Empty title={`${oneLine(host, 64)} is down, so its actors cannot be shown.`}>
             {keepers.length > 0 &&
-              `The handoff workers of ${counted(keepers.length, 'other host')} deliver the writes kept for it once it is back. `}
+              `The handoff workers of ${counted(keepers.length, 'other host')} deliver its hints once it is back. `}
             <a href={hashOf('')}>See what to do</a>
           </Empty>
         )}
@@ -247,7 +247,7 @@ function ActorList({ host, tree, rates }: ListProps) {
     { heading: 'Actor', by: ({ name }) => name, cell: row => <ActorLink host={host} actor={row} /> },
     { heading: 'Thread', kind: 'wide', by: threadOf, cell: row => oneLine(threadOf(row), 64) },
     figure('Restarts', 'number', row => row.restarts),
-    figure('Waiting', 'number', row => row.mailbox.length),
+    figure('Mailbox', 'number', row => row.mailbox.length),
     figure('Refused', 'wide number', row => row.mailbox.refused),
     figure('Messages/s', 'wide number', row => rates.get(idOf(row)) ?? 0),
     figure('Handled', 'wide number', row => row.mailbox.handled)

@@ -265,7 +265,7 @@ function SearchForm({ bucket, text }: { readonly bucket: string; readonly text: 
   return (
     <form class="controls fields" onSubmit={list}>
       <label>
-        Key, or its beginning
+        Key or prefix
         <input value={wanted} autocapitalize="off" spellcheck={false} onInput={event => setWanted(event.currentTarget.value)} />
       </label>
       <button>List keys</button>

@@ -8,6 +8,7 @@ import { mayOperate, mayUse } from '../model/rights.ts'
 import { counted, durationText, oneLine } from '../model/text.ts'
 import { Card, Empty } from '../parts/card.tsx'
 import { ConfirmButton } from '../parts/confirm-button.tsx'
+import { KeyLink } from '../parts/key-link.tsx'
 import { Badge, PollNote } from '../parts/notes.tsx'
 import { type SortedColumn, SortedTable } from '../parts/table.tsx'
 import { refresh, usePoll } from '../polling.ts'
@@ -25,7 +26,7 @@ const groupColumns: readonly SortedColumn<GroupShown>[] = [
     by: groupText,
     cell: group => (
       <>
-        {oneLine(groupText(group))} <State group={group} />
+        <GroupName group={group} /> <State group={group} />
       </>
     )
   },
@@ -53,8 +54,12 @@ interface FailingRow extends FailingKeyShown {
 }
 
 const failingColumns: readonly SortedColumn<FailingRow>[] = [
-  { heading: 'Key', by: ({ encoded }) => shownKey(encoded), cell: ({ encoded }) => <code>{shownKey(encoded)}</code> },
-  { heading: 'Group', by: ({ group }) => groupText(group), cell: ({ group }) => oneLine(groupText(group)) },
+  {
+    heading: 'Key',
+    by: ({ encoded }) => shownKey(encoded),
+    cell: ({ group, encoded }) => <KeyLink bucket={group.bucket} encoded={encoded} />
+  },
+  { heading: 'Group', by: ({ group }) => groupText(group), cell: ({ group }) => <GroupName group={group} /> },
   { heading: 'Attempts', kind: 'wide number', by: ({ attempts }) => attempts, cell: ({ attempts }) => attempts },
   { heading: 'Failing for', kind: 'wide number', by: row => row.age_ms, cell: row => durationText(row.age_ms) }
 ]
@@ -66,7 +71,7 @@ const lockColumns: readonly SortedColumn<LockShown>[] = [
     by: ({ name }) => name,
     cell: ({ name, holder, fence }) => (
       <>
-        {oneLine(name)}
+        <code>{oneLine(name)}</code>
         {fence !== undefined && <small class="slim">fence {fence}</small>}
         {holder !== null && <small class="slim">{oneLine(holder)}</small>}
       </>
@@ -127,13 +132,17 @@ function isLagging(group: GroupShown): boolean {
 }
 
 function FailingKeys({ groups }: { readonly groups: readonly GroupShown[] }) {
-  const columns = mayOperate(useRights()) ? [...failingColumns, skipColumn] : failingColumns
+  const rights = useRights()
+  const mayReadAll = groups.every(({ bucket, prefix }) => mayUse(rights, 'reads', bucket, prefix))
+  const columns = mayOperate(rights) ? [...failingColumns, skipColumn] : failingColumns
   const rows = groups.flatMap(group => (group.failing ?? []).map(each => ({ group, encoded: encodedKeyOf(each), ...each })))
   const count = groups.reduce((sum, { failing_count: keys = 0 }) => sum + keys, 0)
   if (count === 0) return null
   return (
     <Card title="Failing keys">
-      <p class="muted">A consumer began these changes and did not confirm them. They come again; other keys are not held back.</p>
+      <p class="muted">
+        A consumer began these changes and did not confirm them. They are redelivered; other keys are not held back.
+      </p>
       {rows.length > 0 && (
         <SortedTable
           columns={columns}
@@ -145,7 +154,8 @@ function FailingKeys({ groups }: { readonly groups: readonly GroupShown[] }) {
       )}
       {count > rows.length && (
         <p class="muted">
-          Not shown: {counted(count - rows.length, 'key')}. The list has the oldest of each group that your grants cover.
+          Not shown: {counted(count - rows.length, 'key')}. The list has the oldest of each group
+          {!mayReadAll && ' that your grants cover'}.
         </p>
       )}
     </Card>
@@ -164,7 +174,7 @@ function Skip({ row: { group, encoded } }: { readonly row: FailingRow }) {
         act={() => change(group, 'POST', '/skip', { key_base64: encoded })}
       >
         <p>
-          The group {oneLine(groupText(group))} gives up on the failing change of <code>{shownKey(encoded)}</code>.
+          The group <GroupName group={group} /> gives up on the failing change of <code>{shownKey(encoded)}</code>.
         </p>
         <p>{effectOfSkip}</p>
       </ConfirmButton>
@@ -180,6 +190,14 @@ async function change(
 ): Promise<void> {
   await ask(`api/v1/buckets/${bucket}/groups/${group}${rest}?${new URLSearchParams({ prefix, ...query })}`, { method, timeoutMs })
   refresh(groupsPath)
+}
+
+function GroupName({ group: { group, bucket, prefix } }: { readonly group: GroupShown }) {
+  return (
+    <>
+      <code>{oneLine(group)}</code> of <code>{oneLine(prefix === '' ? bucket : `${bucket}:${prefix}`)}</code>
+    </>
+  )
 }
 
 function State({ group }: { readonly group: GroupShown }) {

@@ -148,8 +148,8 @@ function Facts({ host: { version, dc, zone, partitions, weight, http, nats } }: 
   )
 }
 
-const jobColumns: readonly SortedColumn<WorkRow>[] = [
-  { heading: 'Job', by: ({ item }) => workWords(item), cell: ({ item }) => workWords(item) },
+const taskColumns: readonly SortedColumn<WorkRow>[] = [
+  { heading: 'Task', by: ({ item }) => workWords(item), cell: ({ item }) => workWords(item) },
   { heading: 'State', by: waitWords, cell: waitWords },
   { heading: 'Current or last run', kind: 'wide', cell: ({ item }) => figureWords(item) },
   { heading: 'Runs', kind: 'wide number', by: ({ item }) => item.runs, cell: ({ item }) => grouped(item.runs) }
@@ -164,8 +164,8 @@ function Background({ name }: { readonly name: string }) {
   return (
     <Card title="Background work">
       {background !== undefined && <p>{backgroundSentence(background)}</p>}
-      <PollNote poll={work} what="its jobs" />
-      {rows.length > 0 && <SortedTable columns={jobColumns} rows={rows} keyOf={({ item }) => item.job} noun="job" first={8} />}
+      <PollNote poll={work} what="its tasks" />
+      {rows.length > 0 && <SortedTable columns={taskColumns} rows={rows} keyOf={({ item }) => item.job} noun="task" first={8} />}
     </Card>
   )
 }

@@ -112,7 +112,7 @@ function HostLog({ search }: { readonly search: Search }) {
         actions={
           <label class="check">
             <input type="checkbox" checked={isLive && until === ''} disabled={until !== ''} onChange={() => setLive(!isLive)} />
-            Add new lines
+            Follow
           </label>
         }
       >
@@ -141,8 +141,8 @@ function HostLog({ search }: { readonly search: Search }) {
 }
 
 const views = [
-  ['', 'What hosts said'],
-  [auditView, 'What operators did']
+  ['', 'Log'],
+  [auditView, 'Audit']
 ] as const
 
 function Views({ search }: { readonly search: Search }) {

@@ -13,7 +13,7 @@ import { Card, Empty } from '../parts/card.tsx'
 import { DiskCard } from '../parts/disk-card.tsx'
 import { HostName } from '../parts/host-name.tsx'
 import { HostTable } from '../parts/host-table.tsx'
-import { Badge, PollNote, SinceText, WithFlags } from '../parts/notes.tsx'
+import { Badge, PollNote, SinceText, WithCode } from '../parts/notes.tsx'
 import { reachPath, reachPolling, ReachView } from '../parts/reach-view.tsx'
 import { RingView } from '../parts/ring-view.tsx'
 import { Trends } from '../parts/trends.tsx'
@@ -98,16 +98,18 @@ function StoreOverview({ host, disk }: { readonly host: HostShown; readonly disk
 export function ConcernItem({ concern: { level, title, since, cause, next, link } }: { readonly concern: Concern }) {
   return (
     <li class={level}>
-      <h2>{oneLine(title, 400)}</h2>
+      <h2>
+        <WithCode text={oneLine(title, 400)} />
+      </h2>
       {since !== undefined && <SinceText since={since} />}
       {cause !== '' && (
         <p>
-          <WithFlags text={visible(cause)} />
+          <WithCode text={visible(cause)} />
         </p>
       )}
       <p>
         <span class="muted">Next: </span>
-        <WithFlags text={next} /> {link !== undefined && <a href={link[0]}>{link[1]}</a>}
+        <WithCode text={next} /> {link !== undefined && <a href={link[0]}>{link[1]}</a>}
       </p>
     </li>
   )

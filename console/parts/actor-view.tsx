@@ -86,7 +86,7 @@ export function ActorView({ host, actor }: { readonly host: string; readonly act
 function Facts({ shown: { restarts, mailbox } }: { readonly shown: ActorShown }) {
   return (
     <div class="tiles">
-      <Tile title="Waiting" value={grouped(mailbox.length)}>
+      <Tile title="Mailbox" value={grouped(mailbox.length)}>
         <small>of at most {grouped(mailbox.limit)}</small>
       </Tile>
       <Tile title="Handled" value={grouped(mailbox.handled)} />

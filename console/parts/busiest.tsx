@@ -3,7 +3,7 @@ import { useContext } from 'preact/hooks'
 import { bytesText, listed } from '../../api/wording.ts'
 import type { BusiestOfHosts, BusyBucket, BusyClient, BusyKey } from '../../ops/busiest/busiest.ts'
 import { IsEmbedded } from '../embedded.ts'
-import { clientsSentence, minuteRateText, shareText } from '../model/busiest-words.ts'
+import { clientsSentence, shareText } from '../model/busiest-words.ts'
 import { encodedKeyOf, shownKey } from '../model/key-name.ts'
 import { grouped, oneLine } from '../model/text.ts'
 import { busiestPath, busiestTimeoutMs } from '../paths.ts'
@@ -101,16 +101,16 @@ function keyRow(each: BusyKey): Row {
 
 const clientColumns: readonly SortedColumn<BusyClient>[] = [
   {
-    heading: 'Data',
+    heading: 'Data, 1 min',
     kind: 'wide number',
     by: ({ minute }) => minute.bytes,
-    cell: ({ minute }) => `${bytesText(Math.round(minute.bytes / 60))}/s`
+    cell: ({ minute }) => bytesText(Math.round(minute.bytes))
   },
   {
-    heading: 'Errors',
+    heading: 'Errors, 1 min',
     kind: 'wide number',
     by: ({ minute }) => minute.errors,
-    cell: ({ minute }) => (minute.errors > 0 ? <Badge level="warn">{minuteRateText(minute.errors)}</Badge> : '0/s')
+    cell: ({ minute }) => (minute.errors > 0 ? <Badge level="warn">{grouped(minute.errors)}</Badge> : '0')
   }
 ]
 
@@ -126,10 +126,10 @@ function BusyTable<T extends Row>({ kind, more = [], rows }: TableProps<T>) {
   const columns: readonly SortedColumn<T>[] = [
     { heading: kind[0]!.toUpperCase() + kind.slice(1), by: ({ id }) => id, cell: ({ name }) => name },
     {
-      heading: 'Requests',
+      heading: 'Requests, 1 min',
       kind: 'number',
       by: ({ minute }) => minute.requests,
-      cell: ({ minute }) => minuteRateText(minute.requests)
+      cell: ({ minute }) => grouped(minute.requests)
     },
     { heading: 'Share', kind: 'number', by: ({ minute }) => minute.share, cell: ({ minute }) => shareText(minute.share) },
     ...more,

@@ -10,6 +10,8 @@ interface ConfirmProps {
   readonly label: string
   /** Heading of the dialog; default: the label as a question. */
   readonly title?: string
+  /** Text of the button that closes the dialog. Set it wherever "Cancel" could be taken for an action. */
+  readonly dismissal?: string
   /** What will happen, in words. */
   readonly children: ComponentChildren
   readonly isPrimary?: boolean
@@ -20,25 +22,31 @@ interface ConfirmProps {
   readonly isAboutData?: boolean
   /** The action. If it rejects, the dialog shows the error and stays open. */
   readonly act: () => Promise<unknown>
+  readonly onClose?: () => void
 }
 
 /** A button whose action changes data or the cluster. It first says what will happen, and asks for confirmation. */
 export function ConfirmButton({
   label,
   title = `${label}?`,
+  dismissal = 'Cancel',
   children,
   isPrimary = false,
   isDanger = false,
   isDisabled = false,
   isAboutData = false,
-  act
+  act,
+  onClose
 }: ConfirmProps) {
   const rights = useRights()
   const isAllowed = isAboutData || mayOperate(rights)
   const clicks = useRef(0)
   const [opened, setOpened] = useState(0)
   // The browser fires a dialog's close event after a short delay. The button may have been clicked again by then.
-  const close = (): void => setOpened(present => (present === opened ? 0 : present))
+  const close = (): void => {
+    setOpened(present => (present === opened ? 0 : present))
+    onClose?.()
+  }
   return (
     <>
       <button
@@ -51,7 +59,7 @@ export function ConfirmButton({
         {label}
       </button>
       {opened > 0 && (
-        <ConfirmDialog key={opened} label={label} title={title} isDanger={isDanger} act={act} close={close}>
+        <ConfirmDialog key={opened} label={label} title={title} dismissal={dismissal} isDanger={isDanger} act={act} close={close}>
           {children}
         </ConfirmDialog>
       )}
@@ -62,11 +70,12 @@ export function ConfirmButton({
 function ConfirmDialog({
   label,
   title,
+  dismissal,
   children,
   isDanger,
   act,
   close
-}: Pick<ConfirmProps, 'label' | 'title' | 'children' | 'isDanger' | 'act'> & { readonly close: () => void }) {
+}: Pick<ConfirmProps, 'label' | 'title' | 'dismissal' | 'children' | 'isDanger' | 'act'> & { readonly close: () => void }) {
   const dialog = useRef<HTMLDialogElement>(null)
   const heading = useId()
   const [isBusy, setBusy] = useState(false)
@@ -107,7 +116,7 @@ function ConfirmDialog({
           {isBusy ? 'Please wait …' : label}
         </button>
         <button type="button" ref={cancel} onClick={end}>
-          Cancel
+          {isBusy ? 'Close' : dismissal}
         </button>
       </p>
     </dialog>

@@ -8,7 +8,7 @@ import {
   type DiskUse,
   forecastWords,
   growthText,
-  latestText,
+  jointValue,
   type Measure,
   measures
 } from '../model/host-figures.ts'
@@ -28,19 +28,20 @@ const hostColumn: SortedColumn<{ readonly host: string }> = {
   cell: ({ host }) => <HostName name={host} />
 }
 
-const latestOf = ({ read }: Measure, history: HostHistoryShown): number => read(history, history.times.length - 1) ?? -1
+const tabulated = [measures.requests, measures.latency, measures.errors, measures.cores, measures.memory]
 
-const figureColumns = [measures.requests, measures.latency, measures.errors, measures.cores, measures.memory].map(
-  (measure, index): SortedColumn<HostHistoryShown> => ({
-    heading: measure.title,
-    kind: index < 2 ? 'number' : 'wide number',
-    by: history => latestOf(measure, history),
-    cell: history => latestText(history, measure)
-  })
-)
-
-/** The latest figures of each host. */
+/** The figures of each host, from the same interval as the page's heading and the charts' legends. */
 export function FigureTable({ histories }: Histories) {
+  const now = jointValue(histories)
+  const latestOf = ({ read }: Measure, history: HostHistoryShown): number => now(read, [history]) ?? -1
+  const figureColumns = tabulated.map(
+    (measure, index): SortedColumn<HostHistoryShown> => ({
+      heading: measure.title,
+      kind: index < 2 ? 'number' : 'wide number',
+      by: history => latestOf(measure, history),
+      cell: history => (latestOf(measure, history) < 0 ? '–' : measure.textOf(latestOf(measure, history)))
+    })
+  )
   const isLong = histories.length > initialHosts
   const rows = isLong ? histories.toSorted((a, b) => latestOf(measures.requests, b) - latestOf(measures.requests, a)) : histories
   return (

@@ -41,7 +41,7 @@ export function KeyList({ bucket, prefix, hasJobs }: KeyListProps) {
   const actions = (
     <span class="actions">
       <button type="button" class="link" onClick={() => refresh(path)}>
-        Read again
+        Refresh
       </button>
       {mayWrite && (
         <WipeButton label={prefix === '' ? 'Clear the bucket' : 'Clear these keys'} bucket={bucket} act={clear}>

@@ -173,7 +173,7 @@ export function KeyView({ bucket, name, type, hasJobs }: KeyProps) {
   const actions = (
     <span class="actions">
       <button type="button" class="link" onClick={reload}>
-        Read again
+        Refresh
       </button>
       {mayWrite && values.length > 0 && (
         <ConfirmButton label="Delete the key" isDanger isAboutData act={() => deleteKey(bucket, name, context).then(reload)}>
@@ -210,7 +210,7 @@ export function KeyView({ bucket, name, type, hasJobs }: KeyProps) {
             <Values key={context} values={opened?.values ?? values} name={name} store={mayEdit ? store : undefined} />
           )}
         </Card>
-        {opened && <JobCard record={opened.record} />}
+        {opened && <JobCard bucket={bucket} name={name} record={opened.record} reload={reload} />}
       </div>
       {mayOperate(rights) && <ReplicaTable path={explainPath(bucket, name)} hasSiblings={type === 'plain'} />}
     </>
@@ -245,9 +245,9 @@ function Values({ values, name, store }: ValuesProps) {
   return (
     <>
       <p class="problem warn">
-        <strong>This key has {values.length} values</strong>, because clients wrote it at the same time, or put it without the
-        context of a read. None of them is lost.{' '}
-        {store ? 'Keep one, or store a merged value.' : 'A user who may write can settle it.'}
+        <strong>This key has {values.length} values</strong> (siblings), because clients wrote it at the same time, or put it
+        without the context of a read. None of them is lost.{' '}
+        {store ? 'Keep one, or store a merged value.' : 'A user who may write can resolve them.'}
       </p>
       <div class="siblings">
         {values.map((value, index) => (

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import type { Level } from '../model/attention.ts'
+import { codeParts } from '../model/code-parts.ts'
 import type { Since } from '../model/host-changes.ts'
 import { durationText, timeText, visible } from '../model/text.ts'
 import type { Polled } from '../polling.ts'
@@ -10,9 +11,21 @@ export function Badge({ level, children }: { readonly level: Level | 'none'; rea
   return <span class={`badge ${level}`}>{children}</span>
 }
 
-/** A sentence whose flags are set as code, so that no line ends after their dashes. */
-export function WithFlags({ text }: { readonly text: string }) {
-  return <>{text.split(/(?<= )(--[a-z-]+(?: wait)?)/).map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}</>
+/** A sentence whose commands and names are set as code. */
+export function WithCode({ text }: { readonly text: string }) {
+  return <>{codeParts(text).map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}</>
+}
+
+export function Remarks({ sentences }: { readonly sentences: readonly string[] }) {
+  return (
+    <>
+      {sentences.map(text => (
+        <p key={text}>
+          <WithCode text={visible(text)} />
+        </p>
+      ))}
+    </>
+  )
 }
 
 export function SinceText({ since }: { readonly since: Since }) {

@@ -18,7 +18,7 @@ const followMs = 1_000
 
 const columns: readonly SortedColumn<WorkRow>[] = [
   { heading: 'Host', by: ({ host }) => host, cell: ({ host }) => <HostName name={host} /> },
-  { heading: 'Job', by: ({ item }) => workWords(item), cell: ({ item }) => workWords(item) },
+  { heading: 'Task', by: ({ item }) => workWords(item), cell: ({ item }) => workWords(item) },
   { heading: 'State', by: waitWords, cell: waitWords },
   { heading: 'Current or last run', kind: 'wide', cell: ({ item }) => figureWords(item) },
   { heading: 'Restarted', kind: 'wide number', by: ({ item }) => item.lost, cell: ({ item }) => grouped(item.lost) }
@@ -37,8 +37,8 @@ export function RepairView() {
   const button = (
     <ConfirmButton label="Repair now" act={begin}>
       <p>
-        Every host compares its replicas with those of the others, repairs what differs, and delivers the writes that it keeps for
-        others. Hosts also do this by themselves, several times a minute.
+        Every host compares its replicas with those of the others, repairs what differs, and delivers its hints. Hosts also do
+        this by themselves, several times a minute.
       </p>
     </ConfirmButton>
   )
@@ -48,11 +48,11 @@ export function RepairView() {
       {value !== undefined && <p>{workSentence(value)}</p>}
       {progress !== undefined && <Progress progress={progress} />}
       {rows.length > 0 && (
-        <SortedTable columns={columns} rows={rows.slice(0, rowsMax)} keyOf={row => `${row.host} ${row.item.job}`} noun="job" />
+        <SortedTable columns={columns} rows={rows.slice(0, rowsMax)} keyOf={row => `${row.host} ${row.item.job}`} noun="task" />
       )}
       {rows.length > rowsMax && (
         <p class="muted">
-          The first {rowsMax} of {grouped(rows.length)} jobs are listed.
+          The first {rowsMax} of {grouped(rows.length)} tasks are listed.
         </p>
       )}
     </Card>
@@ -83,7 +83,7 @@ function Progress({ progress }: { readonly progress: RepairProgress }) {
   return (
     <p role="status">
       {!hasEnded && <progress max={pieces} value={through} aria-label="Repair" />}{' '}
-      {hasEnded && failure === undefined ? 'The repair is complete' : `${through} of ${counted(pieces, 'job')} done`}:{' '}
+      {hasEnded && failure === undefined ? 'The repair is complete' : `${through} of ${counted(pieces, 'task')} done`}:{' '}
       {counted(repaired, 'record')} repaired, {counted(delivered, 'write')} delivered
       {comparison && `; ${comparisonText(comparison)}`}.
       {hasEnded && failure !== undefined && ` The repair is incomplete, as ${oneLine(failure, 400)}.`}

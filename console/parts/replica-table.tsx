@@ -26,15 +26,7 @@ export function ReplicaTable({ path, hasSiblings }: { readonly path: string; rea
       {value !== undefined && (
         <>
           <p>{verdictOf(value)}</p>
-          <Table
-            columns={[
-              'Host',
-              'Holds',
-              ['Size', 'number'],
-              ['Writes, by the host that accepted them', 'wide'],
-              ['Digest', 'wide']
-            ]}
-          >
+          <Table columns={['Host', 'Holds', ['Size', 'number'], ['Versions', 'wide'], ['Digest', 'wide']]}>
             {value.preference.map(replica => (
               <tr key={replica.host}>
                 <th scope="row">
@@ -53,8 +45,8 @@ export function ReplicaTable({ path, hasSiblings }: { readonly path: string; rea
           </Table>
           {value.hints.slice(0, hintsShown).map(({ target, keeper, age_ms: ageMs }, index) => (
             <p key={index}>
-              {oneLine(keeper, 64)} has kept a write for {oneLine(target, 64)} for {durationText(ageMs)}, and delivers it once
-              that host is up.
+              {oneLine(keeper, 64)} has held a hint for {oneLine(target, 64)} for {durationText(ageMs)}, and delivers it once that
+              host is up.
             </p>
           ))}
         </>
@@ -68,7 +60,7 @@ function verdictOf({ agree, preference, partition, tombstone_waits: waits }: Exp
   const some = silent === 0 ? 'All replicas' : 'The replicas that answered'
   const deleted =
     waits === null ? '' : ` The key was deleted; a mark of that stays for a while${waits === '' ? '' : `: ${waits}`}.`
-  const text = agree ? `${some} agree.` : 'The replicas differ. Reading the key repairs them: choose Read again.'
+  const text = agree ? `${some} agree.` : 'The replicas differ. Reading the key repairs them: choose Refresh.'
   return `${text} The key is in partition ${partition}.${deleted}`
 }
 

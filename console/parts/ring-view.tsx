@@ -156,7 +156,7 @@ function KeyPlace({ lookup: { typed, type, bucket, failure, place }, reachable }
     <div class="key-place" role="search" aria-label="Place of a key">
       <div class="controls">
         <label>
-          Find the place of a key
+          Locate a key
           <input
             class="key"
             spellcheck={false}

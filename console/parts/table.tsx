@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { counted } from '../model/text.ts'
+import { counted, grouped } from '../model/text.ts'
 
 /** The class of a column. `wide` columns are hidden on narrow screens. */
 type Kind = 'number' | 'wide' | 'wide number'
@@ -55,6 +55,8 @@ interface SortedTableProps<T> {
   readonly noun: string
   /** Number of rows shown at first. */
   readonly first?: number
+  /** Whether the other rows come in pages of that size, instead of all at once. */
+  readonly isPaged?: boolean
 }
 
 const collator = new Intl.Collator('en', { numeric: true })
@@ -65,11 +67,12 @@ export function inOrder(one: number | string, other: number | string): number {
 }
 
 /** A table that a click on a heading sorts. Numbers begin with the largest. */
-export function SortedTable<T>({ columns, rows, keyOf, noun, first = 12 }: SortedTableProps<T>) {
+export function SortedTable<T>({ columns, rows, keyOf, noun, first = 12, isPaged = false }: SortedTableProps<T>) {
   const [order, setOrder] = useState({ heading: '', sign: 1 })
   const by = columns.find(({ heading }) => heading === order.heading)?.by
   const sorted = by === undefined ? rows : rows.toSorted((one, other) => order.sign * inOrder(by(one), by(other)))
-  const [shown, more] = useFirstOf(sorted, first, noun)
+  const [page, beginning] = [usePageOf(sorted, first, noun), useFirstOf(sorted, first, noun)]
+  const [shown, more] = isPaged ? page : beginning
   const choose = ({ heading, kind }: SortedColumn<T>): void =>
     setOrder({ heading, sign: heading === order.heading ? -order.sign : kind?.endsWith('number') === true ? -1 : 1 })
   const direction = order.sign > 0 ? 'ascending' : 'descending'
@@ -117,6 +120,29 @@ export function SortedTable<T>({ columns, rows, keyOf, noun, first = 12 }: Sorte
       {more}
     </div>
   )
+}
+
+/** One page of a long list, and the buttons that lead to the others. */
+function usePageOf<T>(items: readonly T[], size: number, noun: string): readonly [shown: readonly T[], more: ComponentChildren] {
+  const [wanted, setWanted] = useState(0)
+  if (items.length <= size) return [items, null]
+  // The list may have become shorter.
+  const page = Math.min(wanted, Math.ceil(items.length / size) - 1)
+  const [from, to] = [page * size, Math.min(items.length, (page + 1) * size)]
+  const buttons = (
+    <p class="actions pages">
+      <button type="button" disabled={page === 0} onClick={() => setWanted(page - 1)}>
+        Previous page
+      </button>
+      <button type="button" disabled={to === items.length} onClick={() => setWanted(page + 1)}>
+        Next page
+      </button>
+      <span class="muted">
+        {grouped(from + 1)} to {grouped(to)} of {counted(items.length, noun)}
+      </span>
+    </p>
+  )
+  return [items.slice(from, to), buttons]
 }
 
 /**

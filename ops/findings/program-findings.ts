@@ -1,12 +1,16 @@
 import { StoreError } from '../../api/client/errors.ts'
 import { counted, durationText } from '../../api/wording.ts'
 import type { GroupShown, GroupsShown } from '../groups/groups.ts'
-import type { JobBucketShown, JobCause, JobsShown } from '../jobs/job-words.ts'
+import { failuresOf } from '../jobs/job-failures.ts'
+import type { FailedCounts, JobBucketShown, JobsShown } from '../jobs/job-words.ts'
 import type { Finding } from './finding.ts'
 
 /** The thresholds of the alerts. */
 const failingMsMax = 2 * 60_000
 const behindMsMax = 5 * 60_000
+
+/** Names of jobs in one finding. */
+const namesMax = 3
 
 /** A list that could not be read. It has only the code of the fault, whose text may name what grants hide. */
 interface Unread {
@@ -31,22 +35,21 @@ export function unreadFinding(what: string, { unread }: Unread, command = what):
 /** What is wrong with the work of users' programs. */
 export function programFindings({ jobs = { buckets: [], jobs: [] }, groups = { groups: [] } }: ProgramFacts): Finding[] {
   return [
-    ...('unread' in jobs ? [unreadFinding('jobs', jobs)] : jobs.buckets.flatMap(each => jobFindings(each, jobs.causes ?? []))),
+    ...('unread' in jobs ? [unreadFinding('jobs', jobs)] : jobs.buckets.flatMap(each => jobFindings(each, jobs))),
     ...('unread' in groups ? [unreadFinding('groups', groups)] : groups.groups.flatMap(each => groupFinding(each) ?? []))
   ]
 }
 
-function jobFindings(shown: JobBucketShown, causes: readonly JobCause[]): Finding[] {
+function jobFindings(shown: JobBucketShown, jobs: JobsShown): Finding[] {
   const { bucket, more = false, failure, oldest_due_ms: dueMs = 0, oldest_failing_ms: failingMs = 0 } = shown
   const listing = `carillon jobs --bucket ${bucket}`
   const retry = `fix the cause, then run carillon jobs retry --all --bucket ${bucket}`
   const about = (state: 'parked' | 'failing' | 'late', isProblem: boolean, remedy: string, oldestMs?: number): Finding[] => {
     const count = shown[state] ?? 0
     if (count === 0) return []
-    const cause = causes.find(each => each.bucket === bucket && state !== 'late' && each[state] > 0)
     const what = `${more ? 'at least ' : ''}${counted(count, 'job')} of ${bucket} ${count === 1 ? 'is' : 'are'} ${state}`
     const age = oldestMs === undefined ? '' : `, for up to ${durationText(oldestMs / 1_000)}`
-    const why = cause === undefined ? '' : `: the job ${cause.name} failed with “${cause.error}”`
+    const why = state === 'late' ? '' : failureText(jobs, shown, state)
     return [found(isProblem, `jobs_${state}`, what + age + why, remedy)]
   }
   return [
@@ -57,6 +60,23 @@ function jobFindings(shown: JobBucketShown, causes: readonly JobCause[]): Findin
       ? []
       : [found(false, 'jobs_unmeasured', `the jobs of ${bucket} could not be counted`, `see the reason in ${listing}`)])
   ]
+}
+
+/** The names with the most jobs in a state, and an error of the first, after a colon. Empty if the caller sees none. */
+function failureText({ failures, causes = [] }: JobsShown, shown: JobBucketShown, state: keyof FailedCounts): string {
+  const having = <T extends FailedCounts>(rows: readonly T[]): T[] =>
+    rows.filter(row => row[state] > 0).sort((one, other) => other[state] - one[state])
+  const named = having((failures ?? failuresOf(causes)).filter(({ bucket }) => bucket === shown.bucket)).slice(0, namesMax)
+  const [first] = named
+  if (first === undefined) return ''
+  const rest = named.reduce((count, row) => count - row[state], shown[state] ?? 0)
+  // Hosts of earlier releases send only the most frequent errors, so the rest may have the same names.
+  const bound = failures === undefined && rest > 0 ? 'at least ' : ''
+  const names = [...named.map(row => `${bound}${row[state]} named ${row.name}`), ...(rest > 0 ? [`and ${rest} more`] : [])]
+  const [commonest] = having(first.errors)
+  if (commonest === undefined) return `: ${names.join(', ')}`
+  const error = `the job ${first.name} failed with “${commonest.error}”${commonest[state] < first[state] ? ', among other errors' : ''}`
+  return names.length === 1 ? `: ${error}` : `: ${names.join(', ')}; ${error}`
 }
 
 function groupFinding(group: GroupShown): Finding | undefined {

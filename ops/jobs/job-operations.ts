@@ -80,7 +80,18 @@ export const jobOperations = {
       causes: objects(
         { bucket: text(), name: text(), error: text(), failing: whole(), parked: whole(), keys: texts() },
         'The most frequent errors of the parked and failing jobs that the caller may read, if there are any'
-      )
+      ),
+      failures: objects(
+        {
+          bucket: text(),
+          name: text(),
+          failing: whole(),
+          parked: whole(),
+          errors: objects({ error: text(), failing: whole(), parked: whole() }, 'The most frequent ones')
+        },
+        'The same jobs by name: the names with the most failed jobs, if there are any'
+      ),
+      unreadable: whole('Counted jobs whose keys the caller may not read, if there are any')
     }),
     errors: [400, 404, 503],
     handle: (admin, { bucket, limit }, { sender }) => admin.jobs.list(sender, bucket, limit)

@@ -13,7 +13,7 @@ import {
   pointersDueBy,
   retriesAfter
 } from './job-pages.ts'
-import type { JobCause, JobCounts, JobShown } from './job-words.ts'
+import type { JobCounts, JobShown } from './job-words.ts'
 
 /** The oldest jobs of a bucket whose time has come, its next retries, and its oldest parked ones. */
 export interface JobSurvey {
@@ -28,9 +28,6 @@ export interface JobSurvey {
 const lateAfterMs = 60_000
 /** No further page is begun after this time. */
 const surveyMsMax = 5_000
-/** With the longest keys, this many causes still fit into a reply beside a full list. */
-const causesMax = 20
-const causeKeysMax = 3
 const noQuorum = 'too few hosts answer, so jobs may not run either: see carillon status'
 const hidden = 'stale or deleted pointers hide its jobs: start any hosts that are down, and run carillon jobs repair'
 
@@ -95,20 +92,6 @@ export function countsOf(jobs: readonly JobShown[]): JobCounts {
   }
 }
 
-/** Groups the parked and failing jobs by bucket, name and error. The largest groups come first. */
-export function causesOf(jobs: readonly JobShown[]): JobCause[] {
-  const causes = new Map<string, JobCause>()
-  for (const { bucket, name, error, key, state, failing_ms: failingMs } of jobs) {
-    if (state !== 'parked' && failingMs === null) continue
-    const id = `${bucket} ${name} ${error}`
-    const cause = causes.get(id) ?? { bucket, name, error: error ?? '', failing: 0, parked: 0, keys: [] }
-    const count = state === 'parked' ? 'parked' : 'failing'
-    causes.set(id, { ...cause, [count]: cause[count] + 1, keys: [...cause.keys, key].slice(0, causeKeysMax) })
-  }
-  const sizeOf = ({ failing, parked }: JobCause): number => failing + parked
-  return [...causes.values()].sort((one, other) => sizeOf(other) - sizeOf(one)).slice(0, causesMax)
-}
-
 /** @param bucket the label */
 export function jobMetrics({ jobs, failure }: JobSurvey, bucket: string): MetricSnapshot[] {
   const [metrics, labels] = [new MetricRegistry(), { bucket }]
@@ -122,7 +105,7 @@ export function jobMetrics({ jobs, failure }: JobSurvey, bucket: string): Metric
   metrics
     .gauge('jobs_failing_seconds', 'How long the oldest failing job has failed', labels, { over: 'max' })
     .set(failingMs / 1_000)
-  metrics.gauge('jobs_parked', 'Jobs that have used up their attempts', labels).set(parked)
+  metrics.gauge('jobs_parked', 'Jobs that have used up their attempts, or failed permanently', labels).set(parked)
   metrics.gauge('jobs_due_seconds', 'How long the oldest due job has waited', labels, { over: 'max' }).set(oldestMs / 1_000)
   return metrics.snapshot()
 }

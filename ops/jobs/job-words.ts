@@ -20,13 +20,25 @@ export interface JobShown extends JobNamed {
   readonly failing_ms: number | null
 }
 
+export type FailedCounts = Pick<JobCounts, 'failing' | 'parked'>
+
+export function failedIn({ failing = 0, parked = 0 }: Partial<FailedCounts>): number {
+  return failing + parked
+}
+
+/** The parked and failing jobs that have the same name. */
+export interface JobFailure extends FailedCounts {
+  readonly bucket: string
+  readonly name: string
+  /** The most frequent few, in that order. */
+  readonly errors: readonly (FailedCounts & { readonly error: string })[]
+}
+
 /** The parked and failing jobs that have the same name and error. */
-export interface JobCause {
+export interface JobCause extends FailedCounts {
   readonly bucket: string
   readonly name: string
   readonly error: string
-  readonly failing: number
-  readonly parked: number
   /** The keys of the oldest few. */
   readonly keys: readonly string[]
 }
@@ -62,6 +74,10 @@ export interface JobsShown {
   readonly jobs: readonly JobShown[]
   /** Absent if there are none. */
   readonly causes?: readonly JobCause[]
+  /** Absent if there are none, or if the host runs a release before 0.5.0. */
+  readonly failures?: readonly JobFailure[]
+  /** Counted jobs whose keys the caller may not read. Absent if there are none. */
+  readonly unreadable?: number
 }
 
 export type JobVerb = 'retry' | 'cancel'
@@ -103,15 +119,39 @@ export interface JobsRepaired {
   readonly stale: number
 }
 
-/** Sentences about all that the counts and the list leave out. */
-export function remarksOn({ buckets, jobs }: JobsShown): string[] {
+/** Sentences about what the counts leave out. */
+export function remarksOnCounts({ buckets }: JobsShown): string[] {
   const remarks = buckets.flatMap(({ bucket, other_datacenter: home, failure, more }) => {
     if (home !== null) return `The jobs of ${bucket} are decided by datacenter ${home}: ask there.`
     if (failure !== undefined) return `The jobs of ${bucket} could not be counted: ${failure}.`
     return more === true ? `Only the oldest jobs of ${bucket} were counted: there may be more.` : []
   })
+  return [...remarks, 'Jobs that are scheduled for later are neither counted nor listed, unless they are failing.']
+}
+
+export function remarksOnFailures({ buckets, failures, unreadable }: JobsShown): string[] {
+  const count = failures === undefined ? 0 : failedBeyond(buckets, failures)
+  const reason = `with rarer names${unreadable === undefined ? '' : ', or outside your grants'}`
+  return count > 0 ? [`The failures by name leave out ${counted(count, 'job')} ${reason}.`] : []
+}
+
+export function remarksOnList({ buckets, jobs, unreadable = 0 }: JobsShown): string[] {
   const count = buckets.reduce((sum, { running = 0, due = 0, parked = 0, total = running + due + parked }) => sum + total, 0)
-  if (count > jobs.length)
-    remarks.push(`The list has ${jobs.length} of ${count}: the oldest jobs of each state that your grants cover.`)
-  return remarks
+  return [
+    ...(count - unreadable > jobs.length ? [`The list has ${jobs.length} of ${count} jobs: the oldest of each state.`] : []),
+    ...(unreadable > 0 ? [`The list leaves out ${counted(unreadable, 'job')} outside your grants.`] : [])
+  ]
+}
+
+/** The first `count` errors of a name, and a line for the jobs that have others. */
+export function errorLines(failure: JobFailure, count?: number): string[] {
+  const errors = failure.errors.slice(0, count)
+  const rest = failedBeyond([failure], errors)
+  const others = rest === 0 ? [] : [`${rest} with ${rest === 1 ? 'another error' : 'other errors'}`]
+  return [...errors.map(each => `${failedIn(each)} × ${each.error}`), ...others]
+}
+
+function failedBeyond(all: readonly Partial<FailedCounts>[], shown: readonly FailedCounts[]): number {
+  const sumOf = (rows: typeof all): number => rows.reduce((sum, row) => sum + failedIn(row), 0)
+  return sumOf(all) - sumOf(shown)
 }

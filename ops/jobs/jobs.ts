@@ -28,8 +28,9 @@ import { prometheusText } from '../../runtime/metrics/prometheus.ts'
 import { fittingRows } from '../list-page.ts'
 import { SharedAnswers } from '../shared-answers.ts'
 import { changeFailed, failedRanges } from './failed-jobs.ts'
+import { causesOf, failuresOf } from './job-failures.ts'
 import { JobPages, jobRequestMs, parkedPointers, pointersDueBy } from './job-pages.ts'
-import { causesOf, countsOf, jobMetrics, type JobSurvey, surveyJobs } from './job-survey.ts'
+import { countsOf, jobMetrics, type JobSurvey, surveyJobs } from './job-survey.ts'
 import type { JobBucketNamed, JobBucketShown, JobNamed, JobsChangedStep, JobsRepaired, JobsShown, JobVerb } from './job-words.ts'
 
 export interface JobQuery {
@@ -46,6 +47,9 @@ type FailedJobsQuery = Readonly<Record<'bucket' | 'name' | 'error' | 'cursor', s
 /** If counting the jobs takes longer, metrics show the previous count. */
 const metricsWaitMs = 1_000
 const surveysInFlightMax = 4
+/** With the longest keys, this many causes still fit into a reply beside a full list. */
+const causesMax = 20
+const failuresMax = 100
 const repairPasses = ['records', 'due', 'parked'] as const
 /** The index of the pass, the time at which the work began, and the cursor of the pass's listing. */
 const stepCursor = /^(\d)\.(\d{1,14})\.(.*)$/
@@ -98,10 +102,14 @@ export class JobAdmin {
       .flatMap(({ jobs }) => jobs.filter(({ bucket, key }) => mayUse(access, 'read', keyOfText(bucket, key))))
       .sort((one, other) => other.age_ms - one.age_ms)
     const causes = causesOf(readable)
+    const failures = failuresOf(causes).slice(0, failuresMax)
+    const unreadable = buckets.reduce((sum, { total = 0 }) => sum + total, 0) - readable.length
+    const oldest = shownStates.flatMap(state => readable.filter(job => job.state === state).slice(0, limit))
     return {
       buckets,
-      ...(causes.length > 0 && { causes }),
-      jobs: fittingRows(shownStates.flatMap(state => readable.filter(job => job.state === state).slice(0, limit)))
+      ...(causes.length > 0 && { causes: causes.slice(0, causesMax), failures }),
+      ...(unreadable > 0 && { unreadable }),
+      jobs: fittingRows(oldest, Buffer.byteLength(JSON.stringify(failures)))
     }
   }
 

@@ -1,5 +1,6 @@
 import t, { type Test } from 'tap'
 import { testStore } from '../../deploy/testing/test-store.ts'
+import { programFindings } from '../../ops/findings/program-findings.ts'
 import { changeSteps } from '../../ops/jobs/job-words.ts'
 import { fits } from '../patterns.ts'
 
@@ -36,6 +37,25 @@ t.test('jobs fail for minutes, and one is set again → failing since the first 
   fits(t, await counts(), { failing: 1, total: 1 })
   await store.advance(600_000)
   t.same(await found(), [])
+})
+
+t.test('most parked jobs have errors of their own → their name comes first, and the rest is counted', async t => {
+  const { store, invoices } = await invoicesOf(t)
+  for (const [name, count] of Object.entries({ fax: 3, print: 25, sign: 2, file: 1 }))
+    for (let at = 0; at < count; at++) await invoices.update(`${name}-${at}`, (_, jobs) => (jobs.set(name, null), 1))
+  let sheets = 0
+  const print = () => Promise.reject(new Error(`sheet ${sheets++} is stuck`))
+  const busy = () => Promise.reject(new Error('busy'))
+  void invoices.work({ print, fax: busy, sign: busy, file: busy }, { ...patient, attempts: 1 })
+  await store.advance(20_000)
+  const { failures, ...earlier } = await store.admin('jobs')
+  t.same(
+    failures!.map(({ name, parked, errors }) => `${name} ${parked} ${errors.length}`),
+    ['print 25 3', 'fax 3 1', 'sign 2 1', 'file 1 1']
+  )
+  const { detail } = (await store.admin('findings')).findings.find(({ code }) => code === 'jobs_parked')!
+  t.match(detail, /: 25 named print, 3 named fax, 2 named sign, and 1 more; the job print failed with “sheet .*”, among other/)
+  t.match(programFindings({ jobs: earlier })[0]!.detail, /: at least 1[78] named print,/, 'from a host that sends only causes')
 })
 
 t.test('a job is replaced during each attempt → its successor is failing until an attempt succeeds', async t => {

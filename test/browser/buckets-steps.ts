@@ -17,7 +17,7 @@ async function openBucket(page: Page, bucket: string): Promise<void> {
 }
 
 async function openKey(page: Page, key: string): Promise<void> {
-  await page.getByLabel('Key, or its beginning').fill(key)
+  await page.getByLabel('Key or prefix').fill(key)
   await page.getByRole('button', { name: 'Open this key' }).click()
   await page.getByRole('heading', { name: key, exact: true }).waitFor()
 }
@@ -44,7 +44,7 @@ export const bucketsSteps: Steps = {
         .getByRole('row', { name: /^cart 2 values \["bread"\] 9 B/ })
         .getByRole('link')
         .click()
-      await page.getByText('This key has 2 values, because').waitFor()
+      await page.getByText('This key has 2 values (siblings), because').waitFor()
       const milk = page.getByRole('region', { name: /^Value/ }).filter({ hasText: 'milk' })
       await milk.getByText(/^Written through host-\d at .*\d\d:\d\d:\d\d\.\d{3}$/).waitFor()
       await milk.getByText('Has 2 lines that value 1 lacks, and lacks 1 of its lines.').waitFor()
@@ -69,7 +69,7 @@ export const bucketsSteps: Steps = {
       const third = `http://127.0.0.1:${cluster.hosts[2]!.httpPort}/api/v1/buckets/default/keys/cart`
       const stored = await fetch(third, { headers: { authorization: `Bearer ${token}` } })
       t.equal(await stored.text(), '["milk",12345678901234567890,"<b>"]')
-      await page.getByLabel('Key, or its beginning').fill('note')
+      await page.getByLabel('Key or prefix').fill('note')
       await page.getByRole('button', { name: 'Open this key' }).click()
       await page.getByText(/, expires in (?:59 min|1 h)/).waitFor()
       await page.getByRole('button', { name: 'Edit' }).click()
@@ -242,7 +242,7 @@ export const bucketsSteps: Steps = {
       await openBucket(writer, 'orders')
       await writer.getByRole('link', { name: 'eu-old' }).waitFor()
       t.equal(await writer.getByRole('link', { name: 'us-1' }).count(), 0)
-      await writer.getByLabel('Key, or its beginning').fill('eu-o')
+      await writer.getByLabel('Key or prefix').fill('eu-o')
       await writer.keyboard.press('Enter')
       await writer.getByRole('heading', { name: 'Keys that begin with eu-o' }).waitFor()
       await confirm(writer, 'Clear these keys', 'orders')

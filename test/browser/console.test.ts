@@ -89,7 +89,7 @@ t.test('the console, followed by what a user sees', { skip: path === undefined &
     await page.setViewportSize({ width: 390, height: 844 })
     for (const name of await links.allInnerTexts()) {
       await links.getByText(name, { exact: true }).press('Enter')
-      await page.locator('a[aria-current=page]', { hasText: name }).waitFor()
+      await page.locator('header a[aria-current=page]', { hasText: name }).waitFor()
       t.equal(await page.evaluate('document.documentElement.scrollWidth'), 390, name)
     }
     await page.setViewportSize({ width: 1_280, height: 900 })
@@ -109,7 +109,7 @@ t.test('the console, followed by what a user sees', { skip: path === undefined &
       ['Load', 'Show 32 more clients'],
       ['Data', 'Show 375 more buckets'],
       ['Actors', 'vnode-8'],
-      ['Moves and repair', 'Show 188 more jobs']
+      ['Moves and repair', 'Show 188 more tasks']
     ] as const) {
       await large.getByRole('link', { name, exact: true }).press('Enter')
       await large.getByText(text).first().waitFor()

@@ -59,6 +59,7 @@ export const groupsSteps: Steps = {
       await group.getByText('failing').waitFor()
       t.same(await group.getByRole('button').allInnerTexts(), ['Reset'])
       const row = page.getByRole('row', { name: key })
+      await row.getByRole('link', { name: key }).waitFor()
       await row.getByRole('button', { name: 'Skip' }).click()
       await page.getByRole('dialog').getByRole('button', { name: 'Skip' }).click()
       await row.waitFor({ state: 'detached' })

@@ -19,18 +19,18 @@ export const hostSteps: Steps = {
         await tile(page, name).filter({ hasText: value }).waitFor()
     })
 
-    await t.test('the charts → a line for each host, earlier values by pointer and by keys, and a time range', async () => {
+    await t.test('the charts → a line for each host, earlier values by pointer and by keys, and a time range', async t => {
       await visit(page, 'Load')
       const memory = chart(page, 'Memory')
       for (const host of ['host-1', 'host-2', 'host-3']) await memory.getByText(new RegExp(`^${host} [\\d.]+ [MG]iB$`)).waitFor()
       await page.getByRole('button', { name: '60 min' }).click()
-      await memory.locator('[aria-valuemax="359"] .u-over').hover()
-      // Half an hour ago, the hosts did not run.
-      await memory.getByText('host-1 –').waitFor()
+      await memory.locator('.u-over').hover()
+      t.ok(Number(await memory.getByRole('slider').getAttribute('aria-valuemax')) < 180, 'the axis covers only the history')
       await chart(page, 'Requests').locator('time').waitFor()
       await page.getByRole('heading', { level: 1 }).hover()
-      await memory.locator('[aria-valuenow="359"]').press('ArrowLeft')
-      await memory.locator('[aria-valuenow="358"]').waitFor()
+      await memory.locator('time').waitFor({ state: 'detached' })
+      await memory.getByRole('slider').press('ArrowLeft')
+      await memory.locator('time').waitFor()
     })
 
     await t.test('the disks → whether they last the night, own files apart from others, sorted on request', async t => {
@@ -66,7 +66,7 @@ export const hostSteps: Steps = {
         .getByText(/^\d+\.\d+\.\d+/)
         .waitFor()
       await region(page, 'Background work')
-        .getByRole('row', { name: /^deliver writes kept for host-1/ })
+        .getByRole('row', { name: /^hand off hints to host-1/ })
         .waitFor()
       await region(page, 'Its log').getByRole('listitem').first().waitFor()
       await page.getByRole('button', { name: 'Compact' }).click()

@@ -25,7 +25,7 @@ export const ringSteps: Steps = {
       await ring.getByRole('button', { name: 'By owner' }).press('Enter')
       const { partition } = (await (await api('GET', 'explain/carts/alice')).json()) as Explanation
       await ring.getByLabel('In bucket').fill('carts')
-      await ring.getByLabel('Find the place of a key').fill('alice')
+      await ring.getByLabel('Locate a key').fill('alice')
       await ring.getByRole('link', { name: 'Open the key' }).waitFor()
       await pointsAt(partition)
       t.same(await ring.getByRole('link', { name: /^host-/ }).allInnerTexts(), owners[partition])
@@ -78,7 +78,7 @@ export const ringSteps: Steps = {
   async restricted(t, { writer }) {
     await t.test('a writer types a key → its place in the writer’s own bucket, and a refusal for another bucket', async () => {
       await visit(writer, 'Overview')
-      await writer.getByLabel('Find the place of a key').fill('eu-1')
+      await writer.getByLabel('Locate a key').fill('eu-1')
       await ringIn(writer).getByRole('link', { name: 'Open the key' }).waitFor()
       await writer.getByLabel('In bucket').fill('salaries')
       await ringIn(writer).getByRole('alert').getByText('may not read').waitFor()

@@ -63,7 +63,7 @@ t.test('a handoff worker was lost, and has left the tree → its entry says who 
   const thread = actor('system', 'thread', { actor_crashes: listed })
   const entries = (loss: Partial<WorkLoss>) =>
     crashesOf('a', thread, [handoff({ at_ms: 6, cause: 'crash', successor: 'new', completed: true, ...loss })])
-  const text = 'Job: deliver writes kept for b (completed)'
+  const text = 'Task: hand off hints to b (completed)'
   fits(t, entries({}), [{ reason: 'no room', restartedBy: 'work', work: { title: 'a new worker took over', text } }])
   fits(t, entries({ successor: null, completed: false }), [{ work: { isTaken: false, text: /waits for its turn/ } }])
   fits(t, entries({ cause: 'silence' }), [{ event: 'fell silent', restartedBy: null, work: { isTaken: true } }])

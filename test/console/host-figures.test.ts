@@ -9,7 +9,7 @@ import {
   highestLines,
   joinedFigure,
   jointTimes,
-  latestText,
+  jointValue,
   limitConcerns,
   loadSentence,
   measures,
@@ -126,20 +126,24 @@ t.test('forecast: a host of an earlier release → nothing is claimed about its 
   const { data_bytes: __, ...known } = figures
   const earlier = { ...rest, figures: known } as HostHistoryShown
   fits(t, diskConcerns([earlier]), [{ cause: /are in use\. Full in 5 h, at its recent pace\. A full disk/ }])
-  t.equal(latestText(earlier, measures.data), '–')
+  t.equal(jointValue([earlier])(measures.data.read), null)
 })
 
-t.test('charts: a range longer than the history, and more hosts than colours → the whole range, the highest lines', async t => {
-  const histories = [historyOf({ host: 'a', gets: [12] }), historyOf({ host: 'b', gets: [30] })]
-  t.same(rangeTimes(histories, 3), [580, 590, 600])
-  t.equal(rangeTimes(histories, 90)[0], 600 - 890)
-  t.same(rangeTimes([], 3), [])
-  const lines = [[1, 5], [null], [9, 0], [2, 2]].map(values => ({ values }))
-  t.same(highestLines(lines, 2), [lines[0], lines[2]])
-  t.equal(loadSentence(histories), '2 hosts serve 42 requests a second, and none fails.')
-  const failing = { ...histories[0]!, figures: { ...histories[0]!.figures, failed_per_second: [1.5] } }
-  t.equal(loadSentence([failing]), 'a serves 12 requests a second, and 1.5 a second fail.')
-})
+t.test(
+  'charts: a range longer than the history, and more hosts than colours → the history or a minute, the highest lines',
+  async t => {
+    const histories = [historyOf({ host: 'a', gets: [12] }), historyOf({ host: 'b', gets: [30] })]
+    t.same(rangeTimes(histories, 3), [580, 590, 600])
+    t.same(rangeTimes(histories, 90), jointTimes(histories))
+    t.equal(rangeTimes([{ ...histories[0]!, times: [600], seconds: [10] }], 90)[0], 540)
+    t.same(rangeTimes([], 3), [])
+    const lines = [[1, 5], [null], [9, 0], [2, 2]].map(values => ({ values }))
+    t.same(highestLines(lines, 2), [lines[0], lines[2]])
+    t.equal(loadSentence(histories), '2 hosts serve 42 requests a second, and none fails.')
+    const failing = { ...histories[0]!, figures: { ...histories[0]!.figures, failed_per_second: [1.5] } }
+    t.equal(loadSentence([failing]), 'a serves 12 requests a second, and 1.5 a second fail.')
+  }
+)
 
 t.test('background work of a host → the kinds that take 1 % of a thread or more, and what holds them back', async t => {
   const busy = { work: { transfer: 0.5, scrub: 0.002 }, held_back: { cpu: 0.2 } }

@@ -39,10 +39,10 @@ t.test('repair work → what runs and what waits, in words', async t => {
       { host: 'c', reached: false, items: [] }
     ]
   } as unknown as WorkShown
-  t.equal(workSentence(work), '1 job runs. 1 job waits for hosts that are down or moving. No answer from c.')
+  t.equal(workSentence(work), '1 task runs. 1 task waits for hosts that are down or moving. No answer from c.')
   const rows = notableWork(work)
   t.strictSame(
     rows.map(row => `${workWords(row.item)}: ${waitWords(row)}`),
-    ['compare replicas with b: running', 'deliver writes kept for c: waits until c is up']
+    ['compare replicas with b: running', 'hand off hints to c: waits until c is up']
   )
 })

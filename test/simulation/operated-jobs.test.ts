@@ -260,6 +260,14 @@ t.test('more than a page of parked jobs → status reports them, and one command
   t.equal(await found(accessOf('o', 'operator', [])), '262 jobs of orders are parked')
   t.notMatch((await rig.carillon('status', accessOf('s', 'reader', []))).out, /orders|mailbox/)
   t.match((await rig.carillon('status')).out, /problem +262 jobs of orders are parked/)
+  const { out } = await rig.carillon('jobs')
+  t.match(out, /mail +orders +262 +0 +262 × no such mailbox.*scheduled for later.*21 of 263 jobs/s)
+  t.notMatch(out, /grants/)
+  t.match(
+    (await rig.carillon('jobs', accessOf('o', 'operator', grants))).out,
+    /mail +orders +2 .*leave out 260 jobs.*261 jobs outside/s
+  )
+  t.notMatch((await rig.carillon('jobs --json', accessOf('r', 'reader', grants))).out, /unreadable|"parked":26/)
 
   for (const words of ['retry', 'retry k0', 'retry k0 --all', 'cancel k0 mail --name mail'])
     fits(t, await rig.carillon(`jobs ${words}`), { status: 2 }, words)
