@@ -8,6 +8,14 @@ export const placesMin = 8
 const placesMax = 128
 /** A request that takes less than this share of its timeout adds a place, if others wait. A slower one removes a place. */
 const quickShare = 1 / 8
+/**
+ * A request stops waiting when it has this many times as long left as recent ones took, within these shares of its timeout.
+ * Lower: more of a burst is served, but a shorter stall makes begun requests time out.
+ */
+const reserveFactor = 2
+const [reserveShareMin, reserveShareMax] = [1 / 8, 1 / 2]
+/** How much of the slowest request's time is still remembered after one more has ended. */
+const fading = 1 - 1 / placesMax
 /** Most requests that wait, and most bytes of them. */
 export const waitingMax = 8192
 const waitingBytesMax = 64 * 1024 * 1024
@@ -22,20 +30,23 @@ export interface IntakePorts extends Pick<RecordPorts, 'nowMs' | 'pause' | 'time
 
 interface Entry {
   readonly bytes: number
-  /** When it has to stop waiting, or to give up its place. */
-  untilMs: number
+  readonly timeoutMs: number
+  /** Since when it waits, or has its place. */
+  sinceMs: number
   decide(isAdmitted: boolean): void
 }
 
 /**
  * Admits the requests for jobs at one door. A write takes four steps, so too many at once would all run out of time half-way.
- * The others wait for up to half of their timeout, and are then refused before anything is written for them.
+ * The others wait while they could still finish in time, and are then refused before anything is written for them.
  */
 export class JobIntake {
   readonly #running = new Set<Entry>()
   /** The oldest first. It is empty unless all places are taken. */
   readonly #waiting = new Set<Entry>()
   #places = placesMin
+  /** The time of the slowest recent request. */
+  #slowestMs = 0
   #waitingBytes = 0
   #isChecking = false
 
@@ -43,7 +54,9 @@ export class JobIntake {
   async run<T>(bytes: number, ports: IntakePorts, work: () => Promise<T>): Promise<T> {
     if (this.#waiting.size >= waitingMax || this.#waitingBytes >= waitingBytesMax) throw tooManyJobRequests
     let entry!: Entry
-    const admitted = new Promise<boolean>(decide => (entry = { bytes, untilMs: ports.startedMs + ports.timeoutMs / 2, decide }))
+    const admitted = new Promise<boolean>(
+      decide => (entry = { bytes, timeoutMs: ports.timeoutMs, sinceMs: ports.startedMs, decide })
+    )
     if (this.#running.size < this.#places) this.#begin(entry, ports.nowMs())
     else {
       this.#waiting.add(entry)
@@ -51,12 +64,13 @@ export class JobIntake {
       if (!this.#isChecking) void this.#keepChecking(ports)
     }
     if (!(await admitted)) throw tooManyJobRequests
-    const begunMs = ports.nowMs()
     try {
       return await work()
     } finally {
       this.#running.delete(entry)
-      this.#adapt(ports.nowMs() - begunMs < ports.timeoutMs * quickShare)
+      const tookMs = ports.nowMs() - entry.sinceMs
+      this.#slowestMs = Math.max(tookMs, this.#slowestMs * fading)
+      this.#adapt(tookMs < ports.timeoutMs * quickShare)
       this.#fillPlaces(ports.nowMs())
     }
   }
@@ -73,8 +87,11 @@ export class JobIntake {
     while (this.#waiting.size > 0) {
       await ports.pause(checkMs)
       const nowMs = ports.nowMs()
-      for (const entry of this.#running) if (entry.untilMs <= nowMs) this.#running.delete(entry)
-      for (const entry of this.#waiting) if (entry.untilMs <= nowMs) this.#endWait(entry, nowMs)
+      for (const entry of this.#running) {
+        this.#slowestMs = Math.max(this.#slowestMs, nowMs - entry.sinceMs)
+        if (nowMs - entry.sinceMs >= stuckMs) this.#running.delete(entry)
+      }
+      for (const entry of this.#waiting) if (this.#isTooLate(entry, nowMs)) this.#endWait(entry, nowMs)
       this.#fillPlaces(nowMs)
     }
     this.#isChecking = false
@@ -87,15 +104,23 @@ export class JobIntake {
     }
   }
 
+  #isTooLate({ sinceMs, timeoutMs }: Entry, nowMs: number): boolean {
+    const reserveMs = Math.max(
+      timeoutMs * reserveShareMin,
+      Math.min(timeoutMs * reserveShareMax, reserveFactor * this.#slowestMs)
+    )
+    return nowMs + reserveMs >= sinceMs + timeoutMs
+  }
+
   #endWait(entry: Entry, nowMs: number): void {
     this.#waiting.delete(entry)
     this.#waitingBytes -= entry.bytes
-    if (entry.untilMs <= nowMs) entry.decide(false)
+    if (this.#isTooLate(entry, nowMs)) entry.decide(false)
     else this.#begin(entry, nowMs)
   }
 
   #begin(entry: Entry, nowMs: number): void {
-    entry.untilMs = nowMs + stuckMs
+    entry.sinceMs = nowMs
     this.#running.add(entry)
     entry.decide(true)
   }

@@ -31,13 +31,33 @@ function intakeRig() {
   return { send, countsAfter }
 }
 
-t.test('job intake: a burst → what begins in half of its timeout is done, and the rest is refused by then', async t => {
-  const { send, countsAfter } = intakeRig()
-  send(10 * placesMin, 300, 2_000)
-  send(1, 300, 10_000)
-  t.strictSame(await countsAfter(1_000), { begun: 4 * placesMin, done: 3 * placesMin, overloaded: 6 * placesMin })
-  t.equal((await countsAfter(500)).done, 4 * placesMin + 1)
-})
+for (const [workMs, waitMs, done] of [
+  [50, 1_750, 4_088],
+  [300, 1_400, 5 * placesMin],
+  [900, 1_000, 2 * placesMin]
+] as const)
+  t.test(
+    `job intake: a burst of requests that take ${workMs} of 2000 ms → they wait ${waitMs} ms, and all begun ones end in time`,
+    async t => {
+      const { send, countsAfter } = intakeRig()
+      send(5_000, workMs, 2_000)
+      t.equal((await countsAfter(waitMs - 50)).overloaded, undefined)
+      t.equal((await countsAfter(50)).overloaded, 5_000 - done)
+      t.strictSame(await countsAfter(1_950 - waitMs), { begun: done, done, overloaded: 5_000 - done })
+    }
+  )
+
+t.test(
+  'job intake: requests stall in a quick burst → those that wait are refused early, unless their timeout is longer',
+  async t => {
+    const { send, countsAfter } = intakeRig()
+    send(placesMin, 50, 2_000)
+    send(10 * placesMin, 1_500, 2_000)
+    send(1, 50, 10_000)
+    t.strictSame(await countsAfter(1_000), { begun: 3 * placesMin, done: placesMin, overloaded: 8 * placesMin })
+    t.equal((await countsAfter(950)).done, 3 * placesMin + 1)
+  }
+)
 
 t.test('job intake: quick requests double the places, slow ones give them back, and so does a pause', async t => {
   const { send, countsAfter } = intakeRig()
