@@ -1,3 +1,4 @@
+import type { Cancellable, Clock } from '../runtime/time/clock.ts'
 import type { Terminal } from './terminal.ts'
 
 /** Runs `work` with a signal that the first SIGINT or SIGTERM aborts, so that it can end cleanly. */
@@ -8,6 +9,28 @@ export async function interruptible<T>(terminal: Terminal, work: (signal: AbortS
     return await work(controller.signal)
   } finally {
     forget()
+  }
+}
+
+interface Grace {
+  readonly signal: AbortSignal
+  readonly clock: Clock
+  readonly ms: number
+  readonly expired: () => void
+}
+
+/** Waits for work that cannot be interrupted. Calls `expired` if it still runs `ms` after the signal aborts. */
+export async function withGrace<T>(work: Promise<T>, { signal, clock, ms, expired }: Grace): Promise<T> {
+  let timer: Cancellable | undefined
+  const onAbort = (): void => {
+    timer = clock.after(ms, expired)
+  }
+  signal.addEventListener('abort', onAbort)
+  try {
+    return await work
+  } finally {
+    signal.removeEventListener('abort', onAbort)
+    timer?.cancel()
   }
 }
 

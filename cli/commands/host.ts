@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { interruptible } from '../interruption.ts'
+import { interruptible, withGrace } from '../interruption.ts'
 import { CommandFailure, departed, type Terminal, UsageError } from '../terminal.ts'
 import type { FaultMessage } from '../../deploy/threads/fault-injection.ts'
 import { addHostOptions, configurationOf, type HostFlags } from './configuration.ts'
@@ -11,10 +11,13 @@ import type { HostStartError } from '../../deploy/host-start-error.ts'
 import { moduleOf } from '../../deploy/threads/thread-settings.ts'
 import { watchLauncher } from '../../deploy/machine/launcher-watch.ts'
 
+/** A start cannot be stopped cleanly, and may wait for minutes. After a signal, it has this long to finish. */
+const startGraceMs = 10_000
+
 export const notes = `
 SIGINT and SIGTERM stop the host gracefully, with exit status 0. SIGHUP reloads its certificate. A host that completes its leave
 also ends with 0. Exit status 3 means that an operator removed it, or that it had left before this start: do not start it again
-with this directory.
+with this directory. If a start has not finished ${startGraceMs / 1_000} s after SIGINT or SIGTERM, the process ends at once, which loses no data.
 
 Invalid settings end it with status 1. With CARILLON_INVALID_SETTINGS_STATUS=2 they end it with 2, so that a service manager can
 tell them from failures that a restart may fix.`
@@ -32,7 +35,8 @@ export function define(command: Command, terminal: Terminal): void {
     const renaming = renamingOf(configuration)
     if (renaming !== undefined) throw startFailure(settings.name, new HostStartError('data_refused', renaming))
     await interruptible(terminal, async signal => {
-      const host = await runMember(settings).catch(error => {
+      const grace = { signal, clock: terminal.clock, ms: startGraceMs, expired: () => void abandonStart(terminal, settings.name) }
+      const host = await withGrace(runMember(settings), grace).catch(error => {
         // Errors that the environment does not explain are bugs in Carillon. They keep their stack.
         throw error instanceof HostStartError ? startFailure(settings.name, error) : error
       })
@@ -67,6 +71,12 @@ function validConfiguration(flags: HostFlags): Configuration {
 /** The host's main thread has a bundle like the others. It holds its own copy of each class. */
 function hostModule(): Promise<typeof MainThread> {
   return import(moduleOf('host').href)
+}
+
+/** Ends the process by a signal, since an exit would wait for threads that hang. The next start recovers as after a crash. */
+async function abandonStart({ errors }: Terminal, name: string): Promise<void> {
+  await errors.write(`carillon: host ${name} was told to stop, and ends without finishing its start\n`)
+  process.removeAllListeners('SIGTERM').kill(process.pid, 'SIGTERM')
 }
 
 function startFailure(name: string, error: HostStartError): CommandFailure {

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { parse } from 'yaml'
+import { withGrace } from '../../cli/interruption.ts'
 import { logStartProgress } from '../../deploy/start-progress.ts'
 import { patience } from '../../model/patience.ts'
 import { type Log, silentLog } from '../../runtime/log.ts'
@@ -22,6 +23,23 @@ t.test('start: it takes 25 s → two lines say what it waits for, and none follo
     [{ seconds: 10 }, 'the start waits for nats-server'],
     [{ seconds: 20 }, 'the start waits for the thread api']
   ])
+})
+
+t.test('start: a signal arrives → only a start that outlasts its grace is abandoned', async t => {
+  const isAbandoned = async (signalMs: number, startMs: number): Promise<boolean> => {
+    const [clock, stop] = [new VirtualClock(), new AbortController()]
+    let hasExpired = false
+    clock.after(signalMs, () => stop.abort())
+    const start = new Promise<void>(resolve => clock.after(startMs, resolve))
+    const started = withGrace(start, { signal: stop.signal, clock, ms: 10_000, expired: () => (hasExpired = true) })
+    clock.run(startMs)
+    await started
+    clock.run(500_000)
+    return hasExpired
+  }
+  t.equal(await isAbandoned(1_000, 60_000), true)
+  t.equal(await isAbandoned(55_000, 60_000), false)
+  t.equal(await isAbandoned(70_000, 60_000), false)
 })
 
 t.test('command line: it took long to load → the default timeout grows up to a minute, and a given one stays', async t => {
