@@ -75,7 +75,8 @@ function failureText({ failures, causes = [] }: JobsShown, shown: JobBucketShown
   const names = [...named.map(row => `${bound}${row[state]} named ${row.name}`), ...(rest > 0 ? [`and ${rest} more`] : [])]
   const [commonest] = having(first.errors)
   if (commonest === undefined) return `: ${names.join(', ')}`
-  const error = `the job ${first.name} failed with “${commonest.error}”${commonest[state] < first[state] ? ', among other errors' : ''}`
+  const line = commonest.error.replace(/\s+/g, ' ')
+  const error = `the job ${first.name} failed with “${line}”${commonest[state] < first[state] ? ', among other errors' : ''}`
   return names.length === 1 ? `: ${error}` : `: ${names.join(', ')}; ${error}`
 }
 

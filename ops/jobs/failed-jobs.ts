@@ -56,5 +56,10 @@ export async function changeFailed(
 function isMeant({ name, error = '', pointer, failedMs }: StoredJob, order: FailedJobsOrder): boolean {
   // Workers of earlier releases do not note when a job began to fail.
   const sinceMs = failedMs ?? (isParked(pointer) ? timeOf(pointer) : Infinity)
-  return sinceMs <= order.beganMs && name === (order.name ?? name) && error === (order.error ?? error)
+  return sinceMs <= order.beganMs && name === (order.name ?? name) && isSameText(error, order.error ?? error)
+}
+
+/** Compares as UTF-8: an error may end in half a surrogate pair, which a URL or a flag cannot carry. */
+function isSameText(one: string, other: string): boolean {
+  return Buffer.from(one).equals(Buffer.from(other))
 }

@@ -58,6 +58,17 @@ t.test('most parked jobs have errors of their own → their name comes first, an
   t.match(programFindings({ jobs: earlier })[0]!.detail, /: at least 1[78] named print,/, 'from a host that sends only causes')
 })
 
+t.test('an error has two lines, and is cut within a character → its finding has one line, and a URL can name it', async t => {
+  const { store, invoices, set, counts } = await invoicesOf(t)
+  void invoices.work({ print: () => Promise.reject(new Error('jam\n  in tray \ud83d')) }, { ...patient, attempts: 1 })
+  await set('a')
+  await store.advance(20_000)
+  t.match(programFindings({ jobs: await store.admin('jobs') })[0]!.detail, 'jam in tray')
+  const error = 'jam\n  in tray \ufffd'
+  for await (const { forbidden } of changeSteps(cursor => store.admin('jobs-cancel', { cursor, error }))) t.equal(forbidden, 0)
+  fits(t, await counts(), { total: 0 })
+})
+
 t.test('a job is replaced during each attempt → its successor is failing until an attempt succeeds', async t => {
   const { store, invoices, set, counts } = await invoicesOf(t)
   let runs = 0
