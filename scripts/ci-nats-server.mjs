@@ -24,7 +24,7 @@ async function fetchInto(folder) {
   try {
     for (const name of ['parts', 'lists/partial', 'cache']) mkdirSync(join(work, name), { recursive: true })
     writeFileSync(join(work, 'status'), '')
-    writeFileSync(join(work, 'sources.list'), await sourceLine())
+    writeFileSync(join(work, 'sources.list'), await debianSource(suite, advice))
     const options = [
       `Dir::Etc::SourceList=${work}/sources.list`,
       `Dir::Etc::SourceParts=${work}/parts`,
@@ -45,12 +45,12 @@ async function fetchInto(folder) {
   }
 }
 
-/** The suite, with the address and the keyring that this system uses for Debian. */
-async function sourceLine() {
+/** A line for apt's sources: the suite, with the address and the keyring that this system uses for Debian. */
+export async function debianSource(suiteName, ifMissing) {
   const targets = await attempt('apt-get', ['indextargets', '--format', '$(REPO_URI)', 'Label: Debian'])
   const address = /^[a-z+]+:\/\S+$/m.exec(targets.output)?.[0]
   const files = await attempt('dpkg-query', ['--listfiles', 'debian-archive-keyring'])
   const keyring = /^\/.*\/debian-archive-keyring\.(gpg|pgp)$/m.exec(files.output)?.[0]
-  if (address === undefined || keyring === undefined) throw new SetUpError(`Apt has no source for Debian here.\n${advice}`)
-  return `deb [signed-by=${keyring} target=Packages] ${address} ${suite} main\n`
+  if (address === undefined || keyring === undefined) throw new SetUpError(`Apt has no source for Debian here.\n${ifMissing}`)
+  return `deb [signed-by=${keyring} target=Packages] ${address} ${suiteName} main\n`
 }

@@ -20,6 +20,9 @@ const fromApt = {
   'mkfs.ext4': 'e2fsprogs'
 }
 
+/** Packages of apt that no test needs. */
+const forGuest = { mmdebstrap: 'mmdebstrap', 'qemu-system-x86_64': 'qemu-system-x86' }
+
 const kubernetes = ['kubernetes-server=1.34', 'kubernetes-client=1.34', 'etcd']
 
 /** The packages of conda-forge, for programs that Debian lacks. */
@@ -56,7 +59,7 @@ export async function installPrograms(programs) {
   // `create` would delete the programs that are there.
   const verb = existsSync(join(prefix, 'conda-meta', 'history')) ? 'install' : 'create'
   const conda = ['micromamba', verb, '--yes', '--prefix', prefix, '--override-channels', '--channel', 'conda-forge']
-  await install(fromApt, asRoot(['bash', '.ci/install-packages']), 'apt, and root or sudo')
+  await install({ ...fromApt, ...forGuest }, asRoot(['bash', '.ci/install-packages']), 'apt, and root or sudo')
   await install(fromConda, conda, 'micromamba')
 }
 

@@ -85,6 +85,14 @@ const parts = {
     about: 'the package in all projects of test/frameworks',
     isScheduled: true,
     commands: ['scripts/frameworks.mjs']
+  },
+  guest: {
+    about: "the package under systemd, and the image's last stage, in an emulated machine",
+    isScheduled: true,
+    programs: ['mmdebstrap', 'qemu-system-x86_64', 'mkfs.ext4'],
+    needsRoot: true,
+    needsAptLists: true,
+    commands: ['scripts/guest.mjs']
   }
 }
 

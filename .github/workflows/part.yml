@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     # These parts take their nats-server from Debian. An empty image means no container.
     container:
-      image: ${{ contains(fromJSON('["current-nats", "nats-outages"]'), inputs.part) && 'buildpack-deps:trixie' || '' }}
+      image: ${{ contains(fromJSON('["current-nats", "nats-outages", "guest"]'), inputs.part) && 'buildpack-deps:trixie' || '' }}
       options: --init
     timeout-minutes: 90
     strategy:
