@@ -1,9 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { patience } from '../model/patience.ts'
 
 /** Path of the `carillon` command of this build. */
 export const carillonPath = fileURLToPath(new URL('./carillon.js', import.meta.url))
+
+/** Someone may be waiting after Ctrl-C, and a kill loses no acknowledged write. */
+const stopMsMax = 30_000
 
 /** What tells a host from the others on its machine. */
 export interface HostSite {
@@ -64,7 +66,7 @@ export function isRunning(child: ChildProcess | undefined): boolean {
 /** Sends a signal and waits for the exit. Kills the process if it does not end in time. */
 export async function endProcess(child: ChildProcess | undefined, signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
   if (child === undefined || !isRunning(child)) return
-  const force = setTimeout(() => child.kill('SIGKILL'), patience.stopMs)
+  const force = setTimeout(() => child.kill('SIGKILL'), stopMsMax)
   const ended = new Promise(resolve => child.once('exit', resolve))
   child.kill(signal)
   await ended

@@ -359,7 +359,7 @@ async function portsOf(running: Running, directory: string, hasMonitor: boolean)
   void running.ended.then(how => {
     exit = how
   })
-  for (let waitedMs = 0; waitedMs < patience.stepMs; waitedMs += readyPollMs) {
+  for (const endMs = performance.now() + patience.stepMs; performance.now() < endMs; ) {
     if (exit !== undefined)
       throw new Error(
         `nats-server ended before it was ready (code ${exit.code}, signal ${exit.signal}): ${exit.lines.join(' | ')}`
