@@ -136,8 +136,8 @@ export const capacityConstants = Object.freeze({
   joinPairUs: constant(18, 'µs', 'time for a joining host to fetch a pair', muchData),
   joinByteUs: constant(0.07, 'µs/B', 'extra time for each byte of key and value', muchData),
   routeBytes: constant(370_000, 'B', 'a route of a nats-server', idleMeshes),
-  putUs: constant(90, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
-  getUs: constant(47, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
+  putUs: constant(122, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
+  getUs: constant(45, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
   putMessagesPerBatch: constant(7.6, '', 'bus messages in a NATS message on 3 hosts, puts', batchMetrics),
   getMessagesPerBatch: constant(9.2, '', 'the same, gets', batchMetrics),
   putByteUs: constant(
@@ -159,7 +159,7 @@ export const capacityConstants = Object.freeze({
     1e6,
     '',
     'pairs that a partition should hold at most',
-    'chosen: a scan of 5 s, by docs/storage.md, Measured'
+    'chosen: a scan takes seconds, by docs/storage.md, Measured'
   ),
   threadPartitionsMax: constant(
     1_024,

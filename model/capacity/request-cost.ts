@@ -3,18 +3,18 @@ type Measurements = readonly (readonly [size: number, cost: number])[]
 export type Costs = Readonly<Record<'hosts' | 'threads', Measurements>>
 
 /**
- * CPU of a request, summed over all hosts, relative to three hosts with one data thread each. These are the figures of
- * docs/performance.md, More hosts and threads.
+ * CPU of a request, summed over all hosts, relative to three hosts with one data thread each. These are the figures of the
+ * model in docs/performance.md, More hosts and threads.
  */
 export const measuredCosts: Costs = Object.freeze({
   hosts: [
     [3, 1],
-    [6, 1.9],
-    [12, 2.9]
+    [6, 1.6],
+    [12, 2.2]
   ],
   threads: [
     [1, 1],
-    [4, 1.9]
+    [4, 1.7]
   ]
 })
 
