@@ -66,7 +66,7 @@ export const capacityConstants = Object.freeze({
   ),
   logEntryBytes: constant(9, 'B', 'overhead of an entry in the log', 'docs/storage.md, Log segment'),
   flushesMax: constant(
-    1_300,
+    1_400,
     '/s',
     'flushes of a data thread’s log, beyond which writes share them',
     'bench/embedded.ts: flushed writes, one by one'
@@ -141,12 +141,17 @@ export const capacityConstants = Object.freeze({
   putMessagesPerBatch: constant(7.6, '', 'bus messages in a NATS message on 3 hosts, puts', batchMetrics),
   getMessagesPerBatch: constant(9.2, '', 'the same, gets', batchMetrics),
   putByteUs: constant(
-    0.017,
+    0.01,
     'µs/B',
     'CPU of a byte of value beyond 100 on each replica, puts',
-    'docs/storage.md, Measured: 5.5 and 21 µs at 256 in flight'
+    'docs/storage.md, Measured: 13 and 22 µs at 256 in flight'
   ),
-  getByteUs: constant(0.0026, 'µs/B', 'the same, for each replica that a get asks', 'docs/storage.md, Measured: 3.5 and 5.8 µs'),
+  getByteUs: constant(
+    0.0026,
+    'µs/B',
+    'the same, for each replica that a get asks',
+    'bench/storage.ts on Node 20: 3.5 and 5.8 µs'
+  ),
   routeSecondUs: constant(85, 'µs/s', 'CPU of an idle route', idleMeshes),
   askAllShare: constant(1 / 16, '', 'share of gets that ask all owners', 'decision 16'),
   putBytes: constant(655, 'B', 'traffic of a put, N=3, three values of 100 bytes included', 'counted in the simulator'),
