@@ -38,6 +38,8 @@ const recentMax = 8
 const stateValues = 2 ** 36
 /** Above the ids of all lists and vnodes. */
 const loneIdMin = 2 ** 52
+/** Above the lone ids of all stored lists. */
+const leadIdMin = loneIdMin + 2 ** 42
 const placeBytes = 4
 const checksumBytes = 4
 const checksumSeed = 0x0fee_d001
@@ -131,8 +133,22 @@ export function loneIdOf(list: number): number {
   return loneIdMin + list
 }
 
-export function isLoneId(id: number): boolean {
-  return id >= loneIdMin
+/**
+ * A mark with this id says that the consumer may have changes of the list up to `to`, although the list's own mark is lower. Its
+ * `from` is 0. Hosts of 0.4.0 ignore such a mark.
+ */
+export function leadIdOf(list: number): number {
+  return leadIdMin + list
+}
+
+export function isLoneMark([id, from]: Mark): boolean {
+  return id >= loneIdMin && from > 0
+}
+
+/** Adds or replaces a mark. That of a lone change or a lead is removed if its `to` is 0. */
+export function setMark(marks: Map<number, Mark>, mark: Mark): void {
+  if (mark[0] >= loneIdMin && mark[2] === 0) marks.delete(mark[0])
+  else marks.set(mark[0], mark)
 }
 
 export function marksByList(marks: readonly number[]): Map<number, Mark> {

@@ -91,6 +91,9 @@ export const wireOfWindows = 18
 /** First version in which a feed may send a list only that list's own mark. */
 export const wireOfOwnMarks = 18
 
+/** First version in which a list tells a feed its end, and checks the consumer's lead. */
+export const wireOfLeads = 18
+
 /** First version in which a compaction can turn packing on or off. */
 export const wireOfPacking = 18
 

@@ -197,9 +197,10 @@ function answer(asked: Asked, list: ChangeList, isDue: boolean, context: ListerC
 }
 
 function describe({ bucket, replyTo }: DescribeList, context: ListerContext): void {
-  const head = context.resources.shared.changes.find(bucket, context)?.head
-  const formers = head?.formers && { formers: head.formers }
-  context.send(replyTo, { kind: 'list-described', head: head && { id: head.id, from: head.from, runs: head.runs, ...formers } })
+  const list = context.resources.shared.changes.find(bucket, context)
+  if (list === undefined) return context.send(replyTo, { kind: 'list-described' })
+  const { id, from, runs, formers } = list.head
+  context.send(replyTo, { kind: 'list-described', head: { id, from, runs, ...(formers && { formers }) }, end: list.end })
 }
 
 function firstPageOf({ id, end }: ChangeList, marks: ReadonlyMap<number, Mark>): ListedPage {

@@ -1,6 +1,7 @@
 import { type Fault, isFault } from '../../model/fault.ts'
-import { bucketOf, type Key } from '../../model/key.ts'
+import { bucketOf, type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
 import { isReachable } from '../ring/ring-view.ts'
 import { type DeliveredChanges, type Shown, shownAt } from './delivered-changes.ts'
@@ -14,6 +15,8 @@ export interface KeySink {
   deliver(key: Key, shown: Shown, isRepeated: boolean, changedMs: number | undefined): void
   /** Called after the delivery that makes a note done. */
   done(note: OpenNote): void
+  /** See `FeedLeads.cover`. */
+  cover(partition: number, covered: () => void): void
   /** See `SnapshotSink.expiredToMs`. */
   expiredToMs(): number
   /** Called at the end of a turn in which reads or timers have made progress. */
@@ -145,11 +148,16 @@ export class ChangedKeys {
     this.#reader.key(key, host, attempt, outcome => {
       if (this.#hasEnded) return
       if (isFault(outcome)) return this.#sink.fail(outcome)
-      read.outcome = outcome ?? 'failed'
-      if (this.#reads[0] !== read) return
-      while (this.#reads[0]?.outcome !== undefined) this.#finish(this.#reads.shift()!)
-      this.#proceedSoon()
+      if (outcome === undefined || isNoted(outcome.record, notes)) this.#ended(read, outcome ?? 'failed')
+      else this.#sink.cover(partitionOf(positionOf(key), this.#ports.view().partitions), () => this.#ended(read, outcome))
     })
+  }
+
+  #ended(read: Read, outcome: Read['outcome']): void {
+    read.outcome = outcome
+    if (this.#reads[0] !== read) return
+    while (this.#reads[0]?.outcome !== undefined) this.#finish(this.#reads.shift()!)
+    this.#proceedSoon()
   }
 
   /** Replies arrive in bursts. One step after all of them makes one position, and sends the next reads together. */
@@ -216,4 +224,10 @@ export class ChangedKeys {
   #isVoted(key: Key): boolean {
     return this.#ports.propertiesOf(bucketOf(key)).type === 'consistent'
   }
+}
+
+/** Whether the record is the one that a note is about. Any other may be from a change whose notes the feed has yet to read. */
+function isNoted(record: Uint8Array, notes: readonly OpenNote[]): boolean {
+  const digest = record.length === 0 ? undefined : digestOf(record)
+  return notes.some(({ noted }) => noted.state === digest)
 }

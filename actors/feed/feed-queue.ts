@@ -2,9 +2,9 @@ import {
   encodePosition,
   type FeedPosition,
   fingerprintOf,
-  isLoneId,
   type Mark,
   marksByList,
+  setMark,
   type SnapshotPlace,
   withFingerprint
 } from '../../model/feed-position.ts'
@@ -85,7 +85,7 @@ export class FeedQueue {
   /** Moves the position after the changes that were added so far. */
   mark(mark: Mark): void {
     const last = this.#steps.at(-1)
-    if (last === undefined) return this.#move(mark)
+    if (last === undefined) return setMark(this.#marks, mark)
     const at = (last.marks ??= []).findIndex(([list]) => list === mark[0])
     last.marks[at < 0 ? last.marks.length : at] = mark
   }
@@ -150,17 +150,12 @@ export class FeedQueue {
 
   #apply({ change, state, marks, snapshot, retained }: Step): void {
     if (retained !== undefined) this.#retain(retained)
-    for (const mark of marks ?? []) this.#move(mark)
+    for (const mark of marks ?? []) setMark(this.#marks, mark)
     this.#snapshot = snapshot
     if (change === undefined) return
     const fingerprint = fingerprintOf(change.key, state)
     this.#recent = withFingerprint(this.#recent, fingerprint)
     this.#hash = mix32(this.#hash, mix32(fingerprint >>> 0, Math.floor(fingerprint / 2 ** 32)))
-  }
-
-  #move(mark: Mark): void {
-    if (isLoneId(mark[0]) && mark[1] === 0) this.#marks.delete(mark[0])
-    else this.#marks.set(mark[0], mark)
   }
 
   #retain(ids: ReadonlySet<number>): void {

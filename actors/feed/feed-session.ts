@@ -5,9 +5,11 @@ import {
   awayIdOf,
   decodePosition,
   type FeedPosition,
+  leadIdOf,
   loneIdOf,
   type Mark,
   marksByList,
+  setMark,
   type SnapshotPlace
 } from '../../model/feed-position.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
@@ -17,6 +19,7 @@ import { dataThreadOf, isReachable, type RingView } from '../ring/ring-view.ts'
 import { ChangedKeys, type KeySink } from './changed-keys.ts'
 import { DeliveredChanges, type Shown } from './delivered-changes.ts'
 import { judgeHoles } from './feed-holes.ts'
+import { FeedLeads } from './feed-leads.ts'
 import type { FeedPorts } from './feed-ports.ts'
 import { changeListerOf, type ChangesPulled, type PullChanges, sinceFirst } from './feed-protocol.ts'
 import { FeedQueue } from './feed-queue.ts'
@@ -65,6 +68,7 @@ interface Run {
   readonly marks: Map<number, Mark>
   readonly queue: FeedQueue
   readonly lone: LoneChanges
+  readonly leads: FeedLeads
   readonly reads: FeedReads
   readonly keys: ChangedKeys
   readonly snapshot: FeedSnapshot
@@ -205,9 +209,12 @@ export class FeedSession {
     const position = from ?? { marks: [], snapshot: place }
     const queue = new FeedQueue(this.#start.place, position, gap)
     const reads = new FeedReads(this.#start.prefix, this.#ports)
+    const [sources, marks] = [new Map<string, FeedSource>(), marksByList(position.marks)]
+    const leads = new FeedLeads(this.#bucket, this.#ports, { sources, marks, mark: mark => this.#mark(mark) })
     const sink: KeySink & SnapshotSink = {
       deliver: (key, shown, isRepeated, changedMs) => this.#deliver(key, shown, isRepeated, changedMs),
       done: note => this.#onDone(note),
+      cover: (partition, covered) => leads.cover(partition, covered),
       scanned: next => queue.scanned(next),
       expiredToMs: () => Math.max(this.#ports.wallMs(), ...this.#sources.map(({ wallMs }) => wallMs)),
       proceed: () => this.#proceed(),
@@ -221,9 +228,8 @@ export class FeedSession {
       this.#delivered,
       sink
     )
-    const marks = marksByList(position.marks)
     const lone = new LoneChanges(marks.values(), mark => queue.mark(mark))
-    const parts = { sources: new Map<string, FeedSource>(), marks, queue, lone, reads, keys, snapshot }
+    const parts = { sources, marks, queue, lone, leads, reads, keys, snapshot }
     return { beginsNow: from === undefined, isReady: false, changedMs: undefined, ...parts }
   }
 
@@ -285,7 +291,7 @@ export class FeedSession {
         source.isBusy = false
         source.listed(reply, asking, this.#ports.now())
         if (source.list !== list) run.changedMs = this.#ports.now()
-        this.#mark(source.advance())
+        this.#advance(source)
         this.#dropMarks()
       } else if (reply?.kind === 'marks-needed') {
         source.isBusy = false
@@ -315,12 +321,20 @@ export class FeedSession {
   #onDone(note: OpenNote): void {
     note.isDone = true
     this.#run.lone.done(note)
-    this.#mark(note.source.advance())
+    this.#advance(note.source)
+    this.#run.leads.done(note)
+  }
+
+  #advance(source: FeedSource): void {
+    const mark = source.advance()
+    if (mark === undefined) return
+    this.#mark(mark)
+    this.#run.leads.moved(mark)
   }
 
   #mark(mark: Mark | undefined): void {
     if (mark === undefined) return
-    this.#run.marks.set(mark[0], mark)
+    setMark(this.#run.marks, mark)
     this.#run.queue.mark(mark)
   }
 
@@ -355,7 +369,10 @@ export class FeedSession {
     const { changedMs } = run
     if (changedMs === undefined || this.#ports.view().moving !== 0) return
     if (this.#sources.some(({ hole, clearedMs }) => hole !== undefined || clearedMs <= changedMs)) return
-    const ids = new Set([stampsId, ...this.#sources.flatMap(({ list, minter }) => [list, loneIdOf(list), minter[0]])])
+    const ids = new Set([
+      stampsId,
+      ...this.#sources.flatMap(({ list, minter }) => [list, loneIdOf(list), leadIdOf(list), minter[0]])
+    ])
     for (const id of run.marks.keys()) if (!ids.has(id)) run.marks.delete(id)
     run.queue.retain(ids)
     run.lone.retain(ids)
@@ -393,7 +410,8 @@ function oldestOf(sources: Iterable<FeedSource>): OpenNote | undefined {
   return oldest
 }
 
-function endRun({ reads, keys }: Run): void {
+function endRun({ reads, keys, leads }: Run): void {
+  leads.end()
   reads.end()
   keys.end()
 }

@@ -8,6 +8,8 @@ import { type FeedReads, retryMsAfter } from './feed-reads.ts'
 /** Where the keys of a snapshot go. */
 export interface SnapshotSink {
   deliver(key: Key, shown: Shown, isRepeated: true, changedMs: undefined): void
+  /** See `FeedLeads.cover`. */
+  cover(partition: number, covered: () => void): void
   /** The snapshot continues here. @param place undefined: it is complete */
   scanned(place: SnapshotPlace | undefined): void
   /** Up to this time, the feed may have passed the note of an expiry. The owners' clocks decide that, not only its own. */
@@ -49,7 +51,8 @@ export class FeedSnapshot {
     this.#isScanning = true
     const { count } = this.#delivered
     this.#reads.page(place, ({ records, next }) => {
-      const take = (all: ReadonlyMap<Key, Uint8Array>): void => this.#take(place, next, all, count)
+      const take = (all: ReadonlyMap<Key, Uint8Array>): void =>
+        this.#sink.cover(place.partition, () => this.#take(place, next, all, count))
       if (this.#ports.propertiesOf(this.#bucket).type === 'consistent') this.#readAll([...records.keys()], take)
       else take(records)
     })

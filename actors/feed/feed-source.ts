@@ -1,5 +1,5 @@
 import type { ThreadAddress } from '../../bus/bus.ts'
-import type { Mark } from '../../model/feed-position.ts'
+import { leadIdOf, type Mark } from '../../model/feed-position.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { wireOfOwnMarks, wireOfStoredLists, wireRangeOf } from '../../model/wire-version.ts'
 import type { HostView } from '../ring/ring-view.ts'
@@ -133,8 +133,11 @@ export class FeedSource {
     const own = this.list === 0 ? undefined : this.#markAt(this.list, this.#readTo)
     const wire = wireRangeOf(this.host.version).most
     const isSteady = this.silentMs === undefined && this.hole === undefined && !this.needsAllMarks
-    if (own !== undefined && isSteady && wire >= wireOfOwnMarks)
-      return { kind: 'list-notes', prefix, marks: own, isPartial: true, rememberedMs, waitMs }
+    if (own !== undefined && isSteady && wire >= wireOfOwnMarks) {
+      const lead = marks?.get(leadIdOf(this.list))
+      const both = lead !== undefined && lead[2] > this.#readTo ? [...own, ...lead] : own
+      return { kind: 'list-notes', prefix, marks: both, isPartial: true, rememberedMs, waitMs }
+    }
     const all = [...(marks?.values() ?? [])].filter(([list]) => list !== this.list).flat()
     if (wire >= wireOfStoredLists)
       return { kind: 'list-notes', prefix, marks: own === undefined ? marks && all : [...all, ...own], rememberedMs, waitMs }

@@ -13,7 +13,7 @@ export interface ListNotes {
   readonly prefix: Key
   /** The feed's marks, as in `FeedPosition`; undefined in the first request of a feed that begins now. */
   readonly marks: readonly number[] | undefined
-  /** Set if `marks` has only that of the thread's list. The reply may then be `marks-needed`. See `wireOfOwnMarks`. */
+  /** Set if `marks` has only those of the thread's list. The reply may then be `marks-needed`. See `wireOfOwnMarks`. */
   readonly isPartial?: boolean
   /** How far back the feed remembers what it has delivered. Older records are of no use to it. */
   readonly rememberedMs: number
@@ -79,6 +79,8 @@ export interface ListDescribed {
   readonly kind: 'list-described'
   /** Missing if the bucket is not followed. */
   readonly head?: ListRuns | undefined
+  /** The number of the last note that is stored. See `wireOfLeads`. */
+  readonly end?: number | undefined
 }
 
 /** A partition of which a data thread has got records without notes, for the buckets with `n` replicas. */

@@ -1,4 +1,4 @@
-import { isLoneId, loneIdOf, type Mark } from '../../model/feed-position.ts'
+import { isLoneMark, loneIdOf, type Mark } from '../../model/feed-position.ts'
 import { type Key, positionOf } from '../../model/key.ts'
 import { isUndone, type OpenNote } from './feed-source.ts'
 
@@ -26,8 +26,8 @@ export class LoneChanges {
   /** @param marks of the position at which the feed resumes */
   constructor(marks: Iterable<Mark>, onMark: (mark: Mark) => void) {
     this.#onMark = onMark
-    for (const [id, missing, to] of marks)
-      if (isLoneId(id) && missing > 0) this.#changes.set(id, { keyHash: to - missing, missing, shownBy: [id] })
+    for (const [id, missing, to] of [...marks].filter(isLoneMark))
+      this.#changes.set(id, { keyHash: to - missing, missing, shownBy: [id] })
   }
 
   has(list: number): boolean {
@@ -63,6 +63,6 @@ export class LoneChanges {
   #set(id: number, change: LoneChange): void {
     if (change.missing === 0) this.#changes.delete(id)
     else this.#changes.set(id, change)
-    this.#onMark([id, change.missing, change.missing + change.keyHash])
+    this.#onMark([id, change.missing, change.missing === 0 ? 0 : change.missing + change.keyHash])
   }
 }

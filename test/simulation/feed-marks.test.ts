@@ -4,7 +4,7 @@ import { versionWithRange, wireOfOwnMarks } from '../../model/wire-version.ts'
 import { FeedSource } from '../../actors/feed/feed-source.ts'
 import { gossipAgentOf } from '../../actors/membership/gossip-protocol.ts'
 import { type Message, threadAddressOf } from '../../bus/bus.ts'
-import { marksByList } from '../../model/feed-position.ts'
+import { leadIdOf, marksByList } from '../../model/feed-position.ts'
 import type { Key } from '../../model/key.ts'
 import { hostViewOf } from '../actors/host-views.ts'
 import { FollowedCluster, startAsking } from './feed-rig.ts'
@@ -46,4 +46,12 @@ t.test('marks: the list is on a host of 0.4.0 → it gets all of them', async t 
       [6, 0, 0]
     ]
   )
+})
+
+t.test('marks: the consumer has leads → a list also gets its own, so that a running feed learns of its loss', async t => {
+  const marks = marksByList([leadIdOf(5), 0, 9, leadIdOf(6), 0, 8])
+  const host = hostViewOf('a', 1, { version: versionWithRange('0') })
+  const source = Object.assign(new FeedSource(threadAddressOf('a', 'data-0'), host, 0), { list: 6, silentMs: undefined })
+  const request = source.request({ prefix: 'b\0' as Key, marks, nowMs: 0, sinceMs: 0, waitMs: 0 }) as ListNotes
+  t.strictSame(request.marks, [6, 0, 0, leadIdOf(6), 0, 8])
 })

@@ -1,4 +1,4 @@
-import type { Mark } from '../../../model/feed-position.ts'
+import { leadIdOf, type Mark } from '../../../model/feed-position.ts'
 
 /**
  * What is stored about a list besides its notes, as JSON. This is a stored format. Notes have rising numbers, and a consumer's
@@ -133,10 +133,13 @@ export function hasPlaceIn(marks: ReadonlyMap<number, Mark>, id: number, number:
 export type ListRuns = Pick<ListHead, 'id' | 'from' | 'runs' | 'formers'>
 
 /** Whether the consumer has notes of this list that the directory has lost. */
-export function hasLostMark({ id, from, runs, formers }: ListRuns, marks: ReadonlyMap<number, Mark>): boolean {
-  const after = marks.get(id)?.[2]
-  if (after === undefined) return formers?.some(former => hasLostMark(former, marks)) === true
-  return after > from && !isInRuns(runs, after)
+export function hasLostMark(list: ListRuns, marks: ReadonlyMap<number, Mark>): boolean {
+  if (isLost(list, marks.get(list.id)) || isLost(list, marks.get(leadIdOf(list.id)))) return true
+  return !marks.has(list.id) && list.formers?.some(former => hasLostMark(former, marks)) === true
+}
+
+function isLost({ from, runs }: ListRuns, mark: Mark | undefined): boolean {
+  return mark !== undefined && mark[2] > from && !isInRuns(runs, mark[2])
 }
 
 /** The ids of the host's former lists that have lost the consumer's marks. Its lone changes still go by these ids. */
@@ -149,10 +152,13 @@ function isInRuns(runs: ListHead['runs'], number: number): boolean {
 }
 
 /** Numbers that the list never gave out are from a run that the directory has lost. */
-function ownMark({ id, from, runs, spans }: Lineage, marks: ReadonlyMap<number, Mark>): readonly [number, number] | undefined {
+function ownMark(head: Lineage, marks: ReadonlyMap<number, Mark>): readonly [number, number] | undefined {
+  const { id, from, runs, spans } = head
   const mark = marks.get(id)
   if (mark !== undefined) {
     const [, has, after] = mark
+    // A mark with `undonePlace` was made after the loss of its lead had shown.
+    if (has !== undonePlace && isLost(head, marks.get(leadIdOf(id)))) return undefined
     return after >= from && isInRuns(runs, after) ? [has, after] : undefined
   }
   const numbers = spans.flatMap(span => {

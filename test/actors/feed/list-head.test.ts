@@ -4,11 +4,12 @@ import {
   type Intake,
   isLacking,
   placeIn,
+  undonePlace,
   withIntake,
   withOrigin,
   withRun
 } from '../../../actors/vnode/changes/list-head.ts'
-import { marksByList } from '../../../model/feed-position.ts'
+import { leadIdOf, marksByList } from '../../../model/feed-position.ts'
 
 const [own, source, ancestor] = [70, 71, 72]
 const end = 350
@@ -29,6 +30,16 @@ t.test('list head: a mark at or above the horizon, in a run → the consumer con
 t.test('list head: no mark, one behind the horizon, or one that no run gave out → the list lacks everything', async t => {
   for (const marks of [[], [source, 130, 130], [own, 119, 119], [own, 151, 151], [own, end + 1, end + 1]])
     t.same(placeOf(plain, marks), [end, [0, 1, 2]], marks.join())
+})
+
+t.test('list head: a lead → it counts like a lost mark if no run gave it out, until the mark records that', async t => {
+  const placeWith = (has: number, lead: number): unknown => {
+    const { after, lack } = placeIn(plain, marksByList([own, has, 130, leadIdOf(own), 0, lead]), end)
+    return [after, lack?.has]
+  }
+  t.strictSame(placeWith(130, 320), [130, undefined])
+  t.strictSame(placeWith(130, 200), [end, undonePlace])
+  t.strictSame(placeWith(undonePlace, 200), [130, undonePlace])
 })
 
 t.test('list head: a mark with a hole → the consumer reads on, and the hole is reported again', async t => {

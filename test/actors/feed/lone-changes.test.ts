@@ -2,7 +2,7 @@ import t from 'tap'
 import type { OpenNote } from '../../../actors/feed/feed-source.ts'
 import { LoneChanges } from '../../../actors/feed/lone-changes.ts'
 import { undonePlace } from '../../../actors/vnode/changes/list-head.ts'
-import { isLoneId, type Mark } from '../../../model/feed-position.ts'
+import { isLoneMark, leadIdOf, type Mark } from '../../../model/feed-position.ts'
 import { keyOfText } from '../../../model/key.ts'
 import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 
@@ -41,6 +41,7 @@ const cases: Readonly<Record<string, readonly [owners: number, readonly Event[],
 for (const [name, [owners, events, lists]] of Object.entries(cases))
   t.test(`lone changes: ${name}`, async t => void t.strictSame(listsWithLoneChanges(owners, events), lists))
 
-t.test('lone changes: the mark of the highest vnode id → not taken for one', async t => {
-  t.notOk(isLoneId(vnodeIdOf(2 ** 32 - 1, 2 ** 20 - 1)))
+t.test('lone changes: the mark of the highest vnode id, or of a lead → not taken for one', async t => {
+  t.notOk(isLoneMark([vnodeIdOf(2 ** 32 - 1, 2 ** 20 - 1), 1, 1]))
+  t.notOk(isLoneMark([leadIdOf(1), 0, 9]))
 })
