@@ -94,6 +94,9 @@ export const wireOfOwnMarks = 18
 /** First version in which a list tells a feed its end, and checks the consumer's lead. */
 export const wireOfLeads = 18
 
+/** First version in which names, not uids, decide where the autoscaler runs. */
+export const wireOfScalerByName = 18
+
 /** First version in which a compaction can turn packing on or off. */
 export const wireOfPacking = 18
 

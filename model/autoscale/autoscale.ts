@@ -258,6 +258,11 @@ export function lastOf(hosts: readonly Pick<ObservedHost, 'name'>[]): string | u
   return ordered(hosts).at(-1)
 }
 
+/** The host that would be removed last. */
+export function firstOf(hosts: readonly Pick<ObservedHost, 'name'>[]): string | undefined {
+  return ordered(hosts)[0]
+}
+
 function ordered(hosts: readonly Pick<ObservedHost, 'name'>[]): string[] {
   const ordinal = (name: string): number => Number(/([0-9]{1,9})$/.exec(name)?.[1] ?? -1)
   const order = (a: string, b: string): number => ordinal(a) - ordinal(b) || (a < b ? -1 : a > b ? 1 : 0)

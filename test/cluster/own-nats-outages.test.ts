@@ -58,7 +58,8 @@ t.test('three NATS servers under load, each stopped in order, killed and frozen 
   // With a prefix of its own, a client sends every request through the servers.
   const stores = [await connect({ servers: busServers }), await connect({ servers: busServers, inboxPrefix: '_INBOX_shop' })]
   t.teardown(() => Promise.all(stores.map(store => store.close())))
-  const hostsUp = async () => (await stores[0]!.admin('cluster', {}, outageMsMax)).hosts.filter(({ state }) => state === 'up').length
+  const hostsUp = async () =>
+    (await stores[0]!.admin('cluster', {}, outageMsMax)).hosts.filter(({ state }) => state === 'up').length
   await until('three hosts are up', async () => (await hostsUp()) === 3, 120_000)
 
   // How a plain client changes its server is up to its library. So these requests go to a server that is well.

@@ -1,4 +1,7 @@
 import t from 'tap'
+import { workWanted } from '../../actors/repair/work/work-wanted.ts'
+import { versionWithRange, wireOfScalerByName } from '../../model/wire-version.ts'
+import { ringOfHosts, withHostChanges } from '../actors/host-views.ts'
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { planIn } from '../../model/moves/plan.ts'
@@ -111,3 +114,25 @@ const bucketSetter: Behaviour<undefined, BucketReply> = {
   },
   receive() {}
 }
+
+t.test('autoscaler: the host that is let go has the lowest uid, and leaves at once → its machine is still removed', async t => {
+  const rig = new AutoscalerRig(8, 3)
+  rig.cluster.clock.advance(5_000)
+  rig.start(Object.assign(rig.cluster.add(), { uid: 1 }).name)
+  rig.load = 0.4
+  t.ok(rig.until(() => rig.cluster.machine('h4').hasLeft, 120))
+  rig.cluster.clock.advance(10_000)
+  t.strictSame(
+    rig.orders.map(({ by, order }) => [by, order.left]),
+    [['h1', 'h4']]
+  )
+})
+
+t.test('autoscaler: the lowest name and the lowest uid differ → it runs at the name, or beside 0.4.0 at the uid', async t => {
+  const placesWith = (most: number): string[] => {
+    const version = versionWithRange('0', { least: 3, most })
+    const view = withHostChanges(ringOfHosts(['h10', 'h9', 'h11']), { h11: { version } })
+    return view.hosts.filter(host => workWanted(view, host, new Set(['scale']), 3, []).length > 0).map(({ name }) => name)
+  }
+  t.strictSame([placesWith(wireOfScalerByName), placesWith(17)], [['h9'], ['h10']])
+})

@@ -11,7 +11,7 @@ import type { Comparison } from '../../../model/repair/comparison.ts'
  * - `bridge/HOST` compares trees with a host of another datacenter
  * - `scrub/THREAD` verifies the records on disk
  * - `clear/HOST` evicts the records that this host no longer owns. Its name is public, and has nothing to do with a clear of keys
- * - `scale/CLUSTER` manages the number of hosts; it runs on the host with the lowest uid among those that are up
+ * - `scale/CLUSTER` manages the number of hosts; it runs on the host with the lowest number among those that are up
  */
 export type WorkKind = 'handoff' | 'exchange' | 'scrub' | 'clear' | 'scale' | 'replicate' | 'bridge'
 

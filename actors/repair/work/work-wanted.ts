@@ -1,4 +1,6 @@
+import { firstOf } from '../../../model/autoscale/autoscale.ts'
 import { hexWord } from '../../../model/hex-word.ts'
+import { wireOfAll, wireOfScalerByName } from '../../../model/wire-version.ts'
 import { isSettled } from '../../ring/stray-partitions.ts'
 import { datacenterPeersOf } from '../../ring/datacenter-peers.ts'
 import { type HostView, isReachableDirectly, preferenceOf, type RingView } from '../../ring/ring-view.ts'
@@ -50,16 +52,17 @@ export function workWanted(
   for (const uid of orphans) want('handoff', hexWord(uid), true, 0)
   for (let thread = 0; thread < self.threads; thread++) want('scrub', `data-${thread}`, true, 0)
   want('clear', self.name, isSettled(view), 0)
-  if (leaderOf(view) === self) want('scale', view.cluster, true, 0)
+  if (scalerOf(view) === self.name) want('scale', view.cluster, true, 0)
   return wanted
 }
 
 /**
- * The host that does the work needed only once per cluster: the one with the lowest uid among those that are up. If hosts are
- * cut off from each other, two may consider themselves the leader. So the leader does nothing while any host is away.
+ * The host that runs the autoscaler: the one that it would let go last. If it removed its own host, a successor could start too
+ * late to see that, and the machine would stay. Hosts that are cut off from each other may run two, so it waits while any is away.
  */
-export function leaderOf({ hosts }: RingView): HostView | undefined {
-  return hosts.filter(({ state, standing }) => state === 'up' && standing === 'up').sort((a, b) => a.uid - b.uid)[0]
+function scalerOf({ hosts }: RingView): string | undefined {
+  const up = hosts.filter(({ state, standing }) => state === 'up' && standing === 'up')
+  return wireOfAll(hosts) >= wireOfScalerByName ? firstOf(up) : up.sort((a, b) => a.uid - b.uid)[0]?.name
 }
 
 /** Hosts that own a partition together with this one, now or in the future. */
