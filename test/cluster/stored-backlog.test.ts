@@ -1,10 +1,13 @@
 // test: own process, seconds 240
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
+import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { openStore, type Store } from '../../index.ts'
+import { decodePosition, type FeedPosition, leadIdOf, marksByList } from '../../model/feed-position.ts'
+import { limits } from '../../model/limits.ts'
 import { backlogOf, pausedPosition } from './backlog.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
-import { libraryOf, unlessInHistory } from './earlier-build.ts'
+import { lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
 import { program } from './store-program.ts'
 
 /** The last release that kept its lists of changes in memory, and saved them only when it stopped in order. */
@@ -13,6 +16,8 @@ const withListsInMemory = '9d752f60'
 const withStoredLists = 'a0a42512'
 /** The first commit whose groups name their owner. Its lists also say whether their bucket was dropped. */
 const withGroupOwners = '3d4dbf41'
+/** The first commit whose positions have leads. */
+const withLeads = '87d90209'
 const skip = await unlessInHistory(withListsInMemory)
 const patient = { timeoutMs: 30_000 }
 const group = 'index'
@@ -106,6 +111,39 @@ await t.test(
     await earlier.dropBucket('b')
     await earlier.close()
     await checkBacklog(t, data, since, { k0: 'delete' })
+  }
+)
+
+await t.test(
+  `a position of ${withLeads} with a lead → this build and ${lastRelease} continue it, without a gap`,
+  { skip: await unlessInHistory(withLeads) },
+  async t => {
+    const data = temporaryDirectory(t)
+    await using earlier = await (await libraryOf(withLeads)).openStore({ data })
+    const bucket = earlier.bucket('b')
+    let since = await pausedPosition(bucket, group)
+    const between = Array.from({ length: limits.feedReadsMax + 10 }, (_, at) => `k${at}`)
+    await bucket.set('ahead', 'old', patient)
+    for (const key of between) await bucket.set(key, key, patient)
+    await bucket.set('ahead', 'new', patient)
+    for await (const change of bucket.changes({ since })) {
+      since = change.position
+      break
+    }
+    const { id } = clusterFileIn(data).load()!.cluster
+    const marks = marksByList((decodePosition(since, `${id} b`) as FeedPosition).marks)
+    t.ok(
+      [...marks.keys()].some(list => marks.has(leadIdOf(list))),
+      'it has a lead'
+    )
+    await earlier.admin('compact', { packing: 'off' })
+    await earlier.close()
+
+    for (const open of [openStore, (await libraryOf(lastRelease)).openStore]) {
+      await using store = await open({ data })
+      const { gaps, changed } = await backlogOf(store.bucket('b'), { since }, between)
+      t.strictSame([gaps, between.filter(key => changed[key] !== key)], [[], []])
+    }
   }
 )
 
