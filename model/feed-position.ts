@@ -38,8 +38,9 @@ const recentMax = 8
 const stateValues = 2 ** 36
 /** Above the ids of all lists and vnodes. */
 const loneIdMin = 2 ** 52
-/** Above the lone ids of all stored lists. */
-const leadIdMin = loneIdMin + 2 ** 42
+/** Above the ids of all stored lists. Releases before `wireOfStoredLists` name a list by a vnode id, which may be higher. */
+const storedListIdEnd = 2 ** 42
+const leadIdMin = loneIdMin + storedListIdEnd
 const placeBytes = 4
 const checksumBytes = 4
 const checksumSeed = 0x0fee_d001
@@ -149,6 +150,20 @@ export function isLoneMark([id, from]: Mark): boolean {
 export function setMark(marks: Map<number, Mark>, mark: Mark): void {
   if (mark[0] >= loneIdMin && mark[2] === 0) marks.delete(mark[0])
   else marks.set(mark[0], mark)
+}
+
+/** The lead that says that the consumer may have changes of a list up to a number; undefined if the marks say so already. */
+export function raisedLead(marks: ReadonlyMap<number, Mark>, list: number, to: number): Mark | undefined {
+  const isNeeded = list < storedListIdEnd && [list, leadIdOf(list)].every(id => to > (marks.get(id)?.[2] ?? 0))
+  return isNeeded ? [leadIdOf(list), 0, to] : undefined
+}
+
+/** Lets the marks say that the consumer may have what a later mark shows, without moving the places at which it resumes. */
+export function setMarkAhead(marks: Map<number, Mark>, later: Mark): void {
+  const [id, , to] = later
+  const isLone = isLoneMark(later) || (id >= loneIdMin && id < leadIdMin)
+  const mark = isLone ? later : raisedLead(marks, id < leadIdMin ? id : id - leadIdMin, to)
+  if (mark !== undefined) setMark(marks, mark)
 }
 
 export function marksByList(marks: readonly number[]): Map<number, Mark> {

@@ -226,8 +226,8 @@ export class ChangedKeys {
   }
 }
 
-/** Whether the record is the one that a note is about. Any other may be from a change whose notes the feed has yet to read. */
+/** Whether all notes are about this record. Otherwise, the feed may have yet to read most notes of its change. */
 function isNoted(record: Uint8Array, notes: readonly OpenNote[]): boolean {
   const digest = record.length === 0 ? undefined : digestOf(record)
-  return notes.some(({ noted }) => noted.state === digest)
+  return notes.length > 0 && notes.every(({ noted }) => noted.state === digest)
 }

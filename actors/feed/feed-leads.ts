@@ -1,5 +1,5 @@
 import { threadAddressOf } from '../../bus/bus.ts'
-import { leadIdOf, type Mark } from '../../model/feed-position.ts'
+import { leadIdOf, type Mark, raisedLead } from '../../model/feed-position.ts'
 import { wireOfLeads, wireRangeOf } from '../../model/wire-version.ts'
 import { dataThreadOf, isReachable, ownersOf } from '../ring/ring-view.ts'
 import { hasLostMark } from '../vnode/changes/list-head.ts'
@@ -16,6 +16,8 @@ export interface LeadHolder {
 }
 
 const answerMsMax = 1_000
+/** An owner that takes longer is slow. Rounds wait for it only if they lack most owners without it. */
+const promptMsMax = 20
 
 /**
  * A consumer can have changes beyond its marks: a read returns the present value for an old note, and notes are done out of order.
@@ -28,8 +30,8 @@ export class FeedLeads {
   readonly #feed: LeadHolder
   /** Reads that wait for the next round. `limits.feedReadsMax` bounds them. */
   #waiting: { readonly partition: number; readonly covered: () => void }[] = []
-  /** When a source last missed a round. It is left out until it has listed notes again. */
-  readonly #missedMs = new WeakMap<FeedSource, number>()
+  /** Sources whose last answer was late or missing. */
+  readonly #slow = new WeakSet<FeedSource>()
   #isAsking = false
   #hasEnded = false
 
@@ -43,7 +45,7 @@ export class FeedLeads {
     this.#hasEnded = true
   }
 
-  /** Call after a read of the partition, and deliver its result in `covered`. The leads include all that its owners have noted. */
+  /** Call after a read of the partition, and deliver its result in `covered`. The leads include what most owners have noted. */
   cover(partition: number, covered: () => void): void {
     this.#waiting.push({ partition, covered })
     if (!this.#isAsking) this.#ask()
@@ -62,39 +64,49 @@ export class FeedLeads {
 
   /** A lost lead is evidence, so no later number may replace it. */
   #raise(source: FeedSource, list: number, number: number): void {
-    const { marks } = this.#feed
-    if (number <= (marks.get(list)?.[2] ?? 0) || isUndone(source)) return
-    if (number > (marks.get(leadIdOf(list))?.[2] ?? 0)) this.#feed.mark([leadIdOf(list), 0, number])
+    const lead = isUndone(source) ? undefined : raisedLead(this.#feed.marks, list, number)
+    if (lead !== undefined) this.#feed.mark(lead)
   }
 
-  /** A round serves only the reads that ended before it began. */
+  /** A round serves only the reads that ended before it began. An answer that comes after its end still raises the lead. */
   #ask(): void {
-    const round = this.#waiting
-    const partitions = new Set(round.map(({ partition }) => partition))
-    const asked = new Set([...partitions].flatMap(partition => this.#answeringOwnersOf(partition)))
-    const finish = (): void => {
+    const [round, askedMs] = [this.#waiting, this.#ports.now()]
+    const n = this.#ports.replicaCountsOf(this.#bucket)[0]!
+    const ownersByPartition = [...new Set(round.map(({ partition }) => partition))].map(each => this.#answeringOwnersOf(each, n))
+    const [pending, answered] = [new Set(ownersByPartition.flat()), new Set<FeedSource>()]
+    const isCovered = (owners: readonly FeedSource[]): boolean => {
+      const hasMost = 2 * owners.filter(each => answered.has(each)).length > n
+      return owners.every(each => !pending.has(each) || (hasMost && this.#slow.has(each)))
+    }
+    let isOver = false
+    const finishIfCovered = (): void => {
+      if (isOver || !ownersByPartition.every(isCovered)) return
+      isOver = true
       for (const { covered } of round) if (!this.#hasEnded) covered()
       this.#isAsking = false
       if (this.#waiting.length > 0 && !this.#hasEnded) this.#ask()
     }
     this.#waiting = []
     this.#isAsking = true
-    if (asked.size === 0) return finish()
     const request = { kind: 'describe-list', bucket: this.#bucket }
-    for (const source of asked)
+    for (const source of pending)
       this.#ports.ask<ListDescribed>(changeListerOf(source.thread), request, answerMsMax, reply => {
         if (this.#hasEnded) return
-        if (reply === undefined) this.#missedMs.set(source, this.#ports.now())
-        else if (reply.head?.id === source.list && !hasLostMark(reply.head, this.#feed.marks))
+        pending.delete(source)
+        if (reply !== undefined) answered.add(source)
+        if (reply === undefined || this.#ports.now() - askedMs > promptMsMax) this.#slow.add(source)
+        else this.#slow.delete(source)
+        if (reply?.head?.id === source.list && !hasLostMark(reply.head, this.#feed.marks))
           this.#raise(source, source.list, reply.end ?? 0)
-        if (asked.delete(source) && asked.size === 0) finish()
+        finishIfCovered()
       })
+    finishIfCovered()
   }
 
-  #answeringOwnersOf(partition: number): FeedSource[] {
-    return ownersOf(this.#ports.view(), partition, this.#ports.replicaCountsOf(this.#bucket)[0]!)
+  #answeringOwnersOf(partition: number, n: number): FeedSource[] {
+    return ownersOf(this.#ports.view(), partition, n)
       .filter(host => isReachable(host) && wireRangeOf(host.version).most >= wireOfLeads)
       .flatMap(host => this.#feed.sources.get(threadAddressOf(host.name, dataThreadOf(host, partition))) ?? [])
-      .filter(source => source.silentMs === undefined && source.lastAskedMs >= (this.#missedMs.get(source) ?? 0))
+      .filter(source => source.silentMs === undefined)
   }
 }

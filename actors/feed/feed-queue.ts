@@ -2,14 +2,17 @@ import {
   encodePosition,
   type FeedPosition,
   fingerprintOf,
+  isLoneMark,
   type Mark,
   marksByList,
   setMark,
+  setMarkAhead,
   type SnapshotPlace,
   withFingerprint
 } from '../../model/feed-position.ts'
 import { mix32 } from '../../model/hash.ts'
 import { limits } from '../../model/limits.ts'
+import { undonePlace } from '../vnode/changes/list-head.ts'
 import type { Change, ChangesPulled } from './feed-protocol.ts'
 
 /** A change or the end of a snapshot, and how the position moves once the consumer has it. */
@@ -111,17 +114,17 @@ export class FeedQueue {
     const steps = this.#takeSteps()
     const changes: Change[] = []
     const positions: string[] = []
-    let [positionWithin, stride] = ['', 1]
+    let stride = 1
     for (const step of steps) {
       this.#apply(step)
       if (step.change === undefined) continue
       const at = changes.push(step.change) - 1
       if (!terms.isForEach || steps.length === 1) continue
+      if (at === 0) stride = Math.ceil((steps.length * this.#position(terms).length) / positionCharactersMax)
       // The last change before the end of a snapshot must not get the position after that.
-      positions.push(at % stride === 0 || at >= steps.length - 2 ? this.#position(terms) : '')
-      if (at > 0) continue
-      positionWithin = positions[0]!
-      stride = Math.ceil((steps.length * positionWithin.length) / positionCharactersMax)
+      const sharedEnd = steps.length - 2
+      if (at % stride !== 0 && at < sharedEnd) positions.push('')
+      else positions.push(this.#position(terms, steps.slice(at + 1, Math.min(at + stride, sharedEnd))))
     }
     const gap = this.#gap
     this.#gap = undefined
@@ -129,7 +132,7 @@ export class FeedQueue {
     const isCurrent = steps.length > changes.length
     if (positions.length === 0) return { kind: 'changes-pulled', gap, changes, isCurrent, position, positionWithin: position }
     if (!isCurrent) positions[positions.length - 1] = position
-    return { kind: 'changes-pulled', gap, changes, isCurrent, position, positionWithin, positions }
+    return { kind: 'changes-pulled', gap, changes, isCurrent, position, positionWithin: positions[0]!, positions }
   }
 
   get #lastSnapshot(): SnapshotPlace | undefined {
@@ -162,9 +165,14 @@ export class FeedQueue {
     for (const id of this.#marks.keys()) if (!ids.has(id)) this.#marks.delete(id)
   }
 
-  #position({ highest, minters, hasRecent }: PositionTerms): string {
-    const unmarked = minters.filter(vnode => !this.#marks.has(vnode)).map((vnode): Mark => [vnode, 0, 0])
-    const marks = [...this.#marks.values(), ...unmarked]
+  /** @param sharers the next steps, if their changes get this position too: its consumer may then have them */
+  #position({ highest, minters, hasRecent }: PositionTerms, sharers: readonly Step[] = []): string {
+    const byId = sharers.length === 0 ? this.#marks : new Map(this.#marks)
+    // A lost lead is evidence, so no later number may replace it.
+    for (const mark of sharers.flatMap(step => step.marks ?? []))
+      if (mark[1] !== undonePlace || isLoneMark(mark)) setMarkAhead(byId, mark)
+    const unmarked = minters.filter(vnode => !byId.has(vnode)).map((vnode): Mark => [vnode, 0, 0])
+    const marks = [...byId.values(), ...unmarked]
       .sort(([a], [b]) => a - b)
       .flatMap(([id, from, to]) => [id, from, Math.max(to, highest(id))])
     const recent = hasRecent ? this.#recent : undefined

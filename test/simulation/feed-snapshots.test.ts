@@ -1,5 +1,6 @@
 import t from 'tap'
 import { sinceFirst } from '../../actors/feed/feed-protocol.ts'
+import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { FollowedCluster, pull, shown, startPull } from './feed-rig.ts'
 
@@ -74,6 +75,26 @@ function whileBehind(seed: number, putBack: readonly string[], op: 'put' | 'dele
 for (const op of ['put', 'delete'] as const)
   t.test(`snapshots: all hosts lose a ${op} that a consumer got ahead of its notes → a gap`, async t => {
     t.same(gapsAndFaults(whileBehind(4, all, op), all), [1, []])
+  })
+
+for (const seed of [9, 10, 12])
+  t.test(`snapshots: a key is read with one note of its lost write, and older ones; seed ${seed} → a gap`, async t => {
+    const rig = new FollowedCluster(seed, 3)
+    const { cluster, client } = rig
+    rig.crash()
+    // The feed's limit of reads falls among the notes of the last write.
+    for (let count = 0; count < limits.feedReadsMax - 1; count++) rig.set(`k${count}`, '1')
+    rig.wait(1_000)
+    const copies = all.map(host => [host, cluster.backUp(host)] as const)
+    for (const [at, name] of ['k0', 'x', 'y'].entries()) client.startPut(all[at]!, keyOfText('b', name), '2')
+    rig.wait(1_000)
+    const pulled = pull(cluster, 'h1', rig.position)
+    t.match(shown(pulled.changes.slice(0, 1))[0], /^put k0 .*2/)
+    rig.ledger.take(pulled, 1)
+    rig.position = pulled.positionWithin
+    for (const host of all) cluster.kill(host, false)
+    for (const [host, copy] of copies) cluster.restore(host, copy)
+    t.same(gapsAndFaults(rig, all), [1, []])
   })
 
 t.test('snapshots: one host loses a write that a consumer got ahead of its notes, later another goes back → no gap', async t => {

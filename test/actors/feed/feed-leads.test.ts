@@ -17,8 +17,9 @@ function feedOn(view = ring) {
   ) as FeedSource[]
   const marks = marksByList(sources.flatMap(({ list }) => [list, 20, 20]))
   const asked = new Map<number, (reply: ListDescribed | undefined) => void>()
+  const clock = { ms: 5 }
   const ports = {
-    now: () => 5,
+    now: () => clock.ms,
     view: () => view,
     replicaCountsOf: () => [3],
     ask: (to: string, _request: object, _ms: number, answered: () => void) =>
@@ -39,7 +40,9 @@ function feedOn(view = ring) {
   }
   const read = (): void => leads.cover(0, () => atDeliveries.push(now()))
   const done = (list: number, number: number): void => leads.done({ source: sources[list - 1], list, number } as OpenNote)
-  return { leads, sources, now, atDeliveries, read, done, answer, asked: () => [...asked.keys()] }
+  const answerOnly = (id: number, end: number): void =>
+    asked.get(id)!({ kind: 'list-described', head: { id, from: 10, runs: [[10, 90]] }, end })
+  return { leads, clock, answerOnly, sources, now, atDeliveries, read, done, answer, asked: () => [...asked.keys()] }
 }
 
 t.test('leads: reads end during a round → they wait for the next, and each delivery follows its leads', async t => {
@@ -51,16 +54,33 @@ t.test('leads: reads end during a round → they wait for the next, and each del
   t.strictSame([asked(), atDeliveries.map(String)], [[], ['30,0,25,0', '31,21,25,0', '31,21,25,0']])
 })
 
-t.test('leads: an owner misses a round → it delays no further read until it has listed notes again', async t => {
-  const { read, answer, asked, sources, atDeliveries } = feedOn()
+t.test('leads: an owner misses a round, or is late → rounds end with most owners, until it is prompt again', async t => {
+  const { read, answer, answerOnly, atDeliveries, clock, now } = feedOn()
+  const deliveriesAfter = (end: number, ...lists: number[]): number => {
+    read()
+    for (const list of lists) answerOnly(list, end)
+    return atDeliveries.length
+  }
   read()
   answer(30, undefined, 30)
+  t.equal(deliveriesAfter(31, 1, 3), 2)
+  clock.ms += 100
+  answerOnly(2, 31)
+  t.strictSame([now(), atDeliveries.length], [[31, 31, 31, 0], 2], 'the late answer raises the lead')
+  t.equal(deliveriesAfter(32, 1, 3), 3)
+  answerOnly(2, 32)
+  t.equal(deliveriesAfter(33, 1, 3), 3)
+})
+
+t.test('leads: two of three owners are slow → a round waits for one of them', async t => {
+  const { read, answer, answerOnly, atDeliveries } = feedOn()
   read()
-  t.strictSame([asked(), atDeliveries.length], [[1, 3], 1])
-  answer(30, undefined, 30)
-  sources[1]!.lastAskedMs = 6
+  answer(30, undefined, undefined)
   read()
-  t.strictSame(asked(), [1, 2, 3])
+  answerOnly(1, 31)
+  t.equal(atDeliveries.length, 1)
+  answerOnly(3, 31)
+  t.strictSame(atDeliveries.at(-1), [31, 0, 31, 0])
 })
 
 t.test('leads: the owners are silent, down or of 0.4.0 → the read is delivered at once', async t => {

@@ -1,6 +1,7 @@
 import t from 'tap'
+import { positionsOf } from '../../../actors/feed/feed-protocol.ts'
 import { FeedQueue } from '../../../actors/feed/feed-queue.ts'
-import { decodePosition, type FeedPosition } from '../../../model/feed-position.ts'
+import { decodePosition, type FeedPosition, leadIdOf, loneIdOf, marksByList } from '../../../model/feed-position.ts'
 import { keyOfText } from '../../../model/key.ts'
 
 const place = 'cluster/bucket'
@@ -48,3 +49,24 @@ t.test('feed queue: hundreds of lists → the first change still has a position,
   t.same([changes.length, positions.length, positions[0] !== ''], [1_000, 1_000, true])
   t.ok(positions.join('').length < 128 * 1024)
 })
+
+t.test(
+  'feed queue: changes share a position → it resumes at the first, and has the leads and lone change of the last',
+  async t => {
+    const marks = Array.from({ length: 300 }, (_, at) => [at + 1, 9, 9]).flat()
+    const queue = queueWith(1_000, marks, (queue, at) => {
+      queue.mark([5, 10 + at, 10 + at])
+      queue.mark([leadIdOf(6), 0, 20 + at])
+      queue.mark([loneIdOf(5), 1, 30 + at])
+    })
+    const positions = positionsOf(queue.take(terms))
+    const last = positions.lastIndexOf(positions[0]!)
+    const shared = marksByList(marksIn(positions[0]!))
+    t.ok(last > 1)
+    t.strictSame(
+      [5, leadIdOf(5), leadIdOf(6), loneIdOf(5)].map(id => shared.get(id)?.[2]),
+      [10, 10 + last, 20 + last, 30 + last]
+    )
+    t.equal(marksByList(marksIn(positions.at(-1)!)).has(leadIdOf(5)), false)
+  }
+)
