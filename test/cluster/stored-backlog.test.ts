@@ -119,6 +119,9 @@ await t.test(
   { skip: await unlessInHistory(withLeads) },
   async t => {
     const data = temporaryDirectory(t)
+    // A directory that 0.4.0 has made is not packed, so that it can open it again.
+    const release = await libraryOf(lastRelease)
+    await (await release.openStore({ data })).close()
     await using earlier = await (await libraryOf(withLeads)).openStore({ data })
     const bucket = earlier.bucket('b')
     let since = await pausedPosition(bucket, group)
@@ -136,10 +139,9 @@ await t.test(
       [...marks.keys()].some(list => marks.has(leadIdOf(list))),
       'it has a lead'
     )
-    await earlier.admin('compact', { packing: 'off' })
     await earlier.close()
 
-    for (const open of [openStore, (await libraryOf(lastRelease)).openStore]) {
+    for (const open of [openStore, release.openStore]) {
       await using store = await open({ data })
       const { gaps, changed } = await backlogOf(store.bucket('b'), { since }, between)
       t.strictSame([gaps, between.filter(key => changed[key] !== key)], [[], []])
