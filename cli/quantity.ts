@@ -3,6 +3,7 @@ import { InvalidArgumentError, Option } from 'commander'
 const scales: Readonly<Record<string, number>> = Object.freeze({
   '': 1,
   k: 1e3,
+  K: 1e3,
   M: 1e6,
   G: 1e9,
   T: 1e12,

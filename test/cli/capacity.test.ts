@@ -24,6 +24,7 @@ const load = [
 t.test('quantities: numbers with the usual units → parsed; anything else → refused', async t => {
   t.equal(quantityOf('250k', 'count'), 250_000)
   t.equal(quantityOf('1.5M', 'count'), 1_500_000)
+  t.equal(quantityOf('2KB', 'bytes'), 2_000)
   t.equal(quantityOf('16GB', 'bytes'), 16e9)
   t.equal(quantityOf('16GiB', 'bytes'), 16 * 2 ** 30)
   t.equal(quantityOf('400', 'bytes'), 400)
