@@ -37,3 +37,8 @@ export function readablePrefixes(rights: Rights | undefined, bucket: string): re
 }
 
 const bucketDefault = 'default'
+
+/** Whether a grant covers at least some keys of the bucket. */
+export function mayWriteIn(rights: Rights | undefined, bucket: string): boolean {
+  return rights?.writes.some(grant => grant === '*' || grant === bucket || grant.startsWith(`${bucket}:`)) === true
+}

@@ -10,7 +10,7 @@ import {
   type JobVerb
 } from '../../ops/jobs/job-words.ts'
 import { encodedKey } from '../model/key-name.ts'
-import { mayUse } from '../model/rights.ts'
+import { mayUse, mayWriteIn } from '../model/rights.ts'
 import { counted, oneLine } from '../model/text.ts'
 import { findingsPath, jobsPath, jobsTimeoutMs } from '../paths.ts'
 import { refresh } from '../polling.ts'
@@ -75,6 +75,7 @@ interface FailedProps {
 
 /** Buttons that retry or cancel the parked and failing jobs of a bucket, or those of one name. */
 export function FailedJobActions(props: FailedProps) {
+  if (!mayWriteIn(useRights(), props.row.bucket)) return <span class="muted">needs a grant</span>
   return (
     <div class="row-actions">
       <ChangeOfAll verb="retry" {...props} />

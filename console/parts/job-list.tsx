@@ -64,7 +64,7 @@ export function JobList({ shown, onChange }: { readonly shown: JobsShown; readon
     <Card title="Oldest jobs" actions={filters}>
       <Remarks sentences={remarksOnList(shown)} />
       {rows.length === 0 ? (
-        <Empty title="No listed job matches." />
+        <Empty title={shown.jobs.length === 0 ? 'No job is listed.' : 'No listed job matches.'} />
       ) : (
         <SortedTable
           key={`${state} ${wanted}`}

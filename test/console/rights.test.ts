@@ -1,5 +1,5 @@
 import t from 'tap'
-import { firstPlace, mayOperate, mayUse, readablePrefixes, type Rights } from '../../console/model/rights.ts'
+import { firstPlace, mayOperate, mayUse, mayWriteIn, readablePrefixes, type Rights } from '../../console/model/rights.ts'
 
 const shop: Rights = { user: 'shop', role: 'writer', reads: ['orders:eu-', 'prices'], writes: ['orders:eu-'] }
 
@@ -30,4 +30,11 @@ t.test('rights: the cluster’s token → everything; no answer yet → nothing'
   t.notOk(mayOperate(undefined) || mayUse(undefined, 'reads', 'b', 'k'))
   t.same(firstPlace(undefined), { bucket: 'default', prefix: '' })
   t.same(readablePrefixes(undefined, 'b'), [])
+})
+
+t.test('rights: a grant for a prefix → it may write in that bucket, and in no other', async t => {
+  t.same(
+    ['orders', 'order', 'prices'].map(bucket => mayWriteIn(shop, bucket)),
+    [true, false, false]
+  )
 })
