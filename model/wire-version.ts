@@ -97,6 +97,9 @@ export const wireOfLeads = 18
 /** First version in which names, not uids, decide where the autoscaler runs. */
 export const wireOfScalerByName = 18
 
+/** First version in which a data thread tells by which properties it serves a bucket. */
+export const wireOfServedProperties = 18
+
 /** First version in which a compaction can turn packing on or off. */
 export const wireOfPacking = 18
 

@@ -10,11 +10,19 @@ import type { AdoptMessage, AdoptReply } from './datacenters/adopt-protocol.ts'
 import type { ListReply } from '../vnode/list-protocol.ts'
 import type { PeekedList, PeekReply } from '../vnode/peek-protocol.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
+import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { OptionValues } from './option-table.ts'
 import type { ListSlow } from './tracing/slow-protocol.ts'
 
 /** Quorum requirements of a request. If a number is 0 or undefined, the bucket's setting applies. */
 export type QuorumOptions = OptionValues
+
+/** Handled by the door that has changed the bucket. */
+export interface BucketDescribed {
+  readonly kind: 'bucket-described'
+  /** Without the defaults. */
+  readonly properties: Partial<BucketProperties>
+}
 
 /** Handled by the coordinator: reads a key. */
 export interface GetRequest {
@@ -265,6 +273,8 @@ export type CoordinatorMessage =
   /** Lists the hints on this thread. The reply is `hints-listed`. */
   | { readonly kind: 'list-hints'; readonly replyTo: Ref<HintsListed> }
   | ListSlow
+  /** Asks for the properties by which this thread serves a bucket. See `wireOfServedProperties`. */
+  | { readonly kind: 'describe-bucket'; readonly bucket: string; readonly replyTo: Ref<BucketDescribed> }
   | RingNews
   /**
    * Sent repeatedly by a host's coordinators while its disk is above the high-water mark. `share` is the used fraction of the

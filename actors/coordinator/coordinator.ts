@@ -7,7 +7,7 @@ import { type Counter, durationBounds, type Metrics } from '../../runtime/metric
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import type { WorkMessage } from '../repair/work/work-protocol.ts'
-import { defaultsIn, resizesOf } from '../ring/bucket-table.ts'
+import { defaultsIn, entryOf, resizesOf } from '../ring/bucket-table.ts'
 import { RingIndex } from '../ring/ring-index.ts'
 import { hasAllData, votingOf } from '../vnode/shared/replica-reader.ts'
 import { isOutdated } from '../ring/ring-news.ts'
@@ -164,6 +164,11 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         return subscribe(state, context)
       case 'list-hints':
         return listHints(state, message, context)
+      case 'describe-bucket':
+        return context.send(message.replyTo, {
+          kind: 'bucket-described',
+          properties: entryOf(state.buckets, message.bucket)?.properties ?? {}
+        })
       case 'list-slow':
         return context.send(message.replyTo, {
           kind: 'slow-listed',

@@ -1,3 +1,4 @@
+import type { BucketDescribed } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { type RingKeeperReply, ringKeeperOf } from '../../actors/membership/ring-keeper-protocol.ts'
 import { bucketsWithProperties, chosenProperties, entryOf, keptProperties } from '../../actors/ring/bucket-table.ts'
@@ -16,6 +17,7 @@ import {
   wireOfJobs,
   wireOfSetsAndLocks,
   wireOfResizes,
+  wireOfServedProperties,
   wireOfTypes,
   wireSpoken
 } from '../../model/wire-version.ts'
@@ -209,11 +211,24 @@ export class BucketAdmin {
     if (names.length === 0) return
     const areIn = (known: BucketProperties): boolean => names.every(name => known[name] === properties[name])
     const waitMs = areIn(before) ? repeatMsMax : spreadMsMax
-    await this.#unawareAfter(waitMs, view, async ({ name }) => {
-      const keeper = ringKeeperOf(threadAddressOf(name, 'system'))
+    await this.#unawareAfter(waitMs, view, async host => {
+      const keeper = ringKeeperOf(threadAddressOf(host.name, 'system'))
       const theirs = await answered(this.#core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, waitMs))
-      return theirs === undefined || areIn({ ...theirs.defaults, ...entryOf(theirs.table, bucket)?.properties })
+      if (theirs === undefined) return true
+      const known = [entryOf(theirs.table, bucket)?.properties, ...(await this.#servedBy(host, bucket, waitMs))]
+      return known.every(each => areIn({ ...theirs.defaults, ...each }))
     })
+  }
+
+  /** The properties in those data threads of a host that answer. A request can overtake the ring keeper's news to them. */
+  async #servedBy(host: HostView, bucket: string, waitMs: number): Promise<Partial<BucketProperties>[]> {
+    if (wireOfAll([host]) < wireOfServedProperties) return []
+    const question = { kind: 'describe-bucket', bucket }
+    const asked = Array.from({ length: host.threads }, (_, thread) => {
+      const to = refTo(addressOf(threadAddressOf(host.name, `data-${thread}`), 'coordinator'))
+      return answered(this.#core.ask<BucketDescribed>(to, question, waitMs))
+    })
+    return (await Promise.all(asked)).flatMap(reply => reply?.properties ?? [])
   }
 
   /** Records the result, so that setting the type again needs no other host. @throws {StoreError} a host has not confirmed it */
