@@ -20,6 +20,7 @@ const formats = [
   { commit: 'a0afe6ae', storageKeys: '', hasSummaries: true },
   { commit: '9d752f60', storageKeys: '', hasSummaries: true },
   { commit: '6355e64f', storageKeys: '', hasSummaries: true },
+  { commit: '92f3f40d', storageKeys: '', hasSummaries: true },
   { commit: '90f2ddcf', storageKeys: '', hasSummaries: true },
   { commit: lastRelease, storageKeys: '', hasSummaries: true }
 ]

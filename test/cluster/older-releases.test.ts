@@ -1,4 +1,4 @@
-// test: soak, seconds 950
+// test: soak, seconds 1150
 import t from 'tap'
 import { testUpgrade } from './rolling-upgrade.ts'
 
@@ -7,3 +7,4 @@ await testUpgrade(t, { commit: '22fdaf17', wire: 8, token: 'the-token-of-the-rel
 await testUpgrade(t, { commit: 'a0afe6ae', wire: 11, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: '9d752f60', wire: 14, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: '6355e64f', wire: 16, token: 'the-token-of-the-release-before' })
+await testUpgrade(t, { commit: '92f3f40d', wire: 17, token: 'the-token-of-the-release-before' })
