@@ -17,7 +17,7 @@ export interface EndpointAccount {
   readonly mayWatch?: boolean
   /** Request handling for any NATS client; undefined: only frames are accepted. */
   readonly requests?: EndpointRequests | undefined
-  /** Whether connections may stay open. False once their user has been removed or changed. Default: always true. */
+  /** Whether these rights still apply. False once their user has been removed or changed. Default: always true. */
   isCurrent?(): boolean
 }
 

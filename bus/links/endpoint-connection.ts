@@ -53,6 +53,8 @@ export class EndpointConnection implements LinkCommands {
   readonly #greeting: object
   #socket: Socket
   #account: EndpointAccount | undefined
+  /** Checks the credentials of CONNECT against the current users. */
+  #logIn: (() => EndpointAccount | undefined) | undefined
   readonly #output = new LinkOutput(() => this.#flush())
   #isVerbose = false
   #takesHeaders = false
@@ -116,8 +118,12 @@ export class EndpointConnection implements LinkCommands {
     else if (this.#quiet === quietTicks && this.#account !== undefined) this.#output.add('PING\r\n')
   }
 
+  /** A changed user keeps its subscriptions, since it may hear only its inboxes, whatever its rights. */
   checkUser(): void {
-    if (this.#account?.isCurrent?.() === false) this.#refuse('User Authentication Revoked')
+    if (this.#account?.isCurrent?.() !== false) return
+    this.#account = this.#logIn?.()
+    // After this error, the libraries for Python and C never reconnect.
+    if (this.#account === undefined) this.#refuse('User Authentication Revoked')
   }
 
   /**
@@ -147,7 +153,8 @@ export class EndpointConnection implements LinkCommands {
   connect(options: Readonly<Record<string, unknown>>): void {
     const { user, pass, name, verbose, headers, no_responders: asksForResponders } = options
     const text = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
-    this.#account = this.#options.accountOf(text(user), text(pass))
+    this.#logIn = () => this.#options.accountOf(text(user), text(pass))
+    this.#account = this.#logIn()
     if (this.#account === undefined) return this.#refuse('Authorization Violation')
     this.#options.admitted()
     this.#parser.payloadBytesMax = limits.linkPayloadBytesMax

@@ -99,7 +99,7 @@ export class Endpoint {
     this.#userAccount = accountOf
   }
 
-  /** Closes the connections of users who were removed or changed. They may log in again with their current credentials. */
+  /** Gives the connections of changed users their new rights, and closes those whose credentials are no longer valid. */
   checkUsers(): void {
     for (const connection of this.#connections) connection.checkUser()
   }
