@@ -5,19 +5,10 @@ import { defaultCluster } from '../../bus/subjects/subject.ts'
 import { limits } from '../../model/limits.ts'
 import { serversIn, shownServer } from '../server-list.ts'
 import { clientLogin } from './connection/client-login.ts'
-import { badRequest } from './errors.ts'
+import { clientTls, type TlsOptions } from './connection/client-tls.ts'
 import { bad, checkNames, flag, wholeNumber } from './operation-options.ts'
 
-/** How the client verifies servers, and identifies itself to them. Certificates and keys are PEM texts. */
-export interface TlsOptions {
-  /** Trusted certificate authority; default: those that Node trusts. */
-  readonly ca?: string | undefined
-  /** Client certificate, with its key, if the cluster requires one. */
-  readonly cert?: string | undefined
-  readonly key?: string | undefined
-  /** For NATS servers of your own that have `handshake_first`; default false. */
-  readonly handshakeFirst?: boolean | undefined
-}
+export type { TlsOptions }
 
 /** How to reach a cluster, and defaults for its requests. */
 export interface ConnectOptions {
@@ -134,7 +125,7 @@ export function clientSettings(options: ConnectOptions): ClientSettings {
   return {
     servers,
     ...login,
-    tls: tlsOf(options.tls, servers),
+    tls: clientTls(options.tls, servers),
     cluster,
     name,
     ...requestLimitsOf(options),
@@ -162,23 +153,6 @@ export function requestLimitsOf(options: RequestLimits): Pick<ClientSettings, ke
 
 function isClientName(name: unknown): boolean {
   return typeof name === 'string' && /^[ -~]{1,64}$/.test(name) && name.trim() !== ''
-}
-
-function tlsOf(given: unknown, servers: readonly string[]): TlsMaterial | undefined {
-  if (given === undefined) return servers.some(server => server.startsWith('tls://')) ? {} : undefined
-  if (typeof given !== 'object' || given === null)
-    throw badRequest('tls is not an object: give one with any of ca, cert, key and handshakeFirst')
-  const { handshakeFirst = false, ...texts } = given as TlsOptions
-  if (typeof handshakeFirst !== 'boolean') throw bad('tls.handshakeFirst', handshakeFirst, 'true or false')
-  for (const [name, value] of Object.entries(texts)) {
-    if (!['ca', 'cert', 'key'].includes(name))
-      throw badRequest(`tls.${name} is unknown: there are ca, cert, key and handshakeFirst`)
-    if (value !== undefined && (typeof value !== 'string' || !value.includes('-----BEGIN ')))
-      throw badRequest(`tls.${name} has to be a PEM text (with a line -----BEGIN …), not a path`)
-  }
-  const { ca, cert, key } = texts
-  if ((cert === undefined) !== (key === undefined)) throw badRequest('tls.cert and tls.key go together: give both or neither')
-  return { ca, cert, key, ...(handshakeFirst ? { handshakeFirst } : {}) }
 }
 
 function asked(name: 'readsFrom' | 'acksFrom', given: unknown): Asked {

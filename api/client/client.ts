@@ -171,6 +171,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     asksOwners: settings.readsFrom === 'owners',
     beginSpan: spans?.beginClientSpan,
     pauses: connection.pauses,
+    failureText: () => connection.failureText,
     onStale: refresh
   })
   opened.push(core)
@@ -202,7 +203,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     wallMs: () => time.wallMs(),
     pairBytesMax: () => (settings.learnsLimit ? connection.pairBytesMax : undefined),
     random: Math.random,
-    admin: (name, request, timeoutMs) => connection.admin(name, request, timeoutMs),
+    admin: (name, request, timeoutMs, signal) => connection.admin(name, request, timeoutMs, signal),
     watch: (bucket, eventsMax, options) => connection.watch(bucket, eventsMax, options),
     async close() {
       unfollow?.()

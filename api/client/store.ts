@@ -66,7 +66,7 @@ export interface StorePorts {
   /** Waits before a retry; default: on `clock`. */
   pause?(ms: number): Promise<void>
   /** Sends an admin request. @returns the JSON of its reply */
-  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
+  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number, signal?: AbortSignal): Promise<unknown>
   /** If set, listings use it instead of `admin`. */
   readonly localPages?: LocalPages | undefined
   watch(bucket: string, eventsMax: number, options: WatchOptions): StoreWatch & { endOn(signal: AbortSignal): void }
@@ -323,7 +323,7 @@ export class Store implements Session {
   /** A request is copied if it has to wait, since the program may reuse its objects. */
   readonly #admin: BucketPorts['admin'] = (name, request, timeoutMs, signal) => {
     const taken = this.#adminWindow.hasRoom ? request : (JSON.parse(JSON.stringify(request)) as typeof request)
-    return this.#adminWindow.run(timeoutMs, signal, leftMs => this.#ports.admin(name, taken, leftMs))
+    return this.#adminWindow.run(timeoutMs, signal, leftMs => this.#ports.admin(name, taken, leftMs, signal))
   }
 
   #bucket<T, K extends StoreKey>(

@@ -1,6 +1,6 @@
 import { NatsLink, type NatsLinkOptions } from './nats-link.ts'
 import { loginIn, type NatsLogin } from './nats-login.ts'
-import { reconnectPauseMs } from './reconnect-pause.ts'
+import { reconnectPauseMs, reconnectStepMs } from './reconnect-pause.ts'
 import { lingering } from './server-waits.ts'
 import { performance, wait } from '../real-time.ts'
 import { connectToOther, known } from './server-change.ts'
@@ -99,7 +99,7 @@ export class HomeConnection {
       await wait(Math.random() * spreadMs)
       const sinceMs = performance.now()
       while (!this.#isClosed && before.connected) {
-        const next = await this.#openBeside(before)
+        const next = await this.#openBeside(before, performance.now() - sinceMs)
         if (next !== undefined && next.address !== before.address && (await known(next)) !== undefined) return next
         await next?.close(0).catch(() => {})
         await wait(reconnectPauseMs(performance.now() - sinceMs))
@@ -174,7 +174,7 @@ export class HomeConnection {
     const sinceMs = performance.now()
     await wait((left.connected ? 0 : lostMs) + Math.random() * spreadMs)
     while (this.#isAway(left)) {
-      const next = await this.#openBeside(left)
+      const next = await this.#openBeside(left, performance.now() - sinceMs)
       if (next !== undefined && this.#isAway(left)) {
         this.#replace(left, next)
         break
@@ -205,9 +205,9 @@ export class HomeConnection {
   }
 
   /** @returns undefined if no server answers now */
-  async #openBeside(left: NatsLink): Promise<NatsLink | undefined> {
+  async #openBeside(left: NatsLink, outageMs: number): Promise<NatsLink | undefined> {
     const { servers, others, tls, listen } = this.#options
-    const { value: found } = await greetingServers(left.address, servers, others?.() ?? [], tls).next()
+    const { value: found } = await greetingServers(left.address, servers, others?.() ?? [], tls, { outageMs }).next()
     if (found === undefined || this.#isClosed) return undefined
     // After a loss, the link tries the other configured servers by itself.
     const inOrder = servers.includes(found)
@@ -216,7 +216,7 @@ export class HomeConnection {
     const next = await this.#open({ servers: inOrder, inOrder: true, tls: tlsFor(found, servers, tls) }).catch(() => undefined)
     if (next === undefined) return undefined
     listen(next)
-    if (await next.isRead(answerMsMax)) return next
+    if (await next.isRead(reconnectStepMs(answerMsMax, outageMs))) return next
     await next.close(0)
     return undefined
   }

@@ -186,7 +186,7 @@ export class HostConnection {
       })
       clearTimeout(timer)
       try {
-        if (await this.#isWorthTrying(search.failure))
+        if (await this.#isWorthTrying(search.failure, performance.now() - search.sinceMs))
           await this.#consider(await openSession(this.#options, this.getServer(), false))
       } catch (thrown) {
         const error = thrown as Error
@@ -199,14 +199,14 @@ export class HostConnection {
     this.#search = undefined
   }
 
-  async #isWorthTrying(failure: Error | undefined): Promise<boolean> {
+  async #isWorthTrying(failure: Error | undefined, outageMs: number): Promise<boolean> {
     const { servers, tls } = this.#options
     // A server that greets is only busy, and its pong waits behind a backlog.
     if (this.#need() === 'silent' && (await nameInGreeting(this.getServer(), tls)) === (this.info?.server_name ?? ''))
       return false
     // The library leaves the socket of an attempt open if it times out, so those must not pile up.
     const mayHang = this.#need() === 'silent' || (this.#need() !== undefined && failure instanceof errors.TimeoutError)
-    if (mayHang && (await greetingServers(this.getServer(), servers, [], tls).next()).done === true) return false
+    if (mayHang && (await greetingServers(this.getServer(), servers, [], tls, { outageMs }).next()).done === true) return false
     return this.#need() !== undefined
   }
 

@@ -12,3 +12,11 @@ const outageShare = 0.25
 export function reconnectPauseMs(outageMs: number): number {
   return Math.min(pauseMsMax, Math.max(pauseMsMin, outageShare * outageMs)) * (1 - Math.random() / 2)
 }
+
+/** As long as a first connection may take. Higher: a frozen server delays the search for another one for longer. */
+const stepMsMax = 5_000
+
+/** Time limit for one step of an attempt to reconnect. It grows with the outage, since the network may only be slow. */
+export function reconnectStepMs(usualMs: number, outageMs: number): number {
+  return Math.ceil(Math.max(usualMs, Math.min(stepMsMax, outageShare * outageMs)))
+}

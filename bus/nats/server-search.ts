@@ -1,8 +1,9 @@
-import { lookup } from 'node:dns'
+import { lookup, type LookupAddress, type LookupOptions } from 'node:dns'
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net'
 import { connect as connectByTls } from 'node:tls'
 import { hostnameOf, natsTls, type TlsMaterial, withNames } from './nats-tls.ts'
-import { wait } from '../real-time.ts'
+import { performance, setTimeout, wait } from '../real-time.ts'
+import { reconnectStepMs } from './reconnect-pause.ts'
 
 /** What a nats-server sends on every new connection. */
 export interface Greeting {
@@ -12,14 +13,24 @@ export interface Greeting {
   readonly others: readonly string[]
 }
 
+/** One round of a search for a server. */
+export interface SearchRound {
+  /** Time since the first round. */
+  readonly outageMs: number
+  /** Called for each server that does not greet. */
+  readonly failed?: (server: string, why: Error) => void
+}
+
 const natsPort = 4222
 /**
  * How long to wait for one server before the next is tried in parallel. Lower: finds one sooner if several are frozen, but opens
  * more sockets.
  */
 const nextMs = 100
-/** How long a server may take to greet. */
+/** How long a server may take to greet, at the start of an outage. */
 const greetingMsMax = 1_000
+/** How long the result of a slow lookup is kept. It has to outlast the pause between two rounds. */
+const lookupKeptMs = 5_000
 /** Number of further servers tried in one round. They may not be reachable from here. */
 const othersMax = 4
 const greetingBytesMax = 256 * 1024
@@ -35,11 +46,18 @@ export async function* greetingServers(
   left: string,
   given: readonly string[],
   others: readonly string[],
-  tls?: TlsMaterial
+  tls?: TlsMaterial,
+  { outageMs, failed }: SearchRound = { outageMs: 0 }
 ): AsyncGenerator<string, undefined> {
+  const limitMs = reconnectStepMs(greetingMsMax, outageMs)
+  const greet = (server: string): Promise<Greeting> =>
+    greetingOf(server, AbortSignal.timeout(limitMs), tlsFor(server, given, tls)).catch((error: Error) => {
+      failed?.(server, error)
+      throw error
+    })
   let wanted = serversBeside(left, given, others)
   for (;;) {
-    const found = await firstToGreet(wanted, server => tlsFor(server, given, tls))
+    const found = await firstToGreet(wanted, greet)
     if (found === undefined) return
     yield found
     wanted = wanted.filter(server => server !== found)
@@ -69,12 +87,12 @@ function shuffled<Server>(servers: readonly Server[]): Server[] {
 /** @returns the first server that greets, tried in this order; undefined if none does */
 async function firstToGreet(
   servers: readonly string[],
-  tlsOf: (server: string) => TlsMaterial | undefined
+  greet: (server: string) => Promise<Greeting>
 ): Promise<string | undefined> {
   const asked: Promise<string>[] = []
   const first = (): Promise<string | undefined> => Promise.any(asked).catch(() => undefined)
   for (const server of servers) {
-    asked.push(greetingOf(server, AbortSignal.timeout(greetingMsMax), tlsOf(server)).then(() => server))
+    asked.push(greet(server).then(() => server))
     const found = await Promise.race([first(), wait(nextMs, undefined)])
     if (found !== undefined) return found
   }
@@ -86,9 +104,35 @@ export async function nameInGreeting(server: string, tls: TlsMaterial | undefine
   return (await greetingOf(server, AbortSignal.timeout(greetingMsMax), tls).catch(() => undefined))?.host
 }
 
+/** Lookups in flight and recent slow ones, by the server's name. */
+const lookups = new Map<string, Promise<LookupAddress[]>>()
+
+/**
+ * A lookup outlives the attempt that started it, and serves the next one. So DNS may take longer than any attempt. Lookups cannot be
+ * cancelled, and one for each attempt would pile up in Node's thread pool.
+ */
+function addressesOf(name: string, options: LookupOptions): Promise<LookupAddress[]> {
+  const known = lookups.get(name)
+  if (known !== undefined) return known
+  const startedMs = performance.now()
+  const addresses = new Promise<LookupAddress[]>((resolve, reject) =>
+    lookup(name, { ...options, all: true }, (error, found) => (error === null ? resolve(found) : reject(error)))
+  )
+  lookups.set(name, addresses)
+  const forget = (): void => void lookups.delete(name)
+  addresses.then(() => {
+    if (performance.now() - startedMs < greetingMsMax / 2) forget()
+    else setTimeout(forget, lookupKeptMs).unref()
+  }, forget)
+  return addresses
+}
+
 /** One name may stand for several servers, of which the first may be frozen. */
 const lookUpShuffled: LookupFunction = (name, options, found) =>
-  lookup(name, { ...options, all: true }, (error, addresses) => found(error, error === null ? shuffled(addresses) : []))
+  void addressesOf(name, options).then(
+    addresses => found(null, shuffled(addresses)),
+    (error: Error) => found(error, [])
+  )
 
 function socketTo(server: string, host: string, tls: TlsMaterial | undefined): Socket {
   const { port } = new URL(server.includes('://') ? server : `nats://${server}`)

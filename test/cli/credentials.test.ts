@@ -75,7 +75,7 @@ t.test(
       /tls\.ca has to be a PEM text.*not a path/
     )
     t.throws(() => clientSettings({ servers: 'nats://h:1', tls: { cert: pem } }), /go together/)
-    t.throws(() => clientSettings({ servers: 'nats://h:1', tls: { caFile: 'x' } as never }), /tls\.caFile is unknown/)
+    t.throws(() => clientSettings({ servers: 'nats://h:1', tls: { pfx: 'x' } as never }), /tls\.pfx is unknown/)
   }
 )
 

@@ -6,10 +6,13 @@ import { tlsFailureOf } from '../../../bus/nats/nats-tls.ts'
 import { performance } from '../../../bus/real-time.ts'
 import { adminSubject, pairLimitHeader, ringSubject, timeHeader } from '../../../bus/subjects/subject.ts'
 import { userOf } from '../../../model/access/user-token.ts'
+import { backoffMs } from '../../../model/backoff.ts'
 import { fault, faultStatus, type Fault, type FaultCode } from '../../../model/fault.ts'
+import { limits } from '../../../model/limits.ts'
 import { pause } from '../../../runtime/time/clock.ts'
 import { systemClock } from '../../../runtime/time/system-clock.ts'
 import { textOfBytes } from '../../json-value.ts'
+import { checkAbort } from '../calls/abort.ts'
 import { PauseWatch } from '../requests/blocked-time.ts'
 import { errorOf, StoreError } from '../errors.ts'
 import type { EventQueue } from '../watches/event-queue.ts'
@@ -20,6 +23,11 @@ import type { StoreEvent, WatchOptions } from '../watches/watch.ts'
 import { Watches } from '../watches/watches.ts'
 
 const connectMsMax = 5_000
+/** Pauses between the attempts of an admin request for which no host listens. */
+const unheardPauseMsMin = 20
+const unheardPauseMsMax = 200
+/** Longest wait for a host to listen. Some requests have timeouts of many minutes, which are meant for their work. */
+const unheardMsMax = limits.requestTimeoutMsMax
 
 export interface ClusterConnectionOptions extends ServerCredentials {
   readonly servers: readonly string[]
@@ -87,6 +95,11 @@ export class ClusterConnection {
     return this.#connection.current
   }
 
+  /** See `StandingConnection`. */
+  get failureText(): string {
+    return this.#connection.failureText
+  }
+
   /** @param time learns the time of the host that answers @throws {StoreError} */
   async ring(timeoutMs: number, time?: HostsTime): Promise<RingView> {
     const { message, tookMs } = await this.#request(ringSubject(this.#cluster), new Uint8Array(0), timeoutMs)
@@ -96,14 +109,20 @@ export class ClusterConnection {
     return ringOfJson(message.data)
   }
 
-  /** Sends an admin request. @returns the JSON of its reply @throws {StoreError} */
-  async admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown> {
-    const { message } = await this.#request(
-      adminSubject(this.#cluster, name, this.#user),
-      Buffer.from(JSON.stringify(request)),
-      timeoutMs
-    )
-    const reply = message.data
+  /**
+   * Sends an admin request.
+   * @param signal keeps it from being sent later
+   * @returns the JSON of its reply
+   * @throws {StoreError}
+   */
+  async admin(
+    name: string,
+    request: Readonly<Record<string, unknown>>,
+    timeoutMs: number,
+    signal?: AbortSignal
+  ): Promise<unknown> {
+    const subject = adminSubject(this.#cluster, name, this.#user)
+    const { data: reply } = await this.#requestUntilHeard(subject, Buffer.from(JSON.stringify(request)), timeoutMs, signal)
     if (reply.length === 0) return undefined
     const text = textOfBytes(reply)
     try {
@@ -128,11 +147,33 @@ export class ClusterConnection {
     await this.#connection.close()
   }
 
-  async #request(subject: string, data: Uint8Array, timeoutMs: number): Promise<{ message: Msg; tookMs: number }> {
+  /** A starting host gives the ring before it takes admin requests. A request that no host has heard is safe to repeat. */
+  async #requestUntilHeard(subject: string, data: Uint8Array, timeoutMs: number, signal?: AbortSignal): Promise<Msg> {
+    const startedMs = performance.now()
+    for (let pauses = 0, spentMs = 0; ; pauses++) {
+      try {
+        return (await this.#request(subject, data, timeoutMs - spentMs, signal)).message
+      } catch (error) {
+        if (!isUnheard(error)) throw error
+        await pause(systemClock, backoffMs(pauses, unheardPauseMsMin, unheardPauseMsMax))
+        spentMs = Math.round(performance.now() - startedMs)
+        // An attempt without time for its reply would turn a certain failure into a timeout.
+        if (spentMs + unheardPauseMsMax > Math.min(timeoutMs, unheardMsMax)) throw error
+      }
+    }
+  }
+
+  async #request(
+    subject: string,
+    data: Uint8Array,
+    timeoutMs: number,
+    signal?: AbortSignal
+  ): Promise<{ message: Msg; tookMs: number }> {
     const holdMs = this.pauses.holdMs(systemClock.now())
     if (holdMs > 0) await pause(systemClock, holdMs)
     const startedMs = performance.now()
     const connection = await this.#connection.connection(timeoutMs)
+    checkAbort(signal)
     const sentMs = performance.now()
     let message: Msg
     try {
@@ -186,12 +227,8 @@ function requestError(error: unknown, subject: string): StoreError {
   if (error instanceof StoreError) return error
   if (is(error, errors.TimeoutError)) return errorOf(fault('timeout', `there was no answer on ${subject} in time`))
   if (isUnheard(error)) {
-    return errorOf(
-      fault(
-        'unavailable',
-        `nothing listens on ${subject}: check that a host of this cluster is up, and that these credentials may use it`
-      )
-    )
+    const detail = `nothing listens on ${subject}: check that a host of this cluster is up, and that these credentials may use it`
+    return Object.assign(errorOf(fault('unavailable', detail)), { cause: new errors.NoRespondersError(subject) })
   }
   if (isDenied(error)) return errorOf(fault('forbidden', `these credentials may not use ${subject}`))
   return errorOf(fault('unavailable', `${subject}: ${(error as Error).message}`))
@@ -225,5 +262,5 @@ export function isSilence(error: unknown): boolean {
 
 /** Whether an attempt to connect found no server, as opposed to one that refused the client. */
 export function isUnreached(error: unknown): boolean {
-  return error instanceof StoreError && error.code === 'unavailable' && error.cause !== undefined
+  return error instanceof StoreError && error.code === 'unavailable' && error.cause !== undefined && !isUnheard(error)
 }

@@ -1,13 +1,14 @@
 import { isRefusal } from '../../../bus/nats/nats-connect.ts'
-import { reconnectPauseMs } from '../../../bus/nats/reconnect-pause.ts'
+import { reconnectPauseMs, reconnectStepMs } from '../../../bus/nats/reconnect-pause.ts'
 import { lingering, propagation } from '../../../bus/nats/server-waits.ts'
 import { clearTimeout, performance, setTimeout, wait } from '../../../bus/real-time.ts'
 import { greetingServers, tlsFor } from '../../../bus/nats/server-search.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { errorOf } from '../errors.ts'
+import { expiryText, warnOfCertificate } from './client-tls.ts'
 import { type ConnectionEnd, ServerConnection, type ServerCredentials } from './server-connection.ts'
 
-/** Timeout for a server that has sent its greeting, while there are others to try. */
+/** Timeout for a server that has sent its greeting, at the start of an outage. */
 const answerMsMax = 2_000
 /** When a server freezes, all its clients leave it at once. Each waits for a random part of this time. */
 const spreadMs = 200
@@ -61,6 +62,10 @@ export class StandingConnection {
   /** Logins that were refused since the last one that succeeded. */
   #refusals = 0
   #refusal: Fault | undefined = undefined
+  /** Why the latest round of the search found no server. */
+  #failure: string | undefined = undefined
+  /** Whether this search has warned of a certificate. */
+  #hasWarned = false
   /** Ends the pause of a search, which would keep the program alive. */
   #endPause = (): void => {}
   #isSearching = false
@@ -87,6 +92,11 @@ export class StandingConnection {
     return this.#refusal
   }
 
+  /** Why the client could not reconnect, to be appended to an error's text; '' if no attempt has failed. */
+  get failureText(): string {
+    return this.#failure === undefined ? '' : `; the last attempt to connect failed at ${this.#failure}`
+  }
+
   /** @throws {StoreError} no connection was established in time, or the credentials are refused */
   async connection(timeoutMs: number): Promise<ServerConnection> {
     if (this.#current === undefined && !this.#isClosed && this.#refusal === undefined) {
@@ -99,7 +109,9 @@ export class StandingConnection {
     }
     if (this.#current !== undefined) return this.#current
     if (this.#refusal !== undefined && !this.#isClosed) throw errorOf(this.#refusal)
-    const detail = this.#isClosed ? 'the client is closed' : `no server of the cluster answered within ${timeoutMs} ms: try again`
+    const detail = this.#isClosed
+      ? 'the client is closed'
+      : `no server of the cluster answered within ${timeoutMs} ms: try again${this.failureText}`
     throw errorOf(fault('unavailable', detail))
   }
 
@@ -138,11 +150,13 @@ export class StandingConnection {
   async #search(left: string): Promise<void> {
     if (this.#isSearching) return
     this.#isSearching = true
+    this.#hasWarned = false
     const sinceMs = performance.now()
     while (!this.#isClosed && (this.#current === undefined || this.#leaving.has(this.#current.serverId))) {
-      const next = await this.#open(left)
+      const outageMs = performance.now() - sinceMs
+      const next = await this.#open(left, outageMs)
       this.#noteRefusal(this.#current === undefined && this.#refusals >= refusalsMin ? accessEnded : undefined)
-      if (next !== undefined && (await this.#moveTo(next))) continue
+      if (next !== undefined && (await this.#moveTo(next, reconnectStepMs(answerMsMax, outageMs)))) continue
       await next?.close()
       if (!this.#isClosed) await this.#pause(performance.now() - sinceMs)
     }
@@ -169,9 +183,9 @@ export class StandingConnection {
   }
 
   /** @returns false if the server stopped or fell silent meanwhile */
-  async #moveTo(next: ServerConnection): Promise<boolean> {
+  async #moveTo(next: ServerConnection, limitMs: number): Promise<boolean> {
     this.#options.opened(next)
-    const isFlushed = await Promise.race([next.flush().then(() => true), wait(answerMsMax).then(() => false)]).catch(() => false)
+    const isFlushed = await Promise.race([next.flush().then(() => true), wait(limitMs).then(() => false)]).catch(() => false)
     if (!isFlushed || this.#isClosed) return false
     // Requests can already use the new connection.
     if (this.#current === undefined) this.#use(next)
@@ -198,23 +212,38 @@ export class StandingConnection {
   }
 
   /** @returns undefined if no server answers at the moment */
-  async #open(left: string): Promise<ServerConnection | undefined> {
+  async #open(left: string, outageMs: number): Promise<ServerConnection | undefined> {
     const { servers, others, credentials } = this.#options
     // The application's connection finds a server by itself.
     if (credentials.connection !== undefined)
       return ServerConnection.open(servers, credentials, answerMsMax).catch(() => undefined)
-    for await (const server of greetingServers(left, servers, others(), credentials.tls)) {
+    let failure: string | undefined
+    const failed = (server: string, why: Error): void =>
+      void (failure ??= `${server}: ${why.message.trim() || 'it cannot be reached'}`)
+    for await (const server of greetingServers(left, servers, others(), credentials.tls, { outageMs, failed })) {
       if (this.#isClosed) break
       const shown = { ...credentials, tls: tlsFor(server, servers, credentials.tls) }
-      const found = await ServerConnection.open([server], shown, answerMsMax).catch(error => {
+      const found = await ServerConnection.open([server], shown, reconnectStepMs(answerMsMax, outageMs)).catch((error: Error) => {
+        // A server that greets and then fails says more than one that is down.
+        failure = `${server}: ${expiryText(credentials.tls) ?? error.message.trim()}`
         if (isRefusal(error) && this.#current === undefined) this.#refusals++
         return undefined
       })
       if (found === undefined) continue
       this.#refusals = 0
+      this.#failure = undefined
       if (!this.#leaving.has(found.serverId)) return found
       await found.close()
     }
+    this.#noteFailure(failure)
     return undefined
+  }
+
+  /** A bad certificate does not pass by itself, and a program that only watches or follows a feed would see no error. */
+  #noteFailure(failure: string | undefined): void {
+    this.#failure = failure
+    if (this.#hasWarned || this.#isClosed || this.#options.refused === undefined || !/ certificate/i.test(failure ?? '')) return
+    this.#hasWarned = true
+    warnOfCertificate(`the client cannot reconnect to ${failure}`)
   }
 }

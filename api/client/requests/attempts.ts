@@ -62,6 +62,8 @@ export interface AttemptsOptions {
   random(): number
   /** The ring may be outdated: fetch it and call `setView`. Called at most every 200 ms. */
   onStale?(): void
+  /** Why the client could not reconnect, to be appended to an error's text. */
+  failureText?(): string
   /** Set if the other end drops the connection of a program that is blocked for long. */
   readonly pauses?: PauseWatch | undefined
   /** Host whose coordinators are asked first for the keys that it owns: the one on which this door runs. */
@@ -379,7 +381,11 @@ export class Attempts {
     if (this.#bus.connected) return this.#giveUp(request, noRoom(request))
     // It fails like the requests ahead of it, which wait for the connection.
     const code = this.#options.awaitsResume === true ? 'timeout' : 'unavailable'
-    this.#giveUp(request, withoutEffect(request, code, 'there is no connection to the cluster'))
+    this.#giveUp(request, withoutEffect(request, code, this.#withFailure('there is no connection to the cluster')))
+  }
+
+  #withFailure(why: string): string {
+    return why + (this.#options.failureText?.() ?? '')
   }
 
   // ---- requests to a coordinator
@@ -472,7 +478,7 @@ export class Attempts {
     const { coordinator: failed, retries, window } = request
     const error = () =>
       typeof why === 'string'
-        ? withoutEffect(request, cause.code, `${why}: tried ${retries + request.backOffs + 1} times`)
+        ? withoutEffect(request, cause.code, this.#withFailure(`${why}: tried ${retries + request.backOffs + 1} times`))
         : errorOf(why)
     const code = typeof why === 'string' ? cause.code : why.code
     if (code === 'overloaded' && window !== undefined)
