@@ -1,4 +1,5 @@
 import type { DiskGrowth } from './history/figure-history.ts'
+import type { KeptSettings } from './kept-settings.ts'
 
 /** State of the machine on which a host runs, as the host reports it. Unknown figures are null. Plain values. */
 export interface MachineFacts {
@@ -12,6 +13,8 @@ export interface MachineFacts {
   /** When the host's certificate or a CA certificate that it needs expires, in milliseconds since 1970; null without TLS. */
   readonly certificate_expires_ms: number | null
   readonly kernel: KernelFacts
+  /** The host's own values of these settings, unless they are the defaults. Releases up to 0.5.0 leave it out. */
+  readonly settings?: Partial<KeptSettings>
   /** Version of the nats-server that the host runs. Missing if it runs none, and in earlier releases. */
   readonly nats_server_version?: string | undefined
   /** Releases up to 0.4.0 leave it out. */

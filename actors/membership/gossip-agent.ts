@@ -1,9 +1,12 @@
+import { assert } from '../../model/assertion.ts'
 import { Dissemination } from '../../model/membership/dissemination.ts'
 import { LocalHealth } from '../../model/membership/suspicion.ts'
 import { MemberList } from '../../model/membership/member-list.ts'
 import { isGone, type Member, withStanding, withState } from '../../model/membership/membership.ts'
 import { ProbeOrder } from '../../model/membership/probe-order.ts'
+import { isListed } from '../../model/moves/joint-join.ts'
 import { ownStateAtStart } from '../../model/moves/step/draft.ts'
+import { isPlacedAlike } from '../../model/ring/ring.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { bucketsWithProperties } from '../ring/bucket-table.ts'
@@ -58,7 +61,6 @@ export const gossipAgent: Behaviour<GossipState, GossipMessage, undefined, Syste
   start(_, context) {
     const known = context.resources.clusterFile.load()
     const state = emptyState(known, context)
-    warnOfWeight(known, context)
     for (const member of firstMembers(known, context)) {
       setRow(state, member, undefined, context)
       // What this host remembers of others is not news.
@@ -209,16 +211,6 @@ function formerUid(known: ClusterState | undefined, { resources: { self } }: Gos
   return known?.members.find(member => member.name === self.name && !isGone(member.state))?.uid ?? 0
 }
 
-function warnOfWeight(known: ClusterState | undefined, { resources: { self }, log }: GossipContext): void {
-  const weight = known?.members.find(({ uid }) => uid === self.uid)?.weight ?? self.weight
-  if (weight === self.weight) return
-  const how = `carillon weight ${self.name} ${self.weight}`
-  log.warn(
-    { weight, configured: self.weight },
-    `this host's weight on the ring differs from the configured one: run ${how} to change it`
-  )
-}
-
 function firstMembers(known: ClusterState | undefined, context: GossipContext): Member[] {
   const { resources } = context
   const { self } = resources
@@ -226,47 +218,41 @@ function firstMembers(known: ClusterState | undefined, context: GossipContext): 
   const alone = known !== undefined && before === undefined && belongsTo(known, context)
   const incarnation = Math.max(self.incarnation, (before?.incarnation ?? 0) + 1)
   const founds = known === undefined && !resources.joins
-  const seat = founds ? freeSeat([], self) : before?.seat
+  const others = known?.members.filter(member => member.uid !== self.uid) ?? []
+  const takesZone = before !== undefined && before.zone !== self.zone && mayChangeZone(before, known!.members)
+  const seat = founds ? freeSeat([], self) : takesZone ? freeSeat(others, { ...before, zone: self.zone }) : before?.seat
   const standing = before?.standing ?? (founds || alone ? 'up' : 'joining')
   const row = {
     ...self,
     ...keptFieldsOf(before),
+    ...(takesZone && { zone: self.zone }),
     ...(resources.asksFirst === true ? { asksFirst: true } : {}),
     incarnation,
     heartbeat: 0,
     ...(seat === undefined ? {} : { seat })
   }
   const own = withStanding(row, standing)
+  assert(before === undefined || takesZone || isPlacedAlike(before, own), 'a restart gives no partition other owners')
   if (known === undefined || !belongsTo(known, context)) return [own]
-  const others = known.members.filter(member => member.uid !== self.uid)
   const first = before !== undefined && isGone(before.state) ? withState(own, before.state) : own
   return [first, ...others.map(member => (alone ? withState(member, 'removed') : member))]
 }
 
-/**
- * The fields of a host's row that do not come from its configuration. The weight is one of them, because the ring only changes
- * together with the data.
- */
+/** Whether no owner of any key depends on a host's zone: it is the only member, or a spare on which no plan or group counts. */
+function mayChangeZone(host: Member, members: readonly Member[]): boolean {
+  if (members.every(member => member === host || isGone(member.state))) return true
+  const countsOnHost = ({ joinsWith, plan }: Member): boolean =>
+    isListed(host, joinsWith) || plan?.changes.some(({ uid }) => uid === host.uid) === true
+  return host.isWaiting === true && !members.some(countsOnHost)
+}
+
+/** The fields of a host's row that outlast a restart. Those that place it are among them: the ring changes only with the data. */
+const keptFields = [
+  'zone', 'weight', 'ticket', 'removing', 'dead', 'replaces', 'joinsWith', 'nextWeight', 'isWaiting', 'place', 'planned', 'plan', 'healing', 'isHealed'
+] as const satisfies readonly (keyof Member)[]
+
 function keptFieldsOf(before: Member | undefined): Partial<Member> {
-  if (before === undefined) return {}
-  const { weight, ticket, removing, dead, replaces, joinsWith, nextWeight, isWaiting, place, planned, plan, healing, isHealed } =
-    before
-  const kept = {
-    weight,
-    ticket,
-    removing,
-    dead,
-    replaces,
-    joinsWith,
-    nextWeight,
-    isWaiting,
-    place,
-    planned,
-    plan,
-    healing,
-    isHealed
-  }
-  return Object.fromEntries(Object.entries(kept).filter(([, value]) => value !== undefined))
+  return Object.fromEntries(keptFields.map(field => [field, before?.[field]]).filter(([, value]) => value !== undefined))
 }
 
 function handle(state: GossipState, message: GossipMessage, context: GossipContext): void {

@@ -1,3 +1,4 @@
+import { overruledSettings } from '../../model/kept-settings.ts'
 import type { Ref } from '../../bus/bus.ts'
 import { goneDatacenters, membersIn, otherDatacenters } from '../../model/ring/datacenter.ts'
 import { hexWord } from '../../model/hex-word.ts'
@@ -48,7 +49,7 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
   receive(state, message, context) {
     switch (message.kind) {
       case 'members':
-        if (state.cluster === undefined) warnOfReplicas(message.cluster, context)
+        if (state.cluster === undefined) warnOfSettings(message, context)
         state.cluster = message.cluster
         return takeMembers(state, message, context)
       case 'buckets':
@@ -76,10 +77,10 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
   })
 }
 
-function warnOfReplicas({ replicas }: ClusterShape, { resources, log }: KeeperContext): void {
-  if (resources.defaults.n === replicas) return
-  const remedy = `set replicas to ${replicas}, and change the n of buckets with carillon bucket set`
-  log.warn({ replicas, configured: resources.defaults.n }, `the cluster was founded with another number of replicas: ${remedy}`)
+function warnOfSettings({ cluster, members }: Of<'members'>, { resources: { self, birthShape }, log }: KeeperContext): void {
+  const own = members.find(({ uid }) => uid === self.uid) ?? self
+  for (const { detail, remedy } of overruledSettings(self.name, { ...self, ...birthShape }, { ...own, ...cluster }))
+    log.warn({}, `${detail}: ${remedy}`)
 }
 
 function takeMembers(state: KeeperState, message: Of<'members'>, context: KeeperContext): void {

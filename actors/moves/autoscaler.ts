@@ -212,8 +212,7 @@ function judge(state: ScaleState, context: ScaleContext): void {
   followPlan(state, watched, context)
   stopDepartedHost(state, view, context)
   const silent = new Set(state.asked.values())
-  const { defaults } = context.resources
-  requestReplacement(state, view, replicaCountsIn(table, defaults.n), context)
+  requestReplacement(state, view, replicaCountsIn(table, view.replicas), context)
   const seen: Observation = {
     atMs: context.now(),
     hosts: view.hosts.map(({ name, state: stands, standing, isReplaced, isRemoving, isWaiting }) => ({
@@ -222,7 +221,7 @@ function judge(state: ScaleState, context: ScaleContext): void {
       isUp: stands === 'up' && standing === 'up' && !isReplaced && !isRemoving,
       load: silent.has(name) ? undefined : state.samples.get(name)?.load
     })),
-    needed: highestN(table, defaults.n),
+    needed: highestN(table, view.replicas),
     isMoving: view.moving !== 0,
     plan: watched.text
   }

@@ -1,5 +1,6 @@
 import { logLevels } from '../../model/log/log-level.ts'
 import { logParts } from '../../model/log/log-part.ts'
+import { applies } from './setting-change.ts'
 import { Type } from './setting-types.ts'
 
 const parts = Object.keys(logParts)
@@ -11,7 +12,7 @@ export const logSettings = {
     type: 'string',
     enum: ['debug', 'info', 'warn', 'error', 'silent'],
     default: 'info',
-    description: 'Lowest severity of log lines that are written.'
+    onChange: applies(), description: 'Lowest severity of log lines that are written.'
   }),
   logParts: Type.Array(
     Type.String({ pattern: `^(${parts.join('|')})=(${logLevels.join('|')})$`, allowed: 'PART=LEVEL, such as membership=debug' }),
@@ -20,7 +21,7 @@ export const logSettings = {
       default: [],
       maxItems: parts.length,
       allowed: `a list of PART=LEVEL, with the parts ${parts.join(', ')} and the levels ${logLevels.join(', ')}`,
-      description:
+      onChange: applies(), description:
         'Levels of single parts of the host that differ from `log.level`. `carillon log level` changes them while the host runs.'
     }
   ),
@@ -29,6 +30,6 @@ export const logSettings = {
     type: 'string',
     enum: ['json', 'text'],
     default: 'json',
-    description: '`json`: one JSON object per line. `text`: lines for people. Logs go to standard error.'
+    onChange: applies(), description: '`json`: one JSON object per line. `text`: lines for people. Logs go to standard error.'
   })
 }

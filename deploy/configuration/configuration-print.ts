@@ -48,11 +48,25 @@ In a path from any source, \`~/\` is the home directory. If a path exists exactl
 
 ## Settings
 
-| key in carillon.yaml | environment | flag | default | allowed |
-|---|---|---|---|---|
+| key in carillon.yaml | environment | flag | default | allowed | [if changed](#change-a-setting) |
+|---|---|---|---|---|---|
 ${settings.map(row).join('\n')}
 
 ${settings.map(paragraph).join('\n')}
+
+## Change a setting
+
+A host reads its settings when it starts. If it has data and a value has changed, one of three things happens, also with \`openStore\`:
+
+- The new value **applies**.
+- The **stored value stays**, because it decides where data lies. The host logs a warning. Unless its value is the default, \`carillon doctor\` and the console show the finding \`setting_kept\`.
+- The start is **refused**, and the error names the stored value.
+
+The table above says which for every setting. These have exceptions or consequences:
+
+| setting | if changed | note |
+|---|---|---|
+${settings.flatMap(changeRow).join('\n')}
 
 ## Bucket properties
 
@@ -98,9 +112,15 @@ For the credentials that each port requires, and files for systemd, Compose and 
 `
 }
 
+const effectWords = { applies: 'applies', stays: 'stored value stays', refused: 'refused' } as const
+
+function changeRow({ key, onChange: { effect, note } }: Setting): string[] {
+  return note === undefined ? [] : [`| \`${key}\` | ${effectWords[effect]} | ${note} |`]
+}
+
 function row(setting: Setting): string {
   const byDefault = setting.defaultText === '' ? 'empty' : `\`${setting.defaultText}\``
-  return `| \`${setting.key}\` | \`${setting.variable}\` | \`${setting.flag}\` | ${setting.default === undefined ? setting.defaultText : byDefault} | ${setting.allowed.replaceAll('|', '\\|')} |`
+  return `| \`${setting.key}\` | \`${setting.variable}\` | \`${setting.flag}\` | ${setting.default === undefined ? setting.defaultText : byDefault} | ${setting.allowed.replaceAll('|', '\\|')} | ${effectWords[setting.onChange.effect]} |`
 }
 
 function propertyRow({ name, type, default: usual, setting, about, more = '' }: (typeof propertyRows)[number]): string {

@@ -1,16 +1,18 @@
 import type { Static, TSchema } from '@sinclair/typebox'
 import { bucketDefaults, type BucketProperties, bucketSchema } from '../../model/bucket-properties.ts'
+import type { KeptSettings } from '../../model/kept-settings.ts'
 import { limits } from '../../model/limits.ts'
 import { autoscaleSettings } from './configuration-autoscale.ts'
 import { clientLimits } from './configuration-limits.ts'
 import { logSettings } from './configuration-log.ts'
 import { storageSettings } from './configuration-storage.ts'
 import { traceSettings } from './configuration-traces.ts'
+import { applies, type Declarations, type Declared, refused, type SettingChange, stays } from './setting-change.ts'
 import { Type } from './setting-types.ts'
 
 /**
- * Every setting of a host, defined once: type, bounds, default and description. File keys, environment names, flags, validation,
- * `config print` and docs/configuration.md are derived from it.
+ * Every setting of a host, defined once: type, bounds, default, description, and what a change means for a host with data.
+ * File keys, environment names, flags, validation, `config print` and docs/configuration.md are derived from it.
  *
  * A property's name is the field of `HostSettings`. `key` is its spelling in the file if it belongs to a group (`http.port`).
  */
@@ -20,44 +22,44 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^(?!(client|all)$)[A-Za-z0-9_-]{1,64}$',
       allowed: '1 to 64 of A-Z a-z 0-9 _ -, except "client" and "all"',
       defaultText: "the machine's hostname",
-      description:
+      onChange: refused('To rename a host, [replace it](growing.md#replace-a-host) by a new one.'), description:
         'Name of the host, unique in its cluster. It is part of bus subjects and of the default data directory. A directory of `openStore` keeps its name.'
     }),
     cluster: Type.String({
       default: 'carillon',
       pattern: '^[A-Za-z0-9_-]{1,64}$',
       allowed: '1 to 64 of A-Z a-z 0-9 _ -',
-      description: 'Name of the cluster, and the first token of every NATS subject. Hosts of another cluster are refused.'
+      onChange: refused('To rename a cluster, restore a backup into a new one.'), description: 'Name of the cluster, and the first token of every NATS subject. Hosts of another cluster are refused.'
     }),
     data: Type.String({
       minLength: 1,
       maxLength: 4096,
       allowed: 'a directory’s path',
       defaultText: './data/<name>',
-      description: 'Data directory of the host, created if missing. A relative path starts at the working directory.'
+      onChange: applies('Move the directory while the host is stopped. With an empty one, it starts as a host that has lost its disk.'), description: 'Data directory of the host, created if missing. A relative path starts at the working directory.'
     }),
     bind: Type.String({
       default: '127.0.0.1',
       pattern: '^[0-9A-Za-z.:-]{1,253}$',
       allowed: 'an IP address or a host name',
-      description:
+      onChange: applies(), description:
         'Address on which every port except the monitor’s listens. An address beyond loopback needs TLS and credentials: see “Beyond loopback”.'
     }),
     advertise: Type.String({
       default: '',
       pattern: '^(?!(0\\.0\\.0\\.0|::)$)[0-9A-Za-z.:-]{0,253}$',
       allowed: 'an IP address or a host name at which others reach this host',
-      description:
+      onChange: applies(), description:
         'Address given to other hosts and clients, for which this host’s certificate is issued. Empty: `bind`. Required if `bind` is 0.0.0.0 or ::.'
     }),
-    httpPort: Type.Integer({ key: 'http.port', default: 7070, ...port('HTTP interface: API and metrics.') }),
+    httpPort: Type.Integer({ key: 'http.port', default: 7070, onChange: applies(), ...port('HTTP interface: API and metrics.') }),
     httpThreadsPort: Type.Integer({
       key: 'http.threadsPort',
       default: 0,
       minimum: 0,
       maximum: 65_535 - 64,
       allowed: 'a port from 1 to 65471, or 0 for none',
-      description:
+      onChange: applies(), description:
         'First HTTP port of the data threads, which only reads and writes keys. Data thread 0 listens on it, thread 1 on the next port, and so on. Set it if the one thread behind `http.port` limits throughput. Each data thread then takes about 5 MB more memory when idle. 0: none.'
     }),
     corsOrigins: Type.Array(
@@ -70,20 +72,20 @@ export const hostSettingsSchema = Type.Object(
         default: [],
         maxItems: 64,
         allowed: 'a list of at most 64 of https://HOST, in lower case and without a path, or *',
-        description:
+        onChange: applies(), description:
           'Origins whose web pages may call the HTTP interface (CORS). `*`: all origins; pages still have to send the token, if there is one. Empty: only the host’s own pages.'
       }
     ),
-    natsPort: Type.Integer({ key: 'nats.port', default: 7420, ...port('NATS interface: clients in any language.') }),
+    natsPort: Type.Integer({ key: 'nats.port', default: 7420, onChange: applies(), ...port('NATS interface: clients in any language.') }),
     routePort: Type.Integer({
       key: 'route.port',
       default: 7620,
-      ...port('NATS routes between the hosts of the cluster. `join` lists this port of other hosts.')
+      onChange: applies(), ...port('NATS routes between the hosts of the cluster. `join` lists this port of other hosts.')
     }),
     monitorPort: Type.Integer({
       key: 'monitor.port',
       default: 7820,
-      ...port('Monitoring of the nats-server, always on loopback. It requires the token, if there is one.')
+      onChange: applies(), ...port('Monitoring of the nats-server, always on loopback. It requires the token, if there is one.')
     }),
     linksPort: Type.Integer({
       key: 'links.port',
@@ -91,7 +93,7 @@ export const hostSettingsSchema = Type.Object(
       minimum: 0,
       maximum: 65_535 - 64,
       allowed: 'a port from 1 to 65471, or 0',
-      description:
+      onChange: applies(), description:
         'First port of the data threads, for other hosts’ threads, TypeScript clients and NATS clients. Data thread 0 listens on it, thread 1 on the next port, and so on. If one of them is taken, the host does not start. 0: any free ports if `bind` is on loopback, otherwise 7520 and up. If they cannot be reached, requests go through the NATS ports.'
     }),
     gatewayPort: Type.Integer({
@@ -100,7 +102,7 @@ export const hostSettingsSchema = Type.Object(
       minimum: 0,
       maximum: 65_535,
       allowed: 'a port from 1 to 65535, or 0 for none',
-      description:
+      onChange: applies(), description:
         'NATS gateway to hosts of other datacenters, which list it in `gateway.join`. 0: no gateway, or any free port if `gateway.join` is set. Set it on all hosts of a datacenter or on none.'
     }),
     natsServer: Type.String({
@@ -108,14 +110,14 @@ export const hostSettingsSchema = Type.Object(
       default: '',
       maxLength: 4096,
       allowed: 'the path of a nats-server program',
-      description: 'The nats-server program to run. Empty: the one on PATH, or in /usr/sbin or /usr/local/sbin.'
+      onChange: applies(), description: 'The nats-server program to run. Empty: the one on PATH, or in /usr/sbin or /usr/local/sbin.'
     }),
     busServers: Type.Array(Type.String({ pattern: '^(nats|tls)://[^\\s,/@]+$', allowed: 'nats://HOST:PORT' }), {
       key: 'bus.servers',
       default: [],
       maxItems: 64,
       allowed: 'a list of at most 64 of nats://HOST:PORT',
-      description:
+      onChange: applies('Hosts on different buses do not reach each other, so move all of them together.'), description:
         'External NATS servers to use. If one is written with `tls://`, TLS is required of all. Empty: each host runs its own nats-server.'
     }),
     busUser: Type.String({
@@ -123,7 +125,7 @@ export const hostSettingsSchema = Type.Object(
       default: '',
       pattern: '^([\\x21-\\x7e]{1,512})?$',
       allowed: '1 to 512 printable ASCII characters without spaces',
-      description: 'User name for `bus.servers`.'
+      onChange: applies(), description: 'User name for `bus.servers`.'
     }),
     busPassword: Type.String({
       key: 'bus.password',
@@ -131,7 +133,7 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^([\\x21-\\x7e]{1,512})?$',
       allowed: '1 to 512 printable ASCII characters without spaces',
       secret: true,
-      description: 'Password of `bus.user`.'
+      onChange: applies(), description: 'Password of `bus.user`.'
     }),
     busToken: Type.String({
       key: 'bus.token',
@@ -139,24 +141,24 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^([\\x21-\\x7e]{1,512})?$',
       allowed: '1 to 512 printable ASCII characters without spaces',
       secret: true,
-      description: 'Token for `bus.servers`, instead of a user.'
+      onChange: applies(), description: 'Token for `bus.servers`, instead of a user.'
     }),
-    busCredsFile: filePath(
+    busCredsFile: filePath(applies(), 
       '`.creds` file for `bus.servers`, with a JWT and a seed. It is read again at each login.',
       'bus.credsFile'
     ),
-    busNkeyFile: filePath('File with the seed of an nkey for `bus.servers`. It is read again at each login.', 'bus.nkeyFile'),
-    busTlsCa: filePath(
+    busNkeyFile: filePath(applies(), 'File with the seed of an nkey for `bus.servers`. It is read again at each login.', 'bus.nkeyFile'),
+    busTlsCa: filePath(applies(), 
       'Authorities (PEM) of the certificates of `bus.servers`. Empty: `tls.ca`, or without it those that Node trusts.',
       'bus.tls.ca'
     ),
-    busTlsCert: filePath('Certificate (PEM) for `bus.servers` that ask for one. Empty: `tls.cert`.', 'bus.tls.cert'),
-    busTlsKey: filePath('Private key (PEM) of `bus.tls.cert`.', 'bus.tls.key'),
+    busTlsCert: filePath(applies(), 'Certificate (PEM) for `bus.servers` that ask for one. Empty: `tls.cert`.', 'bus.tls.cert'),
+    busTlsKey: filePath(applies(), 'Private key (PEM) of `bus.tls.cert`.', 'bus.tls.key'),
     busTlsHandshakeFirst: Type.Boolean({
       key: 'bus.tls.handshakeFirst',
       default: false,
       allowed: 'true or false',
-      description: 'Whether `bus.servers` expect the TLS handshake before their greeting, as they do with `handshake_first`.'
+      onChange: applies(), description: 'Whether `bus.servers` expect the TLS handshake before their greeting, as they do with `handshake_first`.'
     }),
     join: Type.Array(
       Type.String({ pattern: '^(bus|(\\[[0-9A-Fa-f:.]+\\]|[0-9A-Za-z._-]+):[0-9]{1,5})$', allowed: 'HOST:ROUTEPORT' }),
@@ -164,7 +166,7 @@ export const hostSettingsSchema = Type.Object(
         default: [],
         maxItems: 64,
         allowed: 'a list of at most 64 of HOST:ROUTEPORT, or [bus] if `bus.servers` is set',
-        description:
+        onChange: applies('A member stays in its cluster. A lone host that is told to join another cluster ends with an error.'), description:
           'Hosts of the cluster to join, by address and route port. One that is up is enough. With `bus.servers`, give the word `bus` instead: the host joins the cluster that it finds there. Empty: this host starts a new cluster.'
       }
     ),
@@ -178,7 +180,7 @@ export const hostSettingsSchema = Type.Object(
         default: [],
         maxItems: 64,
         allowed: 'a list of at most 64 of DC@HOST:GATEWAYPORT',
-        description:
+        onChange: applies(), description:
           'Hosts of other datacenters of the cluster, by datacenter, address and gateway port. If it is set and `join` is not, this host is the first of its datacenter: it creates the datacenter’s ring and fetches all data.'
       }
     ),
@@ -186,33 +188,33 @@ export const hostSettingsSchema = Type.Object(
       type: 'string',
       enum: ['join', 'wait'],
       default: 'join',
-      description:
+      onChange: applies(), description:
         'What a new host does: join the ring at once, or wait until a plan that includes it is committed (`carillon join`, `carillon replace`). A new host waits if its own setting or that of any host in the cluster is `wait`. A host that lost its disk takes its own place again in either case.'
     }),
     healAfterMs: Type.Integer({
       default: 0,
       minimum: 0,
       maximum: limits.healAfterMsMax,
-      description:
+      onChange: applies(), description:
         'A host that has been down for this many milliseconds is replaced by a newcomer, or its partitions are copied to the other hosts; 0: never. A lower value restores all replicas sooner, but moves data after a mere reboot. If hosts differ, the highest value applies, and 0 on any host turns healing off.'
     }),
-    dc: Type.String({ default: 'dc1', ...placeName('Datacenter of the host.') }),
+    dc: Type.String({ default: 'dc1', onChange: refused('Let the host leave, and join the other datacenter with an empty directory.'), ...placeName('Datacenter of the host.') }),
     zone: Type.String({
       default: 'zone1',
-      ...placeName('Zone of the host, such as a rack or an availability zone. Replicas of a key are spread over zones.')
+      onChange: stays('It also stays if the host has lost its disk. The only host of a cluster takes the new zone, and so does a spare that is in no plan. See [Give a cluster zones](growing.md#give-a-cluster-zones).'), ...placeName('Zone of the host, such as a rack or an availability zone. Replicas of a key are spread over zones.')
     }),
     weight: Type.Number({
       default: 1,
       minimum: limits.weightMin,
       maximum: limits.weightMax,
-      description:
+      onChange: stays('It also stays if the host has lost its disk. Change it with `carillon weight`.'), description:
         'Share of the ring that the host takes when it joins, relative to the other hosts’ weights. Change it later with `carillon weight`.'
     }),
     threads: Type.Integer({
       default: 0,
       minimum: 0,
       maximum: limits.dataThreadsMax,
-      description:
+      onChange: applies('Records stay where they are, and the [lists of changes](changes.md) are divided among the new threads.'), description:
         'Data threads, each of which serves some of the partitions. 0: about one per core, or as many as fit the memory.'
     }),
     partitions: Type.Integer({
@@ -220,20 +222,20 @@ export const hostSettingsSchema = Type.Object(
       minimum: limits.partitionsMin,
       maximum: limits.partitionsMax,
       allowed: `a power of two from ${limits.partitionsMin} to ${limits.partitionsMax}`,
-      description: 'Equal parts of the ring. Set when a cluster is created, the same on every host, and never changed.'
+      onChange: stays('For another number, restore a backup into a new cluster.'), description: 'Equal parts of the ring. Set when a cluster is created, the same on every host, and never changed.'
     }),
     replicas: Type.Integer({
       default: bucketDefaults.n,
       minimum: 1,
       maximum: limits.replicasMax,
-      description:
+      onChange: stays('Repair and consistent buckets go by the stored value. A host with a higher one also writes extra copies, and counts them in its quorums. [Change the n of a bucket](growing.md#change-the-n-of-a-bucket) instead.'), description:
         'N: hosts that hold each key, unless the bucket sets it. It is fixed when the cluster is founded. A cluster with fewer hosts keeps one replica on each.'
     }),
     foundingHosts: Type.Integer({
       default: 0,
       minimum: 0,
       maximum: limits.hostsMax,
-      description:
+      onChange: applies('It matters only while the founder is alone and still waits for others.'), description:
         'Number of hosts, in each datacenter, that a new cluster starts with. Until the ring has had that many, reads and writes need the quorum of the full cluster, so that no write is acknowledged with a single copy. A request can ask for fewer replicas. Only the host that creates the cluster reads this setting. 0 or 1: the first host serves alone.'
     }),
     readQuorum: Type.Integer({
@@ -241,7 +243,7 @@ export const hostSettingsSchema = Type.Object(
       minimum: 0,
       maximum: limits.replicasMax,
       allowed: 'a whole number from 1 to `replicas`, or 0 for a quorum',
-      description:
+      onChange: applies('Before you lower it, run `carillon repair --wait`: earlier writes may have reached only their own quorum.'), description:
         'R: replicas that a read waits for, unless the bucket or the request sets it. 0: a quorum, N / 2 rounded down, plus 1.'
     }),
     writeQuorum: Type.Integer({
@@ -249,40 +251,40 @@ export const hostSettingsSchema = Type.Object(
       minimum: 0,
       maximum: limits.replicasMax,
       allowed: 'a whole number from 1 to `replicas`, or 0 for a quorum',
-      description:
+      onChange: applies(), description:
         'W: replicas that a write waits for, unless the bucket or the request sets it. 0: a quorum, N / 2 rounded down, plus 1.'
     }),
     durability: Type.Unsafe<BucketProperties['durability']>({
       type: 'string',
       enum: [...bucketSchema.durability.type.values],
       default: bucketDefaults.durability,
-      description:
+      onChange: applies(), description:
         'What a replica does before it acknowledges a write, unless the bucket or the request sets it. A `flushed` write survives power loss; a `committed` one survives a crash of the process.'
     }),
     resolver: Type.Unsafe<BucketProperties['resolver']>({
       type: 'string',
       enum: [...bucketSchema.resolver.type.values],
       default: bucketDefaults.resolver,
-      description:
+      onChange: applies('With `last-write-wins`, the host also drops siblings that are stored already, as their keys are read, written or moved. Give all hosts the same value.'), description:
         'How concurrent versions are resolved, unless the bucket sets it. `siblings` keeps them until a client merges them; `last-write-wins` keeps the newest and drops the others.'
     }),
     pairBytesMax: Type.Integer({
       default: limits.pairBytesDefault,
       minimum: 1,
       maximum: limits.pairBytesCeiling,
-      description: 'Largest size of key and value together, in bytes. Larger pairs are refused.'
+      onChange: applies('Larger pairs that are stored can still be read and deleted, but not written again at that size.'), description: 'Largest size of key and value together, in bytes. Larger pairs are refused.'
     }),
     hotCacheBytes: Type.Integer({
       default: limits.hotCacheBytesDefault,
       minimum: 0,
       maximum: limits.hotCacheBytesMax,
-      description: 'Memory of each data thread for records that are read often. 0: no cache.'
+      onChange: applies(), description: 'Memory of each data thread for records that are read often. 0: no cache.'
     }),
     keyIndexBytes: Type.Integer({
       default: 0,
       minimum: 0,
       maximum: limits.keyIndexBytesMax,
-      description:
+      onChange: applies(), description:
         'Memory of each data thread for the keys of buckets that are listed often. Short listings of a bucket whose keys do not fit are slower. 0: the threads share 1/32 of the usable memory, and each gets from 16 to 512 MiB.'
     }),
     ...storageSettings,
@@ -293,10 +295,10 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^[A-Za-z0-9+/=,\\s]*$',
       allowed: 'keys of 32 bytes in base64, separated by commas',
       secret: true,
-      description:
+      onChange: applies('If stored records need a key that is missing, the host does not start. The same holds for keys from a file or a command.'), description:
         'Keys under which the host encrypts records on disk. The first one encrypts; further ones only decrypt what was written before. Empty: records are not encrypted. `openssl rand -base64 32` makes one.'
     }),
-    storageKeysFile: filePath(
+    storageKeysFile: filePath(applies(), 
       'File that holds the keys, instead of `storage.keys`. The host notices changes within ten seconds.',
       'storage.keysFile'
     ),
@@ -305,7 +307,7 @@ export const hostSettingsSchema = Type.Object(
       default: '',
       maxLength: 4096,
       allowed: 'a command for sh',
-      description:
+      onChange: applies(), description:
         'Command that prints the keys, instead of `storage.keys`, for example one that asks a key management service. It runs at each start, and on SIGHUP.'
     }),
     repairBytesPerSecond: Type.Integer({
@@ -313,14 +315,14 @@ export const hostSettingsSchema = Type.Object(
       default: 16 * 1024 * 1024,
       minimum: 128 * 1024,
       maximum: 1024 * 1024 * 1024,
-      description:
+      onChange: applies(), description:
         'Most bytes per second that a repair exchange between two hosts may transfer. Hosts use less while requests are slow.'
     }),
     requestTimeoutMs: Type.Integer({
       default: limits.requestTimeoutMsDefault,
       minimum: 1,
       maximum: limits.requestTimeoutMsMax,
-      description: 'Timeout of a request in milliseconds, unless the request sets it.'
+      onChange: applies(), description: 'Timeout of a request in milliseconds, unless the request sets it.'
     }),
     ...clientLimits,
     token: Type.String({
@@ -328,26 +330,26 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^([\\x21-\\x7e]{8,512})?$',
       allowed: '8 to 512 printable ASCII characters without spaces',
       secret: true,
-      description: 'Token that every client has to send. Empty: no credentials, on loopback only. `carillon token` generates one.'
+      onChange: applies(), description: 'Token that every client has to send. Empty: no credentials, on loopback only. `carillon token` generates one.'
     }),
-    tokenFile: filePath('File that holds the token, instead of `token`.'),
+    tokenFile: filePath(applies(), 'File that holds the token, instead of `token`.'),
     clusterSecret: Type.String({
       default: '',
       pattern: '^([\\x21-\\x7e]{16,512})?$',
       allowed: '16 to 512 printable ASCII characters without spaces',
       secret: true,
-      description:
+      onChange: applies('Hosts with different secrets do not reach each other: see [security.md](security.md) for how to replace it.'), description:
         'Secret that hosts send to each other in addition to their certificates. Set the same one on every host, and keep it from applications. Empty: no secret, on loopback only.'
     }),
-    clusterSecretFile: filePath(
+    clusterSecretFile: filePath(applies(), 
       'File that holds the secret, instead of `clusterSecret`. While it is replaced, the former one stands on a second line.'
     ),
-    tlsCa: filePath('Certificates (PEM) of the authority that signed the hosts’ certificates.', 'tls.ca'),
-    tlsCert: filePath(
+    tlsCa: filePath(applies(), 'Certificates (PEM) of the authority that signed the hosts’ certificates.', 'tls.ca'),
+    tlsCert: filePath(applies(), 
       'Certificate (PEM) of this host, followed by any intermediate ones. It has to cover the address at which others reach the host, for use as both server and client.',
       'tls.cert'
     ),
-    tlsKey: filePath(
+    tlsKey: filePath(applies(), 
       'Private key (PEM) of `tls.cert`. If `tls.ca`, `tls.cert` and `tls.key` are set, every port except the monitor’s accepts only TLS.',
       'tls.key'
     ),
@@ -356,7 +358,7 @@ export const hostSettingsSchema = Type.Object(
       type: 'string',
       enum: ['token', 'certificate'],
       default: 'token',
-      description:
+      onChange: applies(), description:
         '`certificate`: clients have to present a certificate of the authority in addition to the token. One that is for a user replaces the token. Hosts always have to.'
     }),
     ...autoscaleSettings,
@@ -387,6 +389,7 @@ export interface Setting {
   readonly default: unknown
   readonly defaultText: string
   readonly isSecret: boolean
+  readonly onChange: SettingChange
   /** Environment variables of other standards. If the setting has no value, the first of them that is set applies. */
   readonly standard: readonly string[]
   /** Pattern that a text has to match; undefined if only other bounds apply. */
@@ -395,10 +398,16 @@ export interface Setting {
 
 /** All settings, in the schema's order. */
 export const settings: readonly Setting[] = Object.freeze(
-  Object.entries(hostSettingsSchema.properties).map(([name, schema]) => settingOf(name as SettingName, schema))
+  Object.entries(hostSettingsSchema.properties satisfies Declarations<HostSettings>).map(([name, schema]) => settingOf(name as SettingName, schema))
 )
 
-function settingOf(name: SettingName, schema: TSchema): Setting {
+/** The settings whose stored values stay. Defaults are left out, since a host may leave such settings to its cluster. */
+export function chosenKeptSettings(host: HostSettings): Partial<KeptSettings> {
+  const chosen = settings.filter(each => each.onChange.effect === 'stays' && host[each.name] !== each.default)
+  return Object.fromEntries(chosen.map(({ name }) => [name, host[name]]))
+}
+
+function settingOf(name: SettingName, schema: TSchema & Declared): Setting {
   const words = name.replaceAll(/[A-Z]/g, letter => `-${letter.toLowerCase()}`)
   return Object.freeze({
     name,
@@ -411,6 +420,7 @@ function settingOf(name: SettingName, schema: TSchema): Setting {
     default: schema.default,
     defaultText: schema['defaultText'] ?? textOf(schema.default),
     isSecret: schema['secret'] === true,
+    onChange: schema.onChange,
     standard: schema['standard'] ?? [],
     pattern: schema['pattern']
   })
@@ -431,8 +441,9 @@ function port(what: string): { minimum: number; maximum: number; allowed: string
   return { minimum: 0, maximum: 65_535, allowed: 'a port from 1 to 65535, or 0 for any that is free', description: what }
 }
 
-function filePath(what: string, key?: string) {
+function filePath<Change extends SettingChange>(onChange: Change, what: string, key?: string) {
   return Type.String({
+ onChange,
     ...(key === undefined ? {} : { key }),
     default: '',
     maxLength: 4096,

@@ -3,7 +3,7 @@ import type { TSchema } from '@sinclair/typebox'
 /** JSON Schema keywords that `allows` checks. */
 const checked = ['type', 'enum', 'pattern', 'minLength', 'maxLength', 'minimum', 'maximum', 'items', 'minItems', 'maxItems']
 /** Keywords that only describe a setting. */
-const descriptive = ['default', 'description', 'title', 'key', 'allowed', 'secret', 'defaultText', 'standard']
+const descriptive = ['default', 'description', 'title', 'key', 'allowed', 'secret', 'defaultText', 'standard', 'onChange']
 const known: ReadonlySet<string> = new Set([...checked, ...descriptive])
 
 /**

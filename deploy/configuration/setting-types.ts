@@ -15,20 +15,22 @@ import type {
   TString,
   TUnsafe
 } from '@sinclair/typebox'
+import type { Declared, SettingChange } from './setting-change.ts'
 
 /**
  * The part of typebox's `Type` that settings need: same calls, same JSON Schema, same types. A host reads its settings at each
  * start, and loading typebox would take a tenth of the CPU time of a start. A test checks that both give the same schemas.
+ * The types also keep `onChange`, so that a setting without it does not compile.
  */
 export const Type = Object.freeze({
-  String: (options?: StringOptions): TString => schema<TString>('string', options),
-  Boolean: (options?: SchemaOptions): TBoolean => schema<TBoolean>('boolean', options),
-  Integer: (options?: IntegerOptions): TInteger => schema<TInteger>('integer', options),
-  Number: (options?: NumberOptions): TNumber => schema<TNumber>('number', options),
-  Array: <T extends TSchema>(items: T, options?: ArrayOptions): TArray<T> => schema<TArray<T>>('array', options, { items }),
+  String: <C = undefined>(options?: StringOptions & Partial<Declared<C>>) => schema<TString & Declared<NoInfer<C>>>('string', options),
+  Boolean: <C = undefined>(options?: SchemaOptions & Partial<Declared<C>>) => schema<TBoolean & Declared<NoInfer<C>>>('boolean', options),
+  Integer: <C = undefined>(options?: IntegerOptions & Partial<Declared<C>>) => schema<TInteger & Declared<NoInfer<C>>>('integer', options),
+  Number: <C = undefined>(options?: NumberOptions & Partial<Declared<C>>) => schema<TNumber & Declared<NoInfer<C>>>('number', options),
+  Array: <T extends TSchema, C = undefined>(items: T, options?: ArrayOptions & Partial<Declared<C>>) => schema<TArray<T> & Declared<NoInfer<C>>>('array', options, { items }),
   Object: <T extends TProperties>(properties: T, options?: ObjectOptions): TObject<T> =>
     schema<TObject<T>>('object', options, { required: Object.keys(properties), properties }),
-  Unsafe: <T>(options: SchemaOptions): TUnsafe<T> => ({ ...options }) as unknown as TUnsafe<T>
+  Unsafe: <T, C = SettingChange<'applies' | 'refused'>>(options: SchemaOptions & Declared<C>) => ({ ...options }) as unknown as TUnsafe<T> & Declared<C>
 })
 
 function schema<S extends TSchema>(type: string, options: object | undefined, more?: object): S {

@@ -16,7 +16,7 @@ import type { Log } from '../../runtime/log.ts'
 import type { MetricRegistry, MetricSnapshot, Metrics } from '../../runtime/metrics/metrics.ts'
 import { prometheusText } from '../../runtime/metrics/prometheus.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
-import type { HostSettings } from '../configuration/configuration-schema.ts'
+import { chosenKeptSettings, type HostSettings } from '../configuration/configuration-schema.ts'
 import type { DiskWatch } from '../disk/disk-watch.ts'
 import type { LogDamage } from '../disk/log-damage.ts'
 import type { TableSpace } from '../disk/table-space.ts'
@@ -154,6 +154,7 @@ export class HostReports {
       crashLoops: () => threads.crashLoops(),
       uptimeSeconds: () => Math.floor((systemClock.now() - startedMs) / 1_000),
       machine: () => ({
+        settings: chosenKeptSettings(settings),
         ...machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver, {
           growth: history.diskGrowth,
           ...space.bytes()

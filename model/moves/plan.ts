@@ -77,9 +77,11 @@ export function progressOf(change: StagedChange, members: readonly Member[], pla
     case 'join':
       if (!isThere || member.replaces !== undefined) return 'void'
       return member.standing !== 'joining' ? 'done' : member.isWaiting === true ? 'waiting' : 'moving'
-    case 'leave':
-      if (!isThere) return 'done'
-      return member.standing === 'drained' ? 'ending' : member.standing === 'leaving' ? 'moving' : 'waiting'
+    case 'leave': {
+      // A host that has taken a new identity meanwhile goes on leaving under that one.
+      const standing = (isThere ? member : members.find(({ name, state }) => name === member?.name && !isGone(state)))?.standing
+      return standing === 'drained' ? 'ending' : standing === 'leaving' ? 'moving' : isThere ? 'waiting' : 'done'
+    }
     case 'remove':
       if (!isThere) return 'done'
       return members.some(({ removing, state }) => removing === change.uid && !isGone(state)) ? 'moving' : 'void'

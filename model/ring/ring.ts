@@ -71,6 +71,11 @@ function byPlace(a: Member, b: Member): number {
   return left < right ? -1 : left > right ? 1 : a.name < b.name ? -1 : 1
 }
 
+/** Whether two rows agree in all that placement reads, so that either gives the same owners. */
+export function isPlacedAlike(a: Member, b: Member): boolean {
+  return JSON.stringify(placementHostOf(a)) === JSON.stringify(placementHostOf(b))
+}
+
 /** A zone is a failure domain within its datacenter: the same name in two datacenters means two zones. */
 function placementHostOf(member: Member): PlacementHost {
   const { name, weight, zone, dc, seat } = member

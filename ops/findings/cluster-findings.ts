@@ -10,6 +10,7 @@ import { type Finding, ranked } from './finding.ts'
 import { machineFindings } from './machine-findings.ts'
 import { type ProgramFacts, programFindings } from './program-findings.ts'
 import { bucketFindings, isAway, isUp, lostFindings, riskFindings } from './quorum-findings.ts'
+import { settingFindings } from './setting-findings.ts'
 
 /**
  * Hints for a host that is up are a problem once they are this old, in milliseconds. They are usually delivered within seconds.
@@ -56,6 +57,7 @@ export function clusterFindings(
     ...(checkup?.hosts ?? []).flatMap(uncomparedFindings),
     ...(checkup?.hosts ?? []).flatMap(host => restartFindings(host, nowMs)),
     ...(checkup?.hosts ?? []).flatMap(limitFindings),
+    ...(checkup?.hosts ?? []).flatMap(host => settingFindings(host, about.hosts, ring)),
     // Without a quorum, neither jobs nor groups can be read.
     ...(lost.length > 0 ? [] : programFindings(programs)),
     ...(checkup?.hosts ?? []).flatMap(({ host, machine }) =>

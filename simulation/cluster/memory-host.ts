@@ -4,7 +4,7 @@ import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { Member } from '../../model/membership/membership.ts'
 
 /** What a host without a machine says about itself. */
-export type MemoryMember = Pick<Member, 'name' | 'uid' | 'dc' | 'threads' | 'version'>
+export type MemoryMember = Pick<Member, 'name' | 'uid' | 'dc' | 'threads' | 'version'> & Partial<Pick<Member, 'zone' | 'weight'>>
 
 /** The membership of a host in memory, as in a simulation or a test store. It has no addresses. */
 export function memoryMembership(
@@ -15,7 +15,7 @@ export function memoryMembership(
   const addresses = { http: '', nats: '', route: '', pid: 1 }
   const start = { incarnation: 1, state: 'up', standing: 'up', heartbeat: 0, seen: '', arrived: '' } as const
   return {
-    self: { ...member, ...start, zone: 'z1', weight: 1, ...addresses },
+    self: { zone: 'z1', weight: 1, ...member, ...start, ...addresses },
     birthShape: { partitions, replicas },
     gossip: gossipDefaults
   }

@@ -113,6 +113,17 @@ export interface Machine {
   version?: string | undefined
   /** Its host's setting; default: that of the cluster. */
   healAfterMs?: number
+  /** Change them only while its host does not run. */
+  settings?: MachineSettings
+}
+
+/** Settings in which a host differs from the simulation's. */
+export interface MachineSettings {
+  readonly zone?: string
+  readonly weight?: number
+  readonly partitions?: number
+  readonly threads?: number
+  readonly defaults?: Partial<BucketProperties>
 }
 
 export interface MachineOptions {
@@ -245,14 +256,14 @@ export class SimulatedCluster {
       newUid: () => machine.uid,
       wallMs: () => this.host(name).wallMs
     })
-    this.#processes.set(machine, { identity, use: useMemory(bucketsMax, this.threads), threads: new Map() })
+    this.#processes.set(machine, { identity, use: useMemory(bucketsMax, this.#threadsOf(machine)), threads: new Map() })
     machine.runs = withRun(machine.runs, `run-${this.#starts}`)
     this.#startThreads(machine)
   }
 
   #startThreads(machine: Machine): void {
     this.#startSystem(machine)
-    for (let thread = 0; thread < this.threads; thread++) this.#startData(machine, thread)
+    for (let thread = 0; thread < this.#threadsOf(machine); thread++) this.#startData(machine, thread)
   }
 
   /** Stops the host cleanly, like SIGTERM. A thread with writes in flight ends as if it were killed. */
@@ -387,24 +398,29 @@ export class SimulatedCluster {
     return this.simulation.host(name).thread('client', { resources: () => resources })
   }
 
-  #defaults(): BucketProperties {
-    return { ...bucketDefaults, ...this.#options.defaults }
+  #threadsOf({ settings }: Machine): number {
+ return settings?.threads ?? this.threads
+}
+
+  #defaults({ settings }: Machine): BucketProperties {
+    return { ...bucketDefaults, ...this.#options.defaults, ...settings?.defaults }
   }
 
   #startSystem(machine: Machine): void {
     const { name, dc } = machine
+    const { partitions = this.#options.partitions ?? 16, defaults, ...own } = machine.settings ?? {}
     const resources = (): SystemResources => ({
       clusterName: 'simulated',
       ...memoryMembership(
-        { name, uid: machine.uid, dc, threads: this.threads, version: machine.version ?? versionWithRange('0') },
-        this.#options.partitions ?? 16,
-        this.#options.replicas
+        { name, uid: machine.uid, dc, threads: this.threads, version: machine.version ?? versionWithRange('0'), ...own },
+        partitions,
+        defaults?.n ?? this.#options.replicas
       ),
       joins: machine.name !== 'h1' || machine.uid > uidAfterWipe,
       // Once the host is a member, it does not need a plan any more.
       ...(machine.asksFirst && machine.saved === undefined && machine.uid < uidAfterWipe ? { asksFirst: true } : {}),
       foundsDatacenter: machine.founds,
-      defaults: this.#defaults(),
+      defaults: this.#defaults(machine),
       clusterFile: {
         load: () => machine.saved,
         save: state => {
@@ -456,7 +472,7 @@ export class SimulatedCluster {
         return identity.takeEpoch(thread)
       }
       const dots = dotClockOf(take, store, clock)
-      const settings = { ...memorySettings(this.#defaults(), this.pairBytesMax, false), keyListBytes: this.#options.keyListBytes }
+      const settings = { ...memorySettings(this.#defaults(machine), this.pairBytesMax, false), keyListBytes: this.#options.keyListBytes }
       const keeping = { partition: thread, era: identity.listEra }
       const share = { memory: use, thread, clockOffsetMs: this.clock.now() - clock.now() }
       const resources = storeResources(store, dots, settings, keeping, undefined, undefined, share)

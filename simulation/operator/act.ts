@@ -14,6 +14,7 @@ export const actKinds = Object.freeze([
   'clear',
   'read',
   'restarts',
+  'settings',
   'purge'
 ] as const)
 

@@ -13,6 +13,7 @@ import { backUp, moveToNewCluster, restoreHere } from './backup-acts.ts'
 import { clear, purge, read, returnStale } from './bucket-acts.ts'
 import { admit, launch, loseHosts, putBack, restartOften, startBystander, takeSnapshots } from './host-acts.ts'
 import { Operator, type OperatorPorts } from './operator.ts'
+import { changeSettings } from './setting-acts.ts'
 import { DeadEnd } from './way-back.ts'
 
 const plays: Readonly<Record<ActKind, (operator: Operator, act: Act) => Promise<unknown>>> = Object.freeze({
@@ -29,6 +30,7 @@ const plays: Readonly<Record<ActKind, (operator: Operator, act: Act) => Promise<
   read,
   // A lone host that others could join takes a new epoch at each start: see docs/decisions/0046-epochs-are-used-again.md.
   restarts: (operator, act) => growToThree(operator).then(() => restartOften(operator, act)),
+  settings: operator => growToThree(operator).then(() => changeSettings(operator)),
   purge: operator => purge(operator, true)
 })
 

@@ -51,7 +51,7 @@ t.test('setting types: a schema with all types → equal to that of typebox', as
         c: Integer({ minimum: 1 }),
         d: Number({ maximum: 2 }),
         e: Array(String({ maxLength: 3 }), { maxItems: 2 }),
-        f: Unsafe<'x' | 'y'>({ type: 'string', enum: ['x', 'y'] })
+        f: Unsafe<'x' | 'y'>({ type: 'string', enum: ['x', 'y'], onChange: { effect: 'applies' } })
       },
       { additionalProperties: false }
     )

@@ -1,5 +1,5 @@
 import { limits } from '../../limits.ts'
-import { isGone, type Joiner, type Member } from '../../membership/membership.ts'
+import { isGone, type Joiner, type Member, ringMembers } from '../../membership/membership.ts'
 import { freeSeat, seatsOverlap } from '../../ring/seat.ts'
 import { hasOwnName, isListed } from '../joint-join.ts'
 import { isToBeRefilled, isUnfounded } from '../readiness.ts'
@@ -10,12 +10,23 @@ import { begin, namesakesOf, regroup, removedRow, without } from './transitions.
 /** How long a leader that has its own data still takes newcomers in. Each of them makes the group wait for another copy. */
 const lateJoinersMs = 30_000
 
-/** Settles what the ring with this newcomer depends on: its seat, its rank among its namesakes, and its companions. */
+/** Settles what the ring with this newcomer depends on: its zone and seat, its rank among its namesakes, and its companions. */
 export function prepareNewcomer(draft: Draft): void {
+  inheritZone(draft)
   keepSeatApart(draft)
   outliveFormerSelf(draft)
   buryDatacenter(draft)
   gatherCompanions(draft)
+}
+
+/**
+ * A host with a new identity takes exactly its former place, whatever its settings. Such a join does not wait for other hosts that
+ * have lost their disks, so it must not move partitions to them.
+ */
+function inheritZone(draft: Draft): void {
+  const { self, members } = draft
+  const former = ringMembers(members).find(({ name }) => name === self.name)
+  if (former !== undefined && former.zone !== self.zone) draft.write({ ...self, zone: former.zone })
 }
 
 /** Two hosts that joined at the same time may have the same seat. The later one takes another. */

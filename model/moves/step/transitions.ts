@@ -8,6 +8,7 @@ import {
   withStanding,
   withState
 } from '../../membership/membership.ts'
+import { isPlacedAlike } from '../../ring/ring.ts'
 import { asJoined, isListed, isNewcomer } from '../joint-join.ts'
 import { isBeingHealed } from '../plan.ts'
 import { type Change, inPlaceOf, isHealing, ticketOf } from '../ring-change.ts'
@@ -53,6 +54,10 @@ export function assertTransition(before: Member, after: Member): void {
   assert(
     after.weight === before.weight || after.weight === before.nextWeight || (from === 'replacing' && to === 'up'),
     'a weight changes only together with the data'
+  )
+  assert(
+    before.standing === 'joining' || isPlacedAlike({ ...before, weight: after.weight }, after),
+    'owners change only by a change of the ring'
   )
 }
 
@@ -127,7 +132,8 @@ export function end(draft: Draft, { kind, subject, replaced }: Change): void {
       else for (const each of draft.members) if (isNewcomer(each) && isListed(each, group)) draft.write(asJoined(each, group))
       for (const member of former) draft.write(removedRow(member, draft.rows))
       const fields = group === undefined ? { replaces: former.map(({ uid }) => uid) } : { hosts: group.length }
-      return draft.log('info', 'this host has taken its place on the ring', fields)
+      draft.log('info', 'this host has taken its place on the ring', fields)
+      return resumeLeave(draft, former)
     }
     case 'replace':
       draft.write(withStanding(inPlaceOf(row, replaced!), 'up'))
@@ -143,6 +149,18 @@ export function end(draft: Draft, { kind, subject, replaced }: Change): void {
     default:
       return draft.write(removedRow(subject, draft.rows))
   }
+}
+
+/** An order to leave is meant for the host, so it passes from its former identities to the one that has just taken their place. */
+function resumeLeave(draft: Draft, former: readonly Member[]): void {
+  const { members } = draft
+  const ordersLeave = ({ plan }: Member): boolean =>
+    plan?.isCommitted === true && plan.changes.some(({ kind, uid }) => kind === 'leave' && former.some(each => each.uid === uid))
+  const leftUnplanned = ({ standing, planned }: Member): boolean => standing === 'leaving' && planned === undefined
+  const keeper = members.find(each => !isGone(each.state) && ordersLeave(each))
+  if (keeper === undefined && !former.some(each => leftUnplanned(each) || ordersLeave(each))) return
+  begin(draft, { kind: 'leave' }, keeper?.plan?.id)
+  draft.log('info', 'this host continues the leave of its former identity')
 }
 
 /** The host owns nothing any more, and only hands over its hints. */

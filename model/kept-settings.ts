@@ -1,0 +1,33 @@
+/** The settings that decide where data lies. A restart moves no data, so the ring keeps its own values of them. */
+export interface KeptSettings {
+  readonly zone: string
+  readonly weight: number
+  readonly partitions: number
+  readonly replicas: number
+}
+
+/** How an operator gets what the setting was meant to do. */
+const ways: Readonly<Record<keyof KeptSettings, (host: string, wanted: string | number) => string>> = {
+  zone: () => 'let the host leave and join again, as in docs/growing.md#give-a-cluster-zones',
+  weight: (host, weight) => `run carillon weight ${host} ${weight} and carillon commit`,
+  partitions: () => 'restore a backup into a new cluster',
+  replicas: () => 'change the n of each bucket, as in docs/growing.md#change-the-n-of-a-bucket'
+}
+
+const keptSettingNames = Object.freeze(Object.keys(ways) as (keyof KeptSettings)[])
+
+/** Describes each setting of a host that differs from the ring. */
+export function overruledSettings(
+  host: string,
+  configured: Partial<KeptSettings>,
+  kept: KeptSettings
+): { readonly detail: string; readonly remedy: string }[] {
+  return keptSettingNames.flatMap(name => {
+    const wanted = configured[name]
+    if (wanted === undefined || wanted === kept[name]) return []
+    return {
+      detail: `${name} is set to ${wanted}, but the ring keeps ${kept[name]}`,
+      remedy: `set ${name} to ${kept[name]} for the next start, or ${ways[name](host, wanted)}`
+    }
+  })
+}

@@ -1,0 +1,13 @@
+import { overruledSettings } from '../../model/kept-settings.ts'
+import type { HostCheckup } from '../cluster/checkup.ts'
+import type { HostShown, RingShown } from '../cluster/cluster.ts'
+import type { Finding } from './finding.ts'
+
+/** The settings of a host that the ring does not follow. */
+export function settingFindings({ host, machine }: HostCheckup, hosts: readonly HostShown[], ring: RingShown): Finding[] {
+  // A host that joins or leaves could not follow the remedies.
+  const shown = hosts.find(({ name, state }) => name === host && state === 'up')
+  if (shown === undefined) return []
+  const kept = { zone: shown.zone, weight: shown.weight, partitions: ring.partitions, replicas: ring.replicas }
+  return overruledSettings(host, machine?.settings ?? {}, kept).map(({ detail, remedy }) => ({ severity: 'warning', code: 'setting_kept', hosts: [host], detail, remedy }))
+}
