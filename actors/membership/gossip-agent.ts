@@ -248,7 +248,20 @@ function mayChangeZone(host: Member, members: readonly Member[]): boolean {
 
 /** The fields of a host's row that outlast a restart. Those that place it are among them: the ring changes only with the data. */
 const keptFields = [
-  'zone', 'weight', 'ticket', 'removing', 'dead', 'replaces', 'joinsWith', 'nextWeight', 'isWaiting', 'place', 'planned', 'plan', 'healing', 'isHealed'
+  'zone',
+  'weight',
+  'ticket',
+  'removing',
+  'dead',
+  'replaces',
+  'joinsWith',
+  'nextWeight',
+  'isWaiting',
+  'place',
+  'planned',
+  'plan',
+  'healing',
+  'isHealed'
 ] as const satisfies readonly (keyof Member)[]
 
 function keptFieldsOf(before: Member | undefined): Partial<Member> {

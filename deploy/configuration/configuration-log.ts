@@ -12,7 +12,8 @@ export const logSettings = {
     type: 'string',
     enum: ['debug', 'info', 'warn', 'error', 'silent'],
     default: 'info',
-    onChange: applies(), description: 'Lowest severity of log lines that are written.'
+    onChange: applies(),
+    description: 'Lowest severity of log lines that are written.'
   }),
   logParts: Type.Array(
     Type.String({ pattern: `^(${parts.join('|')})=(${logLevels.join('|')})$`, allowed: 'PART=LEVEL, such as membership=debug' }),
@@ -21,7 +22,8 @@ export const logSettings = {
       default: [],
       maxItems: parts.length,
       allowed: `a list of PART=LEVEL, with the parts ${parts.join(', ')} and the levels ${logLevels.join(', ')}`,
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'Levels of single parts of the host that differ from `log.level`. `carillon log level` changes them while the host runs.'
     }
   ),
@@ -30,6 +32,7 @@ export const logSettings = {
     type: 'string',
     enum: ['json', 'text'],
     default: 'json',
-    onChange: applies(), description: '`json`: one JSON object per line. `text`: lines for people. Logs go to standard error.'
+    onChange: applies(),
+    description: '`json`: one JSON object per line. `text`: lines for people. Logs go to standard error.'
   })
 }

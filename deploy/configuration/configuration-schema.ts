@@ -22,34 +22,41 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^(?!(client|all)$)[A-Za-z0-9_-]{1,64}$',
       allowed: '1 to 64 of A-Z a-z 0-9 _ -, except "client" and "all"',
       defaultText: "the machine's hostname",
-      onChange: refused('To rename a host, [replace it](growing.md#replace-a-host) by a new one.'), description:
+      onChange: refused('To rename a host, [replace it](growing.md#replace-a-host) by a new one.'),
+      description:
         'Name of the host, unique in its cluster. It is part of bus subjects and of the default data directory. A directory of `openStore` keeps its name.'
     }),
     cluster: Type.String({
       default: 'carillon',
       pattern: '^[A-Za-z0-9_-]{1,64}$',
       allowed: '1 to 64 of A-Z a-z 0-9 _ -',
-      onChange: refused('To rename a cluster, restore a backup into a new one.'), description: 'Name of the cluster, and the first token of every NATS subject. Hosts of another cluster are refused.'
+      onChange: refused('To rename a cluster, restore a backup into a new one.'),
+      description: 'Name of the cluster, and the first token of every NATS subject. Hosts of another cluster are refused.'
     }),
     data: Type.String({
       minLength: 1,
       maxLength: 4096,
       allowed: 'a directory’s path',
       defaultText: './data/<name>',
-      onChange: applies('Move the directory while the host is stopped. With an empty one, it starts as a host that has lost its disk.'), description: 'Data directory of the host, created if missing. A relative path starts at the working directory.'
+      onChange: applies(
+        'Move the directory while the host is stopped. With an empty one, it starts as a host that has lost its disk.'
+      ),
+      description: 'Data directory of the host, created if missing. A relative path starts at the working directory.'
     }),
     bind: Type.String({
       default: '127.0.0.1',
       pattern: '^[0-9A-Za-z.:-]{1,253}$',
       allowed: 'an IP address or a host name',
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'Address on which every port except the monitor’s listens. An address beyond loopback needs TLS and credentials: see “Beyond loopback”.'
     }),
     advertise: Type.String({
       default: '',
       pattern: '^(?!(0\\.0\\.0\\.0|::)$)[0-9A-Za-z.:-]{0,253}$',
       allowed: 'an IP address or a host name at which others reach this host',
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'Address given to other hosts and clients, for which this host’s certificate is issued. Empty: `bind`. Required if `bind` is 0.0.0.0 or ::.'
     }),
     httpPort: Type.Integer({ key: 'http.port', default: 7070, onChange: applies(), ...port('HTTP interface: API and metrics.') }),
@@ -59,7 +66,8 @@ export const hostSettingsSchema = Type.Object(
       minimum: 0,
       maximum: 65_535 - 64,
       allowed: 'a port from 1 to 65471, or 0 for none',
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'First HTTP port of the data threads, which only reads and writes keys. Data thread 0 listens on it, thread 1 on the next port, and so on. Set it if the one thread behind `http.port` limits throughput. Each data thread then takes about 5 MB more memory when idle. 0: none.'
     }),
     corsOrigins: Type.Array(
@@ -72,20 +80,28 @@ export const hostSettingsSchema = Type.Object(
         default: [],
         maxItems: 64,
         allowed: 'a list of at most 64 of https://HOST, in lower case and without a path, or *',
-        onChange: applies(), description:
+        onChange: applies(),
+        description:
           'Origins whose web pages may call the HTTP interface (CORS). `*`: all origins; pages still have to send the token, if there is one. Empty: only the host’s own pages.'
       }
     ),
-    natsPort: Type.Integer({ key: 'nats.port', default: 7420, onChange: applies(), ...port('NATS interface: clients in any language.') }),
+    natsPort: Type.Integer({
+      key: 'nats.port',
+      default: 7420,
+      onChange: applies(),
+      ...port('NATS interface: clients in any language.')
+    }),
     routePort: Type.Integer({
       key: 'route.port',
       default: 7620,
-      onChange: applies(), ...port('NATS routes between the hosts of the cluster. `join` lists this port of other hosts.')
+      onChange: applies(),
+      ...port('NATS routes between the hosts of the cluster. `join` lists this port of other hosts.')
     }),
     monitorPort: Type.Integer({
       key: 'monitor.port',
       default: 7820,
-      onChange: applies(), ...port('Monitoring of the nats-server, always on loopback. It requires the token, if there is one.')
+      onChange: applies(),
+      ...port('Monitoring of the nats-server, always on loopback. It requires the token, if there is one.')
     }),
     linksPort: Type.Integer({
       key: 'links.port',
@@ -93,7 +109,8 @@ export const hostSettingsSchema = Type.Object(
       minimum: 0,
       maximum: 65_535 - 64,
       allowed: 'a port from 1 to 65471, or 0',
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'First port of the data threads, for other hosts’ threads, TypeScript clients and NATS clients. Data thread 0 listens on it, thread 1 on the next port, and so on. If one of them is taken, the host does not start. 0: any free ports if `bind` is on loopback, otherwise 7520 and up. If they cannot be reached, requests go through the NATS ports.'
     }),
     gatewayPort: Type.Integer({
@@ -102,7 +119,8 @@ export const hostSettingsSchema = Type.Object(
       minimum: 0,
       maximum: 65_535,
       allowed: 'a port from 1 to 65535, or 0 for none',
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'NATS gateway to hosts of other datacenters, which list it in `gateway.join`. 0: no gateway, or any free port if `gateway.join` is set. Set it on all hosts of a datacenter or on none.'
     }),
     natsServer: Type.String({
@@ -110,14 +128,16 @@ export const hostSettingsSchema = Type.Object(
       default: '',
       maxLength: 4096,
       allowed: 'the path of a nats-server program',
-      onChange: applies(), description: 'The nats-server program to run. Empty: the one on PATH, or in /usr/sbin or /usr/local/sbin.'
+      onChange: applies(),
+      description: 'The nats-server program to run. Empty: the one on PATH, or in /usr/sbin or /usr/local/sbin.'
     }),
     busServers: Type.Array(Type.String({ pattern: '^(nats|tls)://[^\\s,/@]+$', allowed: 'nats://HOST:PORT' }), {
       key: 'bus.servers',
       default: [],
       maxItems: 64,
       allowed: 'a list of at most 64 of nats://HOST:PORT',
-      onChange: applies('Hosts on different buses do not reach each other, so move all of them together.'), description:
+      onChange: applies('Hosts on different buses do not reach each other, so move all of them together.'),
+      description:
         'External NATS servers to use. If one is written with `tls://`, TLS is required of all. Empty: each host runs its own nats-server.'
     }),
     busUser: Type.String({
@@ -125,7 +145,8 @@ export const hostSettingsSchema = Type.Object(
       default: '',
       pattern: '^([\\x21-\\x7e]{1,512})?$',
       allowed: '1 to 512 printable ASCII characters without spaces',
-      onChange: applies(), description: 'User name for `bus.servers`.'
+      onChange: applies(),
+      description: 'User name for `bus.servers`.'
     }),
     busPassword: Type.String({
       key: 'bus.password',
@@ -133,7 +154,8 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^([\\x21-\\x7e]{1,512})?$',
       allowed: '1 to 512 printable ASCII characters without spaces',
       secret: true,
-      onChange: applies(), description: 'Password of `bus.user`.'
+      onChange: applies(),
+      description: 'Password of `bus.user`.'
     }),
     busToken: Type.String({
       key: 'bus.token',
@@ -141,14 +163,21 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^([\\x21-\\x7e]{1,512})?$',
       allowed: '1 to 512 printable ASCII characters without spaces',
       secret: true,
-      onChange: applies(), description: 'Token for `bus.servers`, instead of a user.'
+      onChange: applies(),
+      description: 'Token for `bus.servers`, instead of a user.'
     }),
-    busCredsFile: filePath(applies(), 
+    busCredsFile: filePath(
+      applies(),
       '`.creds` file for `bus.servers`, with a JWT and a seed. It is read again at each login.',
       'bus.credsFile'
     ),
-    busNkeyFile: filePath(applies(), 'File with the seed of an nkey for `bus.servers`. It is read again at each login.', 'bus.nkeyFile'),
-    busTlsCa: filePath(applies(), 
+    busNkeyFile: filePath(
+      applies(),
+      'File with the seed of an nkey for `bus.servers`. It is read again at each login.',
+      'bus.nkeyFile'
+    ),
+    busTlsCa: filePath(
+      applies(),
       'Authorities (PEM) of the certificates of `bus.servers`. Empty: `tls.ca`, or without it those that Node trusts.',
       'bus.tls.ca'
     ),
@@ -158,7 +187,8 @@ export const hostSettingsSchema = Type.Object(
       key: 'bus.tls.handshakeFirst',
       default: false,
       allowed: 'true or false',
-      onChange: applies(), description: 'Whether `bus.servers` expect the TLS handshake before their greeting, as they do with `handshake_first`.'
+      onChange: applies(),
+      description: 'Whether `bus.servers` expect the TLS handshake before their greeting, as they do with `handshake_first`.'
     }),
     join: Type.Array(
       Type.String({ pattern: '^(bus|(\\[[0-9A-Fa-f:.]+\\]|[0-9A-Za-z._-]+):[0-9]{1,5})$', allowed: 'HOST:ROUTEPORT' }),
@@ -166,7 +196,8 @@ export const hostSettingsSchema = Type.Object(
         default: [],
         maxItems: 64,
         allowed: 'a list of at most 64 of HOST:ROUTEPORT, or [bus] if `bus.servers` is set',
-        onChange: applies('A member stays in its cluster. A lone host that is told to join another cluster ends with an error.'), description:
+        onChange: applies('A member stays in its cluster. A lone host that is told to join another cluster ends with an error.'),
+        description:
           'Hosts of the cluster to join, by address and route port. One that is up is enough. With `bus.servers`, give the word `bus` instead: the host joins the cluster that it finds there. Empty: this host starts a new cluster.'
       }
     ),
@@ -180,7 +211,8 @@ export const hostSettingsSchema = Type.Object(
         default: [],
         maxItems: 64,
         allowed: 'a list of at most 64 of DC@HOST:GATEWAYPORT',
-        onChange: applies(), description:
+        onChange: applies(),
+        description:
           'Hosts of other datacenters of the cluster, by datacenter, address and gateway port. If it is set and `join` is not, this host is the first of its datacenter: it creates the datacenter’s ring and fetches all data.'
       }
     ),
@@ -188,33 +220,44 @@ export const hostSettingsSchema = Type.Object(
       type: 'string',
       enum: ['join', 'wait'],
       default: 'join',
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'What a new host does: join the ring at once, or wait until a plan that includes it is committed (`carillon join`, `carillon replace`). A new host waits if its own setting or that of any host in the cluster is `wait`. A host that lost its disk takes its own place again in either case.'
     }),
     healAfterMs: Type.Integer({
       default: 0,
       minimum: 0,
       maximum: limits.healAfterMsMax,
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'A host that has been down for this many milliseconds is replaced by a newcomer, or its partitions are copied to the other hosts; 0: never. A lower value restores all replicas sooner, but moves data after a mere reboot. If hosts differ, the highest value applies, and 0 on any host turns healing off.'
     }),
-    dc: Type.String({ default: 'dc1', onChange: refused('Let the host leave, and join the other datacenter with an empty directory.'), ...placeName('Datacenter of the host.') }),
+    dc: Type.String({
+      default: 'dc1',
+      onChange: refused('Let the host leave, and join the other datacenter with an empty directory.'),
+      ...placeName('Datacenter of the host.')
+    }),
     zone: Type.String({
       default: 'zone1',
-      onChange: stays('It also stays if the host has lost its disk. The only host of a cluster takes the new zone, and so does a spare that is in no plan. See [Give a cluster zones](growing.md#give-a-cluster-zones).'), ...placeName('Zone of the host, such as a rack or an availability zone. Replicas of a key are spread over zones.')
+      onChange: stays(
+        'It also stays if the host has lost its disk. The only host of a cluster takes the new zone, and so does a spare that is in no plan. See [Give a cluster zones](growing.md#give-a-cluster-zones).'
+      ),
+      ...placeName('Zone of the host, such as a rack or an availability zone. Replicas of a key are spread over zones.')
     }),
     weight: Type.Number({
       default: 1,
       minimum: limits.weightMin,
       maximum: limits.weightMax,
-      onChange: stays('It also stays if the host has lost its disk. Change it with `carillon weight`.'), description:
+      onChange: stays('It also stays if the host has lost its disk. Change it with `carillon weight`.'),
+      description:
         'Share of the ring that the host takes when it joins, relative to the other hosts’ weights. Change it later with `carillon weight`.'
     }),
     threads: Type.Integer({
       default: 0,
       minimum: 0,
       maximum: limits.dataThreadsMax,
-      onChange: applies('Records stay where they are, and the [lists of changes](changes.md) are divided among the new threads.'), description:
+      onChange: applies('Records stay where they are, and the [lists of changes](changes.md) are divided among the new threads.'),
+      description:
         'Data threads, each of which serves some of the partitions. 0: about one per core, or as many as fit the memory.'
     }),
     partitions: Type.Integer({
@@ -222,20 +265,25 @@ export const hostSettingsSchema = Type.Object(
       minimum: limits.partitionsMin,
       maximum: limits.partitionsMax,
       allowed: `a power of two from ${limits.partitionsMin} to ${limits.partitionsMax}`,
-      onChange: stays('For another number, restore a backup into a new cluster.'), description: 'Equal parts of the ring. Set when a cluster is created, the same on every host, and never changed.'
+      onChange: stays('For another number, restore a backup into a new cluster.'),
+      description: 'Equal parts of the ring. Set when a cluster is created, the same on every host, and never changed.'
     }),
     replicas: Type.Integer({
       default: bucketDefaults.n,
       minimum: 1,
       maximum: limits.replicasMax,
-      onChange: stays('Repair and consistent buckets go by the stored value. A host with a higher one also writes extra copies, and counts them in its quorums. [Change the n of a bucket](growing.md#change-the-n-of-a-bucket) instead.'), description:
+      onChange: stays(
+        'Repair and consistent buckets go by the stored value. A host with a higher one also writes extra copies, and counts them in its quorums. [Change the n of a bucket](growing.md#change-the-n-of-a-bucket) instead.'
+      ),
+      description:
         'N: hosts that hold each key, unless the bucket sets it. It is fixed when the cluster is founded. A cluster with fewer hosts keeps one replica on each.'
     }),
     foundingHosts: Type.Integer({
       default: 0,
       minimum: 0,
       maximum: limits.hostsMax,
-      onChange: applies('It matters only while the founder is alone and still waits for others.'), description:
+      onChange: applies('It matters only while the founder is alone and still waits for others.'),
+      description:
         'Number of hosts, in each datacenter, that a new cluster starts with. Until the ring has had that many, reads and writes need the quorum of the full cluster, so that no write is acknowledged with a single copy. A request can ask for fewer replicas. Only the host that creates the cluster reads this setting. 0 or 1: the first host serves alone.'
     }),
     readQuorum: Type.Integer({
@@ -243,7 +291,10 @@ export const hostSettingsSchema = Type.Object(
       minimum: 0,
       maximum: limits.replicasMax,
       allowed: 'a whole number from 1 to `replicas`, or 0 for a quorum',
-      onChange: applies('Before you lower it, run `carillon repair --wait`: earlier writes may have reached only their own quorum.'), description:
+      onChange: applies(
+        'Before you lower it, run `carillon repair --wait`: earlier writes may have reached only their own quorum.'
+      ),
+      description:
         'R: replicas that a read waits for, unless the bucket or the request sets it. 0: a quorum, N / 2 rounded down, plus 1.'
     }),
     writeQuorum: Type.Integer({
@@ -251,40 +302,48 @@ export const hostSettingsSchema = Type.Object(
       minimum: 0,
       maximum: limits.replicasMax,
       allowed: 'a whole number from 1 to `replicas`, or 0 for a quorum',
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'W: replicas that a write waits for, unless the bucket or the request sets it. 0: a quorum, N / 2 rounded down, plus 1.'
     }),
     durability: Type.Unsafe<BucketProperties['durability']>({
       type: 'string',
       enum: [...bucketSchema.durability.type.values],
       default: bucketDefaults.durability,
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'What a replica does before it acknowledges a write, unless the bucket or the request sets it. A `flushed` write survives power loss; a `committed` one survives a crash of the process.'
     }),
     resolver: Type.Unsafe<BucketProperties['resolver']>({
       type: 'string',
       enum: [...bucketSchema.resolver.type.values],
       default: bucketDefaults.resolver,
-      onChange: applies('With `last-write-wins`, the host also drops siblings that are stored already, as their keys are read, written or moved. Give all hosts the same value.'), description:
+      onChange: applies(
+        'With `last-write-wins`, the host also drops siblings that are stored already, as their keys are read, written or moved. Give all hosts the same value.'
+      ),
+      description:
         'How concurrent versions are resolved, unless the bucket sets it. `siblings` keeps them until a client merges them; `last-write-wins` keeps the newest and drops the others.'
     }),
     pairBytesMax: Type.Integer({
       default: limits.pairBytesDefault,
       minimum: 1,
       maximum: limits.pairBytesCeiling,
-      onChange: applies('Larger pairs that are stored can still be read and deleted, but not written again at that size.'), description: 'Largest size of key and value together, in bytes. Larger pairs are refused.'
+      onChange: applies('Larger pairs that are stored can still be read and deleted, but not written again at that size.'),
+      description: 'Largest size of key and value together, in bytes. Larger pairs are refused.'
     }),
     hotCacheBytes: Type.Integer({
       default: limits.hotCacheBytesDefault,
       minimum: 0,
       maximum: limits.hotCacheBytesMax,
-      onChange: applies(), description: 'Memory of each data thread for records that are read often. 0: no cache.'
+      onChange: applies(),
+      description: 'Memory of each data thread for records that are read often. 0: no cache.'
     }),
     keyIndexBytes: Type.Integer({
       default: 0,
       minimum: 0,
       maximum: limits.keyIndexBytesMax,
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'Memory of each data thread for the keys of buckets that are listed often. Short listings of a bucket whose keys do not fit are slower. 0: the threads share 1/32 of the usable memory, and each gets from 16 to 512 MiB.'
     }),
     ...storageSettings,
@@ -295,10 +354,14 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^[A-Za-z0-9+/=,\\s]*$',
       allowed: 'keys of 32 bytes in base64, separated by commas',
       secret: true,
-      onChange: applies('If stored records need a key that is missing, the host does not start. The same holds for keys from a file or a command.'), description:
+      onChange: applies(
+        'If stored records need a key that is missing, the host does not start. The same holds for keys from a file or a command.'
+      ),
+      description:
         'Keys under which the host encrypts records on disk. The first one encrypts; further ones only decrypt what was written before. Empty: records are not encrypted. `openssl rand -base64 32` makes one.'
     }),
-    storageKeysFile: filePath(applies(), 
+    storageKeysFile: filePath(
+      applies(),
       'File that holds the keys, instead of `storage.keys`. The host notices changes within ten seconds.',
       'storage.keysFile'
     ),
@@ -307,7 +370,8 @@ export const hostSettingsSchema = Type.Object(
       default: '',
       maxLength: 4096,
       allowed: 'a command for sh',
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'Command that prints the keys, instead of `storage.keys`, for example one that asks a key management service. It runs at each start, and on SIGHUP.'
     }),
     repairBytesPerSecond: Type.Integer({
@@ -315,14 +379,16 @@ export const hostSettingsSchema = Type.Object(
       default: 16 * 1024 * 1024,
       minimum: 128 * 1024,
       maximum: 1024 * 1024 * 1024,
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         'Most bytes per second that a repair exchange between two hosts may transfer. Hosts use less while requests are slow.'
     }),
     requestTimeoutMs: Type.Integer({
       default: limits.requestTimeoutMsDefault,
       minimum: 1,
       maximum: limits.requestTimeoutMsMax,
-      onChange: applies(), description: 'Timeout of a request in milliseconds, unless the request sets it.'
+      onChange: applies(),
+      description: 'Timeout of a request in milliseconds, unless the request sets it.'
     }),
     ...clientLimits,
     token: Type.String({
@@ -330,7 +396,8 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^([\\x21-\\x7e]{8,512})?$',
       allowed: '8 to 512 printable ASCII characters without spaces',
       secret: true,
-      onChange: applies(), description: 'Token that every client has to send. Empty: no credentials, on loopback only. `carillon token` generates one.'
+      onChange: applies(),
+      description: 'Token that every client has to send. Empty: no credentials, on loopback only. `carillon token` generates one.'
     }),
     tokenFile: filePath(applies(), 'File that holds the token, instead of `token`.'),
     clusterSecret: Type.String({
@@ -338,18 +405,24 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^([\\x21-\\x7e]{16,512})?$',
       allowed: '16 to 512 printable ASCII characters without spaces',
       secret: true,
-      onChange: applies('Hosts with different secrets do not reach each other: see [security.md](security.md) for how to replace it.'), description:
+      onChange: applies(
+        'Hosts with different secrets do not reach each other: see [security.md](security.md) for how to replace it.'
+      ),
+      description:
         'Secret that hosts send to each other in addition to their certificates. Set the same one on every host, and keep it from applications. Empty: no secret, on loopback only.'
     }),
-    clusterSecretFile: filePath(applies(), 
+    clusterSecretFile: filePath(
+      applies(),
       'File that holds the secret, instead of `clusterSecret`. While it is replaced, the former one stands on a second line.'
     ),
     tlsCa: filePath(applies(), 'Certificates (PEM) of the authority that signed the hosts’ certificates.', 'tls.ca'),
-    tlsCert: filePath(applies(), 
+    tlsCert: filePath(
+      applies(),
       'Certificate (PEM) of this host, followed by any intermediate ones. It has to cover the address at which others reach the host, for use as both server and client.',
       'tls.cert'
     ),
-    tlsKey: filePath(applies(), 
+    tlsKey: filePath(
+      applies(),
       'Private key (PEM) of `tls.cert`. If `tls.ca`, `tls.cert` and `tls.key` are set, every port except the monitor’s accepts only TLS.',
       'tls.key'
     ),
@@ -358,7 +431,8 @@ export const hostSettingsSchema = Type.Object(
       type: 'string',
       enum: ['token', 'certificate'],
       default: 'token',
-      onChange: applies(), description:
+      onChange: applies(),
+      description:
         '`certificate`: clients have to present a certificate of the authority in addition to the token. One that is for a user replaces the token. Hosts always have to.'
     }),
     ...autoscaleSettings,
@@ -398,7 +472,9 @@ export interface Setting {
 
 /** All settings, in the schema's order. */
 export const settings: readonly Setting[] = Object.freeze(
-  Object.entries(hostSettingsSchema.properties satisfies Declarations<HostSettings>).map(([name, schema]) => settingOf(name as SettingName, schema))
+  Object.entries(hostSettingsSchema.properties satisfies Declarations<HostSettings>).map(([name, schema]) =>
+    settingOf(name as SettingName, schema)
+  )
 )
 
 /** The settings whose stored values stay. Defaults are left out, since a host may leave such settings to its cluster. */
@@ -443,7 +519,7 @@ function port(what: string): { minimum: number; maximum: number; allowed: string
 
 function filePath<Change extends SettingChange>(onChange: Change, what: string, key?: string) {
   return Type.String({
- onChange,
+    onChange,
     ...(key === undefined ? {} : { key }),
     default: '',
     maxLength: 4096,

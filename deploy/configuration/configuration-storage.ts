@@ -8,7 +8,8 @@ export const storageSettings = {
     type: 'string',
     enum: ['deflate', 'none'],
     default: 'deflate',
-    onChange: applies('Stored records stay readable in either form.'), description:
+    onChange: applies('Stored records stay readable in either form.'),
+    description:
       'Whether the host compresses values on disk and in its cache. After a write is acknowledged, it packs small records with a dictionary, and deflates larger values with at most a tenth of a core. `none`: values are stored as received, and reads use less CPU. A bucket with `compression: deflate` has its values deflated in any case.'
   }),
   storageHighWater: Type.Number({
@@ -17,7 +18,8 @@ export const storageSettings = {
     minimum: 0,
     maximum: 1,
     allowed: 'a share from 0 to 1, such as 0.9',
-    onChange: applies(), description:
+    onChange: applies(),
+    description:
       'Share of the disk that clients may fill. Above it, they can read and delete, and new values are refused (`storage_full`) unless a quorum of the key’s owners has room. Repair and moves between hosts go on in the space that is left, so that hosts can be added. 0: all but 5 %, or all but 2 GiB on a larger disk. 1: writes are refused only once the disk is full.'
   })
 }

@@ -15,21 +15,24 @@ export const traceSettings = {
     default: 250,
     minimum: 0,
     maximum: limits.requestTimeoutMsMax,
-    onChange: applies(), description:
+    onChange: applies(),
+    description:
       'Requests that take this many milliseconds or more are kept for a while with what each replica did, as are those that fail: `carillon slow`. A lower value shows more, but the latest ones displace the others sooner. 0: none are kept.'
   }),
   tracesEndpoint: Type.String({
     key: 'traces.endpoint',
     ...receiverUrl,
     standard: ['OTEL_EXPORTER_OTLP_ENDPOINT'],
-    onChange: applies(), description:
+    onChange: applies(),
+    description:
       'Receiver of traces, which speaks OTLP over HTTP, usually on port 4318. `/v1/traces` is appended. If this and `traces.url` are empty, no traces are exported.'
   }),
   tracesUrl: Type.String({
     key: 'traces.url',
     ...receiverUrl,
     standard: ['OTEL_EXPORTER_OTLP_TRACES_ENDPOINT'],
-    onChange: applies(), description: 'Instead of `traces.endpoint`: the whole URL of the receiver of traces. Nothing is appended.'
+    onChange: applies(),
+    description: 'Instead of `traces.endpoint`: the whole URL of the receiver of traces. Nothing is appended.'
   }),
   tracesHeaders: Type.String({
     key: 'traces.headers',
@@ -38,14 +41,16 @@ export const traceSettings = {
     allowed: 'NAME=VALUE, separated by commas, with special characters written as %XX',
     standard: ['OTEL_EXPORTER_OTLP_TRACES_HEADERS', 'OTEL_EXPORTER_OTLP_HEADERS'],
     secret: true,
-    onChange: applies(), description: 'HTTP headers for the receiver of traces, such as credentials.'
+    onChange: applies(),
+    description: 'HTTP headers for the receiver of traces, such as credentials.'
   }),
   tracesShare: Type.Number({
     key: 'traces.share',
     default: 0,
     minimum: 0,
     maximum: 1,
-    onChange: applies(), description:
+    onChange: applies(),
+    description:
       'Share of the requests without a trace context that are traced: 0.01 is one in a hundred. A higher share shows more, but costs CPU and network for each traced request. Requests that bring a sampled context are always traced.'
   })
 }

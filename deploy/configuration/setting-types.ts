@@ -23,14 +23,20 @@ import type { Declared, SettingChange } from './setting-change.ts'
  * The types also keep `onChange`, so that a setting without it does not compile.
  */
 export const Type = Object.freeze({
-  String: <C = undefined>(options?: StringOptions & Partial<Declared<C>>) => schema<TString & Declared<NoInfer<C>>>('string', options),
-  Boolean: <C = undefined>(options?: SchemaOptions & Partial<Declared<C>>) => schema<TBoolean & Declared<NoInfer<C>>>('boolean', options),
-  Integer: <C = undefined>(options?: IntegerOptions & Partial<Declared<C>>) => schema<TInteger & Declared<NoInfer<C>>>('integer', options),
-  Number: <C = undefined>(options?: NumberOptions & Partial<Declared<C>>) => schema<TNumber & Declared<NoInfer<C>>>('number', options),
-  Array: <T extends TSchema, C = undefined>(items: T, options?: ArrayOptions & Partial<Declared<C>>) => schema<TArray<T> & Declared<NoInfer<C>>>('array', options, { items }),
+  String: <C = undefined>(options?: StringOptions & Partial<Declared<C>>) =>
+    schema<TString & Declared<NoInfer<C>>>('string', options),
+  Boolean: <C = undefined>(options?: SchemaOptions & Partial<Declared<C>>) =>
+    schema<TBoolean & Declared<NoInfer<C>>>('boolean', options),
+  Integer: <C = undefined>(options?: IntegerOptions & Partial<Declared<C>>) =>
+    schema<TInteger & Declared<NoInfer<C>>>('integer', options),
+  Number: <C = undefined>(options?: NumberOptions & Partial<Declared<C>>) =>
+    schema<TNumber & Declared<NoInfer<C>>>('number', options),
+  Array: <T extends TSchema, C = undefined>(items: T, options?: ArrayOptions & Partial<Declared<C>>) =>
+    schema<TArray<T> & Declared<NoInfer<C>>>('array', options, { items }),
   Object: <T extends TProperties>(properties: T, options?: ObjectOptions): TObject<T> =>
     schema<TObject<T>>('object', options, { required: Object.keys(properties), properties }),
-  Unsafe: <T, C = SettingChange<'applies' | 'refused'>>(options: SchemaOptions & Declared<C>) => ({ ...options }) as unknown as TUnsafe<T> & Declared<C>
+  Unsafe: <T, C = SettingChange<'applies' | 'refused'>>(options: SchemaOptions & Declared<C>) =>
+    ({ ...options }) as unknown as TUnsafe<T> & Declared<C>
 })
 
 function schema<S extends TSchema>(type: string, options: object | undefined, more?: object): S {

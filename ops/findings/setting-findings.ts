@@ -9,5 +9,11 @@ export function settingFindings({ host, machine }: HostCheckup, hosts: readonly 
   const shown = hosts.find(({ name, state }) => name === host && state === 'up')
   if (shown === undefined) return []
   const kept = { zone: shown.zone, weight: shown.weight, partitions: ring.partitions, replicas: ring.replicas }
-  return overruledSettings(host, machine?.settings ?? {}, kept).map(({ detail, remedy }) => ({ severity: 'warning', code: 'setting_kept', hosts: [host], detail, remedy }))
+  return overruledSettings(host, machine?.settings ?? {}, kept).map(({ detail, remedy }) => ({
+    severity: 'warning',
+    code: 'setting_kept',
+    hosts: [host],
+    detail,
+    remedy
+  }))
 }

@@ -399,8 +399,8 @@ export class SimulatedCluster {
   }
 
   #threadsOf({ settings }: Machine): number {
- return settings?.threads ?? this.threads
-}
+    return settings?.threads ?? this.threads
+  }
 
   #defaults({ settings }: Machine): BucketProperties {
     return { ...bucketDefaults, ...this.#options.defaults, ...settings?.defaults }
@@ -472,7 +472,10 @@ export class SimulatedCluster {
         return identity.takeEpoch(thread)
       }
       const dots = dotClockOf(take, store, clock)
-      const settings = { ...memorySettings(this.#defaults(machine), this.pairBytesMax, false), keyListBytes: this.#options.keyListBytes }
+      const settings = {
+        ...memorySettings(this.#defaults(machine), this.pairBytesMax, false),
+        keyListBytes: this.#options.keyListBytes
+      }
       const keeping = { partition: thread, era: identity.listEra }
       const share = { memory: use, thread, clockOffsetMs: this.clock.now() - clock.now() }
       const resources = storeResources(store, dots, settings, keeping, undefined, undefined, share)

@@ -18,7 +18,10 @@ function filledCluster(hosts: number) {
     cluster,
     site,
     members,
-    zones: () => members().toSorted((a, b) => a.name.localeCompare(b.name)).map(({ zone }) => zone),
+    zones: () =>
+      members()
+        .toSorted((a, b) => a.name.localeCompare(b.name))
+        .map(({ zone }) => zone),
     missing: () => keys.filter(key => client.values(site.running[0]!, key)?.join() !== 'first'),
     settle: () => new WayBack(site, () => {}).awaitService(),
     hasLeft: (host: string) => cluster.simulation.runUntil(() => cluster.machine(host).hasLeft, 120_000, 100),
@@ -38,22 +41,25 @@ t.test('zones: 6 hosts restart with zones, one of them without its disk → the 
   t.same([zones(), missing()], [Array(6).fill('z1'), []])
 })
 
-t.test('zones: the only host, and then a spare, restart with another zone → it applies, unless the spare is in a plan', async t => {
-  const { cluster, site, startIn, zones, missing } = filledCluster(1)
-  const restart = (zone: string, host: string): void => {
-    cluster.stop(host)
-    startIn(zone, host)
-    site.wait(10_000)
+t.test(
+  'zones: the only host, and then a spare, restart with another zone → it applies, unless the spare is in a plan',
+  async t => {
+    const { cluster, site, startIn, zones, missing } = filledCluster(1)
+    const restart = (zone: string, host: string): void => {
+      cluster.stop(host)
+      startIn(zone, host)
+      site.wait(10_000)
+    }
+    restart('a', 'h1')
+    restart('b', cluster.add({ asksFirst: true }).name)
+    restart('c', 'h2')
+    t.same([zones(), missing()], [['a', 'c'], []])
+    await site.admin('h1', 'plan.stage', { change: 'join', host: 'h2' })
+    site.wait(5_000)
+    restart('d', 'h2')
+    t.same(zones(), ['a', 'c'])
   }
-  restart('a', 'h1')
-  restart('b', cluster.add({ asksFirst: true }).name)
-  restart('c', 'h2')
-  t.same([zones(), missing()], [['a', 'c'], []])
-  await site.admin('h1', 'plan.stage', { change: 'join', host: 'h2' })
-  site.wait(5_000)
-  restart('d', 'h2')
-  t.same(zones(), ['a', 'c'])
-})
+)
 
 t.test('zones: by the manual, one plan joins hosts with zones and lets the old ones leave → all keys stay readable', async t => {
   const { cluster, site, startIn, settle, hasLeft, zones, missing } = filledCluster(3)
