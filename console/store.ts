@@ -1,7 +1,7 @@
 import type { Preview } from '../api/reading.ts'
 import type { ClearShown } from '../ops/buckets/clears.ts'
 import { expiryOf, partsOf, type StoredKey, type StoredValue } from './model/stored-value.ts'
-import { ask, post, type Question, RequestFailure, send } from './requests.ts'
+import { ask, post, type Question, RequestFailure, send, timeoutMsDefault } from './requests.ts'
 
 /** A key in base64url with its newest value, or with the reason why that cannot be read. */
 export type ListedKey = { readonly key: string } & (Preview | { readonly detail: string })
@@ -59,7 +59,7 @@ export async function dropBucket(bucket: string): Promise<void> {
 }
 
 /** Reads all values of a key, as bytes, so that the page can write them back unchanged. @throws {RequestFailure} */
-export async function readKey(bucket: string, key: string, signal: AbortSignal): Promise<StoredKey> {
+export async function readKey(bucket: string, key: string, signal?: AbortSignal): Promise<StoredKey> {
   let reply: Response
   try {
     reply = await send(pathOf(bucket, key), { signal })
@@ -103,11 +103,23 @@ export async function operate(bucket: string, key: string, member: string, expir
   if (unanswered.operation !== path + member)
     unanswered = { operation: path + member, id: crypto.getRandomValues(new Uint32Array(3)).join('-') }
   const question = { method: 'POST', body: `{"id":"${unanswered.id}",${member}}` } satisfies Question
-  await send(`${path}&ttl=keep`, question).catch((error: unknown) => {
+  await send(path + (await keptTtl(bucket, key, expiresMs)), question).catch((error: unknown) => {
     if (!isRefusal(error)) throw error
     return send(path + ttlParameter(expiresMs), question)
   })
   unanswered = { operation: '', id: '' }
+}
+
+const valueGone = new RequestFailure(412, 'the value has expired or was deleted, so nothing was stored: refresh the key')
+
+/** With `keep`, an expired key would return for ever. Operations take no condition, so this reads the key first. */
+async function keptTtl(bucket: string, key: string, shownExpiresMs = 0): Promise<string> {
+  if (shownExpiresMs === 0) return '&ttl=keep'
+  const [value] = (await readKey(bucket, key)).values
+  if (value === undefined) throw valueGone
+  const { expiresMs = 0 } = value
+  const mayExpireMeanwhile = expiresMs > 0 && expiresMs < Date.now() + 2 * timeoutMsDefault
+  return mayExpireMeanwhile ? ttlParameter(expiresMs) : '&ttl=keep'
 }
 
 /** During an upgrade, the cluster may not know sets and `ttl=keep` yet. */
@@ -115,12 +127,15 @@ function isRefusal(error: unknown): boolean {
   return error instanceof RequestFailure && error.status === 400
 }
 
-/** Replaces whatever the key holds, and keeps its expiry time. @throws {RequestFailure} */
+/** Replaces whatever the key holds, and keeps its expiry time. An edited value must still exist. @throws {RequestFailure} */
 export async function setKey(bucket: string, key: string, context: string, value: StoredValue): Promise<void> {
-  const question = { method: 'PUT', headers: { 'content-type': value.contentType }, body: value.bytes } satisfies Question
+  const isEdit = value.expiresMs !== undefined
+  const headers = { 'content-type': value.contentType, ...(isEdit && { 'if-match': '*' }) }
+  const question = { method: 'PUT', headers, body: value.bytes } satisfies Question
   try {
     await send(`${pathOf(bucket, key)}&replace=true&ttl=keep`, question)
   } catch (error) {
+    if (error instanceof RequestFailure && error.status === 412 && (await readKey(bucket, key)).values.length === 0) throw valueGone
     if (!isRefusal(error)) throw error
     await writeKey(bucket, key, context, value)
   }

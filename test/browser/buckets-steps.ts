@@ -106,6 +106,23 @@ export const bucketsSteps: Steps = {
       }
     )
 
+    await t.test('a value and a counter expire while their page is open → a change is refused, and they stay away', async t => {
+      await api('PUT', 'buckets/tries', { type: 'counter' })
+      await api('PUT', 'buckets/default/keys/pin?ttl=3600', 1234)
+      await api('POST', 'buckets/tries/keys/pin?ttl=3600', { increment: 1 })
+      for (const bucket of ['tries', 'default']) {
+        await page.goto(`${url}/console#/data?bucket=${bucket}&key=pin&encoding=text`)
+        const button = page.getByRole('button', { name: bucket === 'tries' ? 'Increment' : 'Edit' })
+        await button.waitFor()
+        await api('PATCH', `buckets/${bucket}/keys/pin?ttl=0.001`)
+        await button.click()
+        if (bucket === 'default') await confirm(page, 'Store')
+        await page.getByText(/the value has expired or was deleted/i).waitFor()
+        t.equal((await api('GET', `buckets/${bucket}/keys/pin`)).status, 404, bucket)
+      }
+      await page.getByRole('dialog').press('Escape')
+    })
+
     await t.test('links to keys, as text or in base64url → each opens its key; if two keys fit, the page asks', async t => {
       const odd = '\ufeffa+b &#%41/é\n'
       const keys = { bell: 'bell', odd: encodeURIComponent(odd), binary: '_wA?encoding=base64url', a: 'a', YQ: 'YQ' }
