@@ -135,6 +135,7 @@ export class RunningHost implements Host {
     this.#settings = settings
     this.#certificate = tls === undefined ? undefined : new HostCertificate(settings, tls, log, this.#metrics)
     this.#log = log
+    this.#metrics.observe('log_lines_dropped_total', 'Lines that could not be written to standard error', () => log.lostLines)
     const conceal = (text: string): string => log.withoutSecrets(text)
     const common = { clock: systemClock, log, metrics: this.#metrics }
     this.#audit = new HostAudit({ ...common, data: settings.data, conceal, clientsAt: this.#clientsAt })

@@ -80,6 +80,15 @@ export class ConcealedText {
 const keptLevel = 'info'
 const requestCharactersMax = 128
 
+/** Least time between two warnings about lost lines. The warning itself may be lost. */
+const lossWarningMs = 60_000
+
+/** Where a host writes its log. */
+export interface LogOutput extends Log {
+  /** Sets the function that is called for each line that could not be written. */
+  onLoss?(lost: (reason: string) => void): void
+}
+
 interface Line {
   readonly atMs: number
   readonly level: LogLevel
@@ -102,15 +111,23 @@ export class HostLog implements Log {
   readonly #lines = new RecentLines()
   readonly #counted: CountedLines<Line>
   #lastId = 0
+  #lostLines = 0
+  #lossWarnedMs = Number.NEGATIVE_INFINITY
 
   /** @param output receives the lines to be written, and must not filter them by level */
-  constructor(output: Log, levels: PartLevels, clock: Clock) {
+  constructor(output: LogOutput, levels: PartLevels, clock: Clock) {
     this.#output = output
     this.#levels = levels
     this.#clock = clock
     this.#counted = new CountedLines(clock, repetition => this.#writeCount(repetition))
     this.threadLevel = new SharedLogLevel(keptLevel)
     this.#shareLevel()
+    output.onLoss?.(reason => this.#noteLoss(reason))
+  }
+
+  /** Number of lines that the output could not write. Queries still find them. */
+  get lostLines(): number {
+    return this.#lostLines
   }
 
   /** Registers secrets that must never appear in a line. */
@@ -188,6 +205,13 @@ export class HostLog implements Log {
       request: typeof request === 'string' ? request.slice(0, requestCharactersMax) : null,
       fields: keptFields(jsonOfFields(others))
     })
+  }
+
+  #noteLoss(reason: string): void {
+    this.#lostLines++
+    if (this.#clock.now() - this.#lossWarnedMs < lossWarningMs) return
+    this.#lossWarnedMs = this.#clock.now()
+    this.warn({ error: reason }, 'lines of the log cannot be written, and are dropped: check where standard error goes')
   }
 
   #writeCount({ count, firstAtMs, last }: Repetition<Line>): void {
