@@ -2,7 +2,7 @@ import { usableCores } from '../../bus/server/usable-cores.ts'
 import { limits } from '../../model/limits.ts'
 import { budgetBytesOf, type MemoryBudget } from '../../model/memory-budget.ts'
 import type { Log } from '../../runtime/log.ts'
-import { addressSpaceLeft } from '../../storage/table/address-space.ts'
+import { addressSpaceLeft, spareAddressSpace } from '../../storage/table/address-space.ts'
 import type { HostSettings, SettingName } from '../configuration/configuration-schema.ts'
 import { settings } from '../configuration/configuration-schema.ts'
 import { prepareData } from './data-room.ts'
@@ -59,6 +59,7 @@ export async function checkRoom(host: HostSettings, log: Log, spelling: Spelling
     log.warn({ data: host.data }, 'the disk is full: free some space, or writes will be refused')
   const threads = dataThreadsOf(host)
   const needed = addressBytesOf(threads)
+  spareAddressSpace()
   const left = addressSpaceLeft()
   if (left < needed) {
     const [has, takes] = [left, needed].map(bytes => `${(bytes / 2 ** 30).toFixed(1)} GiB`)

@@ -2,6 +2,7 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from '
 import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { ownLaunch } from '../../model/node-launch.ts'
 import { guardExit, guardProcessExit } from '../../runtime/threads/exit-guard.ts'
+import { spareAddressSpace } from '../../storage/table/address-space.ts'
 import type { EmbeddedStart, EmbeddedNews, EmbeddedOrder, Opened } from '../embedded-thread.ts'
 import { HostStartError } from '../host-start-error.ts'
 import { embeddedHeapOf } from '../threads/thread-heaps.ts'
@@ -51,6 +52,7 @@ export class HostThread {
       readCache: this.readCache
     }
     guardProcessExit()
+    spareAddressSpace()
     this.#worker = new Worker(moduleOf('embedded-thread'), {
       name: 'carillon',
       workerData,

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { forgoQuickHash } from '../../model/hash.ts'
+import { lz4 } from '../packing/packed-payload.ts'
 import { addressesBesideMap } from './table-map.ts'
 
 /**
@@ -30,7 +31,16 @@ export function addressSpaceOf(limits: string, status: string, stat: string): nu
   return Math.min(limit, top) - used
 }
 
-/** Call at the start of each thread. If little address space is left, optional uses of it are disabled. */
+/**
+ * Call at the start of each thread, and before the address space is checked. If little is left, optional uses of it are disabled.
+ */
 export function spareAddressSpace(): void {
-  if (addressSpaceLeft() < addressesBesideMap) forgoQuickHash()
+  if (addressSpaceLeft() >= addressesBesideMap) return
+  forgoQuickHash()
+  // The allocator of lz4-napi reserves 1 GiB as it loads. Only the main thread can set this variable for it; on other
+  // threads, loading it now lets the check count that space.
+  const isSet = 'MIMALLOC_ARENA_RESERVE' in process.env
+  if (!isSet) process.env['MIMALLOC_ARENA_RESERVE'] = '0'
+  lz4()
+  if (!isSet) delete process.env['MIMALLOC_ARENA_RESERVE']
 }

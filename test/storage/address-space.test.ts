@@ -1,5 +1,5 @@
 import t from 'tap'
-import { execFile } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { addressSpaceOf } from '../../storage/table/address-space.ts'
@@ -87,3 +87,20 @@ t.test('table map: a disk or a table over 1 TiB → the map has room for it', as
   t.same(mapOf(127, 40, 64), [44, true])
   t.same(mapOf(0.5, 3, 4), [7, true])
 })
+
+t.test(
+  'address space: it is short → the codec of packed records reserves next to none',
+  { skip: process.platform !== 'linux' && 'SKIPPED: only Linux limits address space' },
+  async t => {
+    const script = `
+      import { addressSpaceLeft, spareAddressSpace } from '${new URL('../../storage/table/address-space.js', import.meta.url).href}'
+      import { lz4 } from '${new URL('../../storage/packing/packed-payload.js', import.meta.url).href}'
+      const before = addressSpaceLeft()
+      spareAddressSpace()
+      lz4().compressSync(Buffer.alloc(5000))
+      console.log(String(before - addressSpaceLeft()))`
+    const words = ['-c', 'ulimit -v 6000000 && exec "$@"', 'sh', process.execPath, '--input-type=module', '--eval', script]
+    const bytes = Number(execFileSync('sh', words, { encoding: 'utf8' }))
+    t.ok(bytes < 2 ** 29, `${bytes} bytes`)
+  }
+)
