@@ -390,10 +390,13 @@ export class HostThreads {
       throw new Error('the host has not saved its list of members yet')
   }
 
-  /** Makes the data threads encrypt under the first of these keys. @returns whether all records use it */
-  async useKeys(keys: readonly Uint8Array[]): Promise<boolean> {
+  /**
+   * Makes the data threads encrypt under the first of these keys.
+   * @returns whether all records use it; undefined if no thread was told, because one is not running
+   */
+  async useKeys(keys: readonly Uint8Array[]): Promise<boolean | undefined> {
     const threads = this.#group.threads().filter(({ name }) => name.startsWith('data-'))
-    if (threads.some(({ state }) => state !== 'running')) return false
+    if (threads.some(({ state }) => state !== 'running')) return undefined
     return (await Promise.all(threads.map(thread => thread.command('keys', keys, patience.stepMs)))).every(
       isDone => isDone === true
     )

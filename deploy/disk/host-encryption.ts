@@ -126,11 +126,13 @@ export class HostEncryption {
   #keys: readonly Uint8Array[]
   /** The cipher for the table writer, which runs on the main thread. */
   readonly cipher: RecordCipher
-  #threads: HostThreads | undefined
-  #table: HostTable | undefined
+  #threads: Pick<HostThreads, 'useKeys'> | undefined
+  #table: Pick<HostTable, 'renewDictionaries'> | undefined
   #timer: Cancellable | undefined
   #lastCheck: Promise<void> = Promise.resolve()
   #isStopped = false
+  /** New keys were read, but have not reached the data threads. */
+  #isChanging = false
   #lastWarning = ''
 
   /**
@@ -169,7 +171,7 @@ export class HostEncryption {
   }
 
   /** Starts watching the keys. Call it once the data threads are running. */
-  follow(threads: HostThreads, table: HostTable): void {
+  follow(threads: Pick<HostThreads, 'useKeys'>, table: Pick<HostTable, 'renewDictionaries'>): void {
     this.#table = table
     this.#threads = threads
     void this.#queueCheck(false)
@@ -198,7 +200,8 @@ export class HostEncryption {
   }
 
   async #check(forcesRead: boolean): Promise<void> {
-    if (forcesRead || this.#host.storageKeysFile !== '') await this.#read()
+    if (forcesRead || this.#isChanging || this.#host.storageKeysFile !== '') await this.#read()
+    if (this.#isChanging) return
     const { current } = this.cipher
     if (!this.#needed.hasOthers(current)) return
     const areDictionariesDone = this.#table?.renewDictionaries() === true
@@ -209,12 +212,15 @@ export class HostEncryption {
 
   async #read(): Promise<void> {
     const keys = await readRecordKeys(this.#host)
-    if (keys.length === this.#keys.length && keys.every((key, at) => Buffer.from(key).equals(this.#keys[at]!))) return
+    const areSame = keys.length === this.#keys.length && keys.every((key, at) => Buffer.from(key).equals(this.#keys[at]!))
+    if (areSame && !this.#isChanging) return
     this.#needed.check(keys)
     this.#needed.add(keyIdOf(keys[0]!))
     // The data threads must know the key before the table writer uses it.
     this.#keys = [this.#keys[0]!, ...keys]
-    await this.#threads?.useKeys(this.#keys)
+    this.#isChanging = true
+    if ((await this.#threads?.useKeys(this.#keys)) === undefined) return
+    this.#isChanging = false
     this.#keys = keys
     this.cipher.renew(keys)
     this.#lastWarning = ''
