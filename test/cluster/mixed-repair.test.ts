@@ -10,8 +10,10 @@ import { until } from '../../bench/targets/waiting.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
-import { buildOf, lastRelease, unlessInHistory } from './earlier-build.ts'
+import { buildOf, unlessInHistory } from './earlier-build.ts'
 
+/** 0.4.0, whose exchanges compare a partition at once. */
+const withoutWindows = '92f3f40d'
 const partitions = 8
 /** About 6,000 keys of one partition: more than a window holds, in a tree of several levels. */
 const keys = Array.from({ length: 48_000 }, (_, at) => `k${at}`).filter(
@@ -32,9 +34,9 @@ async function isOnBoth(host: TargetHost, key: string): Promise<boolean> {
 }
 
 for (const role of ['leader', 'peer'] as const) {
-  const title = `2 hosts of ${lastRelease} have each missed writes, and the exchange’s ${role} is upgraded → repair --wait brings them to both`
-  await t.test(title, { skip: await unlessInHistory(lastRelease) }, async t => {
-    const [data, earlier] = [join(temporaryDirectory(t), 'data'), await buildOf(lastRelease)]
+  const title = `2 hosts of ${withoutWindows} have each missed writes, and the exchange’s ${role} is upgraded → repair --wait brings them to both`
+  await t.test(title, { skip: await unlessInHistory(withoutWindows) }, async t => {
+    const [data, earlier] = [join(temporaryDirectory(t), 'data'), await buildOf(withoutWindows)]
     // With two hosts there is neither a stand-in with hints, nor a third replica to repair from.
     const cluster = await TargetCluster.start(data, 2, undefined, earlier, '', { CARILLON_PARTITIONS: `${partitions}` })
     t.teardown(() => cluster.stop())

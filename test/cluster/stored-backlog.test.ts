@@ -7,7 +7,7 @@ import { decodePosition, type FeedPosition, leadIdOf, marksByList } from '../../
 import { limits } from '../../model/limits.ts'
 import { backlogOf, pausedPosition } from './backlog.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
-import { lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
+import { libraryOf, unlessInHistory } from './earlier-build.ts'
 import { program } from './store-program.ts'
 
 /** The last release that kept its lists of changes in memory, and saved them only when it stopped in order. */
@@ -115,12 +115,12 @@ await t.test(
 )
 
 await t.test(
-  `a position of ${withLeads} with a lead → this build and ${lastRelease} continue it, without a gap`,
+  `a position of ${withLeads} with a lead → this build and 0.4.0 continue it, without a gap`,
   { skip: await unlessInHistory(withLeads) },
   async t => {
     const data = temporaryDirectory(t)
     // A directory that 0.4.0 has made is not packed, so that it can open it again.
-    const release = await libraryOf(lastRelease)
+    const release = await libraryOf('92f3f40d')
     await (await release.openStore({ data })).close()
     await using earlier = await (await libraryOf(withLeads)).openStore({ data })
     const bucket = earlier.bucket('b')
