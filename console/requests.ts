@@ -46,7 +46,8 @@ export async function send(path: string, question: Question = {}): Promise<Respo
   try {
     reply = await fetch(path, {
       method,
-      headers: { ...credentials, ...question.headers },
+      // Behind a proxy, the host may know its own page only by this header.
+      headers: { 'x-requested-with': 'console', ...credentials, ...question.headers },
       signal: signal === undefined ? timeout : AbortSignal.any([timeout, signal]),
       cache: 'no-store',
       ...(body === undefined ? {} : { body })

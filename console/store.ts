@@ -135,7 +135,8 @@ export async function setKey(bucket: string, key: string, context: string, value
   try {
     await send(`${pathOf(bucket, key)}&replace=true&ttl=keep`, question)
   } catch (error) {
-    if (error instanceof RequestFailure && error.status === 412 && (await readKey(bucket, key)).values.length === 0) throw valueGone
+    if (error instanceof RequestFailure && error.status === 412 && (await readKey(bucket, key)).values.length === 0)
+      throw valueGone
     if (!isRefusal(error)) throw error
     await writeKey(bucket, key, context, value)
   }

@@ -1,4 +1,6 @@
-import type { FastifyInstance } from 'fastify'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { forbidden, tokenIn } from './caller.ts'
+import { sendFault } from './problem.ts'
 
 /** How long a browser may cache the reply to a preflight, in seconds. */
 const preflightSeconds = 600
@@ -39,4 +41,36 @@ export async function permitOrigins(app: FastifyInstance, origins: readonly stri
     // Answer a plain OPTIONS request like a preflight. The error of the plugin would not be a problem document.
     strictPreflight: false
   })
+}
+
+const foreignPage = forbidden('the request comes from a web page of another origin: add that origin to http.corsOrigins')
+
+/**
+ * Refuses requests to the API from pages of any other origin. CORS only hides the reply from them, and a browser sends its
+ * certificate by itself. Even a GET can act: it may start a profile or a feed.
+ */
+export function refuseOtherOrigins(
+  app: FastifyInstance,
+  origins: readonly string[],
+  refused: (request: FastifyRequest) => void
+): void {
+  if (origins.includes('*')) return
+  app.addHook('onRequest', (request, reply, done) => {
+    // A browser sends a token only after a preflight, which a proxy may have answered.
+    const isPermitted = origins.includes(request.headers.origin ?? '') || tokenIn(request) !== undefined
+    if (isPermitted || request.routeOptions.url?.startsWith('/api/') !== true || !isFromOtherOrigin(request)) return done()
+    refused(request)
+    sendFault(reply, foreignPage)
+  })
+}
+
+function isFromOtherOrigin({ method, headers }: FastifyRequest): boolean {
+  const { origin, 'sec-fetch-site': site } = headers
+  const isFollowedLink = method === 'GET' && headers['sec-fetch-user'] !== undefined
+  if (site !== undefined) return site !== 'same-origin' && site !== 'none' && !isFollowedLink
+  // Browsers name the site only over HTTPS and on loopback.
+  if (origin === undefined || origin.endsWith(`://${headers.host}`)) return false
+  // A proxy may have changed `Host`. So a request passes if another origin could have sent it only after a preflight.
+  const isJson = /^application\/json *(?:;|$)/i.test(headers['content-type'] ?? '')
+  return (method === 'GET' || method === 'POST') && !isJson && headers['x-requested-with'] === undefined
 }

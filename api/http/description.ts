@@ -22,7 +22,7 @@ const securityPolicy = "default-src 'self'; img-src 'self' data:; base-uri 'self
 
 /**
  * Runs in the page, before it loads the description. It adds the token that the console keeps for this tab to requests for this
- * host. If the description is refused, the console asks for a token, and then returns here.
+ * host, and a proxy's prefix. If the description is refused, the console asks for a token, and then returns here.
  */
 const tokenScript = `{
   const send = fetch
@@ -32,8 +32,11 @@ const tokenScript = `{
     const token = sessionStorage.getItem('carillon-token')
     const isOwn = new URL(url, page).origin === location.origin
     if (token !== null && isOwn && !headers.has('authorization')) headers.set('authorization', 'Bearer ' + token)
-    const reply = await send(url, { ...options, headers })
-    if (reply.status === 401 && reply.url === page + '/json') location.replace(page.replace(/docs$/, 'console#/api'))
+    if (isOwn) headers.set('x-requested-with', 'docs')
+    const prefix = page.replace(/docs$/, '')
+    const isTried = isOwn && !String(url).startsWith(page)
+    const reply = await send(isTried ? String(url).replace(location.origin + '/', prefix) : url, { ...options, headers })
+    if (reply.status === 401 && reply.url === page + '/json') location.replace(prefix + 'console#/api')
     return reply
   }
 }`
@@ -92,6 +95,8 @@ async function descriptionOf(routes: readonly RouteOptions[], settings: HttpSett
   })
   await app.register(swaggerUi, {
     routePrefix: uiPrefix,
+    // Relative links work behind a proxy that adds a prefix.
+    indexPrefix: '.',
     staticCSP: securityPolicy,
     uiConfig: { layout: 'BaseLayout' },
     theme: { title: 'Carillon API', js: [{ filename: 'token.js', content: tokenScript }] }

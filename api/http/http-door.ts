@@ -21,7 +21,7 @@ import { changeRoutes } from './change-routes.ts'
 import { accessIn } from './client-certificate.ts'
 import { ConnectionLimit, timeoutsCheckedMsMin } from './connection-limit.ts'
 import { consoleRoutes } from './console-routes.ts'
-import { permitOrigins } from './cross-origin.ts'
+import { permitOrigins, refuseOtherOrigins } from './cross-origin.ts'
 import { describeApi, schemasUnused } from './description.ts'
 import type { HostRoutes, KeyDoor } from './door.ts'
 import type { Step, HttpReply, HttpRequest } from './exchange.ts'
@@ -215,6 +215,7 @@ async function addSteps(
   await permitOrigins(app, settings.corsOrigins)
   declareNeeds(app)
   const hasAccess = requireAccess(app, gate, settings.cluster, (request, access) => noteRefusal(audit, request, access))
+  refuseOtherOrigins(app, settings.corsOrigins, request => noteRefusal(audit, request, undefined))
   const isWithinLimits = limitClients(app, settings, metrics, log)
   refuseMisreadBodies(app)
   refuseUnusedInput(app)

@@ -104,7 +104,7 @@ export class PlainRequests {
 
   #isPlain(headers: IncomingHttpHeaders, { method, bodyLimit, isJson }: Route): boolean {
     if ((headers['transfer-encoding'] ?? headers['content-encoding'] ?? headers['content-range']) !== undefined) return false
-    if (headers.origin !== undefined && this.#options.settings.corsOrigins.length > 0) return false
+    if ((headers.origin ?? headers['sec-fetch-site']) !== undefined) return false
     if (method === 'GET') return !hasBody(headers)
     if (Number(headers['content-length']) > bodyLimit) return false
     const type = headers['content-type']

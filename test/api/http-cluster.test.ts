@@ -339,6 +339,7 @@ t.test('openapi: the document → names every route; its page → loads nothing 
     'x-content-type-options': 'nosniff'
   })
   fits(t, (await ask('GET', '/docs/static/swagger-ui.css')).headers, { 'content-type': /^text\/css/ })
+  t.match((await ask('GET', '/docs')).body, 'src="./docs/static/swagger-ui-bundle.js"', 'for a proxy that adds a prefix')
   fits(t, (await ask('GET', '/docs/nothing')).headers, { 'content-type': /^application\/problem\+json/ })
 })
 

@@ -43,3 +43,35 @@ t.test('permitted origin *: any origin → permitted, but the token is still req
   fits(t, [answer.statusCode, answer.headers['access-control-allow-origin']], [204, '*'])
   t.equal((await ask('GET', '/api/v1/store/k', undefined, { origin })).statusCode, 401)
 })
+
+t.test('no token: requests of web pages → only those of the host’s own or a listed origin reach the store', async t => {
+  const { app, ask, store } = await httpRig(t, { settings: { corsOrigins: [origin] } })
+  const other = 'http://blog.example'
+  const pages: readonly (readonly [string, Record<string, string>, boolean])[] = [
+    ['another site', { origin: other, 'sec-fetch-site': 'cross-site' }, false],
+    ['a form that a user sends', { origin: other, 'sec-fetch-site': 'cross-site', 'sec-fetch-user': '?1' }, false],
+    ['another port', { origin: 'http://localhost:3000', 'sec-fetch-site': 'same-site' }, false],
+    ['without TLS', { origin: other }, false],
+    ['a sandbox', { origin: 'null' }, false],
+    ['a listed origin', { origin, 'sec-fetch-site': 'cross-site' }, true],
+    ['the own origin', { origin: other, host: 'blog.example' }, true],
+    ['behind a proxy', { origin: other, 'sec-fetch-site': 'same-origin' }, true],
+    ['behind a proxy without TLS', { origin: other, 'x-requested-with': 'console' }, true],
+    ['a program', {}, true]
+  ]
+  await ask('PUT', '/api/v1/buckets/likes', { type: 'counter' })
+  for (const [name, headers, isServed] of pages) {
+    const before = store.requests.length
+    const { statusCode } = await app.inject({
+      method: 'POST',
+      url: '/api/v1/buckets/likes/keys/k',
+      payload: '{"increment":1}',
+      headers
+    })
+    t.strictSame([statusCode, store.requests.length > before], [isServed ? 200 : 403, isServed], name)
+  }
+  const image = { 'sec-fetch-site': 'cross-site' }
+  t.equal((await ask('GET', '/api/v1/profile', undefined, image)).statusCode, 403)
+  t.equal((await ask('GET', '/api/v1/store/k', undefined, { ...image, 'sec-fetch-user': '?1' })).statusCode, 404, 'a link')
+  t.equal((await ask('GET', '/docs', undefined, image)).statusCode, 200)
+})

@@ -132,6 +132,7 @@ t.test('unusual requests for a key → left to Fastify', async t => {
   await unusual(415, 'PUT', '/api/v1/store/c', '{"value":1}', { 'content-type': 'application/jsonl' })
   await unusual(413, 'PUT', `${raw}/c`, 'x'.repeat(10_241))
   await unusual(200, 'GET', `${raw}/a`, undefined, { origin: 'https://shop.example' })
+  await unusual(403, 'DELETE', `${raw}/a`, undefined, { origin: 'https://blog.example', 'sec-fetch-site': 'cross-site' })
   await unusual(200, 'GET', `${raw}/a`, 'x')
   await unusual(200, 'GET', `${raw}/a?%72=1`)
   await unusual(200, 'HEAD', `${raw}/a`)

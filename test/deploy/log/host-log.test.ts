@@ -148,18 +148,27 @@ t.test('host log: a line a second for 15 s → once, then its count with its tim
   t.equal(log.find(all).lines.length, 4)
 })
 
-t.test('host log: its output fails, or is not read → lines are dropped and counted, and stay in memory with one warning', async t => {
-  const failing = new Writable({ write: (_line, _encoding, done) => done(new Error('no space left')) })
-  const unread = new Writable({ write() {} })
-  unread.write(Buffer.alloc(unreadBytesMax + 1))
-  for (const errors of [failing, unread]) {
-    const output = logToErrors({ name: 'a', logFormat: 'text' }, errors)
-    const log = new HostLog(output, levelsOf({ logLevel: 'info', logParts: [] }), new VirtualClock())
-    log.info({}, 'one')
-    log.info({}, 'two')
-    await nextTurn()
-    t.equal(log.lostLines, 3)
-    t.strictSame(log.find(all).lines.map(({ level }) => level).sort(), ['info', 'info', 'warn'])
+t.test(
+  'host log: its output fails, or is not read → lines are dropped and counted, and stay in memory with one warning',
+  async t => {
+    const failing = new Writable({ write: (_line, _encoding, done) => done(new Error('no space left')) })
+    const unread = new Writable({ write() {} })
+    unread.write(Buffer.alloc(unreadBytesMax + 1))
+    for (const errors of [failing, unread]) {
+      const output = logToErrors({ name: 'a', logFormat: 'text' }, errors)
+      const log = new HostLog(output, levelsOf({ logLevel: 'info', logParts: [] }), new VirtualClock())
+      log.info({}, 'one')
+      log.info({}, 'two')
+      await nextTurn()
+      t.equal(log.lostLines, 3)
+      t.strictSame(
+        log
+          .find(all)
+          .lines.map(({ level }) => level)
+          .sort(),
+        ['info', 'info', 'warn']
+      )
+    }
+    t.equal(unread.writableLength, unreadBytesMax + 1)
   }
-  t.equal(unread.writableLength, unreadBytesMax + 1)
-})
+)
