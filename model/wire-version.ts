@@ -104,6 +104,9 @@ export const wireOfServedProperties = 18
 /** First version in which a compaction can turn packing on or off. */
 export const wireOfPacking = 18
 
+/** First version in which a retry or cancellation of all jobs can be limited to the parked or the failing ones. */
+export const wireOfJobStates = 19
+
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
 

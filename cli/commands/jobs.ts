@@ -1,13 +1,16 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { keyLine, textOfKey } from '../../api/key-text.ts'
 import { counted, durationText } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
+import { wireOfJobStates } from '../../model/wire-version.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { JobRepair } from '../../ops/jobs/job-repair.ts'
 import {
   changedText,
   changeSteps,
   errorLines,
+  type FailedState,
+  failedStates,
   type JobsShown,
   type JobVerb,
   remarksOnCounts,
@@ -15,7 +18,7 @@ import {
   remarksOnList
 } from '../../ops/jobs/job-words.ts'
 import { confirm } from '../confirmation.ts'
-import { askAdmin } from '../connection/cluster-shapes.ts'
+import { askAdmin, describeCluster } from '../connection/cluster-shapes.ts'
 import { defineForward } from '../forward/forward-command.ts'
 import { interruptible } from '../interruption.ts'
 import { repairedText } from '../job-repairs.ts'
@@ -46,6 +49,7 @@ interface ListFlags extends AdminFlags, BucketFlag {
 interface ChangeFlags extends AdminFlags, BucketFlag {
   readonly all?: boolean
   readonly name?: string
+  readonly state?: FailedState
   readonly yes?: boolean
 }
 
@@ -86,13 +90,14 @@ export function define(command: Command, terminal: Terminal): void {
       .argument('[NAME]', 'name of the job')
       .option('--all', 'all parked and failing jobs of the bucket, instead of KEY and NAME')
       .option('--name <NAME>', 'with --all: only the jobs of this name')
+      .addOption(new Option('--state <STATE>', 'with --all: only the jobs in this state').choices(failedStates))
       .option('-y, --yes', 'do not ask before cancelling all')
       .option('-b, --bucket <NAME>', 'its bucket (default: the only one that has jobs)', bucketName)
     addAdminOptions(changing, timeoutMsDefault).action(
       (key: string | undefined, name: string | undefined, flags: ChangeFlags) => {
         if (flags.all === true && key === undefined) return changeAll(terminal, each.verb, flags)
-        if (key === undefined || name === undefined || (flags.all ?? flags.name) !== undefined)
-          throw new UsageError('give either KEY and NAME, or --all with an optional --name')
+        if (key === undefined || name === undefined || (flags.all ?? flags.name ?? flags.state) !== undefined)
+          throw new UsageError('give either KEY and NAME, or --all with an optional --name and --state')
         return change(terminal, each, keyOfArgument(key, false), name, flags)
       }
     )
@@ -159,18 +164,20 @@ function change(
   })
 }
 
-async function changeAll(terminal: Terminal, verb: JobVerb, { bucket, name, yes, ...flags }: ChangeFlags): Promise<void> {
+async function changeAll(terminal: Terminal, verb: JobVerb, { bucket, name, state, yes, ...flags }: ChangeFlags): Promise<void> {
   const which = `${name === undefined ? '' : ` named ${name}`}${bucket === undefined ? '' : ` in ${bucket}`}`
   if (verb === 'cancel' && yes !== true)
-    await confirm(terminal, `Cancel all parked and failing jobs${which}? They will never run.`, 'no job was cancelled')
+    await confirm(terminal, `Cancel all ${state ?? 'parked and failing'} jobs${which}? They will never run.`, 'no job was cancelled')
   await withCluster(terminal, flags, async cluster => {
+    if (state !== undefined && ((await describeCluster(cluster, flags.timeout)).wire ?? 0) < wireOfJobStates)
+      throw new CommandFailure('some hosts run a release without --state: upgrade all hosts first, or give KEY and NAME')
     let sums = { changed: 0, forbidden: 0 }
     const progress = await startProgress(terminal, verb, 0, () => ({ doneUnits: sums.changed, text: changedText(verb, sums) }))
     try {
       await interruptible(terminal, async signal => {
         const take = (cursor: string) => {
           if (signal.aborted) throw new CommandFailure('the command was interrupted')
-          return askAdmin(cluster, `jobs-${verb}`, { bucket, name, cursor }, flags.timeout, 'changed')
+          return askAdmin(cluster, `jobs-${verb}`, { bucket, name, state, cursor }, flags.timeout, 'changed')
         }
         for await (const each of changeSteps(take)) sums = each
       })

@@ -172,11 +172,11 @@ tests:
           - exp_labels: { severity: warning, instance: a, thread: data }
             exp_annotations:
               summary: A thread of a (data) keeps stopping for more than a second
-              do: Check whether the machine lacks CPU time or memory. If not, take a profile with `carillon profile`.
+              do: Check whether the machine lacks CPU time or memory. If not, take a profile with `carillon profile --host HOST --thread THREAD`.
           - exp_labels: { severity: warning, instance: b, thread: data }
             exp_annotations:
               summary: A thread of b (data) keeps stopping for more than a second
-              do: Check whether the machine lacks CPU time or memory. If not, take a profile with `carillon profile`.
+              do: Check whether the machine lacks CPU time or memory. If not, take a profile with `carillon profile --host HOST --thread THREAD`.
 
   - name: backups that have stopped, that never ran, and that one host has missed
     interval: 5m
@@ -257,7 +257,7 @@ tests:
           - exp_labels: { severity: warning, bucket: orders }
             exp_annotations:
               summary: The bucket orders has parked jobs, at least 2
-              do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry`, or give up with `carillon jobs cancel`.
+              do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry KEY JOB --bucket BUCKET`, or give up with `carillon jobs cancel KEY JOB --bucket BUCKET`.
       - { alertname: CarillonJobsParked, eval_time: 15m, exp_alerts: [] }
       - alertname: CarillonJobsUnmeasured
         eval_time: 11m
@@ -282,7 +282,7 @@ tests:
           - exp_labels: { severity: warning, bucket: orders }
             exp_annotations:
               summary: The bucket orders has jobs that keep failing, at least 20
-              do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry --all`.
+              do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry --all --bucket BUCKET --name JOB --state failing`.
       - { alertname: CarillonJobsFailing, eval_time: 9m, exp_alerts: [] }
 
   - name: a key that keeps failing, one whose name Prometheus may not read, and one that fails briefly
@@ -298,9 +298,9 @@ tests:
           - exp_labels: { severity: warning, bucket: orders, group: mail, key: o-17 }
             exp_annotations:
               summary: The key o-17 has been failing in the group mail of orders for 5m 0s
-              do: Fix the consumer, or give up on the change with `carillon groups skip`. `carillon groups` names the failing keys.
+              do: Fix the consumer, or give up on the change with the command that `carillon doctor` names.
           - exp_labels: { severity: warning, bucket: _others, group: _others }
             exp_annotations:
               summary: A key has been failing in the group _others of _others for 5m 0s
-              do: Fix the consumer, or give up on the change with `carillon groups skip`. `carillon groups` names the failing keys.
+              do: Fix the consumer, or give up on the change with the command that `carillon doctor` names.
       - { alertname: CarillonGroupKeyFails, eval_time: 8m, exp_alerts: [] }

@@ -40,7 +40,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The cluster is about to go on without a host that is down
-          do: If the host will return soon, run `carillon postpone`. Otherwise start a newcomer in its zone.
+          do: If the host will return soon, run `carillon postpone TIME`. Otherwise start a newcomer in its zone.
 
       - alert: CarillonHealingBlocked
         expr: max by (job) (carillon_healing_blocked) > 0
@@ -99,7 +99,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A thread of {{ $labels.instance }} ({{ $labels.thread }}) keeps stopping for more than a second"
-          do: Check whether the machine lacks CPU time or memory. If not, take a profile with `carillon profile`.
+          do: Check whether the machine lacks CPU time or memory. If not, take a profile with `carillon profile --host HOST --thread THREAD`.
 
       - alert: CarillonRecordsDamaged
         expr: increase(carillon_corrupt_records_total[1h]) > 0
@@ -154,7 +154,7 @@ groups:
           summary: >-
             {{ if $labels.key }}The key {{ $labels.key }}{{ else }}A key{{ end }} has been failing in the group
             {{ $labels.group }} of {{ $labels.bucket }} for {{ $value | humanizeDuration }}
-          do: Fix the consumer, or give up on the change with `carillon groups skip`. `carillon groups` names the failing keys.
+          do: Fix the consumer, or give up on the change with the command that `carillon doctor` names.
 
       - alert: CarillonGroupStartsOver
         expr: max by (job, bucket, group) (carillon_group_starts_over) == 1
@@ -187,7 +187,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The bucket {{ $labels.bucket }} has jobs that keep failing, at least {{ $value }}
-          do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry --all`.
+          do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry --all --bucket BUCKET --name JOB --state failing`.
 
       - alert: CarillonJobsParked
         expr: max by (job, bucket) (carillon_jobs_parked) > 0
@@ -195,7 +195,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The bucket {{ $labels.bucket }} has parked jobs, at least {{ $value }}
-          do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry`, or give up with `carillon jobs cancel`.
+          do: See their errors in `carillon jobs`. Fix the cause and run `carillon jobs retry KEY JOB --bucket BUCKET`, or give up with `carillon jobs cancel KEY JOB --bucket BUCKET`.
 
       - alert: CarillonJobsUnmeasured
         expr: max by (job, bucket) (carillon_jobs_unmeasured) > 0
@@ -226,7 +226,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Repair work on {{ $labels.instance }} keeps failing"
-          do: See its log for the reason; `carillon actors` shows the last crash.
+          do: See its log for the reason; `carillon actors --host HOST` shows the last crash.
 
       - alert: CarillonPartitionUncompared
         expr: carillon_exchange_uncompared_seconds > 3600

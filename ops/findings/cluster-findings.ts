@@ -59,7 +59,7 @@ export function clusterFindings(
     ...(checkup?.hosts ?? []).flatMap(limitFindings),
     ...(checkup?.hosts ?? []).flatMap(host => settingFindings(host, about.hosts, ring)),
     // Without a quorum, neither jobs nor groups can be read.
-    ...(lost.length > 0 ? [] : programFindings(programs)),
+    ...(lost.length > 0 ? [] : programFindings(programs, about.wire ?? 0)),
     ...(checkup?.hosts ?? []).flatMap(({ host, machine }) =>
       machine === null ? [] : machineFindings(machine, nowMs, host).map(finding => ({ ...finding, hosts: [host] }))
     )
@@ -122,7 +122,7 @@ function awayRemedy(about: ClusterShown, host: HostShown): string {
     return `this is the former identity of ${successor}, which takes its place once all other hosts run or are being removed`
   if (about.healing?.host === name && about.healing.state !== 'blocked')
     return `start it again, or let the cluster heal: ${healingText(about.healing, durationText)}. carillon postpone TIME gives it longer`
-  const replacing = `start a new host in zone ${zone} with --newcomers wait, then run carillon replace ${name} NEW and carillon commit`
+  const replacing = `start a new host in zone ${zone} with --newcomers wait, then run carillon replace ${name} NEW and carillon commit${planCaveat(about)}`
   const cost = costOfRemoval(about, host)
   const ways =
     cost === undefined
@@ -136,7 +136,13 @@ function addressIn(url = ''): string {
   return url.replace(/^[a-z]+:\/\//, '')
 }
 
-function readyFindings({ health, hosts }: ClusterShown): Finding[] {
+/** A commit carries out all staged changes, and nothing can be staged while a plan runs. */
+function planCaveat({ plan }: ClusterShown): string {
+  return plan ? ' (but first complete or abort the changes that carillon plan shows)' : ''
+}
+
+function readyFindings(about: ClusterShown): Finding[] {
+  const { health, hosts } = about
   // Hosts on an earlier release do not report their health.
   const reasons = (health as ClusterShown['health'] | undefined)?.reasons ?? []
   return reasons.flatMap(({ code, host, detail }): Finding[] => {
@@ -158,7 +164,7 @@ function readyFindings({ health, hosts }: ClusterShown): Finding[] {
           code: 'host_waiting',
           hosts: named,
           detail: 'waiting for a plan that lets it join',
-          remedy: `run carillon join ${host}, then carillon commit`
+          remedy: `run carillon join ${host}, then carillon commit${planCaveat(about)}`
         }
       ]
     return []

@@ -8,7 +8,7 @@ export interface Finding {
   readonly hosts: readonly string[]
   /** What is wrong, without the names of the hosts. */
   readonly detail: string
-  /** What to do. */
+  /** What to do. A command in it touches only what `detail` names, and test/cluster/remedies.test.ts has to run it. */
   readonly remedy: string
 }
 

@@ -34,7 +34,7 @@ export function riskFindings(ring: RingShown, hosts: readonly HostShown[]): Find
   const areAllUp = away.length === 0
   // The cluster's own number of replicas cannot be changed.
   const growing =
-    ring.replicas >= 3 ? 'add hosts until there are 3' : 'with 3 hosts or more, run carillon bucket set NAME n=3 for each bucket'
+    ring.replicas >= 3 ? 'add hosts until there are 3' : 'with 3 hosts or more, run carillon bucket set NAME n=3 for each bucket that is not consistent'
   return [
     {
       severity: areAllUp ? 'warning' : 'problem',
@@ -52,8 +52,8 @@ export function bucketFindings({ defaults, buckets }: CheckupShown, hosts: reado
   const owners = new Set(ring.owners.flat())
   const up = hosts.filter(host => owners.has(host.name) && isUp(host)).length
   return [
-    ...needsFindings(undefined, defaults, owners.size, up),
-    ...buckets.flatMap(each => needsFindings(each.bucket, each, owners.size, up)),
+    ...needsFindings(undefined, defaults, owners.size, up, defaults.n),
+    ...buckets.flatMap(each => needsFindings(each.bucket, each, owners.size, up, defaults.n)),
     ...buckets.flatMap(resizeFindings)
   ]
 }
@@ -67,7 +67,7 @@ function resizeFindings({ bucket, n, resizing }: CheckupShown['buckets'][number]
 }
 
 /** @param bucket undefined for the cluster's defaults */
-function needsFindings(bucket: string | undefined, { n, r, w }: BucketNeeds, hosts: number, up: number): Finding[] {
+function needsFindings(bucket: string | undefined, { n, r, w }: BucketNeeds, hosts: number, up: number, clusterN: number): Finding[] {
   const what = bucket === undefined ? 'buckets without own properties' : `bucket ${bucket}`
   const copies = Math.min(n, hosts)
   const needed = (usual: number): number => (usual === 0 ? quorumOf(copies) : Math.min(usual, copies))
@@ -84,16 +84,18 @@ function needsFindings(bucket: string | undefined, { n, r, w }: BucketNeeds, hos
         code: 'bucket_unmet',
         hosts: [],
         detail: `${what}: ${requests} need ${count} replicas, but only ${counted(up, 'host')} ${up === 1 ? 'is' : 'are'} up`,
-        remedy: `bring the other hosts back${mayLower ? `, or ask for less: carillon bucket set ${bucket} ${letter}=${quorumOf(copies)}` : ''}`
+        remedy: `bring the other hosts back${mayLower ? `, or ask only for a majority: carillon bucket set ${bucket} ${letter}=0` : ''}`
       })
   }
+  // Consistent buckets and those of the store itself have the cluster's n, and refuse another. Neither r nor w may exceed n.
+  const lowered = Object.entries({ n, r, w }).flatMap(([name, value]) => (value > hosts ? `${name}=${hosts}` : [])).join(' ')
   if (n > hosts)
     found.push({
       severity: 'warning',
       code: 'bucket_replicas',
       hosts: [],
       detail: `${what}: n is ${n}, but there ${hosts === 1 ? 'is' : 'are'} only ${counted(hosts, 'host')}, so each key has ${counted(hosts, 'replica')}`,
-      remedy: `add ${counted(n - hosts, 'host')}${bucket === undefined ? '' : `, or run carillon bucket set ${bucket} n=${hosts}`}`
+      remedy: `add ${counted(n - hosts, 'host')}${n <= clusterN ? '' : `, or run carillon bucket set ${bucket} ${lowered}`}`
     })
   return found
 }

@@ -5,7 +5,7 @@ import { isParked, timeOf } from '../../model/jobs/job-pointer.ts'
 import { jobAt, type JobRecord, retried, type StoredJob, stateOf, withoutJob } from '../../model/jobs/job-record.ts'
 import { keyOfText } from '../../model/key.ts'
 import { type FollowedPointer, inFlightMax, parkedPointers, type PointerRange, retriesAfter } from './job-pages.ts'
-import type { JobsChanged, JobVerb } from './job-words.ts'
+import type { FailedState, JobsChanged, JobVerb } from './job-words.ts'
 
 /** What to do with which parked and failing jobs. */
 export interface FailedJobsOrder {
@@ -13,6 +13,7 @@ export interface FailedJobsOrder {
   readonly access: Access
   readonly name: string | undefined
   readonly error: string | undefined
+  readonly state: FailedState | undefined
   /** Jobs that begin to fail later are left alone. So a retry ends even if its jobs fail again at once. */
   readonly beganMs: number
 }
@@ -54,6 +55,7 @@ export async function changeFailed(
 }
 
 function isMeant({ name, error = '', pointer, failedMs }: StoredJob, order: FailedJobsOrder): boolean {
+  if (order.state === (isParked(pointer) ? 'failing' : 'parked')) return false
   // Workers of earlier releases do not note when a job began to fail.
   const sinceMs = failedMs ?? (isParked(pointer) ? timeOf(pointer) : Infinity)
   return sinceMs <= order.beganMs && name === (order.name ?? name) && isSameText(error, order.error ?? error)

@@ -3,6 +3,7 @@ import { limits } from '../../model/limits.ts'
 import { operation } from '../operation.ts'
 import { parameter } from '../parameter.ts'
 import { json, schema } from '../schema.ts'
+import { failedStates } from './job-words.ts'
 
 const { text, texts, whole, flag, choice, objects, orNull } = schema
 
@@ -30,6 +31,7 @@ const changeOfAll = {
     bucket: onlyBucket,
     name: parameter.text('Only the jobs of this name'),
     error: parameter.text('Only the jobs with exactly this error'),
+    state: parameter.choice(failedStates, '', 'Only the jobs in this state'),
     cursor: stepCursor
   },
   reply: json('What this step has done', {

@@ -111,6 +111,9 @@ export function changedText(verb: JobVerb, { changed, forbidden }: Omit<JobsChan
   return `${counted(changed, 'job')} ${verb === 'retry' ? 'retried' : 'cancelled'}${left}`
 }
 
+export const failedStates = ['parked', 'failing'] as const
+export type FailedState = (typeof failedStates)[number]
+
 export interface JobsRepaired {
   readonly bucket: string
   /** Pointers that were written, empty records that were removed, and stale pointers that were removed. */

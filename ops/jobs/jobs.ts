@@ -31,7 +31,7 @@ import { changeFailed, failedRanges } from './failed-jobs.ts'
 import { causesOf, failuresOf } from './job-failures.ts'
 import { JobPages, jobRequestMs, parkedPointers, pointersDueBy } from './job-pages.ts'
 import { countsOf, jobMetrics, type JobSurvey, surveyJobs } from './job-survey.ts'
-import type { JobBucketNamed, JobBucketShown, JobNamed, JobsChangedStep, JobsRepaired, JobsShown, JobVerb } from './job-words.ts'
+import type { FailedState, JobBucketNamed, JobBucketShown, JobNamed, JobsChangedStep, JobsRepaired, JobsShown, JobVerb } from './job-words.ts'
 
 export interface JobQuery {
   /** May be left out if the caller sees only one bucket with jobs. */
@@ -42,7 +42,7 @@ export interface JobQuery {
   readonly id: string | undefined
 }
 
-type FailedJobsQuery = Readonly<Record<'bucket' | 'name' | 'error' | 'cursor', string | undefined>>
+type FailedJobsQuery = Readonly<Record<'bucket' | 'name' | 'error' | 'cursor', string | undefined>> & { readonly state: FailedState | '' }
 
 /** If counting the jobs takes longer, metrics show the previous count. */
 const metricsWaitMs = 1_000
@@ -152,7 +152,7 @@ export class JobAdmin {
     const { pass, beganMs, listed, next } = this.#placeOf(cursor, failedRanges(0).length)
     const page = await this.#pages(described, bucket).follow(failedRanges(beganMs)[pass]!, listed)
     const records = new JobRecords(bucket, this.#ports, 'bookkeeping')
-    const sums = await changeFailed(records, page.rows, { verb, access, name, error, beganMs })
+    const sums = await changeFailed(records, page.rows, { verb, access, name, error, state: query.state || undefined, beganMs })
     this.#surveys.forget(bucket)
     return { ...sums, cursor: next(page.cursor) }
   }

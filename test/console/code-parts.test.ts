@@ -3,7 +3,8 @@ import { codeParts } from '../../console/model/code-parts.ts'
 
 t.test('sentences of findings → whole commands and names are code, and the text of programs is not', async t => {
   for (const marked of [
-    'Fix the cause, then run `carillon jobs retry --all --bucket a.b`.',
+    'Fix the cause, then run `carillon jobs retry --all --bucket a.b --name a:b --state parked`.',
+    "Run `carillon groups remove g --bucket b --prefix 'eu/'` if it is no longer used.",
     'Run `carillon join host-4`, then `carillon commit`.',
     'Run `carillon bucket set NAME n=3` for each bucket.',
     'Run `carillon remove --datacenter` again.',
