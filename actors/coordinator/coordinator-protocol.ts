@@ -67,6 +67,11 @@ export interface PutRequest {
    */
   readonly isBookkeeping?: boolean | undefined
   /**
+   * The value comes from a backup, so limits on its size do not apply: a merge or an earlier setting may have let it exceed them.
+   * Only hosts can set it, and only together with `timeoutMs`. Earlier releases ignore it.
+   */
+  readonly isRestore?: true
+  /**
    * `create` succeeds only if the key has no live value. `set` replaces what a quorum knows. `touch` has no value, and changes only
    * the expiry; its reply has no digest if the key has no value.
    */

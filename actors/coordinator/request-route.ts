@@ -98,7 +98,7 @@ export function requestFault(
   if (refusal !== undefined || request.kind !== 'put') return refusal
   const limit = context.resources.settings.pairBytesMax
   const size = keyLengthOf(request.key) + request.value.length
-  if (size > limit && !passesLimits(request, bucketIn(state, request.key).properties, state)) {
+  if (size > limit && !request.isRestore && !passesLimits(request, bucketIn(state, request.key).properties, state)) {
     const detail = `key and value are ${size} bytes, over the limit of ${limit}: split the value`
     return fault('too_large', detail, { limit, size, outcome: 'refused' })
   }

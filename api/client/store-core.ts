@@ -236,7 +236,7 @@ export class StoreCore implements Receiver {
     }
     return this.#submit(
       correlation,
-      marked(message, put.isBookkeeping),
+      put.isRestore ? { isRestore: true, ...message } : marked(message, put.isBookkeeping),
       timeoutMs,
       traceparent,
       call,

@@ -42,6 +42,8 @@ export interface ValueUpdate {
   readonly hasEarlierHosts?: boolean
   /** Whether the value keeps its expiry, if there is a value. */
   readonly keepsExpiry?: boolean
+  /** Whether the value comes from a backup, and so may have any size. */
+  readonly isRestore?: boolean
 }
 
 /** The vnode that applies a mutation. */

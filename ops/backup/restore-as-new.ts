@@ -181,12 +181,12 @@ interface PutTerms {
   readonly aheadMs?: number
 }
 
-/** Writes a value with its expiry, as a client would. */
+/** Writes a value with its expiry, as a client would, but whatever its size. */
 export async function putValue(core: StoreCore, key: Key, version: Sibling, { mode, context, aheadMs }: PutTerms): Promise<void> {
   const { value, contentType, expiresMs } = version
   const left = Math.max(1, expiresMs - (aheadMs ?? 0) - core.wallMs()) / 1_000
   const ttlSeconds = expiresMs === 0 ? limits.ttlSecondsMax : aheadMs === undefined ? Math.ceil(left) : left
-  await core.put({ key, value, contentType, context, mode, ifMatch: '', ttlSeconds }, flushed, requestMs)
+  await core.put({ key, value, contentType, context, mode, ifMatch: '', ttlSeconds, isRestore: true }, flushed, requestMs)
 }
 
 /** @returns a context that covers the tombstone */

@@ -108,7 +108,7 @@ function plainWriteOf(request: PutRequest, before: JobRecord, terms: JobTerms): 
 
 function mergedIfFits(request: PutRequest, after: JobRecord, terms: JobTerms): JobWrite {
   const [size, limit] = [keyLengthOf(request.key) + largestBytesOf(after), terms.pairBytesMax]
-  if (size <= limit) return merged(after, terms)
+  if (size <= limit || request.isRestore) return merged(after, terms)
   const detail = `key, value and the key's jobs need ${size} bytes, over the limit of ${limit}: make the value smaller`
   return { kind: 'refused', why: fault('too_large', detail, { limit, size, outcome: 'refused' }) }
 }

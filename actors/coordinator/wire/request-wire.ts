@@ -76,6 +76,7 @@ function readReply(reader: Reader): { strength: Strength; answered: number; epoc
 
 const markForHost = 1
 const markBookkeeping = 2
+const markRestore = 3
 
 /** The timeout and the mark are appended fields, which earlier releases neither write nor read. */
 function writeTail(request: StoreRequest, writer: Writer): void {
@@ -83,12 +84,14 @@ function writeTail(request: StoreRequest, writer: Writer): void {
   writer.varint(request.timeoutMs)
   if (request.kind === 'get' && request.isForHost) writer.varint(markForHost)
   else if (request.isBookkeeping) writer.varint(markBookkeeping)
+  else if (request.kind === 'put' && request.isRestore) writer.varint(markRestore)
 }
 
 /** Adds the mark that follows the request's other fields. */
 function withMark<R extends StoreRequest>(reader: Reader, request: R): R {
   const mark = readLastNumber(reader)
   if (mark === markBookkeeping) return { isBookkeeping: true, ...request }
+  if (mark === markRestore && request.kind === 'put') return { isRestore: true, ...request }
   return mark === markForHost && request.kind === 'get' ? { isForHost: true, ...request } : request
 }
 

@@ -128,13 +128,19 @@ export function changeValue(
 ): Fault | undefined {
   const mutation = mutationIn(routed.request, routed.route)
   if (isFault(mutation)) return { ...mutation, outcome: 'refused' }
-  const { mode, ttlSeconds, contentType } = routed.request
+  const { mode, ttlSeconds, contentType, isRestore = false } = routed.request
   readFirst(state, routed, context, found => {
     const { known, exists, isBlind, strength: read } = found
     // A removal that finds nothing still has its id remembered, unless it is refused.
     if (!exists && isRemoval(mutation) && (mutation.id === undefined || isBlind))
       return answerUnchanged(state, routed, found, context, mode === 'touch' ? undefined : emptyValueOf(mutation))
-    const update = { mutation, known, hasEarlierHosts: state.ring!.wire < wireOfAnyIds, keepsExpiry: ttlSeconds === keepTtl }
+    const update = {
+      mutation,
+      known,
+      hasEarlierHosts: state.ring!.wire < wireOfAnyIds,
+      keepsExpiry: ttlSeconds === keepTtl,
+      isRestore
+    }
     if (mode === 'touch') return { read, update, changed: again => answerUnchanged(state, again, found, context) }
     // If the value expires before the vnode has its turn, a put expires with it. An operation begins a new value.
     const expiresMs = contentType === mutationType ? undefined : keptExpiry(routed.request, found)

@@ -30,6 +30,7 @@ export function updateFault(
     const detail = `the counter would exceed its limit of ${totalMax}: use several counters`
     return fault('bad_request', detail, { limit: totalMax, outcome: 'refused' })
   }
+  if (message.update?.isRestore) return undefined
   // A value's JSON is shorter than the record of its parts, so only a large record has to be folded.
   const sizeMax = keyLengthOf(message.key) + plainRecordLength(after.versions, recordBytes)
   if (sizeMax <= Math.min(limit, limits.keyRecordBytesMax)) return undefined
