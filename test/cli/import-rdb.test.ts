@@ -289,6 +289,7 @@ t.test('import of a Redis dump: damaged, cut short, or another file of Redis →
       /append-only file, and the writes after its snapshot were not/
     ],
     [rdbFile('REDIS0019', entry(60, 'new', string('x'))), /the key "new" has the unknown type 60, so no key after it was read/],
+    [rdbFile('REDIS0019', Buffer.from([60, 0x3f])), /a key has the unknown type 60/],
     [rdbFile('VALKEY089', entry(25, 'new', string('x'))), /the key "new" has the unknown type 25/],
     [rdbFile('REDIS0019', Buffer.from([0xf0])), /a part of the unknown type 240, so no key after it was read/],
     [rdbFile('VALKEY080', Buffer.from([0xf3])), /while slots moved to this server/],

@@ -4,7 +4,7 @@ import { keyText } from '../../text/pair-text.ts'
 import { ByteReader, DamagedDump } from '../byte-reader.ts'
 import { skipKeyExtras, skipModuleExtra } from './rdb-module.ts'
 import { RdbReader } from './rdb-reader.ts'
-import { rdbValue } from './rdb-value.ts'
+import { valueReaderOf } from './rdb-value.ts'
 import type { RedisValue } from './redis-value.ts'
 
 /** Redis's CRC-64 (Jones, reflected). The table is split into upper and lower halves, since a number cannot hold 64 bits. */
@@ -116,9 +116,11 @@ async function* entries(reader: RdbReader, isValkey: boolean): AsyncGenerator<Re
           await skipMetadata(reader, code, isValkey)
           break
         }
+        const readValue = valueReaderOf(code, isValkey)
+        // What follows an unknown code need not be a key.
+        if (readValue === undefined) throw unknownType(await reader.string().catch(() => undefined), code)
         const key = await reader.string()
-        const value = await rdbValue(reader, code, isValkey)
-        if (value === undefined) throw unknownType(key, code)
+        const value = await readValue(reader)
         yield { database, key, expiresMs, value }
         expiresMs = undefined
       }

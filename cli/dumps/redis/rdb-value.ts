@@ -30,47 +30,57 @@ const expiringFields: RedisValue = {
   why: 'the hash has fields that expire, which is not supported: store them under keys of their own'
 }
 
+/** @throws {DamagedDump} the value is damaged */
+type ValueReader = (reader: RdbReader) => Promise<RedisValue>
+
 /**
- * Reads a value. Type codes never change, but from 22 on Redis and Valkey each have their own.
+ * How to read a value. Type codes never change, but from 22 on Redis and Valkey each have their own.
  * @returns undefined if the type is unknown, so there is no way to find the end of the value
- * @throws {DamagedDump} the value is damaged
  */
-export async function rdbValue(reader: RdbReader, type: number, isValkey: boolean): Promise<RedisValue | undefined> {
-  if (isValkey && type >= 22) return type === 22 ? valkeyHash(reader) : undefined
+export function valueReaderOf(type: number, isValkey: boolean): ValueReader | undefined {
+  if (isValkey && type >= 22) return type === 22 ? valkeyHash : undefined
   const packed = packedTypes[type]
-  if (packed !== undefined) return packedValue(await reader.string(), ...packed)
+  if (packed !== undefined) return async reader => packedValue(await reader.string(), ...packed)
   const plain = plainTypes[type]
-  if (plain !== undefined) return plainValue(reader, ...plain)
+  if (plain !== undefined) return reader => plainValue(reader, ...plain)
   switch (type) {
-    case 0: {
-      const bytes = await reader.string()
-      return bytes === undefined ? tooLarge : { kind: 'string', bytes }
-    }
+    case 0:
+      return async reader => {
+        const bytes = await reader.string()
+        return bytes === undefined ? tooLarge : { kind: 'string', bytes }
+      }
     case 3:
     case 5:
-      return sortedSet(reader, type === 5)
+      return reader => sortedSet(reader, type === 5)
     case 7:
-      return moduleValue(reader)
+      return moduleValue
     case 9:
-      await reader.string()
-      return { kind: 'refused', why: 'the hash is stored as in Redis 2.4: load the dump into a newer Redis, and make a new one' }
+      return async reader => {
+        await reader.string()
+        return {
+          kind: 'refused',
+          why: 'the hash is stored as in Redis 2.4: load the dump into a newer Redis, and make a new one'
+        }
+      }
     case 14:
     case 18:
-      return quicklist(reader, type === 18)
+      return reader => quicklist(reader, type === 18)
     case 15:
     case 19:
     case 21:
     case 26:
     case 27:
-      return streamValue(reader, type)
+      return reader => streamValue(reader, type)
     case 22:
     case 23:
     case 24:
     case 25:
-      return hashWithExpiry(reader, type)
+      return reader => hashWithExpiry(reader, type)
     case 28:
-      await skipArray(reader)
-      return { kind: 'refused', why: 'it is an array, which is not supported: store its elements in a list or a hash' }
+      return async reader => {
+        await skipArray(reader)
+        return { kind: 'refused', why: 'it is an array, which is not supported: store its elements in a list or a hash' }
+      }
     default:
       return undefined
   }
