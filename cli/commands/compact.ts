@@ -2,11 +2,14 @@ import { type Command, Option } from 'commander'
 import type { Packing } from '../../actors/membership/host-protocol.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import { bytesText, printable } from '../../api/wording.ts'
+import { wireOfPacking } from '../../model/wire-version.ts'
 import type { CompactionShown } from '../../ops/admin.ts'
+import { isUp } from '../../ops/findings/quorum-findings.ts'
+import { answered } from '../../ops/host-questions.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { askAdmin } from '../connection/cluster-shapes.ts'
-import { addAdminOptions, type AdminFlags, withCluster } from '../options.ts'
+import { askAdmin, describeCluster } from '../connection/cluster-shapes.ts'
+import { addAdminOptions, type AdminFlags, clusterOptionsOf, withCluster } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 import { startProgress } from '../text/progress.ts'
 import { jsonLine } from '../text/silent-host.ts'
@@ -36,22 +39,46 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(new Option('--packing <MODE>', 'also pack or unpack its records').choices(['on', 'off']))
   addAdminOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
-      const begun = await askAdmin(
-        cluster,
-        'compact',
-        { ...(flags.host !== undefined && { host: flags.host }), ...(flags.packing && { packing: flags.packing }) },
-        flags.timeout,
-        'state'
-      )
-      if (flags.packing !== undefined && begun.packing !== flags.packing)
-        throw new CommandFailure('the host that answered does not know --packing, and began a plain compaction: upgrade it first')
-      const ended = await awaitEnd(terminal, cluster, begun, flags.timeout)
-      const { host, bytes_before: before, bytes_after: after, error } = ended
-      if (flags.json === true) await terminal.output.write(jsonLine(cluster, ended))
-      if (after === null) throw new CommandFailure(`the compaction of ${host} failed: ${printable(error)}`)
-      if (flags.json !== true) await terminal.output.write(`${host}: ${bytesText(before)} before, ${bytesText(after)} after\n`)
+      const direct = await connectionForPacking(terminal, cluster, flags)
+      try {
+        await compact(terminal, direct ?? cluster, flags)
+      } finally {
+        await direct?.close()
+      }
     })
   )
+}
+
+/**
+ * Hosts up to 0.4.0 cannot pass `--packing` on. While the cluster has one, the request goes straight to the host that it is for.
+ * @returns undefined if that is not needed, or the host's own address does not answer from here
+ */
+async function connectionForPacking(terminal: Terminal, cluster: Cluster, flags: Flags): Promise<Cluster | undefined> {
+  if (flags.packing === undefined || flags.host === undefined) return undefined
+  const { wire, hosts } = await describeCluster(cluster, flags.timeout)
+  const host = hosts.find(each => each.name === flags.host && isUp(each))
+  if ((wire ?? 0) >= wireOfPacking || host === undefined) return undefined
+  if (host.wire.most < wireOfPacking) throw new CommandFailure(`${host.name} runs a release that cannot pack: upgrade it first`)
+  return answered(terminal.connect({ ...clusterOptionsOf(terminal, flags), servers: [host.nats] }))
+}
+
+async function compact(terminal: Terminal, cluster: Cluster, flags: Flags): Promise<void> {
+  const begun = await askAdmin(
+    cluster,
+    'compact',
+    { ...(flags.host !== undefined && { host: flags.host }), ...(flags.packing && { packing: flags.packing }) },
+    flags.timeout,
+    'state'
+  )
+  if (flags.packing !== undefined && begun.packing !== flags.packing)
+    throw new CommandFailure(
+      'the host that answered does not know --packing, and began a plain compaction: name a newer one in --servers'
+    )
+  const ended = await awaitEnd(terminal, cluster, begun, flags.timeout)
+  const { host, bytes_before: before, bytes_after: after, error } = ended
+  if (flags.json === true) await terminal.output.write(jsonLine(cluster, ended))
+  if (after === null) throw new CommandFailure(`the compaction of ${host} failed: ${printable(error)}`)
+  if (flags.json !== true) await terminal.output.write(`${host}: ${bytesText(before)} before, ${bytesText(after)} after\n`)
 }
 
 async function awaitEnd(
