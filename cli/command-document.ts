@@ -29,7 +29,10 @@ KEY is text, or a line that \`carillon keys\` printed. Put a KEY or VALUE that b
 | 0 | done |
 | 1 | failed: one sentence on standard error says why, with the code and figures of [errors.md](errors.md) |
 | 2 | invalid command line, such as an option that would have no effect: nothing was done. A host with invalid settings exits with 1, unless \`CARILLON_INVALID_SETTINGS_STATUS\` is 2 |
-| 3 | \`carillon host\`: the host was removed, or had left before this start. Do not start it again with this directory |`
+| 3 | \`carillon host\`: the host was removed, or had left before this start. Do not start it again with this directory |
+
+If the reader of its output goes away, a command completes its work, and ends with the status of that. But \`keys\`, \`watch\`,
+\`changes\`, \`log\` and \`top\` stop with 0, and an incomplete \`export\` stops with 1.`
 
 const silentHosts = `A host is silent if it cannot be reached, or accepts the connection and does not answer. Commands then ask the next one, from
 \`--servers\` or from the addresses that a server or the ring names. Give several \`--servers\`: a host that is frozen together with

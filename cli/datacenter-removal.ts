@@ -16,7 +16,7 @@ interface Flags extends AdminFlags, WaitFlags {
 
 const pollMs = 500
 
-/** `carillon remove --datacenter`. Unless it cancels, it succeeds only if the datacenter is removed. */
+/** `carillon remove --datacenter`. Unless it cancels, it succeeds only if the removal is complete. */
 export async function removeDatacenter(terminal: Terminal, flags: Flags, cluster: Cluster, datacenter: string): Promise<void> {
   const print = (shown: object, text: string) =>
     terminal.output.write(flags.json === true ? jsonLine(cluster, shown) : `${text}\n`)
@@ -42,13 +42,13 @@ export async function removeDatacenter(terminal: Terminal, flags: Flags, cluster
     await pause(terminal.clock, pollMs)
     shown = { ...(await remove(shown.cursor)), removed, ...(warning !== undefined && { warning }) }
   }
-  if (shown.waits_for !== undefined) {
-    const remedy = `wait for ${shown.waits_for.join(', ')}, and run this again; or add --accept-loss`
-    await terminal.errors.write(`warning: the consistent buckets of ${datacenter} are not served yet: ${remedy}\n`)
-  }
   const hosts = shown.removed.length === 0 ? '' : `, with ${shown.removed.join(', ')}`
   const heir = shown.heir === undefined ? '' : `; ${shown.heir} now decides its consistent keys`
   await print(shown, `datacenter ${datacenter} was removed from the cluster${hosts}${heir}`)
+  if (shown.waits_for !== undefined) {
+    const remedy = `wait for ${shown.waits_for.join(', ')}, and run this again; or add --accept-loss`
+    throw new CommandFailure(`the consistent buckets of ${datacenter} are not served yet: ${remedy}`)
+  }
   if (shown.heir !== undefined) await repairAfterLoss(terminal, cluster, true)
 }
 

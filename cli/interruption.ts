@@ -12,6 +12,12 @@ export async function interruptible<T>(terminal: Terminal, work: (signal: AbortS
   }
 }
 
+/** As `interruptible`, for work that only prints: the signal also aborts if the output has no reader any more. */
+export function whileRead<T>(terminal: Terminal, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const { closed } = terminal.output
+  return interruptible(terminal, signal => work(closed === undefined ? signal : AbortSignal.any([signal, closed])))
+}
+
 interface Grace {
   readonly signal: AbortSignal
   readonly clock: Clock

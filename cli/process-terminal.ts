@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import { fchmodSync, fstatSync } from 'node:fs'
 import type { WriteStream } from 'node:tty'
 import { systemClock } from '../runtime/time/system-clock.ts'
@@ -25,8 +24,8 @@ export function concealedTitle(words: readonly string[]): string | undefined {
 
 /** The terminal of this process. @param environment the variables of the process, read by the program's composition root */
 export function processTerminal(environment: Readonly<Record<string, string | undefined>>): Terminal {
-  // The reader of our output may stop early, as `head` does.
-  process.stdout.on('error', exitOnBrokenPipe)
+  // Each write gets its own error. Without a listener, that would also end the process.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
   const isPlain = (environment['NO_COLOR'] ?? '') !== '' || environment['TERM'] === 'dumb'
   return {
     input: process.stdin,
@@ -50,11 +49,6 @@ export function processTerminal(environment: Readonly<Record<string, string | un
   }
 }
 
-function exitOnBrokenPipe(error: NodeJS.ErrnoException): void {
-  if (error.code !== 'EPIPE') throw error
-  process.exit(0)
-}
-
 function clientEnvironment(environment: Readonly<Record<string, string | undefined>>): ClientEnvironment {
   return {
     servers: environment['CARILLON_SERVERS'] ?? '',
@@ -74,11 +68,18 @@ function clientEnvironment(environment: Readonly<Record<string, string | undefin
 }
 
 export function sinkOf(stream: WriteStream & { readonly fd: number }, isPlain: boolean): TextSink {
+  const closing = new AbortController()
   return {
+    closed: closing.signal,
     columns: stream.isTTY ? stream.columns || 80 : 0,
     isColoured: stream.isTTY && !isPlain,
     async write(chunk) {
-      if (!stream.write(stream.isTTY ? forTerminal(chunk) : chunk)) await once(stream, 'drain')
+      if (closing.signal.aborted) return
+      const error = await new Promise<NodeJS.ErrnoException | null | undefined>(resolve => {
+        stream.write(stream.isTTY ? forTerminal(chunk) : chunk, resolve)
+      })
+      if (error?.code === 'EPIPE' || error?.code === 'ECONNRESET') closing.abort()
+      else if (error) throw error
     },
     makePrivate() {
       try {

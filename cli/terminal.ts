@@ -25,7 +25,9 @@ export interface TextSink {
   /** Width of the screen. 0 means no screen: no colours, no progress bars, no truncated lines. */
   readonly columns: number
   readonly isColoured: boolean
-  /** Resolves once the stream accepts more. */
+  /** Aborts when a write finds that the reader has gone, as `head` does. Later writes are dropped. */
+  readonly closed?: AbortSignal
+  /** Resolves once the system has taken the chunk, so that the end of the process cannot cut it off. */
   write(chunk: string | Uint8Array): Promise<void>
   /** If the stream goes to an empty file, as after `> FILE`, lets only its owner read it. */
   makePrivate?(): void

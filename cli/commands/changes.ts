@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import type { ChangesGap, StoreChange } from '../../api/client/feeds/change-feed.ts'
 import { valueMembers, textOfBytes } from '../../api/json-value.ts'
 import { printable } from '../../api/wording.ts'
-import { interruptible } from '../interruption.ts'
+import { whileRead } from '../interruption.ts'
 import { addConnectionOptions, bucketOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
 import { painted, type Terminal } from '../terminal.ts'
 import { keyLine } from '../../api/key-text.ts'
@@ -28,7 +28,7 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(wholeOption('-n, --limit <N>', 'stop after this many changes (default: never)', 1, Number.MAX_SAFE_INTEGER))
   addConnectionOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, cluster =>
-      interruptible(terminal, async signal => {
+      whileRead(terminal, async signal => {
         const say = (color: 'dim' | 'yellow', text: string): void =>
           void terminal.errors.write(painted(terminal.errors, color, `${text}\n`))
         const onGap = ({ why }: ChangesGap): void => say('yellow', `${why}: all keys follow, and then their changes`)
@@ -42,7 +42,8 @@ export function define(command: Command, terminal: Terminal): void {
           left -= 1
           if (left <= 0) break
         }
-        if (position !== '') say('dim', `continue with --since ${position}`)
+        // A reader that has gone may not have handled all that was printed.
+        if (position !== '' && terminal.output.closed?.aborted !== true) say('dim', `continue with --since ${position}`)
       })
     )
   )

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { printable, counted } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { interruptible } from '../interruption.ts'
+import { whileRead } from '../interruption.ts'
 import { bucketOption, requestOptionsOf, wholeOption, withCluster, addDataOptions, type DataFlags } from '../options.ts'
 import { PairExport } from '../pairs/export-pairs.ts'
 import { gapSentence } from '../pairs/key-pages.ts'
@@ -42,7 +42,7 @@ export function define(command: Command, terminal: Terminal): void {
       terminal,
       flags,
       cluster =>
-        interruptible(terminal, async signal => {
+        whileRead(terminal, async signal => {
           const options = {
             bucket: flags.bucket,
             prefix: flags.prefix ?? '',

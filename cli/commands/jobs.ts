@@ -167,7 +167,11 @@ function change(
 async function changeAll(terminal: Terminal, verb: JobVerb, { bucket, name, state, yes, ...flags }: ChangeFlags): Promise<void> {
   const which = `${name === undefined ? '' : ` named ${name}`}${bucket === undefined ? '' : ` in ${bucket}`}`
   if (verb === 'cancel' && yes !== true)
-    await confirm(terminal, `Cancel all ${state ?? 'parked and failing'} jobs${which}? They will never run.`, 'no job was cancelled')
+    await confirm(
+      terminal,
+      `Cancel all ${state ?? 'parked and failing'} jobs${which}? They will never run.`,
+      'no job was cancelled'
+    )
   await withCluster(terminal, flags, async cluster => {
     if (state !== undefined && ((await describeCluster(cluster, flags.timeout)).wire ?? 0) < wireOfJobStates)
       throw new CommandFailure('some hosts run a release without --state: upgrade all hosts first, or give KEY and NAME')

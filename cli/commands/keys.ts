@@ -4,7 +4,7 @@ import { limits } from '../../model/limits.ts'
 import { interruptible, until } from '../interruption.ts'
 import { bucketOption, keyOfArgument, wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { gapSentence, keyPages, pageTimeoutMsDefault } from '../pairs/key-pages.ts'
-import { painted, type Terminal } from '../terminal.ts'
+import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 import { keyLine } from '../../api/key-text.ts'
 import { shownKey } from '../text/pair-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
@@ -62,6 +62,7 @@ export function define(command: Command, terminal: Terminal): void {
           ;({ coverage, cursor } = page)
           if (flags.json === true) shown.push(...keys.map(key => shownText(key) ?? shownKey(key)))
           else if (keys.length > 0) await terminal.output.write(`${keys.map(keyLine).join('\n')}\n`)
+          if (terminal.output.closed?.aborted === true) break
         }
         if (flags.json === true)
           await terminal.output.write(jsonLine(cluster, { keys: shown, ...(cursor === undefined ? {} : { cursor }), coverage }))
@@ -70,6 +71,7 @@ export function define(command: Command, terminal: Terminal): void {
           await terminal.errors.write(
             `${painted(terminal.errors, 'yellow', `${gap}; with --strict the command fails instead`)}\n`
           )
+        if (signal.aborted) throw new CommandFailure('interrupted: the list is incomplete')
       })
     )
   )

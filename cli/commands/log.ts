@@ -13,7 +13,7 @@ import { shaped } from '../../ops/reply-shape.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { askAdmin } from '../connection/cluster-shapes.ts'
-import { interruptible } from '../interruption.ts'
+import { whileRead } from '../interruption.ts'
 import { wholeOption, withCluster, type AdminFlags, addAdminOptions, checkAges } from '../options.ts'
 import { type Colour, CommandFailure, painted, type Terminal, type TextSink, UsageError } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
@@ -146,7 +146,7 @@ async function printOnce(terminal: Terminal, cluster: Cluster, flags: Flags): Pr
 async function follow(terminal: Terminal, cluster: Cluster, flags: Flags): Promise<void> {
   const followed = new FollowedLog()
   let silent = ''
-  await interruptible(terminal, async signal => {
+  await whileRead(terminal, async signal => {
     while (!signal.aborted) {
       const askedMs = terminal.clock.now()
       const ageMs = followed.ageMs(askedMs)

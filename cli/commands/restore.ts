@@ -42,7 +42,8 @@ const refusalsShown = 100
 
 export const notes = `
 Standard error names the first hundred keys of each kind that were not restored, or that a mirror overwrites or deletes. The exit
-status is 1 if a record failed or is doubtful, the backup is damaged, a mirror was not confirmed, or the command was interrupted.
+status is 1 if a record failed or is doubtful, a group is missing, the backup is damaged, a mirror was not confirmed, or the
+command was interrupted.
 
 --json prints {cut, bucket, dry_run, records, bytes, merged, known, deleted, obsolete, doubtful, kept, minted, replaced, removed,
 failed, new, buckets_set, buckets_kept, unreached, away_datacenters, users: {restored, known, taken, unneeded}}, or with --close
@@ -201,10 +202,6 @@ async function restore(
     await run.run(cut, signal)
     for (const dc of run.unseenDatacenters)
       warn(`the datacenter ${dc} is away or behind, so its latest writes outlive the mirror: mirror again once they have arrived`)
-    if (run.groupsFailure !== undefined)
-      progress.say(
-        `warning: consumer groups are missing, and will begin without a gap unless you restore again: ${printable(run.groupsFailure)}`
-      )
     if (flags.bucket !== undefined && figures.records === 0 && !signal.aborted && flags.json !== true)
       progress.say(`warning: backup ${cut.id} has no records of the bucket ${flags.bucket}`)
   } finally {
@@ -220,6 +217,8 @@ async function restore(
     throw new CommandFailure(
       `the cluster cannot tell whether it or the backup is right about ${counted(figures.doubtful, 'key')}: run it again with --as-new to bring back all keys without a value, with --keep-deleted to leave them as they are, or with --mirror to make all keys equal to the backup. See docs/recovery.md#decide-for-a-restore`
     )
+  if (run.groupsFailure !== undefined)
+    throw new CommandFailure(`consumer groups are missing, and will begin without a gap unless you restore again: ${printable(run.groupsFailure)}`)
   return run
 }
 

@@ -291,6 +291,7 @@ async function simulateMany(terminal: Terminal, flags: Flags, firstSeed: number)
     for (const { seed } of failures.slice(0, failuresShown)) await terminal.output.write(`  ${replayOf(seed, flags)}\n`)
   }
   if (failures.length > 0) throw new CommandFailure(`${failures.length} of ${sums.runs} runs violated an invariant`)
+  if (sums.runs < total) throw new CommandFailure(`interrupted after ${sums.runs} of ${total} runs`)
 }
 
 function optionsOf(flags: Flags, seed: number): ScenarioOptions {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { type ClusterNow, ClusterWatch } from '../connection/cluster-watch.ts'
-import { interruptible, until } from '../interruption.ts'
+import { whileRead, until } from '../interruption.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { forTerminal, painted, type Terminal } from '../terminal.ts'
 import type { Screen } from '../text/screen.ts'
@@ -49,7 +49,7 @@ export function define(command: Command, terminal: Terminal): void {
       cluster => {
         const watch = new ClusterWatch(cluster, terminal.clock, flags.timeout)
         const view: View = { isBusiest: flags.busiest === true, wake() {} }
-        return interruptible(terminal, async signal => {
+        return whileRead(terminal, async signal => {
           if (flags.json === true) return await printLines(terminal, watch, view, signal, flags.once === true)
           if (screen !== undefined) return await showLive(terminal, screen, watch, view, signal)
           const size = { columns: terminal.output.columns || columnsDefault, rows: Number.POSITIVE_INFINITY }

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { GapReason, WatchGap } from '../../api/client/watches/watch.ts'
 import { textOfBytes } from '../../api/json-value.ts'
-import { interruptible } from '../interruption.ts'
+import { whileRead } from '../interruption.ts'
 import { addConnectionOptions, bucketOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
 import { painted, type Terminal } from '../terminal.ts'
 import { keyLine } from '../../api/key-text.ts'
@@ -31,7 +31,7 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(wholeOption('-n, --limit <N>', 'stop after this many events (default: never)', 1, Number.MAX_SAFE_INTEGER))
   addConnectionOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, cluster =>
-      interruptible(terminal, async signal => {
+      whileRead(terminal, async signal => {
         let left = flags.limit ?? Number.POSITIVE_INFINITY
         const onReady = (): void =>
           void terminal.errors.write(painted(terminal.errors, 'dim', `watching bucket ${flags.bucket}; press Ctrl-C to stop\n`))

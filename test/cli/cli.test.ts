@@ -503,7 +503,11 @@ t.test('get: a value with control characters → escaped on a terminal, exact fo
 
 t.test('any command on a terminal → control characters are escaped, colours stay, and JSON keeps its meaning', async t => {
   let shown = ''
-  const sink = sinkOf({ isTTY: true, write: (text: string) => (shown = text) } as never, false)
+  const write = (text: string, written: () => void): void => {
+    shown = text
+    written()
+  }
+  const sink = sinkOf({ isTTY: true, write } as never, false)
   await sink.write(`${painted(sink, 'red', 'a\tb')}\u001b]0;title\u0007\u001b[8m\r.\n`)
   t.equal(shown, '\u001b[31ma\tb\u001b[0m\\u001b]0;title\\u0007\\u001b[8m\\u000d.\n')
   await sink.write(Buffer.from(JSON.stringify(['\u009b2J\u007fé'])))

@@ -18,13 +18,14 @@ interface Result {
 }
 
 /** Runs `carillon` as a process, in an empty folder and without inherited settings. */
-function carillon(words: readonly string[], environment: Record<string, string> = {}): Promise<Result> {
+function carillon(words: readonly string[], environment: Record<string, string> = {}, isRead = true): Promise<Result> {
   const inherited = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('CARILLON_')))
   const child = spawn(process.execPath, [entry, ...words], {
     cwd: folder,
     env: { ...inherited, ...environment },
     stdio: ['ignore', 'pipe', 'pipe']
   })
+  if (!isRead) child.stdout.destroy()
   const out: Buffer[] = []
   const err: Buffer[] = []
   child.stdout.on('data', (chunk: Buffer) => out.push(chunk))
@@ -111,4 +112,12 @@ t.test('token: redirected to an empty file → only its owner can read it; appen
     return statSync(path).mode & 0o777
   })
   t.strictSame(modes, [0o600, 0o644])
+})
+
+t.test('the output has no reader → work is completed and keeps its status, a feed ends, and an export fails', async t => {
+  const unread = (...words: string[]) => carillon([...words, '--data', 'unread'], {}, false)
+  writeFileSync(join(folder, 'pairs.ndjson'), '{"key":"a","value":1}\n{"key":"b"}\n')
+  fits(t, await unread('import', 'pairs.ndjson', '--json'), { status: 1, err: /^carillon: /m })
+  fits(t, await unread('changes', '--since', 'first'), { status: 0 })
+  fits(t, await unread('export'), { status: 1, err: /the export is incomplete/ })
 })
