@@ -169,7 +169,7 @@ function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, 
         next: 'Start the hosts that are down, or restart them if they hang. Their data is kept.'
       }
     case 'datacenter_leaving':
-      return { ...about, level: 'bad', cause: 'Its removal is not complete.', next: 'Run carillon remove --datacenter NAME again.' }
+      return { ...about, level: 'bad', cause: 'Its removal is not complete.', next: 'Run carillon remove --datacenter NAME.' }
     case 'founding':
       return { ...about, level: 'warn', cause: 'The others have not started yet.', next: 'Start the missing hosts.' }
     case 'host_away':

@@ -34,7 +34,10 @@ export function unreadFinding(what: string, { unread }: Unread, command = what):
 }
 
 /** What is wrong with the work of users' programs. @param wire the version that all hosts speak */
-export function programFindings({ jobs = { buckets: [], jobs: [] }, groups = { groups: [] } }: ProgramFacts, wire: number = wireRange.most): Finding[] {
+export function programFindings(
+  { jobs = { buckets: [], jobs: [] }, groups = { groups: [] } }: ProgramFacts,
+  wire: number = wireRange.most
+): Finding[] {
   return [
     ...('unread' in jobs ? [unreadFinding('jobs', jobs)] : jobs.buckets.flatMap(each => jobFindings(each, jobs, wire))),
     ...('unread' in groups ? [unreadFinding('groups', groups)] : groups.groups.flatMap(each => groupFinding(each) ?? []))

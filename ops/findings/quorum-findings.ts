@@ -34,7 +34,9 @@ export function riskFindings(ring: RingShown, hosts: readonly HostShown[]): Find
   const areAllUp = away.length === 0
   // The cluster's own number of replicas cannot be changed.
   const growing =
-    ring.replicas >= 3 ? 'add hosts until there are 3' : 'with 3 hosts or more, run carillon bucket set NAME n=3 for each bucket that is not consistent'
+    ring.replicas >= 3
+      ? 'add hosts until there are 3'
+      : 'with 3 hosts or more, run carillon bucket set NAME n=3 for each bucket that is not consistent'
   return [
     {
       severity: areAllUp ? 'warning' : 'problem',
@@ -67,7 +69,13 @@ function resizeFindings({ bucket, n, resizing }: CheckupShown['buckets'][number]
 }
 
 /** @param bucket undefined for the cluster's defaults */
-function needsFindings(bucket: string | undefined, { n, r, w }: BucketNeeds, hosts: number, up: number, clusterN: number): Finding[] {
+function needsFindings(
+  bucket: string | undefined,
+  { n, r, w }: BucketNeeds,
+  hosts: number,
+  up: number,
+  clusterN: number
+): Finding[] {
   const what = bucket === undefined ? 'buckets without own properties' : `bucket ${bucket}`
   const copies = Math.min(n, hosts)
   const needed = (usual: number): number => (usual === 0 ? quorumOf(copies) : Math.min(usual, copies))
@@ -88,7 +96,9 @@ function needsFindings(bucket: string | undefined, { n, r, w }: BucketNeeds, hos
       })
   }
   // Consistent buckets and those of the store itself have the cluster's n, and refuse another. Neither r nor w may exceed n.
-  const lowered = Object.entries({ n, r, w }).flatMap(([name, value]) => (value > hosts ? `${name}=${hosts}` : [])).join(' ')
+  const lowered = Object.entries({ n, r, w })
+    .flatMap(([name, value]) => (value > hosts ? `${name}=${hosts}` : []))
+    .join(' ')
   if (n > hosts)
     found.push({
       severity: 'warning',

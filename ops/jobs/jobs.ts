@@ -31,7 +31,16 @@ import { changeFailed, failedRanges } from './failed-jobs.ts'
 import { causesOf, failuresOf } from './job-failures.ts'
 import { JobPages, jobRequestMs, parkedPointers, pointersDueBy } from './job-pages.ts'
 import { countsOf, jobMetrics, type JobSurvey, surveyJobs } from './job-survey.ts'
-import type { FailedState, JobBucketNamed, JobBucketShown, JobNamed, JobsChangedStep, JobsRepaired, JobsShown, JobVerb } from './job-words.ts'
+import type {
+  FailedState,
+  JobBucketNamed,
+  JobBucketShown,
+  JobNamed,
+  JobsChangedStep,
+  JobsRepaired,
+  JobsShown,
+  JobVerb
+} from './job-words.ts'
 
 export interface JobQuery {
   /** May be left out if the caller sees only one bucket with jobs. */
@@ -42,7 +51,9 @@ export interface JobQuery {
   readonly id: string | undefined
 }
 
-type FailedJobsQuery = Readonly<Record<'bucket' | 'name' | 'error' | 'cursor', string | undefined>> & { readonly state: FailedState | '' }
+type FailedJobsQuery = Readonly<Record<'bucket' | 'name' | 'error' | 'cursor', string | undefined>> & {
+  readonly state: FailedState | ''
+}
 
 /** If counting the jobs takes longer, metrics show the previous count. */
 const metricsWaitMs = 1_000
