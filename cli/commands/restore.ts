@@ -218,7 +218,9 @@ async function restore(
       `the cluster cannot tell whether it or the backup is right about ${counted(figures.doubtful, 'key')}: run it again with --as-new to bring back all keys without a value, with --keep-deleted to leave them as they are, or with --mirror to make all keys equal to the backup. See docs/recovery.md#decide-for-a-restore`
     )
   if (run.groupsFailure !== undefined)
-    throw new CommandFailure(`consumer groups are missing, and will begin without a gap unless you restore again: ${printable(run.groupsFailure)}`)
+    throw new CommandFailure(
+      `consumer groups are missing, and will begin without a gap unless you restore again: ${printable(run.groupsFailure)}`
+    )
   return run
 }
 

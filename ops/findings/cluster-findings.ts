@@ -153,7 +153,8 @@ function readyFindings(about: ClusterShown): Finding[] {
     if (code === 'actor_crashing') return [{ severity: 'problem', code, hosts: named, detail: text, remedy: crashRemedy(host!) }]
     if (code === 'founding') return [{ severity: 'warning', code, hosts: [], detail: text, remedy: 'start the other hosts' }]
     if (code === 'datacenter_leaving') {
-      const remedy = 'complete that with carillon remove --datacenter NAME; until it has handed its data over, its hosts have to run'
+      const remedy =
+        'complete that with carillon remove --datacenter NAME; until it has handed its data over, its hosts have to run'
       return [{ severity: 'problem', code, hosts: [], detail, remedy }]
     }
     const isWaiting = code === 'host_moving' && hosts.some(({ name, state }) => name === host && state === 'joining')

@@ -41,7 +41,7 @@ async function follow(t: Test, cluster: JobRig | Cluster | undefined, ...lines: 
   t.not(lines.length, 0)
   for (const line of lines) {
     const terminal = new TestTerminal(cluster instanceof JobRig ? undefined : cluster, chunksOf('y'))
-    if (line === 'top') terminal.output.write = async () => void terminal.interrupt()
+    if (line === 'top') terminal.output.write = async () => terminal.interrupt()
     const { status, err } =
       cluster instanceof JobRig
         ? await cluster.carillon(line)
@@ -56,7 +56,8 @@ t.test('jobs of two names are parked and failing → each remedy retries one nam
   const [orders, stop] = [store.withJobs('orders'), new AbortController()]
   const keys = ['mail-parked-1', 'mail-parked-2', 'mail-failing-1', 'mail-failing-2', 'pay-parked', 'pay-failing']
   for (const key of keys) await orders.update(key, (_, jobs) => (jobs.set(key.split('-')[0]!, null), 1))
-  const fail = ({ key }: { key: string }) => Promise.reject(key.includes('parked') ? new PermanentFailure('no') : new Error('busy'))
+  const fail = ({ key }: { key: string }) =>
+    Promise.reject(key.includes('parked') ? new PermanentFailure('no') : new Error('busy'))
   const working = orders.work({ mail: fail, pay: fail }, { attempts: 99, signal: stop.signal, onError() {} })
   await store.advance(30_000)
   stop.abort()
@@ -172,9 +173,15 @@ t.test('each command in the source of a finding, an alert or a card → a test a
     for (const [at, command] of parts.entries()) {
       if (!isCommand(command)) continue
       const pattern = new RegExp(`^${command.replaceAll(/[A-Z]{2,}/g, '[^ ].*')}$`)
-      t.ok(accepted.some(line => pattern.test(line)), `${command} of ${file} has run`)
+      t.ok(
+        accepted.some(line => pattern.test(line)),
+        `${command} of ${file} has run`
+      )
       const subcommands = program.commands.find(each => command === `carillon ${each.name()}`)?.commands ?? []
-      t.notOk(subcommands.some(each => parts[at + 1]!.startsWith(` ${each.name()}`)), `codeParts finds all of ${command}`)
+      t.notOk(
+        subcommands.some(each => parts[at + 1]!.startsWith(` ${each.name()}`)),
+        `codeParts finds all of ${command}`
+      )
     }
   }
 })
