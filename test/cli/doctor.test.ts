@@ -246,11 +246,14 @@ t.test('doctor: hosts with outdated, current and unknown nats-servers → a warn
   t.same(shortOf({ cluster }), ['warning nats_server_outdated a c'])
 })
 
-t.test('doctor: a host is set to another zone than the ring has, and one to its own weight → a warning names the first', async t => {
-  const setTo = (settings: object) => ({ machine: { ...machine, settings } })
-  const cluster = clusterWith({ checkups: { a: setTo({ zone: 'rack-9' }), b: setTo({ weight: 1 }) } })
-  t.same(shortOf({ cluster }), ['warning setting_kept a'])
-})
+t.test(
+  'doctor: a host is set to another zone than the ring has, and one to its own weight → a warning names the first',
+  async t => {
+    const setTo = (settings: object) => ({ machine: { ...machine, settings } })
+    const cluster = clusterWith({ checkups: { a: setTo({ zone: 'rack-9' }), b: setTo({ weight: 1 }) } })
+    t.same(shortOf({ cluster }), ['warning setting_kept a'])
+  }
+)
 
 /** Gives this machine a nats-server of that version until the test ends. */
 function useNatsServer(t: Test, version: string): void {
