@@ -53,8 +53,10 @@ export const feedConsumer: Behaviour<ConsumerState, ConsumerMessage, FeedConsume
     if (message.kind === 'refused') return fail(state, context)
     const { changes, position, positionWithin } = message
     const hasCrashed = changes.length > 1 && context.random() < crashChance
-    state.args.ledger.take(message, hasCrashed ? Math.floor(context.random() * changes.length) : changes.length)
-    state.position = hasCrashed ? positionWithin : position
+    const handled = hasCrashed ? Math.floor(context.random() * changes.length) : changes.length
+    state.args.ledger.take(message, handled)
+    if (!hasCrashed) state.position = position
+    else if (handled > 0) state.position = positionWithin
     if (hasCrashed || context.random() < moveChance) move(state, context)
     pull(state, context)
   },
