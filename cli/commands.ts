@@ -170,6 +170,13 @@ const watch = grouped('Watch', [
     load: () => import('./commands/groups.ts')
   },
   {
+    name: 'reset-feeds',
+    needs: 'admin.feeds-reset',
+    takesData: true,
+    summary: 'give every feed and group a gap, after a start from snapshots',
+    load: () => import('./commands/reset-feeds.ts')
+  },
+  {
     name: 'jobs',
     needs: {
       list: 'admin.jobs',

@@ -29,7 +29,7 @@ const advice: ReadonlyMap<string, string> = new Map([
 
 /** Commands that overwrite, delete or interrupt something. A guess never names them. */
 const harmful: ReadonlySet<string> = new Set(
-  'set put update touch delete clear import restore reset skip drop leave replace remove commit abort pause rotate prune'.split(
+  'set put update touch delete clear import restore reset reset-feeds skip drop leave replace remove commit abort pause rotate prune'.split(
     ' '
   )
 )

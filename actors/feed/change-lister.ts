@@ -20,8 +20,10 @@ import type {
   LendReply,
   LendRequest,
   ListChanges,
-  ListNotes
+  ListNotes,
+  ResetLists
 } from './list-protocol.ts'
+import { ListReset } from './list-reset.ts'
 import { ListUpkeep } from './list-upkeep.ts'
 import { encodeNotes, type ListedPage, needsOtherMarks, pageFor, placeFor, type Wanted } from './listed-changes.ts'
 import { type ListerContext, type ListerStep, type Progress, waitsForNotes } from './lister-context.ts'
@@ -36,6 +38,7 @@ export type ChangeListerMessage =
   | LendReply
   | ChangeSettled
   | BucketDropped
+  | ResetLists
   | GroupsListed
   | Refused
   | ListerStep
@@ -61,6 +64,7 @@ interface State {
   readonly upkeep: ListUpkeep
   readonly eviction: ListEviction
   readonly counts: ChangeCounts
+  readonly reset: ListReset
   adoption: ListAdoption | undefined
 }
 
@@ -94,6 +98,7 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, List
       upkeep: new ListUpkeep(metrics),
       eviction: new ListEviction(metrics),
       counts: new ChangeCounts(),
+      reset: new ListReset(),
       adoption: undefined
     }
     startPeriodic(state, context)
@@ -104,7 +109,7 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, List
     switch (message.kind) {
       case 'list-notes':
       case 'list-changes':
-        return handleRequest(state, message, context)
+        return state.reset.isPaused(context) ? undefined : handleRequest(state, message, context)
       case 'change-settled':
         return gather(state, context)
       case 'gathered':
@@ -131,7 +136,11 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, List
         return context.resources.shared.changes.held(message.bucket)?.save({ isDropped: true }, undefined, context)
       case 'name-lists':
       case 'lend-notes':
-        return lend(message, context)
+        return state.reset.isPaused(context) ? undefined : lend(message, context)
+      case 'reset-lists':
+        // Notes of a former list may be on their way. The next reminder begins the adoption again.
+        if (message.step === 'replace') state.adoption = undefined
+        return state.reset.receive(message, context)
       case 'adopt-lists':
         if (state.adoption?.continues(message) !== true) state.adoption = new ListAdoption(message, context)
         return state.adoption.remind(message, context)

@@ -5,10 +5,11 @@ import type { Completion } from '../../storage/record-store.ts'
 import { entryOf, replicaCountsOf } from '../ring/bucket-table.ts'
 import type { ChangeList } from '../vnode/changes/change-list.ts'
 import { anyBucket } from '../vnode/changes/change-lists.ts'
-import { coverageOf, withOrigin } from '../vnode/changes/list-head.ts'
+import { coverageOf, returnedAs, withOrigin } from '../vnode/changes/list-head.ts'
 import { type AdoptLists, type LendReply, type LendRequest, type ListGain, listerOn, type NotesLent } from './list-protocol.ts'
 import { decodeNotes, encodeNotes } from './listed-changes.ts'
-import { type ListerContext, type ListerStep, waitsForNotes } from './lister-context.ts'
+import { type ListerContext, type ListerStep, retentionMsOf, servedProperties, waitsForNotes } from './lister-context.ts'
+import { OmittedNotes } from './omitted-notes.ts'
 
 /** The notes of one bucket that are still to come from a source. */
 interface Loan {
@@ -18,6 +19,7 @@ interface Loan {
   /** The id of the source's list, 0 at first, and how far it was read. */
   list: number
   after: number
+  readonly omitted: OmittedNotes
 }
 
 /** A request without a reply is repeated by the next reminder after this time. */
@@ -68,7 +70,8 @@ export class ListAdoption {
       const source = this.#sources.at(-1)!
       this.#loans = message.lists.flatMap(([bucket, idleMs]) => {
         const partitions = this.#partitionsOf(bucket, ({ sources }) => sources.includes(source), context)
-        return partitions.length === 0 ? [] : { bucket, idleMs, partitions, list: 0, after: 0 }
+        const omitted = new OmittedNotes(retentionMsOf(servedProperties(bucket, context)!))
+        return partitions.length === 0 ? [] : { bucket, idleMs, partitions, list: 0, after: 0, omitted }
       })
     } else if (message.kind === 'notes-lent') this.#take(this.#loans!.at(-1)!, message, context)
     this.#ask(context)
@@ -97,7 +100,7 @@ export class ListAdoption {
   }
 
   #take(loan: Loan, lent: NotesLent, context: ListerContext): void {
-    const { changes } = context.resources.shared
+    const { changes, ring } = context.resources.shared
     const list = changes.follow(loan.bucket, loan.idleMs, context)
     const isFirst = loan.list === 0
     // One of the two lists has lapsed meanwhile.
@@ -107,15 +110,23 @@ export class ListAdoption {
     const coverage = lent.coverage
       .map(({ lists, partitions }) => ({ lists, partitions: partitions.filter(each => gained.includes(each)) }))
       .filter(({ partitions }) => partitions.length > 0)
-    for (const { number, note } of decodeNotes(loan.bucket, lent.frame))
-      list.adopt(note, note.wallMs, withOrigin(note.origins, lent.list, number), this.#expect(context), context)
+    const { head } = list
+    for (const { number, note, ageMs } of decodeNotes(loan.bucket, lent.frame)) {
+      const partition = partitionOf(positionOf(note.key), ring.news!.view.partitions)
+      const past = { wallMs: note.wallMs, origins: withOrigin(note.origins, lent.list, number), ageMs }
+      const original = returnedAs(note.origins, head)
+      if (original !== undefined) loan.omitted.reuse(original, past, partition, coverage)
+      else if (!loan.omitted.leavesOut(past, partition, coverage)) list.adopt(note, past, this.#expect(context), context)
+    }
     loan.list = lent.list
     loan.after = lent.to
     if (lent.isMore && !isFirst) return
-    // The source's horizon may have moved since the first page. Values that it had yet to note as expired are looked for here.
+    // Values that the source had yet to note as expired are looked for here.
     changes.rescanExpiries(list, lent.expiredToMs)
-    list.cover(intake, coverage, this.#expect(context), context)
-    if (!lent.isMore) this.#loans!.pop()
+    if (lent.isMore) return
+    // Only now is it known which notes were left out, and where the source's horizon is.
+    list.cover(intake, loan.omitted.narrowed(coverage), this.#expect(context), context)
+    this.#loans!.pop()
   }
 
   #intakeOf(list: ChangeList, context: ListerContext): number {
@@ -181,6 +192,7 @@ export function lend(request: LendRequest, context: ListerContext): void {
   let bytes = 0
   const fitting = moving.filter(each => (bytes += each.bytes) - each.bytes < limits.parcelBytes)
   const last = fitting.length < moving.length ? fitting.at(-1)!.number : to
-  const frame = encodeNotes(fitting.map(({ number, note }) => ({ number, note, ageMs: 0, record: undefined })))
+  const nowMs = context.now()
+  const frame = encodeNotes(fitting.map(each => ({ ageMs: list.ageMsOf(each, nowMs), record: undefined, ...each })))
   context.send(replyTo, { ...lent(), to: last, isMore: last < list.end, frame })
 }

@@ -1,4 +1,4 @@
-import { type Key, positionOf } from '../../model/key.ts'
+import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import type { ChangeList, ListContext, NumberedNote } from '../vnode/changes/change-list.ts'
 
 /** A walk through the notes of one list, from its horizon on. */
@@ -10,7 +10,7 @@ export interface Walk {
   end(): void
 }
 
-/** Keys that a pass tracks at once. */
+/** Keys and moved notes that a pass tracks at once. */
 const trackedKeysMax = 131_072
 /** Keys are divided into this many slots by their hash. It is also the limit on passes. */
 const slots = 256
@@ -18,12 +18,16 @@ const slots = 256
 const gainShareMin = 1 / 8
 
 /**
- * Leaves the latest note of each key. One that has moved here replaces none, since some feeds pass over it. Each pass through the
- * list compacts as many slots as fit into memory. These are a sample of all keys, and show what the others would gain.
+ * Leaves the latest note of each key. One that has moved here replaces none, since some feeds pass over it. Of the copies of one
+ * note, the first stays on each side of its partition's intake.
+ *
+ * Each pass through the list compacts as many slots as fit into memory. These are a sample of all keys, and show what the
+ * others would gain.
  */
 export class ListCompaction {
   isComplete = false
   readonly #list: ChangeList
+  readonly #partitions: number
   readonly #keysMax: number
   readonly #upTo: number
   /** Size of the notes up to `#upTo`, as the list counts them. */
@@ -31,7 +35,8 @@ export class ListCompaction {
   /** Size of the notes that are left in each slot that is done. */
   readonly #done: number[] = []
 
-  constructor(list: ChangeList, keysMax = trackedKeysMax) {
+  constructor(list: ChangeList, partitions: number, keysMax = trackedKeysMax) {
+    this.#partitions = partitions
     this.#list = list
     this.#keysMax = keysMax
     this.#upTo = list.end
@@ -42,7 +47,7 @@ export class ListCompaction {
     const list = this.#list
     const first = this.#done.length
     const kept = Array.from({ length: slots - first }, () => 0)
-    const tracked = kept.map((): Map<Key, number> | undefined => undefined)
+    const tracked = kept.map((): Map<string, number> | undefined => undefined)
     let keys = 0
     return {
       list,
@@ -51,12 +56,23 @@ export class ListCompaction {
         if (number > this.#upTo) return false
         const at = (positionOf(key) % slots) - first
         if (at < 0) return true
-        const latest = at < tracked.length ? (tracked[at] ??= new Map<Key, number>()) : undefined
+        const latest = at < tracked.length ? (tracked[at] ??= new Map<string, number>()) : undefined
+        const sizeBefore = latest?.size ?? 0
+        if (origins.length > 0) {
+          // Its first place names a note. Unlike a key, that name has no NUL.
+          const name = `${origins[0]} ${origins[1]}`
+          const original = latest?.get(name)
+          if (original !== undefined && !this.#hasIntakeBetween(original, number, key)) {
+            list.drop(number)
+            return true
+          }
+          latest?.set(name, number)
+        }
         const earlier = latest?.get(key)
         if (earlier === undefined || origins.length > 0) kept[at]! += bytes
         else list.drop(earlier)
         if (earlier === undefined || origins.length === 0) latest?.set(key, number)
-        if (latest !== undefined && earlier === undefined) keys++
+        keys += (latest?.size ?? 0) - sizeBefore
         while (keys > this.#keysMax) keys -= tracked.pop()?.size ?? 0
         // A slot that does not fit on its own starts over, and keeps more than one note of some keys.
         if (tracked.length === 0) tracked.push(undefined)
@@ -71,6 +87,14 @@ export class ListCompaction {
         if (gain <= bytes * gainShareMin) this.complete(context)
       }
     }
+  }
+
+  /** An intake needs the notes that follow it, since a trim may take those before it. */
+  #hasIntakeBetween(low: number, high: number, key: Key): boolean {
+    const partition = partitionOf(positionOf(key), this.#partitions)
+    return this.#list.head.intakes.some(
+      ({ number, partitions }) => low < number && number < high && partitions.includes(partition)
+    )
   }
 
   /** Does without further passes. */

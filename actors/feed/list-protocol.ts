@@ -151,6 +151,27 @@ export interface BucketDropped {
   readonly bucket: string
 }
 
+/**
+ * Handled by the change lister of a data thread, in `list-reset.ts`. With `pause`, it stops serving its lists for `listPauseMs`. With
+ * `replace`, it replaces them by empty ones, and goes on. With `cancel`, it only goes on. See `wireOfFeedResets`.
+ */
+export interface ResetLists {
+  readonly kind: 'reset-lists'
+  readonly step: 'pause' | 'replace' | 'cancel'
+  /** The same in all steps of one reset. */
+  readonly id: string
+  readonly replyTo: Ref<ResetStepTaken>
+}
+
+export interface ResetStepTaken {
+  readonly kind: 'reset-step-taken'
+  /** Why the step has failed. */
+  readonly failure?: string | undefined
+}
+
+/** Shorter than a feed's patience with silent owners, so that a pause alone gives it no gap. */
+export const listPauseMs = 10_000
+
 /** As `ListNotes`, between hosts of which one is older than `wireOfStoredLists`. The reply is `changes-listed`. */
 export interface ListChanges {
   readonly kind: 'list-changes'

@@ -77,7 +77,7 @@ export class ListUpkeep {
 
   /** Drops the list if it has lapsed, or begins the walk that it needs. */
   #look(bucket: string, context: ListerContext): void {
-    const { changes } = context.resources.shared
+    const { changes, ring } = context.resources.shared
     const list = changes.held(bucket)
     if (list === undefined) return
     const properties = servedProperties(bucket, context)!
@@ -97,7 +97,8 @@ export class ListUpkeep {
     const hasGrown =
       grown > Math.max(compactedBytes, compactedBytesMin) || (list.bytes > bytesMax && grown > bytesMax * uncompactedShare)
     // What is too large even when compacted is trimmed first. Under steady writes, another compaction may always be due.
-    if (hasGrown && compactedBytes <= bytesMax) this.#beginPass(list, new ListCompaction(list), context)
+    if (hasGrown && compactedBytes <= bytesMax)
+      this.#beginPass(list, new ListCompaction(list, ring.news!.view.partitions), context)
     else if (list.bytes > bytesMax || (this.#oldestMs.get(list) ?? 0) < dueMs - slackMs)
       this.#walk = this.#trimming(list, dueMs, bytesMax, context)
   }

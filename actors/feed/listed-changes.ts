@@ -12,7 +12,7 @@ import type { ListerContext } from './lister-context.ts'
 export interface SentNote {
   readonly number: number
   readonly note: ChangeNote
-  /** How long ago the record changed. It is exact only if `record` is set. */
+  /** How long ago the record changed. It is exact only if `record` is set. Between lists: see `ChangeList.ageMsOf`. */
   readonly ageMs: number
   readonly record: Uint8Array | undefined
 }

@@ -62,6 +62,16 @@ export const groupOperations = {
     errors: [400, 404, 503],
     handle: (admin, { bucket, group, prefix = '', to }) => admin.groups.reset({ bucket, group, prefix }, to)
   }),
+  'feeds-reset': operation({
+    summary: 'Give every feed and group a gap, as after a start from snapshots',
+    route: 'POST /api/v1/feeds/reset',
+    tag: 'buckets',
+    right: 'data',
+    effect: 'changes',
+    reply: json('All hosts have ended their lists of changes', { hosts: whole('Number of hosts') }),
+    errors: [503],
+    handle: admin => admin.groups.resetFeeds()
+  }),
   'group-skip': operation({
     summary: 'Give up on the failing change of one key in a consumer group',
     route: 'POST /api/v1/buckets/:bucket/groups/:group/skip',

@@ -1,5 +1,6 @@
-import { feedServerOf } from '../../actors/feed/feed-protocol.ts'
+import { feedServerOf, sinceFirst } from '../../actors/feed/feed-protocol.ts'
 import type { GroupChanged, GroupName, GroupOrder, GroupsListed, GroupStatus } from '../../actors/feed/groups/group-protocol.ts'
+import { sinceGap } from '../../actors/feed/groups/group-records.ts'
 import { isReachable } from '../../actors/ring/ring-view.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
@@ -9,6 +10,7 @@ import { bucketFault, keyFault } from '../../model/key.ts'
 import { textOfKey } from '../../api/key-text.ts'
 import { keyPartOf } from '../../api/request-members.ts'
 import { SharedAnswers } from '../shared-answers.ts'
+import { resetLists } from './feed-reset.ts'
 import { groupMetrics } from './group-metrics.ts'
 
 /** A group as requests and replies name it. */
@@ -84,6 +86,16 @@ export class GroupAdmin {
     if (to === '') throw badRequest('"to" is empty: expected now, first, gap or a position')
     await this.#change({ kind: 'reset-group', to, ...checkedName(named) })
     return named
+  }
+
+  /** Gives every feed and group a gap. */
+  async resetFeeds(): Promise<{ readonly hosts: number }> {
+    const hosts = await resetLists(this.#core)
+    this.#listed.forget()
+    // This position names no list, so it would stay valid.
+    for (const { bucket, group, prefix, position } of (await this.#measure()).groups)
+      if (position === sinceFirst) await this.#change({ kind: 'reset-group', to: sinceGap, bucket, group, prefix })
+    return { hosts }
   }
 
   async skip(named: NamedGroup, key: Buffer): Promise<NamedGroup & KeyShown> {

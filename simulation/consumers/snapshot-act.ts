@@ -1,6 +1,6 @@
 import type { ClientProcess } from '../programs/client-process.ts'
 import type { ClusterActs } from './cluster-acts.ts'
-import { type ConsumerWorld, followedBucket } from './consumer-world.ts'
+import type { ConsumerWorld } from './consumer-world.ts'
 import type { Follower } from './follower.ts'
 import { inBatches, keysOf, type Writer } from './writer.ts'
 
@@ -20,7 +20,7 @@ const awayChance = 0.25
 
 /**
  * All hosts start from snapshots that lack changes which the consumers have. A group whose loops keep running has to get its gap
- * without help. The operator resets only the others, as docs/recovery.md says.
+ * without help. So the operator resets the feeds only if there are others.
  */
 export async function startFromSnapshots(
   world: ConsumerWorld,
@@ -39,13 +39,10 @@ export async function startFromSnapshots(
   if (areAway) world.phase = 'away'
   await world.pause(restMs)
   await acts.putBack(snapshots)
-  for (const { isGroup, failsOnPoison, name } of world.scenario.followers) {
-    // A throw ends a loop, and the next one has no position.
-    if (!isGroup || !(areAway || failsOnPoison)) continue
-    world.say(`${name} is reset with a gap`)
-    await world.insist('group reset', () =>
-      operator.store.admin('group-reset', { bucket: followedBucket, group: name, to: 'gap' })
-    )
+  // A throw ends a loop, and the next one has no position.
+  if (areAway || world.scenario.followers.some(({ isGroup, failsOnPoison }) => isGroup && failsOnPoison)) {
+    world.say('all feeds are reset')
+    await world.insist('reset of feeds', () => operator.store.admin('feeds-reset'))
   }
   await world.pause(restMs)
   world.phase = 'usual'

@@ -38,6 +38,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   'log list': [],
   'log level': ['http=debug'],
   audit: [],
+  'reset-feeds': ['-y'],
   'groups list': [],
   'groups reset': ['g', '--to', 'now', '-y', '-p', 'eu-', ...inBucket],
   'groups skip': ['g', 'eu-1', '-y', '-p', 'eu-', ...inBucket],

@@ -105,6 +105,7 @@ const lostData: Chain = {
     await follow(0)
     await shop.compare(t, site, inSnapshots)
     await follow(1)
+    t.match(await follow(2), 'the feeds were reset on all hosts')
   },
 
   async 'Bring back deleted keys'({ t, site, shop, follow }) {

@@ -65,6 +65,20 @@ await t.test('openStore: a group begins and works in a process that is killed â†
   t.strictSame(await backlogOf(store.bucket('b'), { group }, ['k0', 'k1']), { gaps: [], changed: { k0: 'new', k1: 'delete' } })
 })
 
+await t.test('openStore: the feeds are reset in a process that is killed â†’ a position and a group get a gap', async t => {
+  const data = temporaryDirectory(t)
+  await using first = await openStore({ data })
+  await first.bucket('b').set('k', 'old', patient)
+  const since = await pausedPosition(first.bucket('b'), group)
+  await first.close()
+  await runAndKill(t, data, `await store.admin('feeds-reset')`)
+  await using store = await openStore({ data })
+  for (const from of [{ since }, { group }]) {
+    const { gaps, changed } = await backlogOf(store.bucket('b'), from, ['k'])
+    t.strictSame([gaps.length, changed], [1, { k: 'old' }])
+  }
+})
+
 for (const [commit, isKilled] of [
   [withListsInMemory, false],
   [withListsInMemory, true],

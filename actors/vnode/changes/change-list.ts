@@ -7,7 +7,7 @@ import type { Context } from '../../../runtime/actor.ts'
 import type { Completion, Durability, RecordStore } from '../../../storage/record-store.ts'
 import { listerOn } from '../../feed/list-protocol.ts'
 import { type ChangeNote, encodeNote, type Noted, noOrigins, noteOf, readNote } from './change-note.ts'
-import { type Coverage, type ListHead, withIntake, withRun } from './list-head.ts'
+import { type Intake, type ListHead, withIntake, withRun } from './list-head.ts'
 import { headKeyOf, noteKeyOf, noteNumberIn, notesEndOf } from './list-keys.ts'
 
 export type ListContext = Pick<Context, 'now' | 'recently' | 'wallMs' | 'random' | 'signal' | 'thread'>
@@ -33,8 +33,15 @@ export interface NumberedNote {
   readonly note: ChangeNote
   /** About how much room it takes in the table. */
   readonly bytes: number
+  /** How long former lists have kept it. */
+  readonly earlierSeconds?: number | undefined
   /** The record as it was minted, and when that was on the thread's monotonic clock; only set for recent notes. */
   readonly minted?: { readonly record: Uint8Array; readonly atMs: number } | undefined
+}
+
+/** What a note brings along from other lists. */
+export interface NotePast extends Pick<ChangeNote, 'wallMs' | 'origins'> {
+  readonly ageMs: number
 }
 
 export interface NotePage {
@@ -185,13 +192,18 @@ export class ChangeList {
   note(noted: Noted, record: Uint8Array | undefined, durability: Durability, done: Completion, context: ListContext): NotedWrite {
     if (this.#head.isDropped === true) this.save({ isDropped: false }, undefined, context)
     const note = noteOf(noted, context.wallMs(), this.#secondsAt(context), noOrigins)
-    return this.#append(this.#nextNumber(context), note, record, durability, done, context)
+    return this.#append(this.#nextNumber(context), note, 0, record, durability, done, context)
   }
 
   /** Adds a note that another list had. @param number default: the next */
-  adopt(noted: Noted, wallMs: number, origins: readonly number[], done: Completion, context: ListContext, number?: number): void {
+  adopt(noted: Noted, { wallMs, origins, ageMs }: NotePast, done: Completion, context: ListContext, number?: number): void {
     const note = noteOf(noted, wallMs, this.#secondsAt(context), origins)
-    this.#append(number ?? this.#nextNumber(context), note, undefined, 'flushed', done, context)
+    this.#append(number ?? this.#nextNumber(context), note, Math.floor(ageMs / 1_000), undefined, 'flushed', done, context)
+  }
+
+  /** How long this list and former ones have kept a note, at least. */
+  ageMsOf({ note, earlierSeconds = 0 }: NumberedNote, nowMs: number): number {
+    return earlierSeconds * 1_000 + Math.max(0, this.clockAt(nowMs) - (note.addedSeconds + 1) * 1_000)
   }
 
   /** Call before records of the partitions arrive without notes. @returns the number of the intake */
@@ -202,7 +214,7 @@ export class ChangeList {
   }
 
   /** Names the lists whose notes follow an intake. */
-  cover(number: number, coverage: readonly Coverage[], done: Completion, context: ListContext): void {
+  cover(number: number, coverage: readonly Omit<Intake, 'number'>[], done: Completion, context: ListContext): void {
     const intakes = coverage.reduce((all, each) => withIntake(all, { number, ...each }), this.#head.intakes)
     this.save({ intakes }, done, context)
   }
@@ -216,7 +228,7 @@ export class ChangeList {
     this.save({ from, isTrimmed: true, intakes, formers: undefined, compactedBytes }, undefined, context)
   }
 
-  /** Erases a note that a later one of its key has made needless. */
+  /** Erases a note that another of its key has made needless. */
   drop(number: number): void {
     this.#home.store.erase(this.#home.partition, noteKeyOf(this.id, number), ignored)
   }
@@ -295,7 +307,8 @@ export class ChangeList {
     )
     const notes = pairs.map(({ key, record }): NumberedNote => {
       const note = readNote(this.bucket, reader.open(record))
-      return { number: noteNumberIn(key), note, bytes: storedOverheadBytes + record.length }
+      const earlierSeconds = reader.remaining > 0 ? reader.varint() : 0
+      return { number: noteNumberIn(key), note, earlierSeconds, bytes: storedOverheadBytes + record.length }
     })
     const damaged = corrupt.length === 0 ? undefined : Math.max(...corrupt.map(noteNumberIn))
     return { notes, damaged, isLast: next === undefined }
@@ -310,10 +323,10 @@ export class ChangeList {
     }
     const notes: NumberedNote[] = []
     for (let at = low; at < this.#settled; at++) {
-      const { number, note, bytes, minted, outcome } = this.#recent[at]!
+      const { number, note, bytes, earlierSeconds, minted, outcome } = this.#recent[at]!
       if (note === undefined || outcome !== 'stored') continue
       if (notes.length === notesMax) return { notes, to: notes.at(-1)!.number }
-      notes.push({ number, note, bytes, minted })
+      notes.push({ number, note, bytes, earlierSeconds, minted })
     }
     return { notes, to: Math.max(after, this.end) }
   }
@@ -337,14 +350,16 @@ export class ChangeList {
   #append(
     number: number,
     note: ChangeNote,
+    earlierSeconds: number,
     record: Uint8Array | undefined,
     durability: Durability,
     done: Completion,
     context: ListContext
   ): NotedWrite {
-    const encoded = encodeNote(note)
+    const encoded = encodeNote(note, earlierSeconds)
     const [atMs, bytes] = [context.recently(), storedOverheadBytes + encoded.length]
-    const write = this.#track({ number, note, bytes, minted: record && { record, atMs }, atMs, outcome: 'open' }, done, context)
+    const minted = record && { record, atMs }
+    const write = this.#track({ number, note, bytes, earlierSeconds, minted, atMs, outcome: 'open' }, done, context)
     write.isTaken = this.#home.store.write(this.#home.partition, noteKeyOf(this.id, number), encoded, durability, write)
     if (write.isTaken) this.bytes += bytes
     return write

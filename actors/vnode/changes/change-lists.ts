@@ -176,6 +176,22 @@ export class ChangeLists {
     return true
   }
 
+  /** Replaces a list by an empty one, in which no position has a place. Unlike the erasure of a head, that is flushed. */
+  replace(list: ChangeList, done: Completion, context: ListContext): void {
+    const { bucket, head } = list
+    const kept = { askedMs: -list.idleMs(context.now()), isDropped: head.isDropped === true }
+    this.#lists.delete(bucket)
+    list.release()
+    const saved: Completion = {
+      settled: why => {
+        this.#home.hasLeftovers ||= why === undefined
+        done.settled(why)
+      }
+    }
+    this.#add(bucket, { ...ChangeList.newHead(this.#era, context), ...kept }, context, saved)
+    if (bucket !== anyBucket) this.unscanned.add(bucket)
+  }
+
   /** Ends the lists beyond the limit: those of dropped buckets first, those of groups last, and otherwise the longest idle. */
   evict(context: ListContext): void {
     const nowMs = context.now()
@@ -250,12 +266,12 @@ export class ChangeLists {
     return undefined
   }
 
-  #add(bucket: string, head: ListHead, context: ListContext): ChangeList {
+  #add(bucket: string, head: ListHead, context: ListContext, done?: Completion): ChangeList {
     const nowMs = context.now()
     if (this.#lists.size >= limits.listsMax + limits.listsSpare) this.evict(context)
     const list = new ChangeList(bucket, head, this.#home, nowMs)
     this.#lists.set(bucket, list)
-    list.save({}, undefined, context)
+    list.save({}, done, context)
     return list
   }
 
@@ -270,7 +286,7 @@ export class ChangeLists {
       const list = lists.get(bucket) ?? new ChangeList(bucket, { ...head, id: newListId(context) }, this.#home, context.now())
       lists.set(bucket, list)
       const lost: Completion = { settled: why => void (why === undefined || list.trim(runs[0]![1], 0, context)) }
-      list.adopt(notedOfKey(key, expires), context.wallMs(), noOrigins, lost, context, number)
+      list.adopt(notedOfKey(key, expires), { wallMs: context.wallMs(), origins: noOrigins, ageMs: 0 }, lost, context, number)
     }
     for (const [bucket, list] of [...lists].reverse()) {
       this.#lists.set(bucket, list)

@@ -103,9 +103,11 @@ export function writeNote(note: ChangeNote, writer: Writer): void {
   for (const each of note.origins) writer.varint(each)
 }
 
-export function encodeNote(note: ChangeNote): Uint8Array {
+/** A note as it is stored. @param earlierSeconds its time in former lists, which releases up to 0.5.0 neither write nor read */
+export function encodeNote(note: ChangeNote, earlierSeconds = 0): Uint8Array {
   scratch.clear()
   writeNote(note, scratch)
+  if (earlierSeconds > 0) scratch.varint(earlierSeconds)
   return Buffer.from(scratch.view())
 }
 

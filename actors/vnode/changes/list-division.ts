@@ -88,12 +88,14 @@ export class ListDivision {
 
   *#copyNotes(sources: Sources, targets: readonly Target[]): Generator<void> {
     let copied = 0
-    for (const [{ id }, { number, note }] of oldestFirst([...sources.values()], this.#context)) {
+    for (const [list, each] of oldestFirst([...sources.values()], this.#context)) {
+      const { number, note } = each
       if (copied++ % pageNotes === 0) while (this.#writes > 0 || !this.#store.makeRoom()) yield
       if (this.fault !== undefined) return
       const thread = partitionOf(positionOf(note.key), this.#terms.partitions) % targets.length
       const target = targets[thread]!
-      const record = encodeNote(noteOf(note, note.wallMs, 0, withOrigin(note.origins, id, number)))
+      const earlierSeconds = Math.floor(list.ageMsOf(each, this.#context.now()) / 1_000)
+      const record = encodeNote(noteOf(note, note.wallMs, 0, withOrigin(note.origins, list.id, number)), earlierSeconds)
       target.bytes += storedOverheadBytes + record.length
       this.#writes++
       this.#store.write(thread, noteKeyOf(target.head.id, ++target.last), record, 'flushed', this.#written)

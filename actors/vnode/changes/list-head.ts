@@ -40,10 +40,16 @@ export interface Coverage {
 
 /**
  * Records of the partitions have arrived without notes of this list, which so has their changes only above `number`. The notes
- * that `lists` had of them follow that number. So a consumer that has a place in any of those misses nothing.
+ * that `lists` had of them follow that number, unless this list had them before. So a consumer that has a place in any of those
+ * misses nothing.
  */
 export interface Intake extends Coverage {
   readonly number: number
+  /**
+   * Set if this list had some of those notes before, the first with the number `first`. A trim may take them while the intake stays.
+   * A consumer has them all if it has a place in one of these `lists`. Releases up to 0.5.0 only pass this on.
+   */
+  readonly reused?: { readonly first: number; readonly lists: Coverage['lists'] }
 }
 
 /** The numbers that an earlier release gave out under a vnode id. */
@@ -175,7 +181,7 @@ export function coverageOf(head: Lineage, partitions: readonly number[]): Covera
   for (const partition of partitions) {
     const intakes = head.intakes.filter(each => each.partitions.includes(partition) && each.number >= head.from)
     const own = [head.id, Math.max(head.from, ...intakes.map(({ number }) => number))] as const
-    const lists = limited([...intakes.flatMap(each => each.lists), own], ancestorsMax)
+    const lists = limited([...intakes.flatMap(each => ancestorsOf(each, head)), own], ancestorsMax)
     const group = groups.get(lists.join()) ?? { partitions: [], lists }
     groups.set(lists.join(), group)
     group.partitions.push(partition)
@@ -183,9 +189,35 @@ export function coverageOf(head: Lineage, partitions: readonly number[]): Covera
   return [...groups.values()]
 }
 
+/** The lists of an intake whose marks still give a place in a list that continues this one. */
+function ancestorsOf({ lists, reused }: Intake, head: Lineage): Coverage['lists'] {
+  if (reused === undefined || reused.first > head.from) return lists
+  return raised(lists, id => (id === head.id ? head.from : numberIn(reused.lists.flat(), id)))
+}
+
+/** The lists that have a number, each with a horizon that is no lower. */
+export function raised(lists: Coverage['lists'], numberOf: (id: number) => number | undefined): Coverage['lists'] {
+  return lists.flatMap(([id, from]) => {
+    const number = numberOf(id)
+    return number === undefined ? [] : [[id, Math.max(from, number)] as const]
+  })
+}
+
 /** The origins of a note that moves on from a list. */
 export function withOrigin(origins: readonly number[], id: number, number: number): readonly number[] {
   return limited([...origins, id, number], 2 * ancestorsMax)
+}
+
+/** The number that a note had in a list; undefined if its origins do not name that list. */
+export function numberIn(origins: readonly number[], id: number): number | undefined {
+  for (let at = 0; at < origins.length; at += 2) if (origins[at] === id) return origins[at + 1]
+  return undefined
+}
+
+/** The number of a note that has come back to a list; undefined if the list never had it, or the directory has lost it. */
+export function returnedAs(origins: readonly number[], { id, from, runs }: ListRuns): number | undefined {
+  const number = numberIn(origins, id)
+  return number !== undefined && (number <= from || isInRuns(runs, number)) ? number : undefined
 }
 
 /** Adds an intake. It replaces earlier ones of its partitions, and what it said about the same source before. */

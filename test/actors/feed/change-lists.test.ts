@@ -153,7 +153,7 @@ function compacted(names: readonly string[]) {
   clock.advance(10)
   const list = start().held('b')!
   const stored = () => list.after(list.head.from, names.length, context).notes
-  const compaction = new ListCompaction(list, 300)
+  const compaction = new ListCompaction(list, 8, 300)
   let passes = 0
   for (; !compaction.isComplete; passes++) {
     const pass = compaction.nextPass(context)
@@ -180,6 +180,24 @@ t.test('compaction: more keys than it tracks are written once → one pass, unle
   }
 })
 
+t.test('compaction: a note has come four times → a copy stays on each side of the intake, with its age', async t => {
+  const { clock, context, start } = machine()
+  const before = start().follow('b', 0, context)
+  const adopt = (...origins: number[]): void =>
+    before.adopt(notedOfKey(keyOfText('b', 'k'), false), { wallMs: 0, origins, ageMs: 5_000 }, ignored, context)
+  for (const number of [1, 2]) adopt(71, 1, 72, number)
+  before.beginIntake([0], ignored, context)
+  for (const number of [3, 4]) adopt(71, 1, 72, number)
+  adopt(71, 2, 72, 5)
+  clock.advance(10)
+  const list = start().held('b')!
+  const stored = () => list.after(list.head.from, 10, context).notes
+  const pass = new ListCompaction(list, 1).nextPass(context)
+  for (const each of stored()) pass.visit(each)
+  clock.advance(10)
+  t.same([stored().map(({ note }) => note.origins[3]), list.ageMsOf(stored()[0]!, clock.now())], [[1, 3, 5], 5_000])
+})
+
 /** Writes 40 notes between any two steps of the upkeep, into a list with room for about 210. */
 function underSteadyWrites(nameOf: (number: number) => string, { notes = 8_000, isDivided = false } = {}) {
   const { clock, context, start, note, namesAfter } = machine()
@@ -187,7 +205,12 @@ function underSteadyWrites(nameOf: (number: number) => string, { notes = 8_000, 
   const list = changes.follow('b', 0, context)
   if (isDivided) list.save({ formers: [{ id: 1, from: 1, runs: [[1, 1]] }] }, undefined, context)
   const backlog = 12_000
-  const shared = { changes, ring: { news: { table: {} } }, room: { fullShare: 0 }, cold: { wantsPrefetch: () => false } }
+  const shared = {
+    changes,
+    ring: { news: { view: { partitions: 8, hosts: [] }, table: {} } },
+    room: { fullShare: 0 },
+    cold: { wantsPrefetch: () => false }
+  }
   const resources = { shared, settings: { defaults: { backlog } } }
   const lister = { resources, log: { info() {} }, ...context } as unknown as ListerContext
   const upkeep = new ListUpkeep(new MetricRegistry())

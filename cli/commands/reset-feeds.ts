@@ -1,0 +1,25 @@
+import type { Command } from 'commander'
+import { confirm } from '../confirmation.ts'
+import { addAdminOptions, type AdminFlags, withCluster } from '../options.ts'
+import type { Terminal } from '../terminal.ts'
+import { jsonLine } from '../text/silent-host.ts'
+
+interface Flags extends AdminFlags {
+  readonly yes?: boolean
+}
+
+const timeoutMsDefault = 30_000
+const effect = 'Every feed and group gets a gap, and then all existing keys again.'
+
+export const notes = `${effect} A consumer that is stopped gets them when it resumes. The
+command fails unless all hosts of all datacenters confirm it. It is safe to repeat.`
+
+export function define(command: Command, terminal: Terminal): void {
+  addAdminOptions(command.option('-y, --yes', 'do not ask'), timeoutMsDefault).action(async ({ yes, ...flags }: Flags) => {
+    if (yes !== true) await confirm(terminal, `Reset the feeds of all buckets? ${effect}`, 'the feeds were not reset')
+    await withCluster(terminal, flags, async cluster => {
+      const reply = (await cluster.admin('feeds-reset', {}, flags.timeout)) as object
+      await terminal.output.write(flags.json === true ? jsonLine(cluster, reply) : 'the feeds were reset on all hosts\n')
+    })
+  })
+}
