@@ -50,6 +50,7 @@ import { type ThreadBus, threadBus } from './threads/thread-bus.ts'
 import { ThreadEndpoint } from './threads/thread-endpoint.ts'
 import { type DataThreadSettings, renewTls } from './threads/thread-settings.ts'
 import { threadTraces } from './traces/thread-traces.ts'
+import { recordLost } from './disk/lost-records.ts'
 
 /** The parts of a data thread that have figures of their own. */
 interface ThreadParts {
@@ -119,7 +120,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     bus: new StartingBus(http?.bus ?? faultyBus ?? bus, systemClock, () => resources.shared.ring.epoch !== ''),
     demand: { requests: () => resources.shared.reader.requests, isDiskSlow },
     gateways: new Map(door && [[clientHost, door]]),
-    resources,
+    resources: { onLost: key => seat.tell(recordLost, key), ...resources },
     metrics,
     ...systemOptionsOf(host.name, seat)
   })

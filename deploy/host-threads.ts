@@ -36,6 +36,9 @@ import type { HostLog } from '../ops/log/host-log.ts'
 import { usersAccepted, usersChanged } from './security/host-users.ts'
 import { HostRelays } from './nats/host-relays.ts'
 import { HostStartError } from './host-start-error.ts'
+import type { Key } from '../model/key.ts'
+import { HeldDirectory } from '../storage/directory/held-directory.ts'
+import { recordLost } from './disk/lost-records.ts'
 import { divideLists } from './disk/host-lists.ts'
 import type { HostTable } from './disk/host-table.ts'
 import { diskOf } from './scale/load-sample.ts'
@@ -72,6 +75,8 @@ export interface HostThreadEvents {
   fail(error: Error): void
   /** A thread has an entry for the audit. */
   noted(note: AuditNote): void
+  /** A damaged record had no other copy, and was dropped. */
+  lost(key: Key): void
   /** The users of the cluster have changed. */
   usersChanged(table: UserTable): void
 }
@@ -134,7 +139,7 @@ export class HostThreads {
     identity: HostIdentity,
     log: HostLog,
     incarnationBase: () => number,
-    { fail, noted, usersChanged: takeUsers }: HostThreadEvents,
+    { fail, noted, lost, usersChanged: takeUsers }: HostThreadEvents,
     launch: NodeLaunch | undefined,
     embedding?: Embedding
   ) {
@@ -153,6 +158,7 @@ export class HostThreads {
     this.#metrics.observe('disk_used_bytes', `Bytes in use ${disk}`, () => diskOf(host.data).used)
     const onTold = (name: string, argument: unknown): void => {
       if (name === auditNote) noted(argument as AuditNote)
+      else if (name === recordLost) lost(argument as Key)
       else if (name === usersChanged) takeUsers(argument as UserTable)
       else if (name === runOutdated) this.#afterStart(() => this.renew('old-copy'))
       else if (name === epochsSettled) settleEpochs(this.#identity, log)
@@ -186,6 +192,7 @@ export class HostThreads {
         ...options,
         onEnding: name => this.#relays?.ending(name),
         beforeReplace: async ({ name }) => {
+          this.#failIfMoved()
           await this.#recover(name)
           if (this.#isRenewing) throw new Error(`${name} must not serve before all threads have the host's new identity`)
         },
@@ -428,6 +435,16 @@ export class HostThreads {
       .thread(thread)
       ?.command('fault', injected)
       .catch(() => {})
+  }
+
+  /** Ends the host instead of starting a thread, which would open whatever is at the directory's path now. */
+  #failIfMoved(): void {
+    try {
+      HeldDirectory.checkAround(this.#host.data)
+    } catch (error) {
+      this.#fail(error as Error)
+      throw error
+    }
   }
 
   /** Moves the log of a data thread that has ended into the table, before its replacement reads it. */

@@ -32,6 +32,8 @@ import { HostRoutes } from './nats/host-routes.ts'
 import { HostStartError, under } from './host-start-error.ts'
 import { withCertificates } from './security/host-secrets.ts'
 import { HostStore } from './host-store.ts'
+import { HostFiles } from './disk/host-files.ts'
+import { LostRecords } from './disk/lost-records.ts'
 import { LogDamage } from './disk/log-damage.ts'
 import { HostTable } from './disk/host-table.ts'
 import { type HostThreadEvents, HostThreads } from './host-threads.ts'
@@ -101,11 +103,13 @@ export class RunningHost implements Host {
   readonly #users: HostUsers
   readonly #audit: HostAudit
   readonly #logDamage: LogDamage
+  readonly #lostRecords: LostRecords
   readonly #natsLives = new ServerLives()
   #nats: NatsServer | undefined
   #monitor: MonitorDoor | undefined
   #routes: HostRoutes | undefined
   #table: HostTable | undefined
+  #files: HostFiles | undefined
   #encryption: HostEncryption | undefined
   #threads: HostThreads | undefined
   #bus: Bus | undefined
@@ -149,6 +153,7 @@ export class RunningHost implements Host {
       renew: () => this.#threads!.renew('damaged-log'),
       warn: text => embedding?.warn('CARILLON_LOG_DAMAGED', text)
     })
+    this.#lostRecords = new LostRecords(settings.data, text => embedding?.warn('CARILLON_RECORDS_LOST', text))
     this.#lock = lock
     this.#identity = identity
     this.#store = new HostStore(settings, () => ({
@@ -220,6 +225,7 @@ export class RunningHost implements Host {
         )
       )
       this.#table = table
+      this.#files = this.#watchFiles(table)
       await under('data_refused', () => restateVersion(data))
       const common = this.#common()
       waitsFor = () => (threads.awaited === undefined ? 'the bus' : `the thread ${threads.awaited}`)
@@ -254,6 +260,16 @@ export class RunningHost implements Host {
     this.#log.info({ http: this.http, nats: this.nats, generation, wasClean }, 'the host runs')
   }
 
+  #watchFiles(table: HostTable): HostFiles {
+    return new HostFiles(this.#settings.data, this.#lock.held, {
+      table,
+      clock: systemClock,
+      log: logOf(this.#log, 'storage'),
+      metrics: this.#metrics,
+      warn: (code, text) => this.#embedding?.warn(code, text)
+    })
+  }
+
   #startNats(): Promise<NatsServer> {
     return startHostNats({
       settings: this.#settings,
@@ -271,6 +287,7 @@ export class RunningHost implements Host {
     const events: HostThreadEvents = {
       fail: error => this.#fail(error),
       noted: note => this.note(note),
+      lost: key => this.#lostRecords.add(key),
       usersChanged: table => this.#users.take(table)
     }
     const settings = this.#settings
@@ -375,6 +392,7 @@ export class RunningHost implements Host {
     await this.#users.close()
     await this.#encryption?.stop()
     await this.#threads?.abandon()
+    this.#files?.close()
     await this.#table?.close()
     await this.#bus?.close()
     await this.#monitor?.close()
@@ -435,7 +453,11 @@ export class RunningHost implements Host {
       routes: () => this.#routes,
       disk: () => this.#disk,
       certificateExpiresMs: () => this.#certificate?.expiresMs ?? null,
-      logDamage: this.#logDamage,
+      storageFacts: () => ({
+        log_damage: this.#logDamage.facts(),
+        table_stall: this.#files?.stall,
+        has_lost_records: this.#lostRecords.hasAny
+      }),
       natsServerVersion: this.#nats?.version,
       leave: () => void this.stop()
     })

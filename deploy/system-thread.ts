@@ -15,7 +15,7 @@ import { refTo, addressOf, type Ref, threadAddressOf } from '../bus/bus.ts'
 import type { TlsMaterial } from '../bus/nats/nats-tls.ts'
 import type { UserTable } from '../model/access/user-table.ts'
 import { versionWithRange } from '../model/wire-version.ts'
-import { logOfActors } from '../ops/log/log-parts.ts'
+import { logOf, logOfActors } from '../ops/log/log-parts.ts'
 import { ActorSystem } from '../runtime/actor-system.ts'
 import { MetricRegistry } from '../runtime/metrics/metrics.ts'
 import { systemRandom } from '../runtime/random.ts'
@@ -32,6 +32,10 @@ import { epochsSettled } from './threads/epoch-port.ts'
 import { breakThread, type Fault } from './threads/fault-injection.ts'
 import { threadBus } from './threads/thread-bus.ts'
 import { bucketDefaultsOf, renewTls, type SystemThreadSettings } from './threads/thread-settings.ts'
+import { HeldDirectory } from '../storage/directory/held-directory.ts'
+import { stateFile } from '../storage/directory/state-files.ts'
+import { keepFiles } from './disk/kept-files.ts'
+import type { Log } from '../runtime/log.ts'
 
 const shrinkBelow = 0.7
 const growLooks = 3
@@ -63,11 +67,16 @@ function scaleSettingsOf(host: HostSettings): ScaleSettings | undefined {
   }
 }
 
+function keepOwnFiles(data: string, log: Log, metrics: MetricRegistry): () => void {
+  return keepFiles(new HeldDirectory(data), [stateFile(data, 'cluster'), stateFile(data, 'users')], log, metrics)
+}
+
 /** Runs membership, ring and repair, which must never delay a request. */
 runThread<SystemThreadSettings>(async (settings, seat) => {
   spareAddressSpace()
   const { host } = settings
   const metrics = new MetricRegistry()
+  const stopKeeping = keepOwnFiles(host.data, logOf(seat.log, 'storage'), metrics)
   const bus = await threadBus(settings, seat.name, 'a', seat.log)
   const main: Ref<HostMessage> = refTo(addressOf(threadAddressOf(host.name, 'main'), 'host'))
   const left = (): void => system.signal<HostMessage>(main, { kind: 'left' })
@@ -128,6 +137,7 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
     async stop() {
       operations.close()
       await system.stop()
+      stopKeeping()
       await bus.close()
     }
   }

@@ -19,6 +19,16 @@ export interface MachineFacts {
   readonly nats_server_version?: string | undefined
   /** Releases up to 0.4.0 leave it out. */
   readonly log_damage?: LogDamageFacts
+  /** Set while the table takes no writes. Releases up to 0.5.0 leave out this member and the next. */
+  readonly table_stall?: TableStall | undefined
+  /** Damaged records without another copy were dropped, and an operator has yet to delete their list. */
+  readonly has_lost_records?: boolean
+}
+
+export interface TableStall {
+  /** `files`: the directory or the table is no longer at its path. `disk`: writes to the table fail or hang. */
+  readonly cause: 'files' | 'disk'
+  readonly detail: string
 }
 
 export interface LogDamageFacts {

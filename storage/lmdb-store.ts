@@ -36,6 +36,7 @@ import { logDirectory, openTableForReading, tableMapOf, tableRecord, type Table,
 import { TablePrefetcher } from './table/table-prefetcher.ts'
 import { directoryStampOf, stepRecords, TableSummaries } from './table/table-summaries.ts'
 import type { TableWriterPort } from './table/table-writer-protocol.ts'
+import { checkedPaths, logFolderCheck } from './log/log-folder.ts'
 
 export interface LmdbStoreOptions {
   /** The host's data directory, which contains `table/` and `log/`. */
@@ -124,6 +125,8 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   #recycling = 0
   /** Why the table writer is stuck, if it is. */
   #stalled: Fault | undefined
+  /** See `Halt`. */
+  #halted: Fault | undefined
   #moved: (() => void) | undefined
   /** Why the log refuses writes, if it does, and when the next write may test it. */
   #failing: Fault | undefined
@@ -164,6 +167,10 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#thread = options.thread
     this.#tableWriter = options.tableWriter
     options.tableWriter.onOrder?.(order => (order === 'reopen' ? this.#reopen(options) : this.#emptyLog()))
+    options.tableWriter.onHalt?.(why => {
+      this.#halted = why
+      if (why !== undefined) this.#moved?.()
+    })
     const cache =
       options.hotCacheBytes === undefined || options.hotCacheBytes === 0 ? undefined : new HotCache(options.hotCacheBytes)
     this.#cache = cache
@@ -188,7 +195,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
         batchBytesMax: options.batchBytesMax ?? limits.logBatchBytesMax,
         sealAfterMs: options.sealAfterMs ?? sealAfterMsDefault,
         lazyFlushMs: options.lazyFlushMs ?? lazyFlushMsDefault,
-        files: options.files ?? diskOperations,
+        files: checkedPaths(options.files ?? diskOperations, logFolderCheck(options.directory)),
         format: this.#format
       },
       this
@@ -296,6 +303,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       return fault('too_large', detail, { limit: recordBytesMax, size, outcome: 'refused' })
     }
     if (this.#closed) return fault('unavailable', 'the store is closed', { outcome: 'refused' })
+    if (this.#halted !== undefined) return this.#halted
     if (this.#failing !== undefined && performance.now() < this.#probeAtMs) return this.#failing
     const bytes = this.#memory.bytes
     const logBytes = this.#movingBytes
@@ -423,7 +431,8 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#closed = true
     await new Promise<void>(resolve => this.#log.close(resolve))
     // A stuck table writer must not delay the shutdown: the next start recovers the rest.
-    if (this.#moving > 0 && this.#stalled === undefined) await new Promise<void>(resolve => (this.#moved = resolve))
+    if (this.#moving > 0 && (this.#stalled ?? this.#halted) === undefined)
+      await new Promise<void>(resolve => (this.#moved = resolve))
     this.#released = true
     this.#endView()
     await this.prefetcher.close()

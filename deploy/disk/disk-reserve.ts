@@ -3,6 +3,7 @@ import { appendFileSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { replaceFile } from '../../storage/directory/durable-file.ts'
 import { freeBytes } from '../../storage/table/table-room.ts'
+import { HeldDirectory } from '../../storage/directory/held-directory.ts'
 
 /**
  * Reserved disk space, freed when a host starts on a full disk. A start needs space, because it moves the log of the last run to
@@ -30,6 +31,7 @@ export function watchReserve(directory: string): () => void {
     try {
       const size = sizeOf(path)
       if (size >= reserveBytes || freeBytes(directory) < reserveBytes - size + freeBesidesReserveMin) return
+      HeldDirectory.checkAround(path)
       if (refill(path, reserveBytes - size)) return
       truncateSync(path, size)
     } catch {

@@ -9,15 +9,11 @@ import { errorOf } from '../../runtime/supervision/crash.ts'
 import type { PackingHost } from '../../storage/packing/table-packing.ts'
 import type { RecordCipher } from '../../storage/records/record-cipher.ts'
 import { tableMapOf } from '../../storage/table/table.ts'
-import type {
-  RecoveryReport,
-  StoreOrder,
-  TableWriterReply,
-  TableWriterRequest
-} from '../../storage/table/table-writer-protocol.ts'
+import type { Halt, RecoveryReport, StoreOrder, TableWriterRequest } from '../../storage/table/table-writer-protocol.ts'
 import { startTableWriter, type TableWriter } from '../../storage/table/table-writer.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
 import { TableSpace } from './table-space.ts'
+import type { Fault } from '../../model/fault.ts'
 
 /**
  * The host's table and its only writer. It runs on the main thread, because a terminated writer would leave LMDB locked, and only
@@ -28,8 +24,9 @@ export class HostTable {
   readonly #log: Log
   /** The data threads, each with what to call when it has obeyed the last order. */
   readonly #ports = new Map<MessagePort, (() => void) | undefined>()
-  #isStalled = false
   readonly space: TableSpace
+  /** Called after each attempt to move a segment to the table. */
+  onAttempt: (() => void) | undefined
 
   private constructor(directory: string, writer: TableWriter, log: Log, metrics: Metrics) {
     this.#writer = writer
@@ -80,21 +77,30 @@ export class HostTable {
       if (typeof request === 'string') this.#ports.get(port)?.()
       else
         this.#writer.handle(request, reply => {
-          this.#logStall(reply)
           port.postMessage(reply)
+          if (reply.kind === 'stalled' || reply.kind === 'applied') this.onAttempt?.()
         })
     })
   }
 
-  /** Logs when the writer gets stuck, and when it continues. */
-  #logStall(reply: TableWriterReply): void {
-    if (reply.kind === 'stalled' && !this.#isStalled) {
-      this.#isStalled = true
-      this.#log.error({ code: reply.fault.code }, `the table cannot be written: ${reply.fault.detail}`)
-    } else if (reply.kind === 'applied' && this.#isStalled) {
-      this.#isStalled = false
-      this.#log.info({}, 'the table can be written again')
-    }
+  /** See `TableWriter.failure`. */
+  get failure(): Fault | undefined {
+    return this.#writer.failure
+  }
+
+  /** See `TableWriter.progress`. */
+  get progress(): number | undefined {
+    return this.#writer.progress
+  }
+
+  /** See `TableWriter.check`. */
+  check(): void {
+    this.#writer.check()
+  }
+
+  /** See `Halt`. No data thread starts meanwhile, since `HostThreads` checks the files first. */
+  halt(fault: Fault | undefined): void {
+    for (const port of this.#ports.keys()) port.postMessage({ kind: 'halt', fault } satisfies Halt)
   }
 
   #tellStores(order: StoreOrder): Promise<unknown> {

@@ -12,6 +12,7 @@ import { bytesIn } from '../../storage/table/table-map.ts'
 import { logDirectory, tableDirectory } from '../../storage/table/table.ts'
 import { hostSettingsSchema } from '../configuration/configuration-schema.ts'
 import { clusterFileIn } from './cluster-file.ts'
+import { HeldDirectory } from '../../storage/directory/held-directory.ts'
 
 /*
  * The data of a host that healing took out is outdated, so the host joins again without it. It may have writes that reached no
@@ -107,6 +108,7 @@ function copiesIn(data: string): string[] {
 
 /** The records go first: after a crash, a folder without its identity would stay. */
 async function deleteCopy(copy: string): Promise<void> {
+  HeldDirectory.checkAround(copy)
   for (const path of [tableDirectory(copy), logDirectory(copy), copy]) await rm(path, { recursive: true, force: true })
 }
 

@@ -13,7 +13,7 @@ import { bytesIn } from '../../storage/table/table-map.ts'
 import type { TableWriter } from '../../storage/table/table-writer.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
 import { logDirectory, tableDirectory, tableFiles, tableMapOf } from '../../storage/table/table.ts'
-import { isShortage } from '../../model/descriptor-shortage.ts'
+import { failureOf } from '../../storage/directory/pinned-files.ts'
 
 export interface TableSpaceParts {
   readonly directory: string
@@ -41,15 +41,11 @@ export class TableSpace {
     this.#ended = { done: ended('done'), failed: ended('failed') }
   }
 
-  /** Reads only the sizes of a few files, and the table's counts. Without a free descriptor, the last sizes count. */
+  /** Reads only the sizes of a few files, and the table's counts. If the folders cannot be read, the last sizes count. */
   bytes(): DataBytes {
     const { directory, writer } = this.#parts
     const folders = [directory, tableDirectory(directory), logDirectory(directory), join(directory, 'audit')]
-    try {
-      this.#dataBytes = bytesIn(folders)
-    } catch (error) {
-      if (!isShortage(error)) throw error
-    }
+    failureOf(() => (this.#dataBytes = bytesIn(folders)))
     return { data_bytes: this.#dataBytes, data_free_bytes: writer.reusableBytes, data_saved_bytes: writer.savedBytes }
   }
 
@@ -64,6 +60,8 @@ export class TableSpace {
       if (packing === undefined || packing === this.#last.packing) return this.state()
       return fault('bad_request', `a compaction without packing=${packing} is running: wait for its end`, { outcome: 'refused' })
     }
+    const moved = failureOf(() => this.#parts.writer.check())
+    if (moved !== undefined) return fault('storage_failed', `${moved.message}: move it back first`, { outcome: 'refused' })
     const refusal = packing === undefined ? this.#refusal() : this.#packingRefusal(packing)
     if (refusal !== undefined) return refusal
     const { log } = this.#parts

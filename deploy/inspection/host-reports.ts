@@ -18,7 +18,7 @@ import { prometheusText } from '../../runtime/metrics/prometheus.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { chosenKeptSettings, type HostSettings } from '../configuration/configuration-schema.ts'
 import type { DiskWatch } from '../disk/disk-watch.ts'
-import type { LogDamage } from '../disk/log-damage.ts'
+import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { TableSpace } from '../disk/table-space.ts'
 import type { HostThreads } from '../host-threads.ts'
 import { machineFacts } from '../machine/machine-facts.ts'
@@ -75,7 +75,7 @@ export interface ReportedParts {
   readonly settings: HostSettings
   readonly threads: HostThreads
   readonly space: TableSpace
-  readonly logDamage: LogDamage
+  storageFacts(): Pick<MachineFacts, 'log_damage' | 'table_stall' | 'has_lost_records'>
   readonly actuator: Actuator
   readonly audit: HostAudit
   readonly log: HostLog
@@ -159,7 +159,7 @@ export class HostReports {
           growth: history.diskGrowth,
           ...space.bytes()
         }),
-        log_damage: this.#parts.logDamage.facts(),
+        ...this.#parts.storageFacts(),
         nats_server_version: this.#parts.natsServerVersion
       }),
       load: reply => void threads.metrics().then(snapshots => reply(loadSampleOf(snapshots, data, systemClock.now()))),

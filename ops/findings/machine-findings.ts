@@ -1,7 +1,7 @@
 import { bytesText, durationText } from '../../api/wording.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { Finding } from './finding.ts'
-import { logFindings } from './log-findings.ts'
+import { logFindings, lossFindings, stallFindings } from './log-findings.ts'
 import { natsFindings } from './nats-findings.ts'
 
 /** Thresholds at which the use of a resource becomes a warning or a problem. */
@@ -31,6 +31,8 @@ export function machineFindings(machine: MachineFacts, nowMs: number, host = 'NA
   return [
     ...logFindings(machine.log_damage),
     ...diskFindings(machine),
+    ...stallFindings(machine.table_stall),
+    ...lossFindings(machine.has_lost_records),
     ...spaceFindings(machine, host),
     ...certificateFindings(machine, nowMs),
     ...memoryFindings(machine),

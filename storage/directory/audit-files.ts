@@ -4,6 +4,7 @@ import { chainBegin, chainedLine, entryOf } from '../../model/audit/audit-chain.
 import type { AuditCheck } from '../../model/audit/audit-note.ts'
 import { limits } from '../../model/limits.ts'
 import { digestOfText } from '../../model/text-digest.ts'
+import { HeldDirectory } from './held-directory.ts'
 
 /** End of the chain, as this process has written it. */
 interface Head {
@@ -32,6 +33,7 @@ export class AuditFiles {
 
   /** Resolves when the entries are on the disk. After a failure, the same entries can be appended again. */
   async append(entries: readonly object[]): Promise<void> {
+    HeldDirectory.checkAround(this.#directory)
     let head = this.#head ?? (await this.#open())
     this.#head = undefined
     if (head.bytes >= limits.auditFileBytesMax) head = { file: this.#fileAfter(head.file), bytes: 0, hash: head.hash }

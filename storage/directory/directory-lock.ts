@@ -15,10 +15,12 @@ import {
   utimes,
   writeFileSync
 } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { threadId } from 'node:worker_threads'
 import { hasReliableLocks, lockFile } from './kernel-lock.ts'
 import { isShortage } from '../../model/descriptor-shortage.ts'
+import { HeldDirectory } from './held-directory.ts'
+import { failureOf, PinnedFiles } from './pinned-files.ts'
 
 /** Tells a process from all others, also from later ones. */
 export interface ProcessName {
@@ -64,6 +66,7 @@ export class DirectoryInUse extends Error {
  * grant it twice, and other machines.
  */
 export class DirectoryLock {
+  readonly held: HeldDirectory
   readonly #path: string
   readonly #self: Holder
   readonly #fd: number | undefined
@@ -74,7 +77,10 @@ export class DirectoryLock {
     this.#path = path
     this.#self = self
     this.#fd = fd
+    this.held = new HeldDirectory(dirname(path))
+    const pinned = new PinnedFiles([dirname(path)])
     this.#beat = setInterval(() => {
+      if (failureOf(() => pinned.check()) !== undefined) return
       const now = new Date()
       utimes(this.#path, now, now, () => {})
     }, beatMs)
@@ -116,6 +122,7 @@ export class DirectoryLock {
     if (this.#isReleased) return
     this.#isReleased = true
     clearInterval(this.#beat)
+    this.held.release()
     try {
       if (read(this.#path)?.text === JSON.stringify(this.#self)) unlinkSync(this.#path)
     } catch (error) {

@@ -2,6 +2,7 @@ import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from 'node:
 import { open, rename, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { canFlushFolders } from '../file-operations.ts'
+import { HeldDirectory } from './held-directory.ts'
 
 /**
  * Replaces a small file atomically: after a crash, either the old or the new content is complete. The new content is durable on
@@ -9,6 +10,7 @@ import { canFlushFolders } from '../file-operations.ts'
  * @param mode permissions of the new file
  */
 export function replaceFile(path: string, content: string | Uint8Array, mode = 0o666): void {
+  HeldDirectory.checkAround(path)
   const temporary = `${path}.new`
   const fd = openSync(temporary, 'w', mode)
   try {
@@ -19,8 +21,14 @@ export function replaceFile(path: string, content: string | Uint8Array, mode = 0
     closeSync(fd)
   }
   renameSync(temporary, path)
+  HeldDirectory.wrote(path, content)
+  flushFolderNow(dirname(path))
+}
+
+/** Like `flushFolder`, but blocks the thread. */
+export function flushFolderNow(path: string): void {
   if (!canFlushFolders) return
-  const directory = openSync(dirname(path), 'r')
+  const directory = openSync(path, 'r')
   try {
     fsyncSync(directory)
   } finally {
@@ -28,8 +36,9 @@ export function replaceFile(path: string, content: string | Uint8Array, mode = 0
   }
 }
 
-/** Like `replaceFile`, but does not block the thread. */
+/** Like `replaceFile`, but does not block the thread. It is not for files that a `HeldDirectory` keeps. */
 export async function replaceFileLater(path: string, content: string): Promise<void> {
+  HeldDirectory.checkAround(path)
   const temporary = `${path}.new`
   await writeFile(temporary, content)
   await flushFile(temporary)

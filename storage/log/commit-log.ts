@@ -1,3 +1,4 @@
+import { access } from 'node:fs'
 import { assert } from '../../model/assertion.ts'
 import type { CommitLogOptions, CommitLogOwner } from './commit-log-owner.ts'
 import type { FileOperations } from '../file-operations.ts'
@@ -17,6 +18,8 @@ interface Failure {
 
 const bufferBytesMin = 64 * 1024
 const buffersKept = 4
+/** How often the log checks that its open segment still has a name. Writes to a removed file would not survive a crash. */
+const nameCheckMs = 100
 
 /**
  * Append-only log of one data thread with group commit: while one batch is written and flushed, the next gathers.
@@ -64,6 +67,7 @@ export class CommitLog {
   /** Starts over with each flush. */
   readonly #idleTimer: NodeJS.Timeout
   #sealTimer: NodeJS.Timeout | undefined
+  #nameTimer: NodeJS.Timeout | undefined
   #closed: (() => void) | undefined
   /** Numbers of the segments that were planned and opened last. */
   #numbers = 0
@@ -173,6 +177,7 @@ export class CommitLog {
     clearTimeout(this.#lazyFlush)
     clearTimeout(this.#sealTimer)
     clearTimeout(this.#idleTimer)
+    clearTimeout(this.#nameTimer)
     this.dropSpares(0)
     this.#handOver.stop()
     const done = this.#closed
@@ -220,12 +225,24 @@ export class CommitLog {
       this.#segment = segment
       if (error === null) {
         this.#armSeal()
+        this.#watchName(segment)
       } else {
         if (spare !== undefined) segment.replaces.push(spare)
         this.#failure = { error, doing: `opening log segment ${segment.path}`, inFlush: true }
       }
       this.#advance()
     })
+  }
+
+  /** Seals the segment early if its file is gone. The table writer then gets the records from memory. */
+  #watchName(segment: LogFile): void {
+    const checked = (error: Error | null): void => {
+      if (this.#segment !== segment) return
+      if (error !== null) this.sealPlanned()
+      this.#watchName(segment)
+    }
+    clearTimeout(this.#nameTimer)
+    this.#nameTimer = setTimeout(() => access(segment.path, checked), nameCheckMs).unref()
   }
 
   #armSeal(): void {

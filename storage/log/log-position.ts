@@ -16,6 +16,7 @@ import {
 import { readSegment, type SegmentContent } from './segment-reader.ts'
 import { summariesStart, type TableChange } from '../table/table-summaries.ts'
 import { logDirectory, type Table } from '../table/table.ts'
+import { logFolderCheck } from './log-folder.ts'
 
 /** How much of the log the table holds. */
 interface Position {
@@ -81,6 +82,7 @@ function mixedFiles(directory: string, evidence: string): string {
  */
 export class LogPosition {
   readonly #directory: string
+  readonly #checkFolder: () => void
   readonly #commit: (change: TableChange) => Promise<void>
   /** As in the table; undefined if an earlier release wrote that, or the entry is damaged. */
   #position: Position | undefined
@@ -92,6 +94,7 @@ export class LogPosition {
   constructor(directory: string, table: Table, commit: (change: TableChange) => Promise<void>) {
     this.#directory = directory
     this.#commit = commit
+    this.#checkFolder = logFolderCheck(directory)
     const bytes = table.getBinary(positionKey)
     this.#isDamaged = bytes !== undefined && (bytes.length <= 4 || bytes.readUInt32LE(0) !== crc32(bytes.subarray(4)))
     if (bytes === undefined || this.#isDamaged) return
@@ -146,6 +149,7 @@ export class LogPosition {
       await this.#save({ step: step + 1, generation, numbers: thread === undefined ? {} : { ...numbers, [thread]: 0 } })
       if (this.#marked !== undefined) return await this.#moveMark()
       for (const mark of [step + 1, markedStep]) {
+        this.#checkFolder()
         await writeFile(this.#pathOf(mark), '')
         await flushFolder(logDirectory(this.#directory))
       }
@@ -160,6 +164,11 @@ export class LogPosition {
   /** Adds or removes `packedNotice`, as the next segment would. Call it between segments. */
   async restate(): Promise<void> {
     if (this.#position !== undefined) await this.#save(this.#position)
+  }
+
+  /** If one mark was removed, this removes the other, with which the next start would be refused. Call it between segments. */
+  async repairMarks(): Promise<void> {
+    if (this.#marked !== undefined && this.#marks().length === 1) await this.#moveMark()
   }
 
   /** @param steps those of the marks */
@@ -191,10 +200,11 @@ export class LogPosition {
   /** Brings the mark to the table's step, or removes marks that cannot be trusted. Neither needs space on the disk. */
   async #moveMark(): Promise<void> {
     const { step } = this.#position ?? firstPosition
-    if (this.#marked === step) return
+    this.#checkFolder()
     const log = logDirectory(this.#directory)
     const marks = this.#marks()
     if (this.#marked !== undefined && marks.length === 2) {
+      if (this.#marked === step && marks[1] === step) return
       await rename(this.#pathOf(marks[1]!), this.#pathOf(step))
       await flushFolder(log)
       this.#marked = step

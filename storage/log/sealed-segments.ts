@@ -1,5 +1,7 @@
 import type { SegmentName } from './log-segment.ts'
-import { readSegment, segmentContent, type SegmentContent } from './segment-reader.ts'
+import { readSealedSegment, segmentContent, type SegmentContent } from './segment-reader.ts'
+import { segmentVerdict, type SegmentVerdict } from './segment-verdict.ts'
+import { replaceFile } from '../directory/durable-file.ts'
 
 /** Learns of damage in the log. Each text names a file and a place in it. */
 export interface DamageListener {
@@ -14,12 +16,16 @@ export interface DamageListener {
 export interface SealedContent {
   readonly content: SegmentContent
   /** What was wrong with the file. */
-  readonly repaired: readonly string[]
+  readonly faults: readonly string[]
+  readonly verdict: SegmentVerdict
 }
+
+/** Longer than a segment's header, so recovery takes it for a segment that has lost all its writes. */
+const substitute = 'This segment of the commit log was removed while its host ran, before its writes had reached the table.\n'
 
 /**
  * Reads sealed segments for the table writer, one at a time. A data thread keeps a segment's records in memory until they are in
- * the table, so it is asked for a copy if the file is damaged. If the thread has ended, its log is left to recovery from there on.
+ * the table, so it is asked for a copy if `segmentVerdict` says so.
  */
 export class SealedSegments {
   /** Threads that have ended and are not recovered yet, with whether one of their segments was left to recovery. */
@@ -31,20 +37,23 @@ export class SealedSegments {
   async read(path: string, name: SegmentName, sealedBytes: number, askForCopy: () => void): Promise<SealedContent | undefined> {
     const { thread } = name
     if (this.#ended.get(thread) === true) return undefined
-    const found = await readSegment(path, name, { sealedBytes })
-    if (found.damage.length === 0) return { content: found, repaired: found.flaws }
-    const copy = await this.#copyFrom(thread, askForCopy)
+    const found = await readSealedSegment(path, name, sealedBytes)
+    const faults = [...found.damage, ...found.flaws]
+    const verdict = segmentVerdict(found, this.#isClosed || this.#ended.has(thread) ? 'ended' : 'running')
+    if (verdict.records === 'file') return { content: found, faults, verdict }
+    const copy = verdict.records === 'memory' ? await this.#copyFrom(thread, askForCopy) : undefined
     if (copy === undefined) {
+      // The thread may have ended while it was asked.
+      if (segmentVerdict(found, 'ended').file === 'substitute') replaceFile(path, substitute)
       this.#ended.set(thread, true)
       return undefined
     }
     const content = await segmentContent(Buffer.from(copy), path, name, { sealedBytes: copy.length })
     if (content.damage.length > 0) throw new Error(`${content.damage.join('; ')}, also in memory`)
-    return { content, repaired: found.damage }
+    return { content, faults, verdict }
   }
 
   async #copyFrom(thread: number, ask: () => void): Promise<Uint8Array | undefined> {
-    if (this.#isClosed || this.#ended.has(thread)) return undefined
     return await new Promise(take => {
       this.#awaited = { thread, take }
       ask()

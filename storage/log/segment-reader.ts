@@ -16,6 +16,7 @@ import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { hintsStart } from '../../model/repair/hint.ts'
 import { owedStart } from '../../model/repair/owed.ts'
 import { Turn } from '../table/turn.ts'
+import { isShortage } from '../../model/descriptor-shortage.ts'
 
 /** The newest record of each key in one segment. */
 export interface SegmentContent {
@@ -30,6 +31,8 @@ export interface SegmentContent {
   readonly flaws: readonly string[]
   /** Where flushed writes are lost. */
   readonly damage: readonly string[]
+  /** There is no such file. */
+  readonly isMissing?: boolean
 }
 
 /** What is known of a segment without reading it. */
@@ -84,6 +87,19 @@ async function readWhole(path: string, length: number | undefined): Promise<Buff
  */
 export async function readSegment(path: string, name: SegmentName, facts: SegmentFacts = {}): Promise<SegmentContent> {
   return segmentContent(await readWhole(path, facts.sealedBytes), path, name, facts)
+}
+
+/** Like `readSegment`, but a file that is missing or unreadable counts as damaged throughout. */
+export async function readSealedSegment(path: string, name: SegmentName, sealedBytes: number): Promise<SegmentContent> {
+  try {
+    return await readSegment(path, name, { sealedBytes })
+  } catch (error) {
+    const { code, syscall } = error as NodeJS.ErrnoException
+    if (syscall === undefined || isShortage(error)) throw error
+    const isMissing = code === 'ENOENT'
+    const damage = [`${path}: ${isMissing ? 'the file was removed' : `the file cannot be read (${code})`}`]
+    return { ...(await segmentContent(Buffer.alloc(0), path, name)), damage, isMissing }
+  }
 }
 
 /** Like `readSegment`, for bytes that are already in memory. */

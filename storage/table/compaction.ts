@@ -13,6 +13,7 @@ import { TablePrefetcher } from './table-prefetcher.ts'
 import type { TableChange } from './table-summaries.ts'
 import type { StoreOrder } from './table-writer-protocol.ts'
 import { Turn } from './turn.ts'
+import { failureOf, PinnedFiles } from '../directory/pinned-files.ts'
 
 /** Bytes that one round copies, apart from changed records. Higher: more memory. Lower: more flushes. */
 const roundBytesDefault = 4 * 1024 * 1024
@@ -31,6 +32,8 @@ export interface CompactedTable {
   inOrder(work: () => Promise<void>): Promise<void>
   /** Repeats `work` until it succeeds or the writer is closed. */
   retry(work: () => Promise<void>, stalled: (why: Fault) => void): Promise<void>
+  /** See `TableWriter.check`. */
+  check(this: void): void
   /** From now on, the writer uses this table. */
   replace(table: Table): void
 }
@@ -113,6 +116,11 @@ export class Compaction {
     return this.#replacedBytes ?? statSync(tableFiles(this.#source.directory).copy, { throwIfNoEntry: false })?.size ?? 0
   }
 
+  /** Whether the table's paths may already lead to the copy. */
+  get isReplacing(): boolean {
+    return this.#isWriterHeld && this.#replacedBytes !== undefined
+  }
+
   /** Ends the compaction soon, unless it is already replacing the table. */
   abandon(why: string): void {
     this.#abandoned ??= new Error(why)
@@ -134,11 +142,15 @@ export class Compaction {
       this.#checkRoom()
       const target = (copy = openTableCopy(directory))
       const writes = (commits = new TableCommits(target, files.copy))
+      const pinned = new PinnedFiles([files.copy, files.copyLock])
       await chmod(files.copy, (await old.stat()).mode)
       while (await this.#round(writes)) await this.#options.reached?.('round')
       await this.#holdingWriter(async () => {
         await this.#complete(target, writes)
-        this.#replacedBytes = (await old.stat()).size
+        const { size } = await old.stat()
+        this.#source.check()
+        pinned.check()
+        this.#replacedBytes = size
         assert(this.#changed.size === 0 && writes.isIdle, 'the copy has every write before it replaces the table')
         await this.#rename()
         this.#source.replace(target)
@@ -171,6 +183,7 @@ export class Compaction {
   }
 
   #checkRoom(): void {
+    this.#source.check()
     const { freeBytes, keptBytes } = roomForCopy(this.#source.directory)
     if (freeBytes < keptBytes) throw new Error(`only ${freeBytes} bytes of the disk were left: free some space, and try again`)
   }
@@ -296,7 +309,9 @@ export class Compaction {
     const { copy, copyLock } = tableFiles(this.#source.directory)
     await this.#prefetcher.close()
     await unused?.close()
-    await Promise.all([old.close(), rm(copy, { force: true }), rm(copyLock, { force: true })])
+    // If the directory has moved, its next start deletes the copy.
+    const paths = failureOf(this.#source.check) === undefined ? [copy, copyLock] : []
+    await Promise.all([old.close(), ...paths.map(path => rm(path, { force: true }))])
   }
 }
 

@@ -32,6 +32,12 @@ export type TableWriterReply =
  */
 export type StoreOrder = 'empty-log' | 'reopen'
 
+/** Tells a data thread to refuse all writes with this fault, since the host's files are not in place. Without one, writes resume. */
+export interface Halt {
+  readonly kind: 'halt'
+  readonly fault: Fault | undefined
+}
+
 /** What recovery found in the remaining segments. */
 export interface RecoveryReport {
   readonly segments: number
@@ -48,6 +54,7 @@ export interface TableWriterPort {
   /** @param onResult called with a fault after each failed attempt, and without one once the segment is in the table */
   seal(segment: SealedSegment, recycle: boolean, onResult: (fault: Fault | undefined, spare: string | undefined) => void): void
   onOrder?(obey: (order: StoreOrder) => Promise<void>): void
+  onHalt?(halt: (why: Fault | undefined) => void): void
   recount(partition: number, done: (outcome: Recount, after: Key | undefined) => void): void
 }
 
@@ -72,11 +79,13 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
   const waiting = new Map<number, (reply: TableWriterReply) => void>()
   let ids = 0
   let obey: (order: StoreOrder) => Promise<void> = () => Promise.resolve()
-  port.on('message', (reply: TableWriterReply | StoreOrder) => {
+  let halt: ((why: Fault | undefined) => void) | undefined
+  port.on('message', (reply: TableWriterReply | StoreOrder | Halt) => {
     if (typeof reply === 'string') {
       void obey(reply).then(() => port.postMessage(reply))
       return
     }
+    if (reply.kind === 'halt') return halt?.(reply.fault)
     const onResult = waiting.get(reply.id)
     if (reply.kind !== 'stalled' && reply.kind !== 'damaged') waiting.delete(reply.id)
     onResult?.(reply)
@@ -95,6 +104,9 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
     },
     onOrder(given) {
       obey = given
+    },
+    onHalt(given) {
+      halt = given
     },
     recount(partition, done) {
       const id = ++ids

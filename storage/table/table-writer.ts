@@ -31,6 +31,10 @@ import { ensureStamp, isStamp, SummaryWriter, type TableChange } from './table-s
 import type { RecoveryReport, TableWriterReply, TableWriterRequest } from './table-writer-protocol.ts'
 import { logDirectory, openTableForWriting, tableDirectory, tableFiles, tablePrefix, type Table } from './table.ts'
 import { Turn } from './turn.ts'
+import { PinnedFiles } from '../directory/pinned-files.ts'
+import { logFolderCheck } from '../log/log-folder.ts'
+import { segmentVerdict } from '../log/segment-verdict.ts'
+import type { Fault } from '../../model/fault.ts'
 
 export interface TableWriterOptions {
   /** The host's data directory. */
@@ -93,6 +97,8 @@ export class TableWriter {
   readonly #retryMs: number
   #table: Table
   #spacers: Spacers
+  #pinned: PinnedFiles
+  readonly #checkFolder: () => void
   /** The writes of the attempt that is running. Between attempts, no commit is in flight. */
   #running: TableCommits | undefined
   #compaction: Compaction | undefined
@@ -118,6 +124,8 @@ export class TableWriter {
   #segments = 0
   #pairs = 0
   #failures = 0
+  #attempts = 0
+  #failure: Fault | undefined
 
   constructor(options: TableWriterOptions) {
     this.#directory = options.directory
@@ -130,6 +138,8 @@ export class TableWriter {
     if (this.#isTableNew && options.packing !== undefined) setMark(options.directory, 'packs')
     this.#table = openTableForWriting(options.directory)
     this.#spacers = new Spacers(this.#table)
+    this.#pinned = pinTable(options.directory)
+    this.#checkFolder = logFolderCheck(options.directory)
     const commit = async (changes: readonly TableChange[]): Promise<void> => {
       await this.#commits.write(changes)
       await this.#awaitFlush()
@@ -152,6 +162,7 @@ export class TableWriter {
     void this.#inOrder(() =>
       this.#retryUntilDone(request.id, reply, async () => {
         const answer = await this.#attempt(() => this.#serve(request, reply))
+        this.#failure = undefined
         if (answer !== undefined) reply(answer)
       }).finally(() => {
         if (isUnhurried) this.#unhurried--
@@ -173,6 +184,22 @@ export class TableWriter {
     return { segments: this.#segments, pairs: this.#pairs, failures: this.#failures, queued: this.#queued }
   }
 
+  /** Rises for as long as the writer gets work done; undefined while it has none. */
+  get progress(): number | undefined {
+    return this.#queued === 0 ? undefined : this.#attempts + this.#pairs
+  }
+
+  /** Why the work that is being retried has failed, if there is any. */
+  get failure(): Fault | undefined {
+    return this.#failure
+  }
+
+  /** @throws {Error} if the paths of the directory or the table no longer lead to the files that are open */
+  check(): void {
+    this.#checkFolder()
+    if (this.#compaction?.isReplacing !== true) this.#pinned.check()
+  }
+
   /** Starts a compaction, unless one is running. @returns the one that runs */
   compact(options: CompactionOptions): Compaction {
     if (this.#closed) throw new Error('the host stops')
@@ -183,9 +210,11 @@ export class TableWriter {
         table: this.#table,
         inOrder: work => this.#inOrder(work),
         retry: (work, stalled) => this.#retryUntilDone(0, reply => reply.kind === 'stalled' && stalled(reply.fault), work),
+        check: () => this.check(),
         replace: table => {
           assert(this.#running === undefined, 'the table is replaced only between attempts')
           this.#table = table
+          this.#pinned = pinTable(this.#directory)
           this.#spacers = new Spacers(table)
         }
       },
@@ -242,6 +271,7 @@ export class TableWriter {
     await this.#compaction?.done.catch(() => {})
     await this.#tail
     assert(this.#running === undefined, 'the table is closed only between attempts')
+    await this.#position.repairMarks().catch(() => {})
     await this.#table.close()
   }
 
@@ -273,6 +303,7 @@ export class TableWriter {
       await commits.ended()
       this.#running = undefined
       this.#savedBytes = undefined
+      this.#attempts++
     }
   }
 
@@ -281,6 +312,7 @@ export class TableWriter {
     return this.#inOrder(async () => {
       if (this.#closed) throw new Error('the host stops')
       try {
+        this.check()
         return await this.#attempt(work)
       } catch (error) {
         this.#failures++
@@ -299,17 +331,17 @@ export class TableWriter {
   async #retryUntilDone(id: number, reply: Reply, work: () => Promise<void>): Promise<void> {
     for (let pauses = 0; !this.#closed; pauses++) {
       try {
-        return await work()
+        this.check()
+        await work()
+        this.#failure = undefined
+        return
       } catch (error) {
         this.#failures++
         this.#compaction?.abandon('a write to the table failed: see the log of the host')
         this.#summaries.forget()
         this.#spacers.forget()
-        reply({
-          kind: 'stalled',
-          id,
-          fault: storageFault(await this.#explained(error), 'moving the commit log to the table', false)
-        })
+        this.#failure = storageFault(await this.#explained(error), 'moving the commit log to the table', false)
+        reply({ kind: 'stalled', id, fault: this.#failure })
         await this.#pause(backoffMs(pauses, this.#retryMs, retryGrowthMax * this.#retryMs))
       }
     }
@@ -334,12 +366,11 @@ export class TableWriter {
     if (this.#applied !== request.path) {
       const sealed = await this.#sealed.read(request.path, name, request.bytes, () => reply({ kind: 'damaged', id: request.id }))
       if (sealed === undefined) return undefined
-      const { content, repaired } = sealed
+      const { content, faults, verdict } = sealed
       await this.#position.advance(name, content, () => this.#apply(content, true))
       this.#applied = request.path
-      if (repaired.length > 0) this.#onDamage?.repaired(repaired)
-      // A file that was damaged may lie on a bad part of the disk.
-      isReused &&= repaired.length === 0
+      if (verdict.report !== undefined) this.#onDamage?.[verdict.report](faults)
+      isReused &&= verdict.file === 'reuse'
     }
     const spare = isReused ? request.path.slice(0, -logExtension.length) + spareExtension : undefined
     await this.#remove(request.path, spare)
@@ -363,12 +394,11 @@ export class TableWriter {
       await flushFile(path)
       const content = await this.#position.readLeftover(name, inOrder[at + 1])
       const { damage, flaws } = content
-      if (damage.length > 0) this.#onDamage?.lost(damage)
-      else if (flaws.length > 0) this.#onDamage?.repaired(flaws)
+      const verdict = segmentVerdict(content, 'recovering')
+      if (verdict.report !== undefined) this.#onDamage?.[verdict.report](damage.length > 0 ? damage : flaws)
       // A thread waits for this before it can serve requests, so records are stored without compression.
       await this.#position.advance(name, content, () => this.#apply(content, false))
-      // Damaged files are kept for inspection.
-      await this.#remove(path, damage.length > 0 ? path + damagedExtension : undefined)
+      await this.#remove(path, verdict.file === 'keep' ? path + damagedExtension : undefined)
       total.segments++
       total.batches += content.batches
       total.entries += content.entries
@@ -488,6 +518,7 @@ export class TableWriter {
   /** Makes the removal durable before the next segment starts, so that an older segment never outlives a newer one. */
   async #remove(path: string, keptAs: string | undefined): Promise<void> {
     assert(this.#commits.isIdle, 'a segment is removed only after its commits')
+    this.check()
     await (keptAs === undefined ? unlink(path) : rename(path, keptAs)).catch((error: NodeJS.ErrnoException) => {
       // An earlier attempt already removed the file, but did not flush the directory.
       if (error.code !== 'ENOENT') throw error
@@ -505,6 +536,11 @@ export class TableWriter {
       }
     })
   }
+}
+
+function pinTable(directory: string): PinnedFiles {
+  const { data, lock } = tableFiles(directory)
+  return new PinnedFiles([data, lock])
 }
 
 function pairsIn({ partitions }: SegmentContent): number {

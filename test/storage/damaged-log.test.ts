@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import t, { type Test } from 'tap'
@@ -7,12 +7,13 @@ import { until } from '../../bench/targets/waiting.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { hintKeyOf } from '../../model/repair/hint.ts'
 import type { LmdbStoreOptions } from '../../storage/lmdb-store.ts'
-import { segmentsIn } from '../../storage/log/log-position.ts'
+import { isMark, segmentsIn } from '../../storage/log/log-position.ts'
 import { batchEnd, segmentFile, segmentHeaderBytes, segmentSeed } from '../../storage/log/log-segment.ts'
 import type { SealedSegment } from '../../storage/log/commit-log-owner.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import { drop, put, scanAll } from '../contract/store-harness.ts'
 import { LmdbHarness, tableWriterOf } from './lmdb-harness.ts'
+import { segmentVerdict } from '../../storage/log/segment-verdict.ts'
 
 /** A store whose sealed segments reach the table writer only if the test passes them on. Each write is a batch of its own. */
 async function logOf(t: Test, options: Partial<LmdbStoreOptions> = {}) {
@@ -196,6 +197,52 @@ t.test(
     t.same([values, log.heard], [['newer b', 'value c', 'value d'], ['lost']])
   }
 )
+
+for (const how of ['removed', 'unreadable'])
+  t.test(`log: the open segment is ${how} → it is sealed early, and its records come from memory`, async t => {
+    const log = await logOf(t)
+    await log.write('ab')
+    const path = log.path()
+    rmSync(path)
+    // Even root cannot read a link to itself.
+    if (how === 'unreadable') symlinkSync(path, path)
+    await until('it is sealed', () => log.sealed.length > 0)
+    await log.write('c')
+    t.equal(await new Promise(resolve => tableWriterOf(log.harness.writer!).seal(log.sealed[0]!, true, resolve)), undefined)
+    t.same(await log.restart(), { keys: 'abc', heard: ['repaired'], kept: 0 })
+  })
+
+t.test('log: a segment is removed, and its thread ends before it sends a copy → a reported loss; later writes stay', async t => {
+  const log = await logOf(t, small)
+  await log.write('abc')
+  const { path, bytes } = log.sealed[0]!
+  rmSync(path)
+  await new Promise(asked => log.harness.writer!.handle({ kind: 'seal', id: 1, path, bytes, recycle: false }, asked))
+  t.same(await log.restart(), { keys: 'c', heard: ['lost'], kept: 1 })
+})
+
+for (const index of [0, 1])
+  t.test(`log: mark ${index} is removed while the table is idle → the next start is not refused`, async t => {
+    const log = await logOf(t)
+    await log.write('a')
+    const folder = join(log.harness.directory, 'log')
+    rmSync(join(folder, readdirSync(folder).filter(isMark).sort()[index]!))
+    t.same(await log.restart(), { keys: 'a', heard: [], kept: 0 })
+  })
+
+t.test('verdict on a segment: every case → damage is never silent, a loss keeps its file, and no bad file is reused', async t => {
+  const whole = { flaws: [], damage: [] }
+  const damaged = { ...whole, damage: ['hole'] }
+  for (const thread of ['running', 'ended', 'recovering'] as const)
+    for (const evidence of [whole, { ...whole, flaws: ['header'] }, damaged, { ...damaged, isMissing: true }]) {
+      const { records, report, file } = segmentVerdict(evidence, thread)
+      const isLost = records === 'file' && evidence.damage.length > 0
+      t.same([report === 'lost', file === 'keep'], [isLost, isLost])
+      t.equal(report === undefined, evidence === whole || records === 'later')
+      t.equal(file === 'reuse', evidence === whole && thread === 'running')
+      t.equal(records === 'memory', evidence.damage.length > 0 && thread === 'running')
+    }
+})
 
 function crash(): never {
   throw new Error('a crash')

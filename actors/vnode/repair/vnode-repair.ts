@@ -192,6 +192,7 @@ export class VnodeRepair {
     const fields = { partition: this.#partition, key: keyBytesOf(key).toString('base64url') }
     if (counter === this.#lost) context.log.error(fields, 'dropped a damaged record: no other owner knows its key')
     else context.log.info(fields, 'repaired a damaged record from the other owners')
+    if (counter === this.#lost && key > systemKeysEnd) context.resources.onLost?.(key)
   }
 }
 

@@ -16,6 +16,7 @@ import { OwedLedger } from './owed-ledger.ts'
 import { RecentKeys } from './recent-keys.ts'
 import { ReplicaReader, type ServedRing } from './replica-reader.ts'
 import type { VnodeMessage } from '../vnode-protocol.ts'
+import type { Key } from '../../../model/key.ts'
 
 /** What data threads need to know about this host's disk space. The main thread measures it; coordinators read it. */
 export interface HostRoom {
@@ -93,6 +94,8 @@ export interface StoreResources<Own = unknown> {
 export interface VnodeResources extends StoreResources<VnodeOwn> {
   readonly store: RecordStore
   readonly dots: DotClock
+  /** Tells the host that a user's record was damaged and had no other copy, so it was dropped. */
+  readonly onLost?: (key: Key) => void
 }
 
 interface VnodeOwn extends Pick<SharedState, 'partitions' | 'hints' | 'owed' | 'erasable' | 'writeFaults' | 'recentKeys'> {

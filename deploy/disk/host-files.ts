@@ -1,0 +1,41 @@
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import type { TableStall } from '../../model/machine-facts.ts'
+import type { HeldDirectory } from '../../storage/directory/held-directory.ts'
+import { markFile } from '../../storage/directory/packing-marks.ts'
+import { stateFile } from '../../storage/directory/state-files.ts'
+import { isStamp } from '../../storage/table/table-summaries.ts'
+import { logDirectory } from '../../storage/table/table.ts'
+import { nameFile } from '../configuration/configuration.ts'
+import { keepFiles } from './kept-files.ts'
+import { TableWatch, type TableWatchOptions } from './table-watch.ts'
+
+/** The main thread's watch over the files of a host whose table is open. @see docs/storage.md#files-that-change-while-in-use */
+export class HostFiles {
+  readonly #watch: TableWatch
+  readonly #stopKeeping: () => void
+
+  constructor(data: string, held: HeldDirectory, options: TableWatchOptions) {
+    const stamps = readdirSync(logDirectory(data)).filter(isStamp)
+    const paths = [
+      stateFile(data, 'identity'),
+      stateFile(data, 'record-keys'),
+      join(data, nameFile),
+      markFile(data, 'packs'),
+      markFile(data, 'packed'),
+      ...stamps.map(file => join(logDirectory(data), file))
+    ]
+    held.pin(options.table)
+    this.#stopKeeping = keepFiles(held, paths, options.log, options.metrics)
+    this.#watch = new TableWatch(options)
+  }
+
+  get stall(): TableStall | undefined {
+    return this.#watch.stall
+  }
+
+  close(): void {
+    this.#watch.close()
+    this.#stopKeeping()
+  }
+}

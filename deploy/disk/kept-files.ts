@@ -1,0 +1,45 @@
+import type { Log } from '../../runtime/log.ts'
+import type { Metrics } from '../../runtime/metrics/metrics.ts'
+import { untilNextMs } from '../../runtime/time/clock.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
+import { replaceFile } from '../../storage/directory/durable-file.ts'
+import type { HeldDirectory } from '../../storage/directory/held-directory.ts'
+import { failureOf } from '../../storage/directory/pinned-files.ts'
+
+/** How often a host checks that its files are in place. */
+export const fileCheckMs = 1_000
+
+/**
+ * Writes a thread's small files again if another program removes or changes them. They are read only at a start, which would
+ * otherwise lack users or the properties of buckets.
+ * @returns a function that checks them a last time, and stops
+ */
+export function keepFiles(held: HeldDirectory, paths: readonly string[], log: Log, metrics: Metrics): () => void {
+  const rewrites = metrics.counter('files_rewritten_total', 'Small files that were removed or changed, and written again')
+  const rewrite = (): void => {
+    for (const { path, content, stats } of held.changedFiles()) {
+      replaceFile(path, content, stats.mode & 0o777)
+      rewrites.add()
+      log.warn({ path }, 'a file was removed or changed, and is written again: keep other programs out of the data directory')
+    }
+  }
+  let failure: Error | undefined
+  const check = (): void => {
+    // `TableWatch` reports this case.
+    if (failureOf(() => held.check()) !== undefined) return
+    const isKnown = failure !== undefined
+    failure = failureOf(rewrite)
+    if (failure !== undefined && !isKnown)
+      log.error({ error: failure.message }, 'a file was removed or changed, and cannot be written again: retrying')
+  }
+  const tick = (): void => {
+    check()
+    timer = systemClock.after(untilNextMs(systemClock.now(), fileCheckMs), tick)
+  }
+  held.keep(paths)
+  let timer = systemClock.after(fileCheckMs, tick)
+  return () => {
+    timer.cancel()
+    check()
+  }
+}
