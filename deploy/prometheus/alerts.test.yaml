@@ -86,6 +86,7 @@ tests:
       - { series: 'carillon_disk_used_bytes{job="carillon",instance="a"}', values: 90x180 }
       - { series: 'carillon_corrupt_records_total{job="carillon",instance="a"}', values: 0+1x180 }
       - { series: 'carillon_lost_records_total{job="carillon",instance="a"}', values: 0+1x180 }
+      - { series: 'carillon_table_stalled{job="carillon",instance="a"}', values: 1x180 }
       - { series: 'carillon_log_damaged_files{job="carillon",instance="a"}', values: 1x180 }
       - { series: 'carillon_hints_pending{job="carillon",instance="a"}', values: 9x180 }
       - { series: 'carillon_owed_age_seconds{job="carillon",instance="a"}', values: 0+60x180 }
@@ -103,6 +104,7 @@ tests:
           - { labels: '{alertname="CarillonRecordsDamaged"}', value: 1 }
           - { labels: '{alertname="CarillonRecordsLost"}', value: 1 }
           - { labels: '{alertname="CarillonLogDamaged"}', value: 1 }
+          - { labels: '{alertname="CarillonTableStalled"}', value: 1 }
           - { labels: '{alertname="CarillonHintsWait"}', value: 1 }
           - { labels: '{alertname="CarillonDatacenterBehind"}', value: 1 }
           - { labels: '{alertname="CarillonRepairFails"}', value: 1 }

@@ -122,6 +122,14 @@ groups:
           summary: "The commit log of {{ $labels.instance }} was damaged, and has lost flushed writes"
           do: Check its disk, then move log/*.damaged out of its data directory.
 
+      - alert: CarillonTableStalled
+        expr: carillon_table_stalled > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its table: its disk fails, or its files were moved"
+          do: Read the cause and the remedy in `carillon doctor` before you restart the host.
+
       - alert: CarillonHintsWait
         expr: min_over_time(carillon_hints_pending[1h]) > 0
         labels: { severity: warning }
