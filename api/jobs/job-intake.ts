@@ -3,19 +3,26 @@ import { limits } from '../../model/limits.ts'
 import { errorOf } from '../client/errors.ts'
 import type { RecordPorts } from './job-records.ts'
 
-/** Bounds on the requests that a door works on. Higher: more share a flush, but more time out if the host stalls. */
-export const placesMin = 8
-const placesMax = 128
-/** A request that takes less than this share of its timeout adds a place, if others wait. A slower one removes a place. */
-const quickShare = 1 / 8
 /**
- * A request stops waiting when it has this many times as long left as recent ones took, within these shares of its timeout.
- * Lower: more of a burst is served, but a shorter stall makes begun requests time out.
+ * Bounds on the requests that a door works on. Higher: more of them share each message, flush and turn on a processor, but more
+ * time out if the host stalls. The upper one leaves other requests room in a NATS door's intake.
  */
-const reserveFactor = 2
-const [reserveShareMin, reserveShareMax] = [1 / 8, 1 / 2]
-/** How much of the slowest request's time is still remembered after one more has ended. */
-const fading = 1 - 1 / placesMax
+export const placesMin = 32
+const placesMax = limits.intakeRequestsMin - 32
+/** A request that takes less than this share of its timeout adds a place, if others wait. A slower one removes a place. */
+const quickShare = 1 / 4
+/** A waiting request is refused when it has only this share of its timeout left. */
+const leftShareMin = 1 / 16
+/** A request with more than this share left takes a free place however slow others were, which may have needed other hosts. */
+const leftShareAmple = 3 / 4
+/** This many requests run even if they seem too late. They show when a stall has passed. */
+export const probes = 2
+/** A request needs the usual time, and this many times the usual excess. Lower: more begin, but more time out half-way. */
+const excessFactor = 4
+/** The averages cover as many requests as are in flight, up to this. */
+const averagedMax = 32
+/** Steps of a write after its read: the reservation, the pointers and the commit. */
+const stepsAfterRead = 3
 /** Most requests that wait, and most bytes of them. */
 export const waitingMax = 8192
 const waitingBytesMax = 64 * 1024 * 1024
@@ -31,8 +38,11 @@ export interface IntakePorts extends Pick<RecordPorts, 'nowMs' | 'pause' | 'time
 interface Entry {
   readonly bytes: number
   readonly timeoutMs: number
-  /** Since when it waits, or has its place. */
+  readonly deadlineMs: number
+  /** Since when it has its place. */
   sinceMs: number
+  /** If it was refused after its read: how long the other steps would have taken. */
+  skippedMs: number
   decide(isAdmitted: boolean): void
 }
 
@@ -42,22 +52,30 @@ interface Entry {
  */
 export class JobIntake {
   readonly #running = new Set<Entry>()
-  /** The oldest first. It is empty unless all places are taken. */
+  /** The oldest first. */
   readonly #waiting = new Set<Entry>()
   #places = placesMin
-  /** The time of the slowest recent request. */
-  #slowestMs = 0
+  /** Averages of recent requests: their time, how far it exceeded the average, and the number in flight at their end. */
+  #usualMs = 0
+  #excessMs = 0
+  #usualRunning = 1
   #waitingBytes = 0
   #isChecking = false
 
-  /** @throws {Overloaded} the work has not begun */
-  async run<T>(bytes: number, ports: IntakePorts, work: () => Promise<T>): Promise<T> {
+  /**
+   * @param work calls `checkPace` between its read and its first write
+   * @throws {Overloaded} nothing was written
+   */
+  async run<T>(bytes: number, ports: IntakePorts, work: (checkPace: () => void) => Promise<T>): Promise<T> {
     if (this.#waiting.size >= waitingMax || this.#waitingBytes >= waitingBytesMax) throw tooManyJobRequests
+    // Each burst starts with few places, since its arrival alone slows the host.
+    if (this.#running.size + this.#waiting.size === 0) this.#places = placesMin
+    const { startedMs, timeoutMs } = ports
     let entry!: Entry
     const admitted = new Promise<boolean>(
-      decide => (entry = { bytes, timeoutMs: ports.timeoutMs, sinceMs: ports.startedMs, decide })
+      decide => (entry = { bytes, timeoutMs, deadlineMs: startedMs + timeoutMs, sinceMs: startedMs, skippedMs: 0, decide })
     )
-    if (this.#running.size < this.#places) this.#begin(entry, ports.nowMs())
+    if (this.#hasPlaceFor(entry, ports.nowMs())) this.#begin(entry, ports.nowMs())
     else {
       this.#waiting.add(entry)
       this.#waitingBytes += bytes
@@ -65,20 +83,34 @@ export class JobIntake {
     }
     if (!(await admitted)) throw tooManyJobRequests
     try {
-      return await work()
+      return await work(() => this.#checkPace(entry, ports.nowMs()))
     } finally {
       this.#running.delete(entry)
-      const tookMs = ports.nowMs() - entry.sinceMs
-      this.#slowestMs = Math.max(tookMs, this.#slowestMs * fading)
-      this.#adapt(tookMs < ports.timeoutMs * quickShare)
+      const tookMs = ports.nowMs() - entry.sinceMs + entry.skippedMs
+      this.#noteTime(tookMs)
+      this.#adapt(tookMs < Math.min(stuckMs, timeoutMs * quickShare))
       this.#fillPlaces(ports.nowMs())
     }
   }
 
-  /** Each burst starts with few places, since its arrival alone slows the host. */
+  /** At worst, the time of a request grows in proportion to the number in flight. It need not shrink with that number. */
+  #hasPlaceFor({ deadlineMs, timeoutMs }: Entry, nowMs: number): boolean {
+    const running = this.#running.size
+    if (running >= this.#places) return false
+    const neededMs = (this.#usualMs + excessFactor * this.#excessMs) * Math.max(1, (running + 1) / this.#usualRunning)
+    return running < probes || deadlineMs - nowMs > Math.min(neededMs, timeoutMs * leftShareAmple)
+  }
+
+  /** The averages come too late for the first requests of a burst or a stall. Their own read shows how slow the hosts are. */
+  #checkPace(entry: Entry, nowMs: number): void {
+    const restMs = stepsAfterRead * (nowMs - entry.sinceMs)
+    if (this.#waiting.size === 0 || nowMs + restMs <= entry.deadlineMs) return
+    entry.skippedMs = restMs
+    throw tooManyJobRequests
+  }
+
   #adapt(wasQuick: boolean): void {
-    if (this.#running.size + this.#waiting.size === 0) this.#places = placesMin
-    else if (!wasQuick) this.#places = Math.max(placesMin, this.#places - 1)
+    if (!wasQuick) this.#places = Math.max(placesMin, this.#places - 1)
     else if (this.#waiting.size > 0) this.#places = Math.min(placesMax, this.#places + 1)
   }
 
@@ -87,36 +119,37 @@ export class JobIntake {
     while (this.#waiting.size > 0) {
       await ports.pause(checkMs)
       const nowMs = ports.nowMs()
-      for (const entry of this.#running) {
-        this.#slowestMs = Math.max(this.#slowestMs, nowMs - entry.sinceMs)
-        if (nowMs - entry.sinceMs >= stuckMs) this.#running.delete(entry)
-      }
-      for (const entry of this.#waiting) if (this.#isTooLate(entry, nowMs)) this.#endWait(entry, nowMs)
-      this.#fillPlaces(nowMs)
+      for (const entry of this.#running)
+        if (nowMs - entry.sinceMs >= stuckMs) {
+          this.#running.delete(entry)
+          this.#noteTime(nowMs - entry.sinceMs)
+        }
+      for (const entry of this.#waiting) this.#endsWait(entry, nowMs)
     }
     this.#isChecking = false
   }
 
+  #noteTime(tookMs: number): void {
+    const running = this.#running.size + 1
+    const weight = 1 / Math.min(running, averagedMax)
+    this.#usualRunning += (running - this.#usualRunning) * weight
+    this.#excessMs += (Math.max(0, tookMs - this.#usualMs) - this.#excessMs) * weight
+    this.#usualMs += (tookMs - this.#usualMs) * weight
+  }
+
+  /** Stops at the first request that has to go on waiting. The next check looks at those behind it. */
   #fillPlaces(nowMs: number): void {
-    for (const entry of this.#waiting) {
-      if (this.#running.size >= this.#places) return
-      this.#endWait(entry, nowMs)
-    }
+    for (const entry of this.#waiting) if (!this.#endsWait(entry, nowMs)) return
   }
 
-  #isTooLate({ sinceMs, timeoutMs }: Entry, nowMs: number): boolean {
-    const reserveMs = Math.max(
-      timeoutMs * reserveShareMin,
-      Math.min(timeoutMs * reserveShareMax, reserveFactor * this.#slowestMs)
-    )
-    return nowMs + reserveMs >= sinceMs + timeoutMs
-  }
-
-  #endWait(entry: Entry, nowMs: number): void {
+  /** Begins or refuses a request, if it is time to. One that could not finish now goes on waiting, since a stall may pass. */
+  #endsWait(entry: Entry, nowMs: number): boolean {
+    if (entry.deadlineMs - nowMs <= entry.timeoutMs * leftShareMin) entry.decide(false)
+    else if (this.#hasPlaceFor(entry, nowMs)) this.#begin(entry, nowMs)
+    else return false
     this.#waiting.delete(entry)
     this.#waitingBytes -= entry.bytes
-    if (this.#isTooLate(entry, nowMs)) entry.decide(false)
-    else this.#begin(entry, nowMs)
+    return true
   }
 
   #begin(entry: Entry, nowMs: number): void {

@@ -6,7 +6,7 @@ import { badRequest, errorOf } from '../client/errors.ts'
 import { valid } from '../request-members.ts'
 import { checkMatch, fitting, statusesOf } from './job-checks.ts'
 import type { IntakePorts, JobIntake } from './job-intake.ts'
-import { JobRecords, misfitError, type RecordPorts } from './job-records.ts'
+import { asRefusal, JobRecords, misfitError, type RecordPorts } from './job-records.ts'
 import { jobRequestOf, type JobWrite } from './job-request.ts'
 
 /** What a door provides for one request. */
@@ -21,16 +21,16 @@ export interface JobServicePorts extends RecordPorts, IntakePorts {
  * @returns the reply as JSON @throws {StoreError}
  */
 export function serveJobRequest(bucket: string, body: Uint8Array, ports: JobServicePorts): Promise<string> {
-  return ports.intake.run(body.length, ports, () => serve(bucket, body, ports))
+  return ports.intake.run(body.length, ports, checkPace => serve(bucket, body, ports, checkPace))
 }
 
-function serve(bucket: string, body: Uint8Array, ports: JobServicePorts): Promise<string> {
+function serve(bucket: string, body: Uint8Array, ports: JobServicePorts, checkPace: () => void): Promise<string> {
   valid(ordinaryBucketFault(bucket))
   const request = jobRequestOf(bucket, body, ports.pairBytesMax)
   if (!hasJobs(ports.table, bucket))
     throw badRequest(`the bucket ${bucket} is not set up for jobs: run carillon bucket set ${bucket} type=consistent jobs=on`)
   const records = new JobRecords(bucket, ports)
-  return request.op === 'get' ? get(records, request.key) : write(records, request, ports)
+  return request.op === 'get' ? get(records, request.key) : write(records, request, ports, checkPace)
 }
 
 export function hasJobs(table: BucketTable, bucket: string): boolean {
@@ -50,7 +50,7 @@ async function get(records: JobRecords, key: string): Promise<string> {
 }
 
 /** The timeout limits the tries against other writers. So a failed condition is always the request's own. */
-async function write(records: JobRecords, request: JobWrite, ports: JobServicePorts): Promise<string> {
+async function write(records: JobRecords, request: JobWrite, ports: JobServicePorts, checkPace: () => void): Promise<string> {
   const { key, value, orders, ifMatch, isCreate } = request
   const checkTime = (): void => {
     if (ports.nowMs() - ports.startedMs < ports.timeoutMs) return
@@ -63,6 +63,8 @@ async function write(records: JobRecords, request: JobWrite, ports: JobServicePo
     checkMatch(ifMatch, record, etag)
     return fitting(key, updated(record, value, orders, records.now()), ports.pairBytesMax)
   }
-  const { etag } = await records.commit(key, edit, { attemptsMax: Number.POSITIVE_INFINITY, onSend: checkTime })
+  const known = await records.read(key).catch(asRefusal)
+  checkPace()
+  const { etag } = await records.commit(key, edit, { known, attemptsMax: Number.POSITIVE_INFINITY, onSend: checkTime })
   return JSON.stringify({ etag: `"${etag}"` })
 }
