@@ -3,12 +3,13 @@ import { bucketDefaults, type BucketProperties, bucketSchema } from '../../model
 import type { KeptSettings } from '../../model/kept-settings.ts'
 import { limits } from '../../model/limits.ts'
 import { autoscaleSettings } from './configuration-autoscale.ts'
+import { busSettings } from './configuration-bus.ts'
 import { clientLimits } from './configuration-limits.ts'
 import { logSettings } from './configuration-log.ts'
 import { storageSettings } from './configuration-storage.ts'
 import { traceSettings } from './configuration-traces.ts'
 import { applies, type Declarations, type Declared, refused, type SettingChange, stays } from './setting-change.ts'
-import { Type } from './setting-types.ts'
+import { filePath, Type } from './setting-types.ts'
 
 /**
  * Every setting of a host, defined once: type, bounds, default, description, and what a change means for a host with data.
@@ -131,65 +132,7 @@ export const hostSettingsSchema = Type.Object(
       onChange: applies(),
       description: 'The nats-server program to run. Empty: the one on PATH, or in /usr/sbin or /usr/local/sbin.'
     }),
-    busServers: Type.Array(Type.String({ pattern: '^(nats|tls)://[^\\s,/@]+$', allowed: 'nats://HOST:PORT' }), {
-      key: 'bus.servers',
-      default: [],
-      maxItems: 64,
-      allowed: 'a list of at most 64 of nats://HOST:PORT',
-      onChange: applies('Hosts on different buses do not reach each other, so move all of them together.'),
-      description:
-        'External NATS servers to use. If one is written with `tls://`, TLS is required of all. Empty: each host runs its own nats-server.'
-    }),
-    busUser: Type.String({
-      key: 'bus.user',
-      default: '',
-      pattern: '^([\\x21-\\x7e]{1,512})?$',
-      allowed: '1 to 512 printable ASCII characters without spaces',
-      onChange: applies(),
-      description: 'User name for `bus.servers`.'
-    }),
-    busPassword: Type.String({
-      key: 'bus.password',
-      default: '',
-      pattern: '^([\\x21-\\x7e]{1,512})?$',
-      allowed: '1 to 512 printable ASCII characters without spaces',
-      secret: true,
-      onChange: applies(),
-      description: 'Password of `bus.user`.'
-    }),
-    busToken: Type.String({
-      key: 'bus.token',
-      default: '',
-      pattern: '^([\\x21-\\x7e]{1,512})?$',
-      allowed: '1 to 512 printable ASCII characters without spaces',
-      secret: true,
-      onChange: applies(),
-      description: 'Token for `bus.servers`, instead of a user.'
-    }),
-    busCredsFile: filePath(
-      applies(),
-      '`.creds` file for `bus.servers`, with a JWT and a seed. It is read again at each login.',
-      'bus.credsFile'
-    ),
-    busNkeyFile: filePath(
-      applies(),
-      'File with the seed of an nkey for `bus.servers`. It is read again at each login.',
-      'bus.nkeyFile'
-    ),
-    busTlsCa: filePath(
-      applies(),
-      'Authorities (PEM) of the certificates of `bus.servers`. Empty: `tls.ca`, or without it those that Node trusts.',
-      'bus.tls.ca'
-    ),
-    busTlsCert: filePath(applies(), 'Certificate (PEM) for `bus.servers` that ask for one. Empty: `tls.cert`.', 'bus.tls.cert'),
-    busTlsKey: filePath(applies(), 'Private key (PEM) of `bus.tls.cert`.', 'bus.tls.key'),
-    busTlsHandshakeFirst: Type.Boolean({
-      key: 'bus.tls.handshakeFirst',
-      default: false,
-      allowed: 'true or false',
-      onChange: applies(),
-      description: 'Whether `bus.servers` expect the TLS handshake before their greeting, as they do with `handshake_first`.'
-    }),
+    ...busSettings,
     join: Type.Array(
       Type.String({ pattern: '^(bus|(\\[[0-9A-Fa-f:.]+\\]|[0-9A-Za-z._-]+):[0-9]{1,5})$', allowed: 'HOST:ROUTEPORT' }),
       {
@@ -515,17 +458,6 @@ export function textOf(value: unknown): string {
 
 function port(what: string): { minimum: number; maximum: number; allowed: string; description: string } {
   return { minimum: 0, maximum: 65_535, allowed: 'a port from 1 to 65535, or 0 for any that is free', description: what }
-}
-
-function filePath<Change extends SettingChange>(onChange: Change, what: string, key?: string) {
-  return Type.String({
-    onChange,
-    ...(key === undefined ? {} : { key }),
-    default: '',
-    maxLength: 4096,
-    allowed: 'a file’s path',
-    description: `${what} A relative path starts at the working directory.`
-  })
 }
 
 function placeName(what: string): { pattern: string; allowed: string; description: string } {

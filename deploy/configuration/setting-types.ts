@@ -42,3 +42,15 @@ export const Type = Object.freeze({
 function schema<S extends TSchema>(type: string, options: object | undefined, more?: object): S {
   return { ...options, type, ...more } as unknown as S
 }
+
+/** A setting that names a file. */
+export function filePath<Change extends SettingChange>(onChange: Change, what: string, key?: string) {
+  return Type.String({
+    onChange,
+    ...(key === undefined ? {} : { key }),
+    default: '',
+    maxLength: 4096,
+    allowed: 'a file’s path',
+    description: `${what} A relative path starts at the working directory.`
+  })
+}
