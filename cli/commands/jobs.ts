@@ -5,12 +5,12 @@ import { limits } from '../../model/limits.ts'
 import { wireOfJobStates } from '../../model/wire-version.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { JobRepair } from '../../ops/jobs/job-repair.ts'
+import { failedStates } from '../../model/jobs/job-record.ts'
 import {
   changedText,
   changeSteps,
   errorLines,
   type FailedState,
-  failedStates,
   type JobsShown,
   type JobVerb,
   remarksOnCounts,

@@ -228,3 +228,6 @@ function shortened(error: string): string {
   while (Buffer.byteLength(JSON.stringify(characters.join(''))) > limits.jobErrorBytesMax) characters.pop()
   return characters.join('')
 }
+
+/** The states of a job whose last attempt has failed. */
+export const failedStates = ['parked', 'failing'] as const

@@ -1,9 +1,9 @@
 import { shownStates } from '../../model/jobs/job-record.ts'
+import { failedStates } from '../../model/jobs/job-record.ts'
 import { limits } from '../../model/limits.ts'
 import { operation } from '../operation.ts'
 import { parameter } from '../parameter.ts'
 import { json, schema } from '../schema.ts'
-import { failedStates } from './job-words.ts'
 
 const { text, texts, whole, flag, choice, objects, orNull } = schema
 

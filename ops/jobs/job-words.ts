@@ -1,5 +1,5 @@
 import { counted } from '../../api/wording.ts'
-import type { shownStates } from '../../model/jobs/job-record.ts'
+import type { failedStates, shownStates } from '../../model/jobs/job-record.ts'
 
 /* What operators are told about jobs. The command line and the console load this file. */
 
@@ -111,7 +111,6 @@ export function changedText(verb: JobVerb, { changed, forbidden }: Omit<JobsChan
   return `${counted(changed, 'job')} ${verb === 'retry' ? 'retried' : 'cancelled'}${left}`
 }
 
-export const failedStates = ['parked', 'failing'] as const
 export type FailedState = (typeof failedStates)[number]
 
 export interface JobsRepaired {

@@ -6,6 +6,7 @@ import type { Cluster } from '../../cli/connection/cluster.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { codeParts } from '../../console/model/code-parts.ts'
 import { PermanentFailure } from '../../index.ts'
+import { overruledSettings } from '../../model/kept-settings.ts'
 import { clusterFindings } from '../../ops/findings/cluster-findings.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import { programFindings } from '../../ops/findings/program-findings.ts'
@@ -23,7 +24,7 @@ const accepted: string[] = []
 const isCommand = (part: string): boolean => part.startsWith('carillon ')
 
 /** The commands that the findings of one kind advise, without the word `carillon`. */
-function advised(findings: readonly Finding[], code: string): string[] {
+function advised(findings: readonly Pick<Finding, 'code' | 'remedy'>[], code: string): string[] {
   const parts = findings.filter(each => each.code === code).flatMap(({ remedy }) => codeParts(remedy))
   return parts.filter(isCommand).map(command => command.replace('carillon ', ''))
 }
@@ -41,7 +42,10 @@ async function follow(t: Test, cluster: JobRig | Cluster | undefined, ...lines: 
   t.not(lines.length, 0)
   for (const line of lines) {
     const terminal = new TestTerminal(cluster instanceof JobRig ? undefined : cluster, chunksOf('y'))
-    if (line === 'top') terminal.output.write = async () => terminal.interrupt()
+    if (line === 'top')
+      terminal.output.write = async () => {
+        terminal.interrupt()
+      }
     const { status, err } =
       cluster instanceof JobRig
         ? await cluster.carillon(line)
@@ -131,6 +135,17 @@ t.test('hosts wait, or are lost one by one → they are joined, removed and repl
   await settle('host_away', lines => lines.slice(-1))
 })
 
+t.test('a host has another weight in its settings → the ring takes it, for that host alone', async t => {
+  const rig = new JobRig(6)
+  const overruled = overruledSettings('h2', { weight: 2 }, { zone: '', weight: 1, partitions: 8, replicas: 3 })
+  await follow(t, rig, ...advised([{ code: 'setting_kept', remedy: overruled[0]!.remedy }], 'setting_kept'))
+  rig.wait(120_000)
+  t.same(
+    (await rig.admin('h1', 'cluster', {})).hosts.map(({ weight }) => weight),
+    [1, 2, 1]
+  )
+})
+
 t.test('the cluster is about to heal → that is postponed', async t => {
   const rig = new JobRig(4, { hosts: 4, healAfterMs: 600_000 })
   lose(rig, 'h4')
@@ -167,7 +182,7 @@ t.test('each command in the source of a finding, an alert or a card → a test a
   const folders = ['ops/findings', 'ops/reach', 'cli/doctor', 'console/model']
   const files = folders.flatMap(folder => readdirSync(new URL(folder, root)).map(name => `${folder}/${name}`))
   const program = await wholeProgram(entries, new TestTerminal())
-  for (const file of [...files, 'deploy/prometheus/alerts.yaml']) {
+  for (const file of [...files, 'model/kept-settings.ts', 'deploy/prometheus/alerts.yaml']) {
     const lines = readFileSync(new URL(file, root), 'utf8').match(/^(?!\s*(?:\/[/*]|[*#])).*carillon .*/gm) ?? []
     const parts = lines.flatMap(line => codeParts(line.replaceAll(/\$\{[\w.]+\}|\{\{.*?\}\}/g, 'ANY')))
     for (const [at, command] of parts.entries()) {

@@ -7,7 +7,7 @@ import { decodePosition, type FeedPosition, leadIdOf, marksByList } from '../../
 import { limits } from '../../model/limits.ts'
 import { backlogOf, pausedPosition } from './backlog.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
-import { libraryOf, unlessInHistory } from './earlier-build.ts'
+import { lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
 import { program } from './store-program.ts'
 
 /** The last release that kept its lists of changes in memory, and saved them only when it stopped in order. */
@@ -83,7 +83,8 @@ for (const [commit, isKilled] of [
   [withListsInMemory, false],
   [withListsInMemory, true],
   [withStoredLists, true],
-  [withGroupOwners, true]
+  [withGroupOwners, true],
+  [lastRelease, true]
 ] as const) {
   const then = isKilled ? 'opened by this build and killed' : 'opened by this build'
   await t.test(
