@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
@@ -118,8 +119,8 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   readonly #memoryBytesMax: number
   readonly #logBytesMax: number
   readonly #sparesMax: number
-  /** Number of segments being moved to the table, and their size. */
-  #moving = 0
+  /** The segments being moved to the table, and their size. */
+  readonly #moving = new Set<SealedSegment>()
   #movingBytes = 0
   /** How many of those segments will return their file for reuse. */
   #recycling = 0
@@ -431,8 +432,9 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#closed = true
     await new Promise<void>(resolve => this.#log.close(resolve))
     // A stuck table writer must not delay the shutdown: the next start recovers the rest.
-    if (this.#moving > 0 && (this.#stalled ?? this.#halted) === undefined)
+    if (this.#moving.size > 0 && (this.#stalled ?? this.#halted) === undefined)
       await new Promise<void>(resolve => (this.#moved = resolve))
+    for (const segment of this.#moving) if (!existsSync(segment.path)) this.#tableWriter.putBack?.(segment)
     this.#released = true
     this.#endView()
     await this.prefetcher.close()
@@ -459,29 +461,29 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     assert(segment.number < this.#memory.newest, 'a sealed segment gets no more writes')
     const recycle = this.#log.spares + this.#recycling < this.#sparesMax && !this.#closed
     if (recycle) this.#recycling++
-    this.#moving++
+    this.#moving.add(segment)
     this.#movingBytes += segment.bytes
     this.#tableWriter.seal(segment, recycle, (why, spare) => {
       if (this.#released) return
       this.#stalled = why
       if (why === undefined) this.#inTable(segment, recycle, spare)
-      if (this.#moving === 0 || why !== undefined) this.#moved?.()
+      if (this.#moving.size === 0 || why !== undefined) this.#moved?.()
     })
   }
 
   #inTable(segment: SealedSegment, recycled: boolean, spare: string | undefined): void {
     if (recycled) this.#recycling--
-    this.#moving--
+    this.#moving.delete(segment)
     this.#movingBytes -= segment.bytes
-    assert(this.#recycling >= 0 && this.#recycling <= this.#moving, 'the table writer confirms each segment once')
-    assert(this.#moving > 0 || this.#movingBytes === 0, 'only segments on their way to the table count as moving')
+    assert(this.#recycling >= 0 && this.#recycling <= this.#moving.size, 'the table writer confirms each segment once')
+    assert(this.#moving.size > 0 || this.#movingBytes === 0, 'only segments on their way to the table count as moving')
     assert(recycled || spare === undefined, 'the table writer returns a file only on request')
     if (spare !== undefined) this.#log.recycle(spare)
     this.#endView()
     this.#table.resetReadTxn()
     this.#memory.drop(segment.number)
     // No writes since: keep one file for the next, since reuse is quicker than appending, and free the others.
-    if (this.#moving === 0 && this.#memory.pairs === 0) this.#log.dropSpares(sparesIdle)
+    if (this.#moving.size === 0 && this.#memory.pairs === 0) this.#log.dropSpares(sparesIdle)
   }
 }
 

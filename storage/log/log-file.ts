@@ -102,7 +102,7 @@ export class LogFile {
     let end = batchHeaderBytes
     for (const { partition, key, record } of entries) end = writeEntry(batch, end, partition, key, record, format)
     sealBatch(batch, end, this.seed, segmentHeaderBytes)
-    return Buffer.concat([segmentHeader(this.name), batch])
+    return Buffer.concat([segmentHeader(this.name), batch, endMark(this.seed, segmentHeaderBytes + end)])
   }
 
   /** @param done called after each deletion was tried; files that could not be deleted stay in `replaces` */

@@ -183,8 +183,9 @@ export class LogPosition {
       return `the table is at step ${step}, the log at ${steps.join(' and ') || 'none'}`
     if (hasLast) {
       const file = segmentFile(last.name)
-      const { entries, damage } = await readSegment(join(logDirectory(this.#directory), file), last.name)
-      if (entries < last.entries && damage.length === 0) return `${file} is older than the table`
+      const { entries, hasEndMark, damage } = await readSegment(join(logDirectory(this.#directory), file), last.name)
+      // A copy from memory is whole, but has each key only once.
+      if (entries < last.entries && !hasEndMark && damage.length === 0) return `${file} is older than the table`
     } else if (last?.isDone === false) return `the table holds only a part of ${segmentFile(last.name)}, which is missing`
     return gapIn(segments, this.#position)
   }

@@ -1,7 +1,9 @@
+import { existsSync } from 'node:fs'
 import type { SegmentName } from './log-segment.ts'
 import { readSealedSegment, segmentContent, type SegmentContent } from './segment-reader.ts'
 import { segmentVerdict, type SegmentVerdict } from './segment-verdict.ts'
 import { replaceFile } from '../directory/durable-file.ts'
+import { failureOf } from '../directory/pinned-files.ts'
 
 /** Learns of damage in the log. Each text names a file and a place in it. */
 export interface DamageListener {
@@ -28,6 +30,8 @@ const substitute = 'This segment of the commit log was removed while its host ra
  * the table, so it is asked for a copy if `segmentVerdict` says so.
  */
 export class SealedSegments {
+  /** Paths of the segments that are not in the table yet. The file of any other must not return, or it would undo later writes. */
+  readonly waiting = new Set<string>()
   /** Threads that have ended and are not recovered yet, with whether one of their segments was left to recovery. */
   readonly #ended = new Map<number, boolean>()
   #awaited: { readonly thread: number; readonly take: (copy: Uint8Array | undefined) => void } | undefined
@@ -44,7 +48,7 @@ export class SealedSegments {
     const copy = verdict.records === 'memory' ? await this.#copyFrom(thread, askForCopy) : undefined
     if (copy === undefined) {
       // The thread may have ended while it was asked.
-      if (segmentVerdict(found, 'ended').file === 'substitute') replaceFile(path, substitute)
+      if (segmentVerdict(found, 'ended').file === 'substitute' && !existsSync(path)) replaceFile(path, substitute)
       this.#ended.set(thread, true)
       return undefined
     }
@@ -58,6 +62,12 @@ export class SealedSegments {
       this.#awaited = { thread, take }
       ask()
     })
+  }
+
+  /** See `TableWriterPort.putBack`. If the disk has no room for the copy, the substitute makes recovery report the loss. */
+  putBack(path: string, copy: Uint8Array): void {
+    if (!this.waiting.has(path)) return
+    if (failureOf(() => replaceFile(path, copy)) !== undefined) failureOf(() => replaceFile(path, substitute))
   }
 
   takeCopy(copy: Uint8Array | undefined): void {

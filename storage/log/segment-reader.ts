@@ -25,6 +25,7 @@ export interface SegmentContent {
   readonly bytes: Buffer
   readonly batches: number
   readonly entries: number
+  readonly hasEndMark: boolean
   /** Something was left out after the flushed part: unflushed batches, or remains from an earlier use of the file. */
   readonly tornTail: boolean
   /** Damage that loses no write: the header only repeats the file's name. */
@@ -148,7 +149,16 @@ export async function segmentContent(
     damage.push(`${path}: damaged from byte ${at} to its end`)
   else if (facts.isEnded === true && !hasEndMark) damage.push(`${path}: its end is missing, though segments follow it`)
   const tornTail = at < (intact.at(-1)?.end ?? 0) || (!hasEndMark && isBatchBegun(bytes, at))
-  return { partitions, bytes, batches, entries, tornTail, flaws: header === undefined ? [] : [`${path}: ${header}`], damage }
+  return {
+    partitions,
+    bytes,
+    batches,
+    entries,
+    hasEndMark,
+    tornTail,
+    flaws: header === undefined ? [] : [`${path}: ${header}`],
+    damage
+  }
 }
 
 async function intactBatches(bytes: Buffer, seed: number, turn: Turn): Promise<Span[]> {

@@ -9,6 +9,8 @@ export type TableWriterRequest =
   | { readonly kind: 'seal'; readonly id: number; readonly path: string; readonly bytes: number; readonly recycle: boolean }
   /** The answer to `damaged`: see `SealedSegment.copy`. */
   | { readonly kind: 'copy'; readonly id: number; readonly segment: Uint8Array }
+  /** See `TableWriterPort.putBack`. There is no reply. */
+  | { readonly kind: 'put-back'; readonly path: string; readonly segment: Uint8Array }
   /** Moves the segments of a dead thread to the table, and deletes them. */
   | { readonly kind: 'recover'; readonly id: number; readonly thread: number }
   /** See `RecordStore.recount`. */
@@ -53,6 +55,8 @@ export interface RecoveryReport {
 export interface TableWriterPort {
   /** @param onResult called with a fault after each failed attempt, and without one once the segment is in the table */
   seal(segment: SealedSegment, recycle: boolean, onResult: (fault: Fault | undefined, spare: string | undefined) => void): void
+  /** Writes the removed file of a segment again, unless that is in the table. For a thread that ends while the table is stalled. */
+  putBack?(segment: SealedSegment): void
   onOrder?(obey: (order: StoreOrder) => Promise<void>): void
   onHalt?(halt: (why: Fault | undefined) => void): void
   recount(partition: number, done: (outcome: Recount, after: Key | undefined) => void): void
@@ -101,6 +105,9 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
       })
       const request: TableWriterRequest = { kind: 'seal', id, path: segment.path, bytes: segment.bytes, recycle }
       port.postMessage(request)
+    },
+    putBack({ path, copy }) {
+      port.postMessage({ kind: 'put-back', path, segment: copy() } satisfies TableWriterRequest)
     },
     onOrder(given) {
       obey = given

@@ -155,6 +155,8 @@ export class TableWriter {
   /** Handles a request of a thread. `reply` may be called several times, in later turns. */
   handle(request: TableWriterRequest, reply: Reply): void {
     if (request.kind === 'copy') return this.#sealed.takeCopy(request.segment)
+    if (request.kind === 'put-back') return this.#sealed.putBack(request.path, request.segment)
+    if (request.kind === 'seal') this.#sealed.waiting.add(request.path)
     if (request.kind === 'recover') this.#sealed.threadEnded(request.thread)
     // A store that closes or has fallen behind does not ask for its file back.
     const isUnhurried = request.kind === 'seal' && request.recycle && request.bytes <= spread.segmentBytesMax
@@ -286,7 +288,10 @@ export class TableWriter {
   }
 
   /** @returns undefined if a segment is left to recovery */
-  async #serve(request: Exclude<TableWriterRequest, { kind: 'copy' }>, reply: Reply): Promise<TableWriterReply | undefined> {
+  async #serve(
+    request: Exclude<TableWriterRequest, { kind: 'copy' | 'put-back' }>,
+    reply: Reply
+  ): Promise<TableWriterReply | undefined> {
     const { id } = request
     if (request.kind === 'seal') return await this.#seal(request, reply)
     if (request.kind === 'recount') return await this.#recount(id, request.partition)
@@ -518,6 +523,7 @@ export class TableWriter {
   /** Makes the removal durable before the next segment starts, so that an older segment never outlives a newer one. */
   async #remove(path: string, keptAs: string | undefined): Promise<void> {
     assert(this.#commits.isIdle, 'a segment is removed only after its commits')
+    this.#sealed.waiting.delete(path)
     this.check()
     await (keptAs === undefined ? unlink(path) : rename(path, keptAs)).catch((error: NodeJS.ErrnoException) => {
       // An earlier attempt already removed the file, but did not flush the directory.

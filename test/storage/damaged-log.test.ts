@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, renameSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import t, { type Test } from 'tap'
@@ -220,6 +220,23 @@ t.test('log: a segment is removed, and its thread ends before it sends a copy �
   await new Promise(asked => log.harness.writer!.handle({ kind: 'seal', id: 1, path, bytes, recycle: false }, asked))
   t.same(await log.restart(), { keys: 'c', heard: ['lost'], kept: 1 })
 })
+
+t.test(
+  'log: all segments are removed while the table is stalled, and the store closes → the next start has every write',
+  async t => {
+    const harness = new LmdbHarness(small)
+    t.teardown(() => harness.end())
+    const store = await harness.open()
+    const table = join(harness.directory, 'table')
+    renameSync(table, `${table}-away`)
+    for (const name of 'aabcd') await put(store, 1, key(name), Buffer.from(`value ${name}`), 'flushed')
+    for (const name of segmentsIn(harness.directory)) rmSync(join(harness.directory, 'log', segmentFile(name)))
+    await store.close()
+    await harness.kill()
+    renameSync(`${table}-away`, table)
+    t.strictSame([scanAll(await harness.open(), 1, 100).length, harness.report?.damage], [4, []])
+  }
+)
 
 for (const index of [0, 1])
   t.test(`log: mark ${index} is removed while the table is idle → the next start is not refused`, async t => {

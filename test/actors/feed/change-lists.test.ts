@@ -59,6 +59,21 @@ t.test(
   }
 )
 
+t.test('lists: notes with an age from former lists, and without one as in 0.5.0 → a restart reads both', async t => {
+  const { clock, context, start, note } = machine()
+  const before = start().follow('b', 0, context)
+  const from = before.end
+  note(before, 'own')
+  before.adopt(notedOfKey(keyOfText('b', 'moved'), false), { wallMs: 1, origins: [9, 1], ageMs: 90_000 }, ignored, context)
+  note(before, 'last')
+  clock.advance(10)
+  const { notes } = start().held('b')!.after(from, 10, context)
+  t.same(
+    notes.map(({ earlierSeconds }) => earlierSeconds),
+    [0, 90, 0]
+  )
+})
+
 t.test('lists: the power fails → every number that a feed has seen is still a place, and the size is known', async t => {
   const { clock, context, start, note, namesAfter } = machine()
   const before = start().follow('b', 0, context)
