@@ -90,9 +90,12 @@ export function change(
   return withCluster(terminal, flags, async cluster => {
     const ask = async () => shaped<UserChanged>(await cluster.admin(request, members, flags.timeout), 'unconfirmed', request)
     const changed = await (flags.out === undefined ? ask() : savingToken(terminal, flags.out, request === 'user-rotate', ask))
-    if (flags.json === true) return terminal.output.write(jsonLine(cluster, changed))
     const { user, token, unconfirmed, warnings = [] } = changed
-    if (token !== undefined) await terminal.output.write(`${token}\n`)
+    if (flags.json === true) await terminal.output.write(jsonLine(cluster, changed))
+    else if (token !== undefined) await terminal.output.write(`${token}\n`)
+    if (token !== undefined && terminal.output.closed?.aborted === true)
+      throw new CommandFailure(`the new token of ${user} is lost, since the output was closed: run carillon user rotate ${user}`)
+    if (flags.json === true) return
     const summary = request === 'user-remove' ? `${user} was removed` : `${user}: ${rightsText(changed)}`
     await terminal.errors.write(`${printable(summary)}\n`)
     for (const warning of warnings) await terminal.errors.write(`warning: ${printable(warning)}\n`)

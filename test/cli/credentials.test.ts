@@ -224,3 +224,12 @@ t.test('carillon user add, rotate --out → a private file has the token; a refu
     'a token that cannot be saved is printed'
   )
 })
+
+t.test('user add: the output is closed → status 1, since the token is lost', async t => {
+  const store = new MemoryHosts({ hosts: ['a'] })
+  t.teardown(() => store.close())
+  const terminal = new TestTerminal(new AskedCluster(fullAccess, store.admin))
+  Object.assign(terminal.output, { closed: AbortSignal.abort() })
+  t.equal(await run(terminal, 'user', 'add', 'shop', '--role', 'reader'), 1)
+  t.match(terminal.err, 'run carillon user rotate shop')
+})
