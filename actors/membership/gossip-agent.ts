@@ -4,7 +4,6 @@ import { LocalHealth } from '../../model/membership/suspicion.ts'
 import { MemberList } from '../../model/membership/member-list.ts'
 import { isGone, type Member, withStanding, withState } from '../../model/membership/membership.ts'
 import { ProbeOrder } from '../../model/membership/probe-order.ts'
-import { isListed } from '../../model/moves/joint-join.ts'
 import { ownStateAtStart } from '../../model/moves/step/draft.ts'
 import { isPlacedAlike } from '../../model/ring/ring.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
@@ -218,32 +217,22 @@ function firstMembers(known: ClusterState | undefined, context: GossipContext): 
   const alone = known !== undefined && before === undefined && belongsTo(known, context)
   const incarnation = Math.max(self.incarnation, (before?.incarnation ?? 0) + 1)
   const founds = known === undefined && !resources.joins
-  const others = known?.members.filter(member => member.uid !== self.uid) ?? []
-  const takesZone = before !== undefined && before.zone !== self.zone && mayChangeZone(before, known!.members)
-  const seat = founds ? freeSeat([], self) : takesZone ? freeSeat(others, { ...before, zone: self.zone }) : before?.seat
+  const seat = founds ? freeSeat([], self) : before?.seat
   const standing = before?.standing ?? (founds || alone ? 'up' : 'joining')
   const row = {
     ...self,
     ...keptFieldsOf(before),
-    ...(takesZone && { zone: self.zone }),
     ...(resources.asksFirst === true ? { asksFirst: true } : {}),
     incarnation,
     heartbeat: 0,
     ...(seat === undefined ? {} : { seat })
   }
   const own = withStanding(row, standing)
-  assert(before === undefined || takesZone || isPlacedAlike(before, own), 'a restart gives no partition other owners')
+  assert(before === undefined || isPlacedAlike(before, own), 'a restart gives no partition other owners')
   if (known === undefined || !belongsTo(known, context)) return [own]
+  const others = known.members.filter(member => member.uid !== self.uid)
   const first = before !== undefined && isGone(before.state) ? withState(own, before.state) : own
   return [first, ...others.map(member => (alone ? withState(member, 'removed') : member))]
-}
-
-/** Whether no owner of any key depends on a host's zone: it is the only member, or a spare on which no plan or group counts. */
-function mayChangeZone(host: Member, members: readonly Member[]): boolean {
-  if (members.every(member => member === host || isGone(member.state))) return true
-  const countsOnHost = ({ joinsWith, plan }: Member): boolean =>
-    isListed(host, joinsWith) || plan?.changes.some(({ uid }) => uid === host.uid) === true
-  return host.isWaiting === true && !members.some(countsOnHost)
 }
 
 /** The fields of a host's row that outlast a restart. Those that place it are among them: the ring changes only with the data. */

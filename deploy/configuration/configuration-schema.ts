@@ -183,7 +183,7 @@ export const hostSettingsSchema = Type.Object(
     zone: Type.String({
       default: 'zone1',
       onChange: stays(
-        'It also stays if the host has lost its disk. The only host of a cluster takes the new zone, and so does a spare that is in no plan. See [Give a cluster zones](growing.md#give-a-cluster-zones).'
+        'It also stays if the host has lost its disk. A waiting spare takes a new zone if you empty its directory. See [Give a cluster zones](growing.md#give-a-cluster-zones).'
       ),
       ...placeName('Zone of the host, such as a rack or an availability zone. Replicas of a key are spread over zones.')
     }),

@@ -42,7 +42,7 @@ t.test('zones: 6 hosts restart with zones, one of them without its disk → the 
 })
 
 t.test(
-  'zones: the only host, and then a spare, restart with another zone → it applies, unless the spare is in a plan',
+  'zones: the only host, and then a spare, restart with another zone → it stays, since their disks may be old copies',
   async t => {
     const { cluster, site, startIn, zones, missing } = filledCluster(1)
     const restart = (zone: string, host: string): void => {
@@ -53,11 +53,12 @@ t.test(
     restart('a', 'h1')
     restart('b', cluster.add({ asksFirst: true }).name)
     restart('c', 'h2')
-    t.same([zones(), missing()], [['a', 'c'], []])
-    await site.admin('h1', 'plan.stage', { change: 'join', host: 'h2' })
-    site.wait(5_000)
-    restart('d', 'h2')
-    t.same(zones(), ['a', 'c'])
+    t.same([zones(), missing()], [['z1', 'b'], []])
+    cluster.stop('h2')
+    cluster.wipe('h2')
+    startIn('d', 'h2')
+    site.wait(60_000)
+    t.same(zones(), ['z1', 'd'], 'an emptied spare takes it')
   }
 )
 
