@@ -3,6 +3,7 @@ import { backoffMs } from '../../model/backoff.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import { backgroundClock, systemClock } from '../../runtime/time/system-clock.ts'
 import { thisProcess } from '../../storage/directory/directory-lock.ts'
+import { PinnedFiles } from '../../storage/directory/pinned-files.ts'
 import { HostStartError } from '../host-start-error.ts'
 import { newGuestName } from '../threads/embedded-bus.ts'
 import { version } from '../version.ts'
@@ -24,6 +25,8 @@ export class HolderSearch {
   /** The settings with which this store starts the host; undefined if it cannot. */
   settings: OpenSettings | undefined
   readonly #data: string
+  /** The path may come to lead to another store, which this one must neither join nor start. */
+  readonly #directory: PinnedFiles
   readonly #allowsExit: boolean
   readonly #onFailure: (error: Error) => void
   /** Set for as long as this store has the lock of the election. */
@@ -35,6 +38,7 @@ export class HolderSearch {
   constructor(settings: OpenSettings, onFailure: (error: Error) => void) {
     this.settings = settings
     this.#data = settings.host.data
+    this.#directory = new PinnedFiles([this.#data])
     this.#allowsExit = settings.allowsExit
     this.#onFailure = onFailure
   }
@@ -46,6 +50,7 @@ export class HolderSearch {
     let electionMs = Number.NEGATIVE_INFINITY
     let refusal: HostStartError | undefined
     while (!this.#isClosed && systemClock.now() < deadlineMs) {
+      this.#directory.check()
       const connection = await HolderConnection.open(this.#data, {
         kind: 'hello',
         guest: this.guest,

@@ -276,3 +276,19 @@ t.test('shared store: its last holder cannot be looked up, and stays silent → 
   await open(t, data)
   t.ok(Date.now() - touched.getTime() >= 20_000)
 })
+
+await t.test('shared: the directory is swapped, and its holder closes → a guest waits until its own is back', async t => {
+  const folder = temporaryDirectory(t)
+  const [data, away] = [join(folder, 'data'), join(folder, 'away')]
+  const warnings: string[] = []
+  const holder = await open(t, data)
+  const guest = await open(t, data, { log: { ...silentLog, warn: (_, text) => warnings.push(text) } })
+  await guest.bucket('b').set('k', 'own')
+  renameSync(data, away)
+  mkdirSync(data)
+  await holder.close().catch(() => {})
+  await until('the guest warns', () => warnings.some(text => text.includes('was replaced while in use')))
+  t.strictSame(readdirSync(data), [])
+  renameSync(away, data)
+  t.equal((await guest.bucket('b').get('k'))?.value, 'own')
+})
