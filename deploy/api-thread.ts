@@ -6,7 +6,7 @@ import type { Audit } from '../model/audit/audit.ts'
 import { operationRoutes } from '../ops/admin-routes.ts'
 import { Admin } from '../ops/admin.ts'
 import { EventFeed, idsBegin } from '../ops/cluster/events.ts'
-import { readinessOf } from '../ops/cluster/readiness.ts'
+import { readinessOf, withStall } from '../ops/cluster/readiness.ts'
 import { StoreCore, type StoreCoreFigures } from '../api/client/store-core.ts'
 import { HostProbe } from '../ops/cluster/host-probe.ts'
 import { observeRing } from '../ops/cluster/ring-metrics.ts'
@@ -49,12 +49,7 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   const admin = new Admin({ core, host: host.name, isOpen: host.token === '' })
   const connection = await doorConnection(settings, `carillon door ${host.name} ${seat.name}`)
   const feed = new EventFeed(() => systemClock.wallMs(), idsBegin(Math.random))
-  let beats: Cancellable
-  const beat = (): void => {
-    feed.beat(systemClock.now())
-    beats = systemClock.after(untilNextMs(systemClock.now(), feedBeatMs), beat)
-  }
-  beat()
+  const beats = startBeats(feed)
   await bus.ready()
   const audit = auditOf(seat)
   const gate = new Gate(host.token, settings.users, certificateSecretOf(host))
@@ -64,7 +59,8 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
     adminDoor.follow(view)
   })
   const probe = new HostProbe({ core, host: host.name, threads: settings.threads, clock: systemClock, log: seat.log, metrics })
-  const readiness = () => readinessOf(core.view, host.name, probe)
+  let stall: string | undefined
+  const readiness = () => withStall(readinessOf(core.view, host.name, probe), stall)
   metrics.observe('host_ready', 'Whether this host is ready, as /readyz says: 1 or 0', () => Number(readiness().ready))
   observeRing(metrics, () => core.view)
   probe.start()
@@ -86,6 +82,7 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
     command(name, argument) {
       if (name === 'port') return port
       if (name === 'readiness') return readiness()
+      if (name === 'stall') return void (stall = argument as string | undefined)
       if (name === 'links') return bus.connections()
       if (name === 'load') return httpLoadOf(clients)
       if (name === 'tls') {
@@ -111,6 +108,16 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
     await traces.close()
   }
 })
+
+function startBeats(feed: EventFeed): Cancellable {
+  let timer: Cancellable
+  const beat = (): void => {
+    feed.beat(systemClock.now())
+    timer = systemClock.after(untilNextMs(systemClock.now(), feedBeatMs), beat)
+  }
+  beat()
+  return { cancel: () => timer.cancel() }
+}
 
 function openAdminDoor(
   host: HostSettings,

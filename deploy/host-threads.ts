@@ -32,6 +32,7 @@ import type { Fault as Injection } from './threads/fault-injection.ts'
 import { type HostUse, hostUse } from './threads/host-use.ts'
 import { embeddedHeapOf, hostHeapOf } from './threads/thread-heaps.ts'
 import { auditNote } from '../ops/audit/thread-audit.ts'
+import { withStall } from '../ops/cluster/readiness.ts'
 import type { HostLog } from '../ops/log/host-log.ts'
 import { usersAccepted, usersChanged } from './security/host-users.ts'
 import { HostRelays } from './nats/host-relays.ts'
@@ -129,6 +130,7 @@ export class HostThreads {
   #renewedTls: TlsMaterial | undefined
   #users: readonly User[] | undefined
   #fullShare = 0
+  #stall: string | undefined
   #isAside = true
   #takesGuests = false
   httpPort: number
@@ -217,6 +219,7 @@ export class HostThreads {
 
   async #startGroup(): Promise<void> {
     await this.#group.start()
+    this.tellStall(this.#stall)
     this.httpPort = (await this.#group.thread('api')?.command('port', undefined, patience.stepMs)) as number
   }
 
@@ -296,7 +299,7 @@ export class HostThreads {
   async readiness(): Promise<HostReadiness> {
     if (this.#isEmbedded) {
       const missing = this.#group.threads().flatMap(({ name, state }) => (state === 'running' ? [] : [`${name} is ${state}`]))
-      return { ready: missing.length === 0, missing, serves: missing.length === 0 }
+      return withStall({ ready: missing.length === 0, missing, serves: missing.length === 0 }, this.#stall)
     }
     try {
       return (await this.#group.thread('api')?.command('readiness', undefined, readinessMsMax)) as HostReadiness
@@ -375,6 +378,13 @@ export class HostThreads {
     await Promise.all(running.map(thread => thread.command('room', fullShare, patience.stepMs)))
   }
 
+  /** See `withStall`. An api thread that is starting learns it later. */
+  tellStall(stall: string | undefined): void {
+    this.#stall = stall
+    const api = this.#group.thread('api')
+    if (api?.state === 'running') api.command('stall', stall, patience.stepMs).catch(() => {})
+  }
+
   /** Tells other hosts and clients whether to avoid this one. A system thread that is being replaced learns it later. */
   async standAside(isAside: boolean): Promise<void> {
     this.#isAside = isAside
@@ -420,6 +430,7 @@ export class HostThreads {
     const thread = this.#group.thread(name)
     const room = name.startsWith('data-') && this.#fullShare > 0 ? this.#fullShare : undefined
     const guests = name === guestDoorThread && this.#takesGuests ? true : undefined
+    if (name === 'api') this.tellStall(this.#stall)
     if (name === 'system') void this.standAside(this.#isAside)
     for (const [command, argument] of Object.entries({ tls: this.#renewedTls, users: this.#users, room, guests })) {
       if (argument === undefined) continue

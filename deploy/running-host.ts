@@ -266,6 +266,7 @@ export class RunningHost implements Host {
       clock: systemClock,
       log: logOf(this.#log, 'storage'),
       metrics: this.#metrics,
+      onStall: why => this.#threads?.tellStall(why),
       warn: (code, text) => this.#embedding?.warn(code, text)
     })
   }

@@ -34,6 +34,7 @@ import { threadBus } from './threads/thread-bus.ts'
 import { bucketDefaultsOf, renewTls, type SystemThreadSettings } from './threads/thread-settings.ts'
 import { HeldDirectory } from '../storage/directory/held-directory.ts'
 import { stateFile } from '../storage/directory/state-files.ts'
+import { HeldClusterFile } from './disk/held-cluster-file.ts'
 import { keepFiles } from './disk/kept-files.ts'
 import type { Log } from '../runtime/log.ts'
 
@@ -67,8 +68,15 @@ function scaleSettingsOf(host: HostSettings): ScaleSettings | undefined {
   }
 }
 
-function keepOwnFiles(data: string, log: Log, metrics: MetricRegistry): () => void {
-  return keepFiles(new HeldDirectory(data), [stateFile(data, 'cluster'), stateFile(data, 'users')], log, metrics)
+function keepOwnFiles(
+  data: string,
+  log: Log,
+  metrics: MetricRegistry
+): { clusterFile: HeldClusterFile; stopKeeping: () => void } {
+  const held = new HeldDirectory(data)
+  const clusterFile = new HeldClusterFile(clusterFileIn(data), held)
+  const paths = [stateFile(data, 'cluster'), stateFile(data, 'users')]
+  return { clusterFile, stopKeeping: keepFiles(held, paths, log, metrics, () => clusterFile.catchUp()) }
 }
 
 /** Runs membership, ring and repair, which must never delay a request. */
@@ -76,7 +84,7 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
   spareAddressSpace()
   const { host } = settings
   const metrics = new MetricRegistry()
-  const stopKeeping = keepOwnFiles(host.data, logOf(seat.log, 'storage'), metrics)
+  const { clusterFile, stopKeeping } = keepOwnFiles(host.data, logOf(seat.log, 'storage'), metrics)
   const bus = await threadBus(settings, seat.name, 'a', seat.log)
   const main: Ref<HostMessage> = refTo(addressOf(threadAddressOf(host.name, 'main'), 'host'))
   const left = (): void => system.signal<HostMessage>(main, { kind: 'left' })
@@ -103,7 +111,7 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
     clock: systemClock,
     random: systemRandom(),
     bus,
-    resources: { ...resources, isAside: () => isAside },
+    resources: { ...resources, clusterFile, isAside: () => isAside },
     log: logOfActors(seat.log),
     metrics,
     incarnationBase: seat.incarnationBase,
@@ -150,7 +158,7 @@ function resourcesOf(
   run: RunPort,
   settle: EpochsPort['settle'],
   users: UsersFile
-): SystemResources {
+): Omit<SystemResources, 'clusterFile'> {
   const { host } = settings
   return {
     clusterName: host.cluster,
@@ -184,7 +192,6 @@ function resourcesOf(
     healAfterMs: host.healAfterMs,
     diskHighWater: host.storageHighWater,
     defaults: bucketDefaultsOf(host),
-    clusterFile: clusterFileIn(host.data),
     run,
     epochs: { unsettled: settings.unsettled, settle },
     users,

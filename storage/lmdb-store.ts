@@ -12,6 +12,7 @@ import type { Summary } from '../model/repair/summary.ts'
 import { CommitLog } from './log/commit-log.ts'
 import type { CommitLogOwner, SealedSegment } from './log/commit-log-owner.ts'
 import { tableRange } from './table/spacers.ts'
+import { failureOf, PinnedFiles } from './directory/pinned-files.ts'
 import { diskOperations, type FileOperations } from './file-operations.ts'
 import { HotCache, type HotCacheFigures, Slabs } from './hot-cache.ts'
 import { logExtension, segmentNameOf } from './log/log-segment.ts'
@@ -33,7 +34,15 @@ import {
 } from './record-store.ts'
 import type { ReadCacheWriter } from './read-cache.ts'
 import { RefusedWrites } from './refused-writes.ts'
-import { logDirectory, openTableForReading, tableMapOf, tableRecord, type Table, tablePrefixCharacters } from './table/table.ts'
+import {
+  logDirectory,
+  openTableForReading,
+  tableDirectory,
+  tableMapOf,
+  tableRecord,
+  type Table,
+  tablePrefixCharacters
+} from './table/table.ts'
 import { TablePrefetcher } from './table/table-prefetcher.ts'
 import { directoryStampOf, stepRecords, TableSummaries } from './table/table-summaries.ts'
 import type { TableWriterPort } from './table/table-writer-protocol.ts'
@@ -167,7 +176,8 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#summaries = new TableSummaries(directoryStampOf(options.directory), this.#format)
     this.#thread = options.thread
     this.#tableWriter = options.tableWriter
-    options.tableWriter.onOrder?.(order => (order === 'reopen' ? this.#reopen(options) : this.#emptyLog()))
+    const folders = new PinnedFiles([options.directory, tableDirectory(options.directory)])
+    options.tableWriter.onOrder?.(order => (order === 'reopen' ? this.#reopen(options, folders) : this.#emptyLog()))
     options.tableWriter.onHalt?.(why => {
       this.#halted = why
       if (why !== undefined) this.#moved?.()
@@ -249,12 +259,21 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     }
   }
 
-  /** The new file holds the same as the old one. A failure is thrown at once and ends the thread, which would read stale records. */
-  #reopen({ directory }: LmdbStoreOptions): Promise<void> {
+  /**
+   * The new file holds the same as the old one. A failure is thrown at once and ends the thread, which would read stale records.
+   * @returns undefined while the folders are away. Until they are back, the old file and the memory table have every record
+   */
+  #reopen({ directory }: LmdbStoreOptions, folders: PinnedFiles): Promise<void> | undefined {
     if (this.#released) return Promise.resolve()
     const old = this.#table
     this.#endView()
-    this.#table = openTableForReading(directory)
+    try {
+      folders.check()
+      this.#table = openTableForReading(directory)
+    } catch (error) {
+      if (failureOf(() => folders.check()) === undefined) throw error
+      return undefined
+    }
     this.#readRange = rangeReader(this.#table)
     this.#log.dropSpares(0)
     return this.prefetcher.settled().then(() => old.close())

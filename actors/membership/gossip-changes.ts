@@ -13,6 +13,9 @@ const counters = {
 
 /** Lets `ringStep` decide, and carries out what it returns. */
 export function takeRingEvent(state: GossipState, event: RingEvent, context: GossipContext): void {
+  const isDeferred = (): boolean => event.kind === 'advance' && context.resources.clusterFile.isDeferred === true
+  // A restart would forget the step. A later round takes it.
+  if (isDeferred()) return
   const before = state.own
   const input = {
     own: before,
@@ -26,6 +29,10 @@ export function takeRingEvent(state: GossipState, event: RingEvent, context: Gos
   state.own = own
   // The promise is on disk before the row that reports it exists.
   if (own.promised !== before.promised) save(state, context)
+  if (isDeferred()) {
+    state.own = before
+    return save(state, context)
+  }
   if (own.promised !== before.promised || own.closing !== before.closing) state.isViewStale = true
   if (own.copied !== before.copied || own.closing !== before.closing) publishSoon(state, context)
   for (const row of written) {

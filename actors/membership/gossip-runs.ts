@@ -199,7 +199,7 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
     return answer('passed', claim.isHeld && claim.table !== state.tableDigest ? { table: state.table } : {})
   state.run.known.set(member.uid, theirs)
   if (known?.id !== theirs.id) save(state, context)
-  return claim.stage === 'confirmed' || answer('recorded')
+  return claim.stage === 'confirmed' || context.resources.clusterFile.isDeferred === true || answer('recorded')
 }
 
 export function takeVerdict(state: GossipState, message: Verdict, context: GossipContext): void {

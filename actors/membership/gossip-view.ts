@@ -43,7 +43,8 @@ export function publish(state: GossipState, context: GossipContext): void {
     context.signal(keeper, { kind: 'members', members, cluster, moving, closing: state.own.closing, ...more })
   }
   if (state.isFileStale || state.isTableStale) save(state, context)
-  state.isViewStale = false
+  // Steps of a ring change wait for the file, so the next round has to try again.
+  state.isViewStale = context.resources.clusterFile.isDeferred === true
   state.isTableStale = false
   state.isFileStale = false
 }

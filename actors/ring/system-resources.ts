@@ -84,6 +84,8 @@ export interface ClusterFile {
   save(state: ClusterState): void
   /** Why a save is bound to fail now. A failed save crashes the gossip agent, so it refuses changes that can wait. */
   refusal?(): Fault | undefined
+  /** The last state is only in memory until the host's directory is back. Meanwhile no other host may rely on it. */
+  readonly isDeferred?: boolean
 }
 
 /** The runs that the host's directory lists, and what happens to the host if the others contradict them. */

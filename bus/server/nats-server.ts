@@ -60,6 +60,8 @@ export interface NatsServerOptions {
   readonly cluster: string
   /** A folder for this server only. It is created if absent, and closed to other users. */
   readonly directory: string
+  /** Called before each start and reload. If it throws, that fails, and the folder is left alone. */
+  readonly prepare?: () => Promise<void>
   /** Default 127.0.0.1. The monitor always listens on 127.0.0.1. */
   readonly bindHost?: string
   /** Address announced to other servers and clients instead of `bindHost`. */
@@ -261,10 +263,8 @@ export class NatsServer {
 
   async #launch(): Promise<void> {
     const { directory, binary } = this.#options
-    await mkdir(directory, { recursive: true, mode: 0o700 })
-    await chmod(directory, 0o700)
-    for (const file of await readdir(directory)) if (file.endsWith('.ports')) await rm(join(directory, file), { force: true })
     const configFile = await this.#writeConfig(this.#ports)
+    for (const file of await readdir(directory)) if (file.endsWith('.ports')) await rm(join(directory, file), { force: true })
     const running = launch(binary.path, configFile, this.#ports, line => this.#options.onLog?.(line))
     this.#running = running
     void running.ended.then(exit => {
@@ -283,6 +283,9 @@ export class NatsServer {
 
   async #writeConfig(ports: NatsPorts): Promise<string> {
     const { directory, name, cluster, routeSecrets = [], application, advertise, gateway, servesOwnClients } = this.#options
+    await this.#options.prepare?.()
+    await mkdir(directory, { recursive: true, mode: 0o700 })
+    await chmod(directory, 0o700)
     const config: NatsConfig = {
       serverName: name,
       cluster,

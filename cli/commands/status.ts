@@ -90,7 +90,7 @@ export function define(command: Command, terminal: Terminal): void {
       } else {
         const repair = work === undefined ? [] : [labelled(terminal.output, 'repair      ', repairText(repairOf(work)))]
         const lines = [
-          ...headlines(terminal, about, ring, margin, healthy),
+          ...headlines(terminal, about, ring, margin, { healthy, reasons }),
           ...dataLines(terminal, about.hosts),
           ...clockLines(terminal, about.hosts),
           ...repair,
@@ -132,8 +132,10 @@ function headlines(
   { cluster, hosts, datacenters }: ClusterShown,
   ring: RingShown,
   margin: Margin,
-  isHealthy: boolean
+  { healthy, reasons }: ClusterHealth
 ): string[] {
+  // The ring counts an unready host as an owner, although its requests may fail.
+  const assurance = reasons.some(({ code }) => code === 'host_unready') ? '' : ', but every key can be read and written'
   const up = hosts.filter(host => host.state === 'up').length
   const present = hosts.filter(host => host.state !== 'removed' && host.state !== 'left').length
   const health =
@@ -143,11 +145,7 @@ function headlines(
           'red',
           `${Math.ceil((100 * margin.belowQuorum) / ring.partitions)} % of the keys cannot be read or written`
         )
-      : painted(
-          output,
-          isHealthy ? 'green' : 'yellow',
-          isHealthy ? 'healthy' : 'needs attention, but every key can be read and written'
-        )
+      : painted(output, healthy ? 'green' : 'yellow', healthy ? 'healthy' : `needs attention${assurance}`)
   const copies = ring.owners[0]?.length ?? 0
   const place = datacenters.length > 1 ? ` in ${datacenters.length} datacenters` : ''
   return [

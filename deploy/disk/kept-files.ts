@@ -12,11 +12,19 @@ export const fileCheckMs = 1_000
 /**
  * Writes a thread's small files again if another program removes or changes them. They are read only at a start, which would
  * otherwise lack users or the properties of buckets.
+ * @param catchUp saves what had to wait while the directory was away
  * @returns a function that checks them a last time, and stops
  */
-export function keepFiles(held: HeldDirectory, paths: readonly string[], log: Log, metrics: Metrics): () => void {
+export function keepFiles(
+  held: HeldDirectory,
+  paths: readonly string[],
+  log: Log,
+  metrics: Metrics,
+  catchUp?: () => void
+): () => void {
   const rewrites = metrics.counter('files_rewritten_total', 'Small files that were removed or changed, and written again')
   const rewrite = (): void => {
+    catchUp?.()
     for (const { path, content, stats } of held.changedFiles()) {
       replaceFile(path, content, stats.mode & 0o777)
       rewrites.add()

@@ -18,6 +18,8 @@ export interface TableWatchOptions {
   readonly metrics: Metrics
   /** Warns the program that embeds the host, if there is one. */
   readonly warn: (code: string, text: string) => void
+  /** Called with the reason when a stall begins, and without one when it ends. */
+  readonly onStall?: (why: string | undefined) => void
 }
 
 /** Reports a table that takes no writes. While the host's files are not in place, it also has the data threads refuse writes. */
@@ -64,11 +66,12 @@ export class TableWatch {
   }
 
   #report(stall: TableStall | undefined): void {
-    const { table, log, warn } = this.#options
+    const { table, log, warn, onStall } = this.#options
     const isKnown = stall?.cause === this.#stall?.cause
     this.#stall = stall
     if (isKnown) return
     const [finding] = stallFindings(stall)
+    onStall?.(finding?.detail)
     if (finding === undefined) {
       table.halt(undefined)
       return log.info({}, 'the table can be written again')

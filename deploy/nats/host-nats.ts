@@ -12,6 +12,7 @@ import { KindCounters } from '../../runtime/metrics/kind-figures.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
+import { PinnedFiles } from '../../storage/directory/pinned-files.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import { type HostCertificate, natsDirectoryOf } from '../security/host-certificate.ts'
 import { routeSecretsOf, withCertificates } from '../security/host-secrets.ts'
@@ -161,11 +162,16 @@ export async function startHostNats({
       { ...binary },
       'other users of this machine can stop this nats-server: install 2.11.17, 2.12.8 or a later release'
     )
+  const data = new PinnedFiles([settings.data])
   const server = await NatsServer.start({
     binary,
     name,
     cluster,
     directory: natsDirectoryOf(settings),
+    async prepare() {
+      data.check()
+      await certificate?.restoreCopies()
+    },
     bindHost: bind,
     ports: { client: anyPort(natsPort), route: anyPort(routePort), monitor: anyPort(monitorPort) },
     routes: routesOf(settings),

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { join, dirname } from 'node:path'
 import type { NatsServer } from '../../bus/server/nats-server.ts'
@@ -5,6 +6,7 @@ import type { ServerTlsFiles, TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
+import { failureOf, PinnedFiles } from '../../storage/directory/pinned-files.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import type { HostThreads } from '../host-threads.ts'
 import { renewTls } from '../threads/thread-settings.ts'
@@ -21,10 +23,17 @@ async function copyForServer(directory: string, { material, asksClients }: HostT
   await mkdir(directory, { recursive: true, mode: 0o700 })
   const folder = await mkdtemp(join(directory, prefix))
   const files = { caFile: join(folder, 'ca.pem'), certFile: join(folder, 'cert.pem'), keyFile: join(folder, 'key.pem') }
-  await writeFile(files.caFile, material.ca, { mode: 0o600 })
-  await writeFile(files.certFile, material.cert, { mode: 0o600 })
-  await writeFile(files.keyFile, material.key, { mode: 0o600 })
-  return { ...files, asksClients }
+  const copies = { ...files, asksClients }
+  await writeMissing(copies, material)
+  return copies
+}
+
+async function writeMissing(files: ServerTlsFiles, material: HostTls['material']): Promise<void> {
+  await mkdir(dirname(files.certFile), { recursive: true, mode: 0o700 })
+  for (const part of ['ca', 'cert', 'key'] as const) {
+    const path = files[`${part}File`]
+    if (!existsSync(path)) await writeFile(path, material[part], { mode: 0o600 })
+  }
 }
 
 /** Removes all copies except those in use. @param used undefined if none is in use */
@@ -42,6 +51,7 @@ export class HostCertificate {
   readonly asksClients: boolean
   readonly #renewal: TlsRenewal
   readonly #directory: string
+  readonly #data: PinnedFiles
   #tls: HostTls
   #files: ServerTlsFiles | undefined
   #nats: NatsServer | undefined
@@ -52,6 +62,7 @@ export class HostCertificate {
     this.material = { ...tls.material }
     this.asksClients = tls.asksClients
     this.#directory = natsDirectoryOf(host)
+    this.#data = new PinnedFiles([host.data])
     this.#renewal = new TlsRenewal({ host, tls, clock: systemClock, log, metrics, use: renewed => this.#use(renewed) })
   }
 
@@ -65,6 +76,11 @@ export class HostCertificate {
     this.#files = await copyForServer(this.#directory, this.#tls)
     await removeOtherCopies(this.#directory, this.#files)
     return this.#files
+  }
+
+  /** Writes the copies in use again if another program has removed them. The server reads them at each reload. */
+  async restoreCopies(): Promise<void> {
+    if (this.#files !== undefined) await writeMissing(this.#files, this.#tls.material)
   }
 
   /** @param nats undefined if the host uses external NATS servers */
@@ -84,7 +100,7 @@ export class HostCertificate {
 
   /** Call after the nats-server has ended. */
   async removeCopies(): Promise<void> {
-    await removeOtherCopies(this.#directory, undefined)
+    if (failureOf(() => this.#data.check()) === undefined) await removeOtherCopies(this.#directory, undefined)
   }
 
   /** The nats-server comes first, because only it may refuse. In that case, nothing has changed yet. */
@@ -96,6 +112,7 @@ export class HostCertificate {
   }
 
   async #reload(nats: NatsServer, tls: HostTls): Promise<void> {
+    this.#data.check()
     const files = await copyForServer(this.#directory, tls)
     try {
       await nats.reload({ tls: files })

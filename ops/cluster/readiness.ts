@@ -26,6 +26,11 @@ export function readinessOf(view: RingView | undefined, host: string, probed?: P
   return { ready: missing.length === 0, missing, serves: own.length === 0 }
 }
 
+/** Like a full disk, a table that takes no writes leaves the host serving. @param stall why it takes none; undefined if it does */
+export function withStall(readiness: HostReadiness, stall: string | undefined): HostReadiness {
+  return stall === undefined ? readiness : { ...readiness, ready: false, missing: [stall, ...readiness.missing] }
+}
+
 /** Reasons why this host cannot serve requests, regardless of other hosts. */
 function ownMissing({ hosts }: RingView, host: string, probed: Probed | undefined): string[] {
   const self = hosts.find(({ name }) => name === host)

@@ -149,7 +149,15 @@ function readyFindings(about: ClusterShown): Finding[] {
     const named = host === null ? [] : [host]
     const text = host !== null && detail.startsWith(`${host}: `) ? detail.slice(host.length + 2) : detail
     if (code === 'host_unready')
-      return [{ severity: 'problem', code, hosts: named, detail: text, remedy: 'look at its log, and restart it if this stays' }]
+      return [
+        {
+          severity: 'problem',
+          code,
+          hosts: named,
+          detail: text,
+          remedy: 'follow its other findings; if it has none, look at its log, and restart it if this stays'
+        }
+      ]
     if (code === 'actor_crashing') return [{ severity: 'problem', code, hosts: named, detail: text, remedy: crashRemedy(host!) }]
     if (code === 'founding') return [{ severity: 'warning', code, hosts: [], detail: text, remedy: 'start the other hosts' }]
     if (code === 'datacenter_leaving') {

@@ -57,7 +57,8 @@ export interface TableWriterPort {
   seal(segment: SealedSegment, recycle: boolean, onResult: (fault: Fault | undefined, spare: string | undefined) => void): void
   /** Writes the removed file of a segment again, unless that is in the table. For a thread that ends while the table is stalled. */
   putBack?(segment: SealedSegment): void
-  onOrder?(obey: (order: StoreOrder) => Promise<void>): void
+  /** @param obey returns undefined if it cannot obey yet. It is then called again, and all later replies wait for it */
+  onOrder?(obey: (order: StoreOrder) => Promise<void> | undefined): void
   onHalt?(halt: (why: Fault | undefined) => void): void
   recount(partition: number, done: (outcome: Recount, after: Key | undefined) => void): void
 }
@@ -78,21 +79,41 @@ export interface MessageTransport {
   on(event: 'message', listener: (message: any) => void): unknown
 }
 
+/** Pause before a store is again given an order that it could not obey. */
+const orderRetryMs = 100
+
+/** @param take returns false if the item, and all after it, must wait */
+function retriedInOrder<T>(take: (item: T) => boolean): (item: T) => void {
+  const queue: T[] = []
+  const drain = (): void => {
+    while (queue.length > 0 && take(queue[0]!)) queue.shift()
+    if (queue.length > 0) setTimeout(drain, orderRetryMs).unref()
+  }
+  return item => {
+    if (queue.push(item) === 1) drain()
+  }
+}
+
 /** Connects through `port`, whose other end belongs to the table writer. */
 export function connectTableWriter(port: MessageTransport): TableWriterClient {
   const waiting = new Map<number, (reply: TableWriterReply) => void>()
   let ids = 0
-  let obey: (order: StoreOrder) => Promise<void> = () => Promise.resolve()
+  let obey: (order: StoreOrder) => Promise<void> | undefined = () => Promise.resolve()
   let halt: ((why: Fault | undefined) => void) | undefined
-  port.on('message', (reply: TableWriterReply | StoreOrder | Halt) => {
-    if (typeof reply === 'string') {
-      void obey(reply).then(() => port.postMessage(reply))
-      return
-    }
-    if (reply.kind === 'halt') return halt?.(reply.fault)
+  const take = (reply: TableWriterReply | StoreOrder): boolean => {
+    if (typeof reply === 'string') return obey(reply)?.then(() => port.postMessage(reply)) !== undefined
     const onResult = waiting.get(reply.id)
     if (reply.kind !== 'stalled' && reply.kind !== 'damaged') waiting.delete(reply.id)
     onResult?.(reply)
+    return true
+  }
+  const takeInOrder = retriedInOrder(take)
+  port.on('message', (reply: TableWriterReply | StoreOrder | Halt) => {
+    if (typeof reply === 'string') takeInOrder(reply)
+    else if (reply.kind === 'halt') halt?.(reply.fault)
+    // These repeat without limit, and do not depend on which table is open.
+    else if (reply.kind === 'stalled') take(reply)
+    else takeInOrder(reply)
   })
   return {
     seal(segment, recycle, onResult) {

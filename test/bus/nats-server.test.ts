@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmod, mkdir, readFile, stat, symlink, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { createConnection, createServer } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -15,6 +15,7 @@ import { type NatsExit, NatsServer } from '../../bus/server/nats-server.ts'
 import { subjectScheme } from '../../bus/subjects/subject.ts'
 import { makeCertificates } from '../../deploy/security/certificates.ts'
 import { contractCodec, envelopeTo, numberedMessage, Recorder } from '../contract/bus-harness.ts'
+import { rejectsWith } from '../patterns.ts'
 import { anyPorts, folderFor, natsBinary, natsServerFor, ownPorts, routesOf } from './nats-fixture.ts'
 
 function listens(port: number): Promise<boolean> {
@@ -347,4 +348,17 @@ t.test('nats-server: its program has another name → it starts, and its ports a
   await symlink(installed.path, path)
   const server = await natsServerFor(t, { binary: await findNatsServer(path, '') })
   t.ok(await listens(server.ports.client))
+})
+
+t.test('nats-server: its folder is removed → a reload writes it again, unless `prepare` fails', async t => {
+  const directory = await folderFor(t)
+  let prepared = (): Promise<void> => Promise.resolve()
+  const server = await natsServerFor(t, { directory, prepare: () => prepared() })
+  await rm(directory, { recursive: true })
+  await server.reload()
+  t.equal((await stat(directory)).mode & 0o777, 0o700)
+  await rm(directory, { recursive: true })
+  prepared = () => Promise.reject(new Error('moved'))
+  await rejectsWith(t, server.reload(), { message: 'moved' })
+  await rejectsWith(t, stat(directory), { code: 'ENOENT' })
 })

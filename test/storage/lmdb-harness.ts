@@ -79,7 +79,7 @@ export class LmdbHarness implements StoreHarness {
       directory: this.directory,
       thread: 0,
       generation: this.#generation,
-      tableWriter: { ...tableWriterOf(writer), onOrder: obey => void (this.tell = obey) },
+      tableWriter: { ...tableWriterOf(writer), onOrder: obey => void (this.tell = async order => obey(order)) },
       files: this.files,
       ...this.#options
     })
