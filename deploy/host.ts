@@ -9,7 +9,7 @@ import { HostLog } from '../ops/log/host-log.ts'
 import type { Log } from '../runtime/log.ts'
 import { systemClock } from '../runtime/time/system-clock.ts'
 import { identityIn, openIdentity } from '../storage/directory/host-identity.ts'
-import { checkGeneration } from '../storage/log/log-position.ts'
+import { checkGeneration, checkMissingTable } from '../storage/log/log-position.ts'
 import { renameStateFiles } from '../storage/directory/state-files.ts'
 import { checkCopiedTable } from '../storage/table/table-check.ts'
 import { tableDirectory } from '../storage/table/table.ts'
@@ -18,7 +18,7 @@ import type { HostSettings, SettingName } from './configuration/configuration-sc
 import { type HostLogger, logInto } from './configuration/host-logger.ts'
 import { logToErrors } from './configuration/log-output.ts'
 import { lockData } from './disk/data-lock.ts'
-import { claimForProgram, departureOf, peersOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
+import { claimForProgram, departureOf, isAloneIn, peersOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
 import { dataFailure } from './disk/data-room.ts'
 import { checkRoom, dataThreadsOf, type Spelling } from './disk/host-room.ts'
 import { setAsideIfHealed } from './disk/set-aside.ts'
@@ -129,6 +129,11 @@ async function run(
       if (!isEmbedded && last?.name === settings.name && last.cluster === settings.cluster)
         await setAsideIfHealed(settings.data, log)
       checkGeneration(settings.data, last?.generation)
+      const warning = existsSync(table) ? undefined : checkMissingTable(settings.data, isEmbedded || isAloneIn(settings.data))
+      if (warning !== undefined) {
+        log.warn({}, warning)
+        embedding?.warn('CARILLON_FILES_MOVED', warning)
+      }
       if (last?.clean === false && last.origin !== origin()) await checkCopy(settings.data, log)
       // An existing member of a cluster keeps its files' names, so that it can go back to the release before.
       // So does a store that a command opens, since its program may still use that release.

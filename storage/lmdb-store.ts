@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
@@ -449,11 +448,12 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
-    await new Promise<void>(resolve => this.#log.close(resolve))
+    const left = await new Promise<readonly SealedSegment[]>(resolve => this.#log.close(resolve))
     // A stuck table writer must not delay the shutdown: the next start recovers the rest.
     if (this.#moving.size > 0 && (this.#stalled ?? this.#halted) === undefined)
       await new Promise<void>(resolve => (this.#moved = resolve))
-    for (const segment of this.#moving) if (!existsSync(segment.path)) this.#tableWriter.putBack?.(segment)
+    for (const segment of this.#moving) this.#tableWriter.putBack?.(segment, true)
+    for (const segment of left) this.#tableWriter.putBack?.(segment, false)
     this.#released = true
     this.#endView()
     await this.prefetcher.close()

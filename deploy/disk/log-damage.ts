@@ -55,6 +55,14 @@ export class LogDamage implements DamageListener {
     if (++this.#repaired === 1) this.#warn({ ...this.facts(), files: 0 })
   }
 
+  unsaved(failures: readonly string[]): void {
+    const { log, warn, data } = this.#options
+    const text =
+      'acknowledged writes may be lost, because files of the commit log are gone or damaged, and cannot be written again'
+    log.error({ damage: failures[0], places: failures.length }, text)
+    warn(`in ${data}, ${text}`)
+  }
+
   recovered(): void {
     this.#kept = readdirSync(this.#folder).filter(file => file.endsWith(damagedExtension))
     this.#warn({ ...this.facts(), repairs: 0 })

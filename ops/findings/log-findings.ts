@@ -31,7 +31,7 @@ export function stallFindings(stall: TableStall | undefined): Omit<Finding, 'hos
           code: 'files_moved',
           detail: `writes are refused, because ${stall.detail}`,
           remedy:
-            'move it back, or restart; if the only copy was deleted, take a backup first; see docs/storage.md#files-that-change-while-in-use'
+            'move it back, or restart if it is only a lock file; if the only copy was deleted, take a backup before you stop; see docs/storage.md#files-that-change-while-in-use'
         }
       : {
           code: 'table_stalled',

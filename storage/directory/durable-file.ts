@@ -11,6 +11,11 @@ import { HeldDirectory } from './held-directory.ts'
  */
 export function replaceFile(path: string, content: string | Uint8Array, mode = 0o666): void {
   HeldDirectory.checkAround(path)
+  replaceUnheldFile(path, content, mode)
+}
+
+/** Like `replaceFile`, for a caller that has made sure itself that the path leads into the right directory. */
+export function replaceUnheldFile(path: string, content: string | Uint8Array, mode = 0o666): void {
   const temporary = `${path}.new`
   const fd = openSync(temporary, 'w', mode)
   try {

@@ -27,6 +27,11 @@ export function pinDirectory(directory: string): PinnedFiles {
   return new PinnedFiles([directory, join(directory, 'lock.held')])
 }
 
+/** Identifies the locked file of a data directory, if there is one. */
+export function lockInode(directory: string): string | undefined {
+  return inodeAt(join(directory, 'lock.held'))
+}
+
 /** @returns what `check` throws, if anything */
 export function failureOf(check: () => void): Error | undefined {
   try {

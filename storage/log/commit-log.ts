@@ -1,6 +1,5 @@
-import { access } from 'node:fs'
 import { assert } from '../../model/assertion.ts'
-import type { CommitLogOptions, CommitLogOwner } from './commit-log-owner.ts'
+import type { CommitLogOptions, CommitLogOwner, SealedSegment } from './commit-log-owner.ts'
 import type { FileOperations } from '../file-operations.ts'
 import { Batch, settle, settleCommitted, undoUnsettled } from './log-batch.ts'
 import { canWriteDirectly, LogFile } from './log-file.ts'
@@ -68,7 +67,7 @@ export class CommitLog {
   readonly #idleTimer: NodeJS.Timeout
   #sealTimer: NodeJS.Timeout | undefined
   #nameTimer: NodeJS.Timeout | undefined
-  #closed: (() => void) | undefined
+  #closed: ((left: readonly SealedSegment[]) => void) | undefined
   /** Numbers of the segments that were planned and opened last. */
   #numbers = 0
   #opened = 0
@@ -78,14 +77,7 @@ export class CommitLog {
     this.#options = options
     this.#owner = owner
     this.#files = options.files
-    this.#handOver = new SegmentHandOver(options.files, options.lazyFlushMs, segment =>
-      owner.sealed({
-        path: segment.path,
-        number: segment.name.number,
-        bytes: segment.bytes,
-        copy: () => segment.copy(options.format)
-      })
-    )
+    this.#handOver = new SegmentHandOver(options.files, options.lazyFlushMs, segment => owner.sealed(this.#asSealed(segment)))
     this.#idleTimer = setTimeout(this.#markIdle, options.lazyFlushMs).unref()
     this.#planned = this.#plan()
     this.#gathering = this.#newBatch()
@@ -135,7 +127,7 @@ export class CommitLog {
   }
 
   /** Writes and flushes everything, hands over the last segment and closes the files. Nothing may be appended after that. */
-  close(done: () => void): void {
+  close(done: (left: readonly SealedSegment[]) => void): void {
     this.#closed = done
     this.#nextSegment()
     this.#wake()
@@ -179,10 +171,15 @@ export class CommitLog {
     clearTimeout(this.#idleTimer)
     clearTimeout(this.#nameTimer)
     this.dropSpares(0)
-    this.#handOver.stop()
+    const left = this.#handOver.stop().map(segment => this.#asSealed(segment))
     const done = this.#closed
     this.#closed = undefined
-    done()
+    done(left)
+  }
+
+  #asSealed(segment: LogFile): SealedSegment {
+    const { path, name, bytes } = segment
+    return { path, number: name.number, bytes, copy: () => segment.copy(this.#options.format) }
   }
 
   // ---- gathering
@@ -234,15 +231,15 @@ export class CommitLog {
     })
   }
 
-  /** Seals the segment early if its file is gone. The table writer then gets the records from memory. */
+  /** Seals the segment early if its file is gone, replaced or emptied. The table writer then gets the records from memory. */
   #watchName(segment: LogFile): void {
-    const checked = (error: Error | null): void => {
+    const checked = (isInPlace: boolean): void => {
       if (this.#segment !== segment) return
-      if (error !== null) this.sealPlanned()
+      if (!isInPlace) this.sealPlanned()
       this.#watchName(segment)
     }
     clearTimeout(this.#nameTimer)
-    this.#nameTimer = setTimeout(() => access(segment.path, checked), nameCheckMs).unref()
+    this.#nameTimer = setTimeout(() => void segment.isInPlace().then(checked), nameCheckMs).unref()
   }
 
   #armSeal(): void {

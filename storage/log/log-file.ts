@@ -1,5 +1,7 @@
-import { constants } from 'node:fs'
+import { constants, fstat, read } from 'node:fs'
+import { stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
 import { assert } from '../../model/assertion.ts'
 import { directFlag, syncDirectory, type FileOperations, writeWhole } from '../file-operations.ts'
 import {
@@ -83,6 +85,18 @@ export class LogFile {
     })
   }
 
+  /** Whether the path still leads to the open file, and that has its header. Log rotation replaces a file, or empties it. */
+  async isInPlace(): Promise<boolean> {
+    try {
+      const named = await stat(this.path, { bigint: true })
+      const open = await promisify(fstat)(this.fd, { bigint: true })
+      const { buffer } = await promisify(read)(this.fd, Buffer.alloc(segmentHeaderBytes), 0, segmentHeaderBytes, 0)
+      return named.ino === open.ino && buffer.equals(segmentHeader(this.name))
+    } catch {
+      return false
+    }
+  }
+
   /** Puts a durable end mark after the batches. */
   markEnd(files: FileOperations, done: Done): void {
     assert(this.flushedBytes === this.bytes, 'an end mark follows only durable batches')
@@ -95,14 +109,15 @@ export class LogFile {
     )
   }
 
-  /** A segment with the same effect, as one batch. Call it once all entries are settled. */
+  /** A segment with the same effect, as one batch with two end marks. Call it once all entries are settled. */
   copy(format: RecordFormat): Buffer {
     const entries = this.memory.partitions.flatMap(pairs => [...(pairs?.values() ?? [])])
     const batch = Buffer.alloc(entries.reduce((sum, { key, record }) => sum + entryBytes(key, record, format), batchHeaderBytes))
     let end = batchHeaderBytes
     for (const { partition, key, record } of entries) end = writeEntry(batch, end, partition, key, record, format)
     sealBatch(batch, end, this.seed, segmentHeaderBytes)
-    return Buffer.concat([segmentHeader(this.name), batch, endMark(this.seed, segmentHeaderBytes + end)])
+    const mark = endMark(this.seed, segmentHeaderBytes + end)
+    return Buffer.concat([segmentHeader(this.name), batch, mark, mark])
   }
 
   /** @param done called after each deletion was tried; files that could not be deleted stay in `replaces` */

@@ -15,7 +15,7 @@ import {
 } from './log-segment.ts'
 import { readSegment, type SegmentContent } from './segment-reader.ts'
 import { summariesStart, type TableChange } from '../table/table-summaries.ts'
-import { logDirectory, type Table } from '../table/table.ts'
+import { logDirectory, type Table, tableFiles } from '../table/table.ts'
 import { logFolderCheck } from './log-folder.ts'
 
 /** How much of the log the table holds. */
@@ -26,6 +26,8 @@ interface Position {
   readonly generation?: number | undefined
   /** By thread: the number of the last segment that was begun. */
   readonly numbers: Readonly<Record<number, number>>
+  /** By thread: the number of the last segment that is completely in the table, and follows no loss. Since 0.6.0. */
+  readonly done?: Readonly<Record<number, number>> | undefined
   /** The segment that was begun last. */
   readonly last?: { readonly name: SegmentName; readonly entries: number; readonly isDone: boolean }
   /** The first segment that has lost writes in the log that is being recovered. */
@@ -70,6 +72,22 @@ export function checkGeneration(directory: string, generation: number | undefine
     throw new Error(mixedFiles(directory, `${segmentFile(last)} is of a later run than the identity file`))
 }
 
+/**
+ * Call it before a table is created.
+ * @param isAlone no other host can refill this one
+ * @returns a warning if the directory has had a table
+ * @throws {Error} if the new table would use up the only copy of writes that the old one lacks
+ */
+export function checkMissingTable(directory: string, isAlone: boolean): string | undefined {
+  const log = logDirectory(directory)
+  if (!existsSync(log)) return undefined
+  const missing = `${tableFiles(directory).data} is missing`
+  if (isAlone && segmentsIn(directory).length > 0)
+    throw new Error(`${missing}, but the log has writes for it: move the table back, or move ${log} away to start without data`)
+  if (!readdirSync(log).some(isMark)) return undefined
+  return `${missing}, so the host starts with an empty table: see docs/storage.md#files-that-change-while-in-use`
+}
+
 /** Why a directory is refused, with the ways back. */
 function mixedFiles(directory: string, evidence: string): string {
   return `the files in ${directory} come from different times (${evidence}), as after a copy over a used directory or of a running host. Empty the directory, then put back a copy of the stopped host, let the host join its cluster again, or restore a backup. If this is the only copy, move ${logDirectory(directory)} away to open the table alone, which may lack writes. See docs/recovery.md#open-the-only-copy`
@@ -107,7 +125,12 @@ export class LogPosition {
     if (first !== markedStep || this.#isDamaged) return
     const evidence = await this.#mismatch(steps, segmentsIn(this.#directory))
     if (evidence !== undefined) throw new Error(mixedFiles(this.#directory, evidence))
-    if (steps.length === 1 && this.#position !== undefined) this.#marked = steps[0]
+    this.#marked = this.#position && steps.findLast(step => step <= this.#position!.step)
+  }
+
+  /** Whether the table has all of a segment. Its file may have been away and come back, and would then undo later writes. */
+  holds(name: SegmentName): boolean {
+    return this.#marked !== undefined && isDone(name, this.#position ?? firstPosition)
   }
 
   /** Reads a segment whose thread has ended. @param next the one after it in `segmentsIn` */
@@ -134,7 +157,8 @@ export class LogPosition {
     const commits = [this.#save({ ...begun, last: { name, entries, isDone: false } }), apply()]
     await Promise.allSettled(commits)
     await Promise.all(commits)
-    await this.#save({ ...begun, step: begun.step + 1, last: { name, entries, isDone: true } })
+    const done = loss === undefined ? { ...before.done, [name.thread]: name.number } : before.done
+    await this.#save({ ...begun, done, step: begun.step + 1, last: { name, entries, isDone: true } })
     await this.#moveMark()
   }
 
@@ -143,17 +167,13 @@ export class LogPosition {
    * @param thread undefined: all threads
    */
   async restart(generation: number | undefined, thread: number | undefined): Promise<void> {
-    const { step, numbers } = this.#position ?? firstPosition
+    const { step, numbers, done } = this.#position ?? firstPosition
+    const reset = (byThread: Position['done']): Position['numbers'] => (thread === undefined ? {} : { ...byThread, [thread]: 0 })
     try {
       await this.#moveMark()
-      await this.#save({ step: step + 1, generation, numbers: thread === undefined ? {} : { ...numbers, [thread]: 0 } })
-      if (this.#marked !== undefined) return await this.#moveMark()
-      for (const mark of [step + 1, markedStep]) {
-        this.#checkFolder()
-        await writeFile(this.#pathOf(mark), '')
-        await flushFolder(logDirectory(this.#directory))
-      }
-      this.#marked = step + 1
+      await this.#save({ step: step + 1, generation, numbers: reset(numbers), done: reset(done) })
+      this.#marked ??= step + 1
+      await this.#moveMark()
     } catch {
       // A host must start on a full disk too. Its files are then not checked at the next start.
       this.#marked = undefined
@@ -166,9 +186,9 @@ export class LogPosition {
     if (this.#position !== undefined) await this.#save(this.#position)
   }
 
-  /** If one mark was removed, this removes the other, with which the next start would be refused. Call it between segments. */
+  /** Updates the marks, which another program may have removed or put back. Call it between segments. */
   async repairMarks(): Promise<void> {
-    if (this.#marked !== undefined && this.#marks().length === 1) await this.#moveMark()
+    if (this.#marked !== undefined) await this.#moveMark()
   }
 
   /** @param steps those of the marks */
@@ -177,17 +197,18 @@ export class LogPosition {
     const { step, last } = this.#position
     const hasLast = last !== undefined && segments.some(name => bySegment(name, last.name) === 0)
     const mayLag = last === undefined || (last.isDone && hasLast)
+    const pending = segments.filter(name => !isDone(name, this.#position!))
     // Further marks do no harm without segments: a copy was laid over a host that had stopped cleanly.
     const fits = steps.includes(step) || (mayLag && steps.includes(step - 1))
-    if (!fits || (steps.length > 1 && segments.length > 0))
+    if (!fits || (steps.length > 1 && pending.length > 0))
       return `the table is at step ${step}, the log at ${steps.join(' and ') || 'none'}`
-    if (hasLast) {
+    if (hasLast && !isDone(last.name, this.#position)) {
       const file = segmentFile(last.name)
-      const { entries, hasEndMark, damage } = await readSegment(join(logDirectory(this.#directory), file), last.name)
+      const { entries, isCopy, damage } = await readSegment(join(logDirectory(this.#directory), file), last.name)
       // A copy from memory is whole, but has each key only once.
-      if (entries < last.entries && !hasEndMark && damage.length === 0) return `${file} is older than the table`
+      if (entries < last.entries && !isCopy && damage.length === 0) return `${file} is older than the table`
     } else if (last?.isDone === false) return `the table holds only a part of ${segmentFile(last.name)}, which is missing`
-    return gapIn(segments, this.#position)
+    return gapIn(pending, this.#position)
   }
 
   async #save(position: Position): Promise<void> {
@@ -198,23 +219,39 @@ export class LogPosition {
     this.#position = position
   }
 
-  /** Brings the mark to the table's step, or removes marks that cannot be trusted. Neither needs space on the disk. */
+  /** Brings the marks to the table's step, or removes them if they cannot be trusted. It also succeeds on a full disk. */
   async #moveMark(): Promise<void> {
     const { step } = this.#position ?? firstPosition
     this.#checkFolder()
-    const log = logDirectory(this.#directory)
     const marks = this.#marks()
-    if (this.#marked !== undefined && marks.length === 2) {
-      if (this.#marked === step && marks[1] === step) return
-      await rename(this.#pathOf(marks[1]!), this.#pathOf(step))
-      await flushFolder(log)
-      this.#marked = step
-      return
+    if (this.#marked === undefined) return await this.#removeMarks(marks)
+    const own = [step, this.#marked].find(mark => marks.includes(mark))
+    await this.#removeMarks(marks.filter(mark => mark !== own && mark !== markedStep))
+    if (own !== undefined && this.#marked !== step) {
+      await rename(this.#pathOf(own), this.#pathOf(step))
+      await flushFolder(logDirectory(this.#directory))
     }
-    this.#marked = undefined
+    this.#marked = step
+    try {
+      if (own === undefined) await this.#writeMark(step)
+      if (!marks.includes(markedStep)) await this.#writeMark(markedStep)
+    } catch {
+      // With only one of them, the next start would be refused.
+      await this.#removeMarks(this.#marks())
+    }
+  }
+
+  async #writeMark(mark: number): Promise<void> {
+    this.#checkFolder()
+    await writeFile(this.#pathOf(mark), '')
+    await flushFolder(logDirectory(this.#directory))
+  }
+
+  async #removeMarks(marks: readonly number[]): Promise<void> {
     for (const mark of marks) {
+      this.#checkFolder()
       await rm(this.#pathOf(mark), { force: true })
-      await flushFolder(log)
+      await flushFolder(logDirectory(this.#directory))
     }
   }
 
@@ -228,6 +265,10 @@ export class LogPosition {
     const file = segmentFile({ generation: 0, thread: markThread, number: step })
     return join(logDirectory(this.#directory), file.replace(logExtension, spareExtension))
   }
+}
+
+function isDone(name: SegmentName, { generation, done }: Position): boolean {
+  return name.generation === generation && name.number <= (done?.[name.thread] ?? 0)
 }
 
 /** Whether `a` comes before `b` in the log of one thread. */

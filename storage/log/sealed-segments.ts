@@ -3,7 +3,6 @@ import type { SegmentName } from './log-segment.ts'
 import { readSealedSegment, segmentContent, type SegmentContent } from './segment-reader.ts'
 import { segmentVerdict, type SegmentVerdict } from './segment-verdict.ts'
 import { replaceFile } from '../directory/durable-file.ts'
-import { failureOf } from '../directory/pinned-files.ts'
 
 /** Learns of damage in the log. Each text names a file and a place in it. */
 export interface DamageListener {
@@ -11,6 +10,8 @@ export interface DamageListener {
   lost(damage: readonly string[]): void
   /** A file was damaged, but no write is lost. */
   repaired(damage: readonly string[]): void
+  /** Writes were only in memory when their thread ended, and their segments could not be written again. */
+  unsaved?(failures: readonly string[]): void
   /** A recovery has ended, and has renamed the files that lost writes. */
   recovered(): void
 }
@@ -23,15 +24,14 @@ export interface SealedContent {
 }
 
 /** Longer than a segment's header, so recovery takes it for a segment that has lost all its writes. */
-const substitute = 'This segment of the commit log was removed while its host ran, before its writes had reached the table.\n'
+export const substitute =
+  'This segment of the commit log was removed while its host ran, before its writes had reached the table.\n'
 
 /**
  * Reads sealed segments for the table writer, one at a time. A data thread keeps a segment's records in memory until they are in
  * the table, so it is asked for a copy if `segmentVerdict` says so.
  */
 export class SealedSegments {
-  /** Paths of the segments that are not in the table yet. The file of any other must not return, or it would undo later writes. */
-  readonly waiting = new Set<string>()
   /** Threads that have ended and are not recovered yet, with whether one of their segments was left to recovery. */
   readonly #ended = new Map<number, boolean>()
   #awaited: { readonly thread: number; readonly take: (copy: Uint8Array | undefined) => void } | undefined
@@ -62,12 +62,6 @@ export class SealedSegments {
       this.#awaited = { thread, take }
       ask()
     })
-  }
-
-  /** See `TableWriterPort.putBack`. If the disk has no room for the copy, the substitute makes recovery report the loss. */
-  putBack(path: string, copy: Uint8Array): void {
-    if (!this.waiting.has(path)) return
-    if (failureOf(() => replaceFile(path, copy)) !== undefined) failureOf(() => replaceFile(path, substitute))
   }
 
   takeCopy(copy: Uint8Array | undefined): void {

@@ -31,10 +31,10 @@ export class SegmentHandOver {
     this.#advance()
   }
 
-  /** Stops. Waiting segments are left to the next start, which applies them in order. */
-  stop(): void {
+  /** Stops. @returns the waiting segments. They are left to the next start, which applies them in order. */
+  stop(): LogFile[] {
     clearTimeout(this.#timer)
-    this.#waiting.length = 0
+    return this.#waiting.splice(0)
   }
 
   readonly #advance = (): void => {

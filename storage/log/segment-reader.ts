@@ -25,7 +25,8 @@ export interface SegmentContent {
   readonly bytes: Buffer
   readonly batches: number
   readonly entries: number
-  readonly hasEndMark: boolean
+  /** It has two end marks, as only a whole `LogFile.copy` does. */
+  readonly isCopy: boolean
   /** Something was left out after the flushed part: unflushed batches, or remains from an earlier use of the file. */
   readonly tornTail: boolean
   /** Damage that loses no write: the header only repeats the file's name. */
@@ -121,6 +122,7 @@ export async function segmentContent(
   let batches = 0
   let entries = 0
   let hasEndMark = false
+  let endMarks = 0
   let at = segmentHeaderBytes
   for (const { start, end } of intact) {
     if (start > at) {
@@ -128,7 +130,8 @@ export async function segmentContent(
       damage.push(`${path}: damaged from byte ${at} to ${start}`)
     }
     hasEndMark = end === start + batchHeaderBytes
-    if (!hasEndMark) batches++
+    if (hasEndMark) endMarks++
+    else batches++
     const followsLoss = facts.followsLoss === true || damage.length > 0
     for (let from = start + batchHeaderBytes; from < end; ) {
       const entryEnd = readEntry(bytes, from, end, view)
@@ -154,7 +157,7 @@ export async function segmentContent(
     bytes,
     batches,
     entries,
-    hasEndMark,
+    isCopy: endMarks > 1,
     tornTail,
     flaws: header === undefined ? [] : [`${path}: ${header}`],
     damage

@@ -10,7 +10,13 @@ export type TableWriterRequest =
   /** The answer to `damaged`: see `SealedSegment.copy`. */
   | { readonly kind: 'copy'; readonly id: number; readonly segment: Uint8Array }
   /** See `TableWriterPort.putBack`. There is no reply. */
-  | { readonly kind: 'put-back'; readonly path: string; readonly segment: Uint8Array }
+  | {
+      readonly kind: 'put-back'
+      readonly path: string
+      readonly bytes: number
+      readonly segment: Uint8Array
+      readonly isHandedOver: boolean
+    }
   /** Moves the segments of a dead thread to the table, and deletes them. */
   | { readonly kind: 'recover'; readonly id: number; readonly thread: number }
   /** See `RecordStore.recount`. */
@@ -55,8 +61,11 @@ export interface RecoveryReport {
 export interface TableWriterPort {
   /** @param onResult called with a fault after each failed attempt, and without one once the segment is in the table */
   seal(segment: SealedSegment, recycle: boolean, onResult: (fault: Fault | undefined, spare: string | undefined) => void): void
-  /** Writes the removed file of a segment again, unless that is in the table. For a thread that ends while the table is stalled. */
-  putBack?(segment: SealedSegment): void
+  /**
+   * Leaves a copy of a segment, in case its file is gone or damaged. For a thread that ends while the table is stalled.
+   * @param isHandedOver whether `seal` was called for it
+   */
+  putBack?(segment: SealedSegment, isHandedOver: boolean): void
   /** @param obey returns undefined if it cannot obey yet. It is then called again, and all later replies wait for it */
   onOrder?(obey: (order: StoreOrder) => Promise<void> | undefined): void
   onHalt?(halt: (why: Fault | undefined) => void): void
@@ -127,8 +136,8 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
       const request: TableWriterRequest = { kind: 'seal', id, path: segment.path, bytes: segment.bytes, recycle }
       port.postMessage(request)
     },
-    putBack({ path, copy }) {
-      port.postMessage({ kind: 'put-back', path, segment: copy() } satisfies TableWriterRequest)
+    putBack({ path, bytes, copy }, isHandedOver) {
+      port.postMessage({ kind: 'put-back', path, bytes, segment: copy(), isHandedOver } satisfies TableWriterRequest)
     },
     onOrder(given) {
       obey = given

@@ -16,7 +16,14 @@ import { TableRecords } from '../packing/table-records.ts'
 import { Spacers } from './spacers.ts'
 import { directFlag } from '../file-operations.ts'
 import { isMark, LogPosition, segmentsIn } from '../log/log-position.ts'
-import { damagedExtension, logExtension, segmentFile, segmentNameOf, spareExtension } from '../log/log-segment.ts'
+import {
+  damagedExtension,
+  logExtension,
+  segmentFile,
+  type SegmentName,
+  segmentNameOf,
+  spareExtension
+} from '../log/log-segment.ts'
 import { plainFormat, type RecordFormat } from '../records/record.ts'
 import { placeLength, placeStart, type SegmentContent } from '../log/segment-reader.ts'
 import { type DamageListener, SealedSegments } from '../log/sealed-segments.ts'
@@ -33,6 +40,7 @@ import { logDirectory, openTableForWriting, tableDirectory, tableFiles, tablePre
 import { Turn } from './turn.ts'
 import { PinnedFiles } from '../directory/pinned-files.ts'
 import { logFolderCheck } from '../log/log-folder.ts'
+import { WaitingSegments } from '../log/waiting-segments.ts'
 import { segmentVerdict } from '../log/segment-verdict.ts'
 import type { Fault } from '../../model/fault.ts'
 
@@ -106,6 +114,7 @@ export class TableWriter {
   readonly #isTableNew: boolean
   readonly #position: LogPosition
   readonly #sealed = new SealedSegments()
+  readonly #waiting: WaitingSegments
   readonly #onDamage: DamageListener | undefined
   readonly #summaries: SummaryWriter
   readonly #compression: TableCompression | undefined
@@ -150,13 +159,14 @@ export class TableWriter {
     this.#compression = options.compression === 'deflate' ? new TableCompression(options.now, options.format) : undefined
     const written = { table: () => this.#table, commit }
     this.#packing = new TablePacking(options.directory, written, records, this.#compression, options.packing)
+    this.#waiting = new WaitingSegments(options.directory)
   }
 
   /** Handles a request of a thread. `reply` may be called several times, in later turns. */
   handle(request: TableWriterRequest, reply: Reply): void {
     if (request.kind === 'copy') return this.#sealed.takeCopy(request.segment)
-    if (request.kind === 'put-back') return this.#sealed.putBack(request.path, request.segment)
-    if (request.kind === 'seal') this.#sealed.waiting.add(request.path)
+    if (request.kind === 'put-back') return this.#waiting.keepCopy(request)
+    if (request.kind === 'seal') this.#waiting.add(request)
     if (request.kind === 'recover') this.#sealed.threadEnded(request.thread)
     // A store that closes or has fallen behind does not ask for its file back.
     const isUnhurried = request.kind === 'seal' && request.recycle && request.bytes <= spread.segmentBytesMax
@@ -273,8 +283,15 @@ export class TableWriter {
     await this.#compaction?.done.catch(() => {})
     await this.#tail
     assert(this.#running === undefined, 'the table is closed only between attempts')
+    await this.#putBack(undefined)
+    this.#waiting.close()
     await this.#position.repairMarks().catch(() => {})
     await this.#table.close()
+  }
+
+  async #putBack(thread: number | undefined): Promise<void> {
+    const failures = await this.#waiting.putBack(thread)
+    if (failures.length > 0) this.#onDamage?.unsaved?.(failures)
   }
 
   #inOrder<T>(work: () => Promise<T>): Promise<T> {
@@ -392,9 +409,17 @@ export class TableWriter {
       if (name === undefined || isStamp(file) || isMark(file) || (thread !== undefined && name.thread !== thread)) continue
       if (file.endsWith(spareExtension)) await rm(join(logDirectory(this.#directory), file), { force: true })
     }
-    const inOrder = segmentsIn(this.#directory).filter(name => thread === undefined || name.thread === thread)
+    await this.#putBack(thread)
+    await this.#position.repairMarks()
+    // A file of an earlier run may have come back since the start.
+    const isOwn = (name: SegmentName): boolean => name.thread === thread && name.generation >= (this.#generation ?? 0)
+    const inOrder = segmentsIn(this.#directory).filter(name => thread === undefined || isOwn(name))
     for (const [at, name] of inOrder.entries()) {
       const path = join(logDirectory(this.#directory), segmentFile(name))
+      if (this.#position.holds(name)) {
+        await this.#remove(path, undefined)
+        continue
+      }
       // Its writer may have died before the flush. After a power loss, the table must not hold more of it than the file does.
       await flushFile(path)
       const content = await this.#position.readLeftover(name, inOrder[at + 1])
@@ -523,7 +548,7 @@ export class TableWriter {
   /** Makes the removal durable before the next segment starts, so that an older segment never outlives a newer one. */
   async #remove(path: string, keptAs: string | undefined): Promise<void> {
     assert(this.#commits.isIdle, 'a segment is removed only after its commits')
-    this.#sealed.waiting.delete(path)
+    this.#waiting.delete(path)
     this.check()
     await (keptAs === undefined ? unlink(path) : rename(path, keptAs)).catch((error: NodeJS.ErrnoException) => {
       // An earlier attempt already removed the file, but did not flush the directory.

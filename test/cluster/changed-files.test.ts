@@ -1,4 +1,4 @@
-// test: own process, seconds 240
+// test: own process, seconds 360
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -106,6 +106,39 @@ t.test('embedded store: log/ and its small files are deleted or overwritten → 
   const next = await reopen()
   t.same([await valueIn(next, 'attic'), await valueIn(next, 'hall'), identityIn(data)!.uid], ['booked', 'vacant', uid])
   t.match(readFileSync(join(data, 'cluster.state'), 'utf8'), /consistent/)
+})
+
+for (const path of ['table/lock.mdb', 'lock.held', ...(process.platform === 'linux' ? ['.'] : [])])
+  t.test(`embedded store: ${path} is moved, log/ is deleted, and the store closes → the next start has every write`, async t => {
+    const { top, data, store, reopen } = await setUp(t)
+    renameSync(join(data, path), join(top, 'away'))
+    const directory = path === '.' ? join(top, 'away') : data
+    rmSync(join(directory, 'log'), { recursive: true, maxRetries: 3 })
+    await store.close()
+    t.equal(await valueIn(await reopen(directory), 'attic'), 'booked')
+  })
+
+t.test('embedded store: it closes with writes that no file can take → a warning', async t => {
+  const { data, store, warnings } = await setUp(t)
+  rmSync(data, { recursive: true, maxRetries: 3 })
+  await store.close()
+  t.ok(warnings.includes('CARILLON_LOG_DAMAGED'))
+})
+
+t.test('embedded store: a start while the table is away → refused if the log has writes, otherwise a warning', async t => {
+  const { top, data, store, warnings, reopen } = await setUp(t)
+  const [table, away] = [join(data, 'table'), join(top, 'away')]
+  renameSync(table, away)
+  await store.close()
+  await rejectsWith(t, open(data), { code: 'data_refused', message: /move the table back/ })
+  renameSync(away, table)
+  const next = await reopen()
+  t.equal(await valueIn(next, 'attic'), 'booked')
+  await next.close()
+  renameSync(table, away)
+  warnings.length = 0
+  await reopen()
+  t.same(warnings, ['CARILLON_FILES_MOVED'])
 })
 
 t.test('embedded store: a record is damaged → a warning and a finding in each run, until the list is deleted', async t => {

@@ -13,6 +13,7 @@ import type { SealedSegment } from '../../storage/log/commit-log-owner.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import { drop, put, scanAll } from '../contract/store-harness.ts'
 import { LmdbHarness, tableWriterOf } from './lmdb-harness.ts'
+import { segmentContent } from '../../storage/log/segment-reader.ts'
 import { segmentVerdict } from '../../storage/log/segment-verdict.ts'
 
 /** A store whose sealed segments reach the table writer only if the test passes them on. Each write is a batch of its own. */
@@ -198,12 +199,15 @@ t.test(
   }
 )
 
-for (const how of ['removed', 'unreadable'])
+for (const how of ['removed', 'unreadable', 'replaced', 'emptied'])
   t.test(`log: the open segment is ${how} → it is sealed early, and its records come from memory`, async t => {
     const log = await logOf(t)
     await log.write('ab')
     const path = log.path()
-    rmSync(path)
+    const bytes = readFileSync(path)
+    if (how === 'emptied') truncateSync(path)
+    else rmSync(path)
+    if (how === 'replaced') writeFileSync(path, bytes.subarray(0, segmentHeaderBytes))
     // Even root cannot read a link to itself.
     if (how === 'unreadable') symlinkSync(path, path)
     await until('it is sealed', () => log.sealed.length > 0)
@@ -237,6 +241,32 @@ t.test(
     t.strictSame([scanAll(await harness.open(), 1, 100).length, harness.report?.damage], [4, []])
   }
 )
+
+t.test('log: a file with an end mark, as an idle one has too → it does not pass for a copy from memory', async t => {
+  const log = await logOf(t, small)
+  await log.write('abc')
+  const { path, copy } = log.sealed[0]!
+  const read = (bytes: Uint8Array) => segmentContent(Buffer.from(bytes), path, segmentsIn(log.harness.directory)[0]!)
+  t.same([(await read(readFileSync(path))).isCopy, (await read(copy())).isCopy], [false, true])
+})
+
+for (const ending of ['', '.log'])
+  for (const next of ['open', 'replaceThread'] as const)
+    t.test(`log: log/*${ending} is taken away and put back after a later write, then ${next} → that write stays`, async t => {
+      const harness = new LmdbHarness({ sealAfterMs: 50 })
+      t.teardown(() => harness.end())
+      const store = await harness.open()
+      await put(store, 1, key('a'), Buffer.from('old'), 'flushed')
+      const folder = join(harness.directory, 'log')
+      const files = readdirSync(folder).filter(file => file.endsWith(ending))
+      for (const file of files) renameSync(join(folder, file), join(harness.directory, file))
+      await harness.settled(store)
+      await put(store, 1, key('a'), Buffer.from('new'), 'flushed')
+      await store.close()
+      if (next === 'open') await harness.kill()
+      for (const file of files) renameSync(join(harness.directory, file), join(folder, file))
+      t.same(scanAll(await harness[next](), 1, 100), [[key('a'), 'new']])
+    })
 
 for (const index of [0, 1])
   t.test(`log: mark ${index} is removed while the table is idle → the next start is not refused`, async t => {
