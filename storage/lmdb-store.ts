@@ -46,6 +46,7 @@ import { TablePrefetcher } from './table/table-prefetcher.ts'
 import { directoryStampOf, stepRecords, TableSummaries } from './table/table-summaries.ts'
 import type { TableWriterPort } from './table/table-writer-protocol.ts'
 import { checkedPaths, logFolderCheck } from './log/log-folder.ts'
+import { lastSegmentOf } from './log/log-position.ts'
 
 export interface LmdbStoreOptions {
   /** The host's data directory, which contains `table/` and `log/`. */
@@ -201,6 +202,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
         directory: logDirectory(options.directory),
         thread: options.thread,
         generation: options.generation,
+        lastSegment: lastSegmentOf(this.#table, options),
         segmentBytes: options.segmentBytes ?? limits.logSegmentBytes,
         batchBytesMax: options.batchBytesMax ?? limits.logBatchBytesMax,
         sealAfterMs: options.sealAfterMs ?? sealAfterMsDefault,

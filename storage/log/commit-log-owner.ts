@@ -8,6 +8,8 @@ export interface CommitLogOptions {
   readonly directory: string
   readonly thread: number
   readonly generation: number
+  /** The number before that of the first segment. */
+  readonly lastSegment: number
   readonly segmentBytes: number
   readonly batchBytesMax: number
   /** A segment that contains anything is sealed after this long, however small it is. */

@@ -69,13 +69,14 @@ export class CommitLog {
   #nameTimer: NodeJS.Timeout | undefined
   #closed: ((left: readonly SealedSegment[]) => void) | undefined
   /** Numbers of the segments that were planned and opened last. */
-  #numbers = 0
-  #opened = 0
+  #numbers: number
+  #opened: number
   flushes = 0
 
   constructor(options: CommitLogOptions, owner: CommitLogOwner) {
     this.#options = options
     this.#owner = owner
+    this.#numbers = this.#opened = options.lastSegment
     this.#files = options.files
     this.#handOver = new SegmentHandOver(options.files, options.lazyFlushMs, segment => owner.sealed(this.#asSealed(segment)))
     this.#idleTimer = setTimeout(this.#markIdle, options.lazyFlushMs).unref()

@@ -88,6 +88,20 @@ export function checkMissingTable(directory: string, isAlone: boolean): string |
   return `${missing}, so the host starts with an empty table: see docs/storage.md#files-that-change-while-in-use`
 }
 
+/** @returns undefined if the table has none, or it is damaged */
+function positionIn(table: Table): Position | undefined {
+  const bytes = table.getBinary(positionKey)
+  if (bytes === undefined || bytes.length <= 4 || bytes.readUInt32LE(0) !== crc32(bytes.subarray(4))) return undefined
+  return JSON.parse(bytes.toString('utf8', 4).replace(packedNotice, '')) as Position
+}
+
+/** The number after which a new thread continues. No name is used twice, so a file that returns cannot pass for a new one. */
+export function lastSegmentOf(table: Table, { generation, thread }: Omit<SegmentName, 'number'>): number {
+  table.resetReadTxn()
+  const position = positionIn(table)
+  return position?.generation === generation ? (position.numbers[thread] ?? 0) : 0
+}
+
 /** Why a directory is refused, with the ways back. */
 function mixedFiles(directory: string, evidence: string): string {
   return `the files in ${directory} come from different times (${evidence}), as after a copy over a used directory or of a running host. Empty the directory, then put back a copy of the stopped host, let the host join its cluster again, or restore a backup. If this is the only copy, move ${logDirectory(directory)} away to open the table alone, which may lack writes. See docs/recovery.md#open-the-only-copy`
@@ -113,10 +127,8 @@ export class LogPosition {
     this.#directory = directory
     this.#commit = commit
     this.#checkFolder = logFolderCheck(directory)
-    const bytes = table.getBinary(positionKey)
-    this.#isDamaged = bytes !== undefined && (bytes.length <= 4 || bytes.readUInt32LE(0) !== crc32(bytes.subarray(4)))
-    if (bytes === undefined || this.#isDamaged) return
-    this.#position = JSON.parse(bytes.toString('utf8', 4).replace(packedNotice, '')) as Position
+    this.#position = positionIn(table)
+    this.#isDamaged = this.#position === undefined && table.getBinary(positionKey) !== undefined
   }
 
   /** Call it before the first recovery, unless the table is new. @throws {Error} if no crash can have left these files */
@@ -163,15 +175,17 @@ export class LogPosition {
   }
 
   /**
-   * A recovery is complete, so segments are numbered from 1 again.
+   * A recovery is complete. A new run numbers its segments from 1, and a new thread continues those of the former.
    * @param thread undefined: all threads
    */
   async restart(generation: number | undefined, thread: number | undefined): Promise<void> {
-    const { step, numbers, done } = this.#position ?? firstPosition
-    const reset = (byThread: Position['done']): Position['numbers'] => (thread === undefined ? {} : { ...byThread, [thread]: 0 })
+    const { step, numbers, done, generation: before } = this.#position ?? firstPosition
+    const last = (thread: number): number => (generation !== undefined && generation === before ? (numbers[thread] ?? 0) : 0)
+    const reset = (byThread: Position['done']): Position['numbers'] =>
+      thread === undefined ? {} : { ...byThread, [thread]: last(thread) }
     try {
       await this.#moveMark()
-      await this.#save({ step: step + 1, generation, numbers: reset(numbers), done: reset(done) })
+      await this.#save({ step: step + 1, generation, numbers: reset(numbers), done: reset(generation === before ? done : {}) })
       this.#marked ??= step + 1
       await this.#moveMark()
     } catch {

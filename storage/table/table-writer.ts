@@ -401,7 +401,7 @@ export class TableWriter {
 
   /** @param thread undefined: all threads */
   async #recover(thread: number | undefined): Promise<RecoveryReport> {
-    // A thread that replaces another numbers its segments from 1 again, so the same path can hold other records.
+    // If the position could not be saved, the next thread numbers its segments from 1 again.
     this.#applied = undefined
     const total = { segments: 0, batches: 0, entries: 0, tornTails: 0, damage: [] as string[] }
     for (const file of readdirSync(logDirectory(this.#directory))) {

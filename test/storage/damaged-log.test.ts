@@ -250,6 +250,18 @@ t.test('log: a file with an end mark, as an idle one has too → it does not pas
   t.same([(await read(readFileSync(path))).isCopy, (await read(copy())).isCopy], [false, true])
 })
 
+t.test('log: a segment returns after its thread was replaced → it does not undo a later write', async t => {
+  const harness = new LmdbHarness({ sealAfterMs: 600_000 })
+  t.teardown(() => harness.end())
+  await put(await harness.open(), 1, key('a'), Buffer.from('old'), 'flushed')
+  const path = join(harness.directory, 'log', segmentFile(segmentsIn(harness.directory)[0]!))
+  const bytes = readFileSync(path)
+  await put(await harness.replaceThread(), 1, key('a'), Buffer.from('new'), 'flushed')
+  await harness.kill()
+  writeFileSync(path, bytes)
+  t.same(scanAll(await harness.open(), 1, 100), [[key('a'), 'new']])
+})
+
 for (const ending of ['', '.log'])
   for (const next of ['open', 'replaceThread'] as const)
     t.test(`log: log/*${ending} is taken away and put back after a later write, then ${next} → that write stays`, async t => {
