@@ -1,7 +1,9 @@
 import type { Command } from 'commander'
+import { wireOfFeedResets } from '../../model/wire-version.ts'
 import { confirm } from '../confirmation.ts'
+import { describeCluster } from '../connection/cluster-shapes.ts'
 import { addAdminOptions, type AdminFlags, withCluster } from '../options.ts'
-import type { Terminal } from '../terminal.ts'
+import { CommandFailure, type Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
 interface Flags extends AdminFlags {
@@ -18,6 +20,8 @@ export function define(command: Command, terminal: Terminal): void {
   addAdminOptions(command.option('-y, --yes', 'do not ask'), timeoutMsDefault).action(async ({ yes, ...flags }: Flags) => {
     if (yes !== true) await confirm(terminal, `Reset the feeds of all buckets? ${effect}`, 'the feeds were not reset')
     await withCluster(terminal, flags, async cluster => {
+      if (((await describeCluster(cluster, flags.timeout)).wire ?? 0) < wireOfFeedResets)
+        throw new CommandFailure('some hosts run a release without reset-feeds: upgrade all hosts first')
       const reply = (await cluster.admin('feeds-reset', {}, flags.timeout)) as object
       await terminal.output.write(flags.json === true ? jsonLine(cluster, reply) : 'the feeds were reset on all hosts\n')
     })

@@ -11,10 +11,10 @@ const stepMsMax = listPauseMs / 2
 
 /**
  * Ends the lists of changes on all hosts of all datacenters, so that no position has a place in any.
- * @returns the number of hosts
+ * @returns those hosts
  * @throws {StoreError} unless each of their data threads has stored that
  */
-export async function resetLists(core: StoreCore): Promise<number> {
+export async function resetLists(core: StoreCore): Promise<readonly HostView[]> {
   const hosts = hostsOf(core)
   if (hosts.length === 0) throw notBegun('this host does not know the ring yet: try again')
   const away = hosts.find(host => !isReachable(host))
@@ -45,7 +45,7 @@ export async function resetLists(core: StoreCore): Promise<number> {
   if (unreplaced !== undefined) throw incomplete(unreplaced)
   const missed = hostsOf(core).find(host => !hosts.some(each => each.uid === host.uid && each.threads === host.threads))
   if (missed !== undefined) throw incomplete(`${missed.name} has started meanwhile`)
-  return hosts.length
+  return hosts
 }
 
 /** Feeds do not rely on the list of a host that is being removed or replaced. */

@@ -91,11 +91,15 @@ export class GroupAdmin {
   /** Gives every feed and group a gap. */
   async resetFeeds(): Promise<{ readonly hosts: number }> {
     const hosts = await resetLists(this.#core)
+    for (const dc of new Set(hosts.map(host => host.dc))) {
+      const { name } = hosts.find(host => host.dc === dc)!
+      const { groups } = await this.#ask<GroupsListed>({ kind: 'list-groups' }, name)
+      // This position names no list, so it would stay valid.
+      for (const { bucket, group, prefix } of groups.filter(({ position }) => position === sinceFirst))
+        await this.#ask({ kind: 'reset-group', to: sinceGap, bucket, group, prefix }, name)
+    }
     this.#listed.forget()
-    // This position names no list, so it would stay valid.
-    for (const { bucket, group, prefix, position } of (await this.#measure()).groups)
-      if (position === sinceFirst) await this.#change({ kind: 'reset-group', to: sinceGap, bucket, group, prefix })
-    return { hosts }
+    return { hosts: hosts.length }
   }
 
   async skip(named: NamedGroup, key: Buffer): Promise<NamedGroup & KeyShown> {
@@ -137,8 +141,8 @@ export class GroupAdmin {
     this.#listed.forget()
   }
 
-  #ask<Reply extends GroupsListed | GroupChanged>(order: WithoutReplyTo<GroupOrder>): Promise<Reply> {
-    return this.#core.ask<Reply>(refTo(feedServerOf(threadAddressOf(this.#host, 'data-0'))), order, timeoutMs)
+  #ask<Reply extends GroupsListed | GroupChanged>(order: WithoutReplyTo<GroupOrder>, host = this.#host): Promise<Reply> {
+    return this.#core.ask<Reply>(refTo(feedServerOf(threadAddressOf(host, 'data-0'))), order, timeoutMs)
   }
 }
 

@@ -1,11 +1,13 @@
 import t from 'tap'
+import { feedServerOf } from '../../actors/feed/feed-protocol.ts'
 import { listerOn, listPauseMs, type ResetLists, type ResetStepTaken } from '../../actors/feed/list-protocol.ts'
 import type { Store } from '../../api/client/store.ts'
-import { threadAddressOf } from '../../bus/bus.ts'
+import { refTo, threadAddressOf } from '../../bus/bus.ts'
 import { ClientProcess } from '../../simulation/programs/client-process.ts'
 import { ProgramWorld } from '../../simulation/programs/program-world.ts'
 import { rejectsWith } from '../patterns.ts'
 import { FollowedCluster, startAsking } from './feed-rig.ts'
+import { JobRig } from './operated-jobs-rig.ts'
 
 function inCluster(script: (world: ProgramWorld, store: Store) => Promise<void>): Promise<void> {
   const world = new ProgramWorld({ seed: 1, hosts: 3, threads: 2 }, 'b')
@@ -108,4 +110,18 @@ t.test('reset: the pause runs out → the thread serves again, and does not conf
   rig.set('k', '1')
   rig.wait(listPauseMs)
   t.same([take(rig, 'h1', 'replace'), rig.follow(), rig.ledger.gaps], [false, ['put k 1'], 0])
+})
+
+t.test('reset: a group of another datacenter stands at its first key → it gets a gap too', async t => {
+  const rig = new JobRig(1, { hosts: 1, datacenters: 2 })
+  const server = refTo(feedServerOf(threadAddressOf('h2', 'data-0')))
+  const order = { kind: 'restore-group', bucket: 'b', group: 'far', prefix: '' }
+  startAsking(rig.cluster, server, order)
+  rig.wait(2_000)
+  await rig.admin('h2', 'group-reset', { bucket: 'b', group: 'far', to: 'first' })
+  await rig.admin('h1', 'feeds-reset', {})
+  t.same(
+    (await rig.admin('h2', 'groups', {})).groups.map(({ position }) => position),
+    ['gap']
+  )
 })
