@@ -242,7 +242,7 @@ export function metForeigner(state: GossipState, host: string, cluster: string, 
   if (port !== undefined && isAstray(state, context)) {
     end(state)
     return port.refused(
-      `its data is that of a cluster of its own (id ${ours}), but it is told to join ${host}, which belongs to another (id ${cluster}). To keep this data, start it without join. To join, start it with an empty data directory; carillon backup and carillon restore can bring the keys along`
+      `its data is that of a cluster of its own (id ${ours}), but it is told to join ${host}, which belongs to another (id ${cluster}). To keep this data, start it without join and gateway.join. To join, start it with an empty data directory; carillon backup and carillon restore can bring the keys along`
     )
   }
   if (isFirst(state, `foreign ${host}`))

@@ -9,7 +9,7 @@ import { withdrawRequire } from './connection/bundled-require.ts'
 withdrawRequire()
 
 export { connect } from './client.ts'
-export type { ConnectOptions } from './client-options.ts'
+export type { ConnectOptions, TlsOptions } from './client-options.ts'
 export {
   Store,
   type BucketOptions,

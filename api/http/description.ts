@@ -22,7 +22,7 @@ const securityPolicy = "default-src 'self'; img-src 'self' data:; base-uri 'self
 
 /**
  * Runs in the page, before it loads the description. It adds the token that the console keeps for this tab to requests for this
- * host, and a proxy's prefix. If the description is refused, the console asks for a token, and then returns here.
+ * host. If the description is refused, the console asks for a token, and then returns here.
  */
 const tokenScript = `{
   const send = fetch
@@ -33,10 +33,8 @@ const tokenScript = `{
     const isOwn = new URL(url, page).origin === location.origin
     if (token !== null && isOwn && !headers.has('authorization')) headers.set('authorization', 'Bearer ' + token)
     if (isOwn) headers.set('x-requested-with', 'docs')
-    const prefix = page.replace(/docs$/, '')
-    const isTried = isOwn && !String(url).startsWith(page)
-    const reply = await send(isTried ? String(url).replace(location.origin + '/', prefix) : url, { ...options, headers })
-    if (reply.status === 401 && reply.url === page + '/json') location.replace(prefix + 'console#/api')
+    const reply = await send(url, { ...options, headers })
+    if (reply.status === 401 && reply.url === page + '/json') location.replace(page.replace(/docs$/, 'console#/api'))
     return reply
   }
 }`
@@ -97,6 +95,7 @@ async function descriptionOf(routes: readonly RouteOptions[], settings: HttpSett
     routePrefix: uiPrefix,
     // Relative links work behind a proxy that adds a prefix.
     indexPrefix: '.',
+    transformSpecification: description => ({ ...description, servers: [{ url: '..' }] }),
     staticCSP: securityPolicy,
     uiConfig: { layout: 'BaseLayout' },
     theme: { title: 'Carillon API', js: [{ filename: 'token.js', content: tokenScript }] }

@@ -120,7 +120,7 @@ export const hostSettingsSchema = Type.Object(
       minimum: 0,
       maximum: 65_535,
       allowed: 'a port from 1 to 65535, or 0 for none',
-      onChange: applies(),
+      onChange: applies('To add or remove the gateway, restart all hosts of the datacenter at once.'),
       description:
         'NATS gateway to hosts of other datacenters, which list it in `gateway.join`. 0: no gateway, or any free port if `gateway.join` is set. Set it on all hosts of a datacenter or on none.'
     }),
@@ -154,7 +154,7 @@ export const hostSettingsSchema = Type.Object(
         default: [],
         maxItems: 64,
         allowed: 'a list of at most 64 of DC@HOST:GATEWAYPORT',
-        onChange: applies(),
+        onChange: applies('A lone host that is told to join another cluster ends with an error.'),
         description:
           'Hosts of other datacenters of the cluster, by datacenter, address and gateway port. If it is set and `join` is not, this host is the first of its datacenter: it creates the datacenter’s ring and fetches all data.'
       }
@@ -420,10 +420,13 @@ export const settings: readonly Setting[] = Object.freeze(
   )
 )
 
-/** The settings whose stored values stay. Defaults are left out, since a host may leave such settings to its cluster. */
+/**
+ * The settings whose stored values stay. Defaults are left out, since a host may leave such settings to its cluster. That of
+ * `replicas` is not: above the ring's, it makes buckets show more copies than repair keeps.
+ */
 export function chosenKeptSettings(host: HostSettings): Partial<KeptSettings> {
   const chosen = settings.filter(each => each.onChange.effect === 'stays' && host[each.name] !== each.default)
-  return Object.fromEntries(chosen.map(({ name }) => [name, host[name]]))
+  return { replicas: host.replicas, ...Object.fromEntries(chosen.map(({ name }) => [name, host[name]])) }
 }
 
 function settingOf(name: SettingName, schema: TSchema & Declared): Setting {

@@ -127,7 +127,7 @@ t.test('client: TLS files are unusable → refused at the start; later, the prev
     throwsWith(t, () => clientTls(given, []), { code: 'bad_request', message })
   refuses({ ...own, ca: before.ca }, /exclude each other/)
   refuses({ certFile: own.certFile }, /go together/)
-  refuses({ ...own, keyFile: before.key }, /^tls.keyFile has to be a path: give a PEM text as tls.key$/)
+  refuses({ ...own, keyFile: before.key }, /^tls.keyFile has to be a path, as a string: give a PEM text as tls.key$/)
   refuses({ caFile: own.keyFile }, /cannot be used for TLS/)
 
   cpSync(next.certFile, own.certFile)

@@ -48,11 +48,13 @@ export function clientTls(given: TlsOptions | undefined, servers: readonly strin
   const files = parts.flatMap((part): Files => {
     const [text, path] = [sources[part], sources[`${part}File`]]
     if (text !== undefined && (typeof text !== 'string' || !text.includes(pemStart)))
-      throw badRequest(`tls.${part} has to be a PEM text (with a line -----BEGIN …), not a path: give that as tls.${part}File`)
+      throw badRequest(
+        `tls.${part} has to be a PEM text (a string with a line -----BEGIN …), not a path: give a path as tls.${part}File`
+      )
     if (path === undefined) return []
     if (text !== undefined) throw badRequest(`tls.${part} and tls.${part}File exclude each other: give only one`)
-    if (typeof path !== 'string' || path === '' || path.includes(pemStart))
-      throw badRequest(`tls.${part}File has to be a path: give a PEM text as tls.${part}`)
+    if (typeof path !== 'string' || path === '' || path.includes(pemStart) || path.startsWith(btoa('-----BEGI')))
+      throw badRequest(`tls.${part}File has to be a path, as a string: give a PEM text as tls.${part}`)
     return [[part, resolve(path)]]
   })
   const { ca, cert, key, certFile, keyFile } = sources
