@@ -57,11 +57,22 @@ const heldBatchesMax = 65_536
 
 const calm: LinkWeather = Object.freeze({ delayMinMs: 0, delayMaxMs: 0, loss: 0, duplication: 0, reordering: 0 })
 
+/** A narrow line in one direction, which several links share. Batches queue for it in order, and none is dropped. */
+export interface Line {
+  /** A change applies to the batches that are sent afterwards. `Infinity`: no limit. */
+  bytesPerSecond: number
+  /** All bytes that were sent, including those that still queue. */
+  bytes: number
+  /** When the last of them will have left the queue. */
+  freeAtMs: number
+}
+
 interface Link {
   readonly from: string
   readonly to: string
   weather: LinkWeather
   isCut: boolean
+  line: Line | undefined
   /** Batches in flight that keep their order. Each arrival takes the oldest one, whichever batch it was scheduled for. */
   readonly inFlight: Batch[]
 }
@@ -93,6 +104,7 @@ export class MemoryNetwork {
   /** Links by sending and receiving thread, so that addresses are not parsed for each batch. */
   readonly #routes = new Map<ThreadAddress, Map<ThreadAddress, Link>>()
   readonly #held = new Map<string, Batch[]>()
+  readonly #lateMs = new Map<string, number>()
   #weather: LinkWeather
   #lives = 0
 
@@ -144,6 +156,20 @@ export class MemoryNetwork {
 
   linkWeather(fromHost: string, toHost: string): LinkWeather {
     return this.#link(fromHost, toHost).weather
+  }
+
+  /** Adds this much to each round trip between the host and any other, half in each direction. 0 reverts it. */
+  setLate(host: string, roundTripMs: number): void {
+    if (roundTripMs === 0) this.#lateMs.delete(host)
+    else this.#lateMs.set(host, roundTripMs / 2)
+  }
+
+  /** Leads all traffic from some hosts to others over one line. The other direction is not affected. */
+  narrow(fromHosts: readonly string[], toHosts: readonly string[], bytesPerSecond: number): Line {
+    if (!this.#end.encode) throw new Error('messages that are not encoded have no size: create the network with encode')
+    const line = { bytesPerSecond, bytes: 0, freeAtMs: 0 }
+    for (const from of fromHosts) for (const to of toHosts) this.#link(from, to).line = line
+    return line
   }
 
   /** Blocks all traffic from one host to the other, including batches in flight. The other direction is not affected. */
@@ -208,7 +234,7 @@ export class MemoryNetwork {
     }
     let link = links.get(to)
     if (link === undefined) {
-      link = { from, to, weather: this.#weather, isCut: false, inFlight: [] }
+      link = { from, to, weather: this.#weather, isCut: false, line: undefined, inFlight: [] }
       links.set(to, link)
     }
     return link
@@ -252,7 +278,8 @@ export class MemoryNetwork {
     const { link } = batch
     const { delayMinMs, delayMaxMs, reordering, rerouting = 0 } = link.weather
     if (this.#happens(rerouting)) this.#overtake(batch)
-    const delayMs = delayMaxMs > delayMinMs ? delayMinMs + this.#options.random() * (delayMaxMs - delayMinMs) : delayMinMs
+    const travelMs = delayMaxMs > delayMinMs ? delayMinMs + this.#options.random() * (delayMaxMs - delayMinMs) : delayMinMs
+    const delayMs = travelMs + this.#latenessMs(link) + this.#enterLine(batch)
     if (this.#happens(reordering)) {
       this.#options.schedule(delayMs, () => this.#arrive(batch))
       return
@@ -262,6 +289,20 @@ export class MemoryNetwork {
       const oldest = link.inFlight.shift()
       if (oldest?.isOvertaken === false) this.#arrive(oldest)
     })
+  }
+
+  #latenessMs({ from, to }: Link): number {
+    if (this.#lateMs.size === 0 || from === to) return 0
+    return (this.#lateMs.get(from) ?? 0) + (this.#lateMs.get(to) ?? 0)
+  }
+
+  /** @returns the time until the batch's last byte has left the queue of its line, in ms */
+  #enterLine({ link: { line }, cargo }: Batch): number {
+    if (line === undefined) return 0
+    const nowMs = this.#end.now()
+    line.bytes += cargo.length
+    line.freeAtMs = Math.max(line.freeAtMs, nowMs) + (1000 * cargo.length) / line.bytesPerSecond
+    return line.freeAtMs - nowMs
   }
 
   /**

@@ -52,6 +52,8 @@ export interface SimulationOptions {
   readonly isCold?: boolean
   /** How long a scan takes for each record of a user; default: no time. */
   readonly scanRecordMs?: number | undefined
+  /** Of each data thread; default: the product's own. A small one soon fills while the disk hangs. */
+  readonly memoryTableBytesMax?: number | undefined
   /** Called for each record written to a store, with the host, the previous record and the new one. */
   readonly onWrite?: (write: StoreWrite) => void
   /** Behaviours for the kinds of repair work; default: the product's own. */
@@ -486,7 +488,7 @@ export class SimulatedCluster {
   }
 
   #store(machine: Machine, clock: HostClock): MemoryStore {
-    const { onWrite, isCold, scanRecordMs } = this.#options
+    const { onWrite, isCold, scanRecordMs, memoryTableBytesMax = limits.memoryTableBytesMax } = this.#options
     const dice = isCold === true ? this.random.fork(`prefetch/${machine.name}/${this.#starts}`) : undefined
     return new MemoryStore({
       disk: machine.disk,
@@ -494,6 +496,7 @@ export class SimulatedCluster {
       commitMs: 0.2,
       flushMs: 1,
       scanRecordMs,
+      memoryTableBytesMax,
       prefetchMs: dice && (() => prefetchMsMax * dice.next() ** 4),
       ...(onWrite === undefined
         ? {}

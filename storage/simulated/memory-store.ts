@@ -155,6 +155,7 @@ export class MemoryStore implements RecordStore {
 
   #commit(): void {
     if (this.#isCutOff) return
+    if (this.#disk.slowMs === Number.POSITIVE_INFINITY) return this.#disk.afterDelay(this.#options.schedule, () => this.#commit())
     const batch = this.#gathering
     this.#gathering = []
     if (this.#disk.full || this.#disk.failing) return this.#refuse(batch)
@@ -165,7 +166,7 @@ export class MemoryStore implements RecordStore {
       this.#unsettled.undo(entry)
     }
     for (const entry of batch) if (!entry.flushed) this.#settle(entry)
-    this.#options.schedule(this.#options.flushMs, () => this.#flush(batch))
+    this.#options.schedule(this.#options.flushMs, () => this.#disk.afterDelay(this.#options.schedule, () => this.#flush(batch)))
   }
 
   #flush(batch: readonly Entry[]): void {

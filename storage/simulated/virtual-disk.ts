@@ -9,6 +9,9 @@ interface Change {
   readonly record: Uint8Array | undefined
 }
 
+/** How soon a waiting flush notices that the disk is quick again. */
+const delayStepMs = 100
+
 type Pairs = Map<number, Map<Key, Uint8Array>>
 
 /** The content of a disk at one moment, created by `VirtualDisk.snapshot` and used by `restore`. */
@@ -35,6 +38,8 @@ export class VirtualDisk {
   full = false
   /** Simulates a failing disk: writes fail. */
   failing = false
+  /** Simulates a slow disk: each flush takes this much longer. With `Infinity` the disk hangs, and writes wait too. */
+  slowMs = 0
   /** Rises with each crash, wipe or restore, which cuts off the stores opened before. */
   incarnation = 0
   readonly #storedForm: (key: Key, record: Uint8Array) => Uint8Array
@@ -87,6 +92,13 @@ export class VirtualDisk {
     const counted = this.counted(partition)
     this.#summaries.set(partition, counted)
     return stored === undefined ? 'missing' : stored.agreesWith(counted) ? 'right' : 'wrong'
+  }
+
+  /** Calls `done` once `slowMs` have passed, which may change meanwhile. On a quick disk it is called synchronously. */
+  afterDelay(schedule: (delayMs: number, work: () => void) => void, done: () => void, waitedMs = 0): void {
+    const stepMs = Math.min(this.slowMs - waitedMs, delayStepMs)
+    if (stepMs <= 0) done()
+    else schedule(stepMs, () => this.afterDelay(schedule, done, waitedMs + stepMs))
   }
 
   /** @param count number of changes to flush, oldest first */
