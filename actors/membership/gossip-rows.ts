@@ -142,10 +142,21 @@ function noteReturn(state: GossipState, known: Member | undefined, member: Membe
   if (known === undefined || known.standing === 'joining' || !isAlive || incarnation <= known.incarnation) return
   hearBeat(state, { uid, incarnation, heartbeat }, false, context)
   const heard = state.heard.get(uid)
-  if (heard === undefined) return
+  if (heard === undefined || hasStayed(state, known, member)) return
   heard.backUntilMs = context.now() + context.resources.gossip.backMs
   heard.misses = 0
   heard.reachedSinceMs = context.now()
+}
+
+/**
+ * After a cut between datacenters, every host refutes the other side's suspicion. So within one of several datacenters, a new
+ * incarnation only means an absence if this host has missed the member too, or if the member has restarted.
+ */
+function hasStayed(state: GossipState, known: Member, member: Member): boolean {
+  const hasRestarted =
+    member.pid !== known.pid || member.heartbeat <= known.heartbeat || [known, member].some(row => decodeSeen(row) === 'aside')
+  if (member.dc !== state.dc || isDoubted(known.state) || hasRestarted) return false
+  return state.members.members.some(other => other.dc !== state.dc && !isGone(other.state))
 }
 
 function noteSuspicion(state: GossipState, member: Member, accuser: number, context: GossipContext): void {

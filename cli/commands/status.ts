@@ -20,9 +20,11 @@ import { joined, labelled } from '../text/wrapping.ts'
 import { type Column, hostTable } from './hosts.ts'
 
 export const notes = `
-The cluster is healthy if every key can be read and written, every host is up and answers, no actor keeps crashing, and clocks
-agree within 500 ms. The exit status is 1 if some keys have too few copies on hosts that are up. DATA is the size of a host's
-files, RECLAIMABLE the part of it that carillon compact returns to the disk, and SAVED what compression has taken off its records.
+The cluster is healthy if every key can be read and written, every host is up and answers, no actor keeps crashing, no
+datacenter is 30 s behind another, and clocks agree within 500 ms.
+
+The exit status is 1 if some keys have too few copies on hosts that are up. DATA is the size of a host's files, RECLAIMABLE
+the part of it that carillon compact returns to the disk, and SAVED what compression has taken off its records.
 Problems and warnings are those of carillon doctor, such as parked jobs. They change neither the health nor the exit status, and
 --json has them as findings.
 

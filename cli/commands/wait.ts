@@ -128,9 +128,11 @@ class StopCheck {
 }
 
 function troublesOf({ health, hosts, plan }: ClusterShown, work: WorkShown): string[] {
-  // Neither a wrong clock nor a host that waits for a plan makes a stop more dangerous.
+  // A wrong clock, a datacenter's lag and a host that waits for a plan do not make a stop more dangerous.
   const isWaiting = (detail: string): boolean => detail.includes('waiting for a plan')
-  const reasons = health.reasons.filter(({ code, detail }) => code !== 'clock_apart' && !isWaiting(detail))
+  const reasons = health.reasons.filter(
+    ({ code, detail }) => code !== 'clock_apart' && code !== 'datacenter_behind' && !isWaiting(detail)
+  )
   if (reasons.length > 0) return reasons.map(({ detail }) => detail)
   if (plan !== null && plan.state === 'under way') return ['a plan is in progress']
   const owners = new Set(hosts.filter(({ state }) => state === 'up').map(({ name }) => name))

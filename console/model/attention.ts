@@ -62,6 +62,7 @@ const shownLive = new Set([
   'no_quorum',
   'founding',
   'datacenter_leaving',
+  'datacenter_behind',
   'host_away',
   'host_unready',
   'host_waiting',
@@ -170,6 +171,13 @@ function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, 
       }
     case 'datacenter_leaving':
       return { ...about, level: 'bad', cause: 'Its removal is not complete.', next: 'Run carillon remove --datacenter NAME.' }
+    case 'datacenter_behind':
+      return {
+        ...about,
+        level: 'warn',
+        cause: 'It is or was out of reach, or the link is too narrow. Reads there may return older values.',
+        next: 'See with carillon replication whether it catches up. If not, check its hosts and the link.'
+      }
     case 'founding':
       return { ...about, level: 'warn', cause: 'The others have not started yet.', next: 'Start the missing hosts.' }
     case 'host_away':
@@ -208,23 +216,27 @@ function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, 
         next: 'Start the host that is down, or run this command.'
       }
     case 'host_moving':
-      if (detail.includes('waiting for a plan'))
-        return {
-          ...about,
-          level: 'good',
-          cause: 'It was started with --newcomers wait, or the cluster makes newcomers wait.',
-          next: 'Stage its join, or let it replace another host. Then commit the plan.',
-          link: [`#/moves?change=join&host=${encodeURIComponent(host ?? '')}`, 'Stage its join']
-        }
-      return {
-        ...about,
-        level: 'good',
-        cause: 'Partitions move between hosts.',
-        next: 'Nothing to do, unless it stays like this.',
-        link: ['#/moves', 'Show its progress']
-      }
+      return movingConcern(host, about)
     default:
       return { ...about, level: 'warn', cause: '', next: 'See the documentation of this release.' }
+  }
+}
+
+function movingConcern(host: string | null, about: Pick<Concern, 'title' | 'since'>): Concern {
+  if (about.title.includes('waiting for a plan'))
+    return {
+      ...about,
+      level: 'good',
+      cause: 'It was started with --newcomers wait, or the cluster makes newcomers wait.',
+      next: 'Stage its join, or let it replace another host. Then commit the plan.',
+      link: [`#/moves?change=join&host=${encodeURIComponent(host ?? '')}`, 'Stage its join']
+    }
+  return {
+    ...about,
+    level: 'good',
+    cause: 'Partitions move between hosts.',
+    next: 'Nothing to do, unless it stays like this.',
+    link: ['#/moves', 'Show its progress']
   }
 }
 

@@ -2,10 +2,15 @@ import { blockedJoinText } from '../../actors/ring/blocked-join.ts'
 import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import { handoverIn } from '../../actors/ring/handover.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import { counted, durationText } from '../../api/wording.ts'
 import { lockBucket } from '../../model/key.ts'
 import { type ClockShown, clockApartText } from './clock-offsets.ts'
+import type { ReplicationPair } from './replication.ts'
 import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
 import type { CrashLoop } from '../../runtime/supervision/crash.ts'
+
+/** A datacenter is behind once it lacks a write of this age. A lost write is sent again well within this time. */
+const behindSecondsMin = 30
 
 /** Kind of a reason why a cluster is not healthy. Kinds may be added: show the `detail` of unknown ones. */
 export type HealthCode =
@@ -27,6 +32,8 @@ export type HealthCode =
   | 'join_blocked'
   /** A datacenter is closed to writes, or is removed while its consistent buckets have no heir. */
   | 'datacenter_leaving'
+  /** A datacenter lacks writes that another one acknowledged a while ago. */
+  | 'datacenter_behind'
 
 export interface HealthReason {
   readonly code: HealthCode
@@ -48,13 +55,15 @@ export interface ClusterHealth {
  * A cluster is healthy when every partition has a quorum, every host is up and answers requests, and no actor keeps crashing.
  * @param unready why a host does not answer requests properly, by host name; a host without an entry is fine, or sent no report
  * @param clocks the hosts' wall clocks, by uid
+ * @param lags what the datacenters owe each other
  */
 export function clusterHealthOf(
   view: RingView,
   unready: ReadonlyMap<string, string> = new Map(),
   clocks: ReadonlyMap<number, ClockShown> = new Map(),
   table: BucketTable = {},
-  crashLoopsOf: (host: string) => readonly CrashLoop[] = () => []
+  crashLoopsOf: (host: string) => readonly CrashLoop[] = () => [],
+  lags: readonly ReplicationPair[] = []
 ): ClusterHealth {
   const rings = [view, ...(view.others ?? [])]
   const hosts = rings.flatMap(ring => ring.hosts)
@@ -65,6 +74,7 @@ export function clusterHealthOf(
     ...hosts.flatMap(host => awayReasons(host)),
     ...hosts.flatMap(host => unreadyReasons(host, unready)),
     ...hosts.flatMap(({ name }) => crashLoopsOf(name).map(loop => crashReason(name, loop))),
+    ...lags.flatMap(behindReasons),
     ...hosts.flatMap(({ name, uid }) => clockReasons(name, clocks.get(uid))),
     ...hosts.flatMap(host => movingReasons(host)),
     ...view.hosts.flatMap(host => blockedReasons(view, host))
@@ -84,6 +94,12 @@ function removalReasons(table: BucketTable, view: RingView): HealthReason[] {
     .map(dc => `datacenter ${dc} is removed, and its consistent buckets have no heir yet`)
   if (closed !== undefined) details.push(`datacenter ${closed} is being removed, and takes no writes`)
   return details.map(detail => ({ code: 'datacenter_leaving', host: null, detail }))
+}
+
+function behindReasons({ from, to, keys, oldest_seconds: seconds }: ReplicationPair): HealthReason[] {
+  if (seconds === null || seconds < behindSecondsMin) return []
+  const detail = `datacenter ${to} is ${durationText(seconds)} behind ${from}, and lacks the latest write of ${counted(keys, 'key')}`
+  return [{ code: 'datacenter_behind', host: null, detail }]
 }
 
 function quorumReasons(ring: Pick<RingView, 'hosts' | 'owners'>, hasOthers: boolean): HealthReason[] {

@@ -9,6 +9,7 @@ import { answered, askHost } from '../host-questions.ts'
 import type { Outlook } from '../plans/plan.ts'
 import { type ClockShown, unknownClock } from './clock-offsets.ts'
 import { type ClusterHealth, clusterHealthOf } from './cluster-health.ts'
+import { lagsOf } from './replication.ts'
 import { partitionsBelowQuorum } from './ring-quorum.ts'
 import type { CrashLoop } from '../../runtime/supervision/crash.ts'
 
@@ -90,7 +91,7 @@ export async function clusterShown(
   clocks: ReadonlyMap<number, ClockShown>,
   timeoutMs: number
 ): Promise<ClusterShown> {
-  const readiness = await readinessOfHosts(core, view, timeoutMs)
+  const [readiness, lags] = await Promise.all([readinessOfHosts(core, view, timeoutMs), lagsOf(core, view, timeoutMs)])
   const owned = ownedBy(view)
   const hosts = hostsOfAll(view)
   return {
@@ -120,7 +121,7 @@ export async function clusterShown(
     })),
     hosts_needed: highestN(table, view.replicas),
     ...outlook,
-    health: clusterHealthOf(view, unreadyOf(view, readiness), clocks, table, host => readiness.get(host)?.crashLoops ?? [])
+    health: clusterHealthOf(view, unreadyOf(view, readiness), clocks, table, host => readiness.get(host)?.crashLoops ?? [], lags)
   }
 }
 

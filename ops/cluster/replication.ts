@@ -2,7 +2,7 @@ import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protoc
 import type { OwedListed } from '../../actors/coordinator/datacenters/adopt-protocol.ts'
 import type { OwedMessage, OwedReply } from '../../actors/vnode/repair/owed-protocol.ts'
 import { takesPart } from '../../actors/ring/participants.ts'
-import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
+import { type HostView, hostsOfAll, isReachable, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import { refTo, addressOf, type Message, threadAddressOf } from '../../bus/bus.ts'
 import { bucketOf, type Key, keyBytesOf } from '../../model/key.ts'
 import { owedTagOf } from '../../model/repair/owed.ts'
@@ -63,55 +63,61 @@ interface Cursor {
 export async function replicationOf(core: StoreCore, described: RingKeeperReply, timeoutMs: number): Promise<ReplicationShown> {
   const untilMs = core.now() + 1.5 * timeoutMs
   const hosts = hostsOfAll(described.view)
-  const names = [...new Set(hosts.map(({ dc }) => dc))].sort()
   const lists = await Promise.all(hosts.map(host => askCoordinators<OwedListed>(core, host, 'list-owed', timeoutMs)))
-  const owes = new Map<string, { keys: number; oldestMs: number }>()
   const shown = hosts.map((host, index): HostReplication => {
     const threads = lists[index]!
     const sum = { created: 0, delivered: 0, superseded: 0, pending: 0 }
     for (const list of threads) {
       for (const name of ['created', 'delivered', 'superseded', 'pending'] as const) sum[name] += list?.figures[name] ?? 0
-      for (const { tag, pending } of list?.owed ?? []) owedBy(owes, host.dc, tag).keys += pending
-      for (const { tag, sinceMs } of list?.oldest ?? []) {
-        const debt = owedBy(owes, host.dc, tag)
-        debt.oldestMs = Math.min(debt.oldestMs, sinceMs)
-      }
     }
     return { host: host.name, dc: host.dc, reached: threads.every(list => list !== undefined), ...sum }
   })
   const silent = hosts.filter((host, index) => !shown[index]!.reached && takesPart(host))
-  const roots = names.length < 2 ? [] : await surveyRoots(core, described, new Set(silent), untilMs - core.now())
+  const noted = notedPairs(described.view, hosts, lists, core.wallMs())
+  const roots = noted.length === 0 ? [] : await surveyRoots(core, described, new Set(silent), untilMs - core.now())
   const doubtOf = (from: string, to: string, keys: number): string | undefined => {
     const unheard = silent.filter(({ dc }) => dc === from).map(({ name }) => name)
     if (unheard.length > 0) return `there is no answer from ${unheard.join(', ')}`
     const unmatched = keys === 0 ? unmatchedIn(roots, from, to) : 0
     return unmatched === 0 ? undefined : `${unmatched} of ${roots.length} partitions differ, or could not be compared`
   }
-  const pairs = names.flatMap(from =>
-    names.flatMap((to): ReplicationPair[] => {
-      if (from === to) return []
-      const { keys, oldestMs } = owedBy(owes, from, owedTagOf(to))
-      const oldest = keys === 0 || oldestMs === Infinity ? null : secondsSince(oldestMs)
-      const doubt = doubtOf(from, to, keys)
-      return [{ from, to, keys, oldest_seconds: oldest, ...(doubt !== undefined && { doubt }) }]
-    })
-  )
+  const pairs = noted.map(pair => {
+    const doubt = doubtOf(pair.from, pair.to, pair.keys)
+    return { ...pair, ...(doubt !== undefined && { doubt }) }
+  })
   return { pairs, hosts: shown }
 }
 
-function owedBy(
-  owes: Map<string, { keys: number; oldestMs: number }>,
-  from: string,
-  tag: number
-): { keys: number; oldestMs: number } {
-  const name = `${from} ${tag}`
-  let debt = owes.get(name)
-  if (debt === undefined) owes.set(name, (debt = { keys: 0, oldestMs: Infinity }))
-  return debt
+/** What the reachable hosts have noted as owed. It compares no data, so it is cheap enough for each check of the health. */
+export async function lagsOf(core: StoreCore, view: RingView, timeoutMs: number): Promise<ReplicationPair[]> {
+  if (view.others === undefined) return []
+  const hosts = hostsOfAll(view).filter(isReachable)
+  const lists = await Promise.all(hosts.map(host => askCoordinators<OwedListed>(core, host, 'list-owed', timeoutMs)))
+  return notedPairs(view, hosts, lists, core.wallMs())
 }
 
-function secondsSince(ms: number): number {
-  return Math.max(0, Math.round((Date.now() - ms) / 1000))
+/** @param lists the answers of the data threads of each of `hosts` */
+function notedPairs(
+  view: RingView,
+  hosts: readonly HostView[],
+  lists: readonly (readonly (OwedListed | undefined)[])[],
+  wallMs: number
+): ReplicationPair[] {
+  const names = [...new Set(hostsOfAll(view).map(({ dc }) => dc))].sort()
+  const pairOf = (from: string, to: string): ReplicationPair => {
+    const wanted = owedTagOf(to)
+    let [keys, oldestMs] = [0, Infinity]
+    for (const list of lists.filter((_, index) => hosts[index]!.dc === from).flat()) {
+      for (const { tag, pending } of list?.owed ?? []) if (tag === wanted) keys += pending
+      for (const { tag, sinceMs } of list?.oldest ?? []) if (tag === wanted) oldestMs = Math.min(oldestMs, sinceMs)
+    }
+    return { from, to, keys, oldest_seconds: keys === 0 || oldestMs === Infinity ? null : secondsBetween(oldestMs, wallMs) }
+  }
+  return names.flatMap(from => names.filter(to => to !== from).map(to => pairOf(from, to)))
+}
+
+function secondsBetween(earlierMs: number, laterMs: number): number {
+  return Math.max(0, Math.round((laterMs - earlierMs) / 1000))
 }
 
 /**
@@ -155,7 +161,12 @@ export async function owedKeys(
         const page = await core.ask<OwedReply>(refTo(vnodeAddressOf(host, partition)), ask, timeoutMs)
         for (const { key, sinceMs } of page.pairs) {
           const bytes = keyBytesOf(key).toString('base64')
-          keys.push({ host: host.name, bucket: bucketOf(key), key_base64: bytes, seconds: secondsSince(sinceMs) })
+          keys.push({
+            host: host.name,
+            bucket: bucketOf(key),
+            key_base64: bytes,
+            seconds: secondsBetween(sinceMs, core.wallMs())
+          })
         }
         after = page.next
       } while (after !== undefined)

@@ -165,6 +165,11 @@ function readyFindings(about: ClusterShown): Finding[] {
         'complete that with carillon remove --datacenter NAME; until it has handed its data over, its hosts have to run'
       return [{ severity: 'problem', code, hosts: [], detail, remedy }]
     }
+    if (code === 'datacenter_behind') {
+      const remedy =
+        'see with carillon replication whether it catches up; if not, check its hosts, and that the link carries what clients write'
+      return [{ severity: 'warning', code, hosts: [], detail, remedy }]
+    }
     const isWaiting = code === 'host_moving' && hosts.some(({ name, state }) => name === host && state === 'joining')
     if (isWaiting && detail.includes('waiting'))
       return [

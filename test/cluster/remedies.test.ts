@@ -165,7 +165,7 @@ t.test('commands that need no fault → a real host accepts them', async t => {
   const cluster = await connectCluster({ servers, token: '', cluster: 'carillon', connectTimeoutMs: 20_000 })
   t.teardown(cluster.close.bind(cluster))
   cluster.close = async () => {}
-  await follow(t, cluster, 'status', 'top', 'plan', 'locks', 'log --level warn', 'repair --wait')
+  await follow(t, cluster, 'status', 'top', 'plan', 'locks', 'replication', 'log --level warn', 'repair --wait')
   await follow(t, cluster, 'actors --host host-1', 'compact --host host-1', 'profile --host host-1 --thread data-0')
   // The doctor's status depends on the machine, such as on how full its disk is.
   const doctor = new TestTerminal(cluster)
