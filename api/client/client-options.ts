@@ -37,6 +37,11 @@ export interface ConnectOptions {
    * Default: the client's address.
    */
   readonly name?: string | undefined
+  /**
+   * Zone in which the program runs, as the hosts' setting `zone` names it. Requests prefer owners there, so that fewer bytes cross
+   * zones. If no host is in that zone, `connect` warns with the code `CARILLON_UNKNOWN_ZONE`.
+   */
+  readonly zone?: string | undefined
   /** Timeout of each request; default 2,000, at most 60,000. */
   readonly timeoutMs?: number | undefined
   /** Timeout for connecting and learning the ring; default 10,000. If it is given, `connect` also waits for a host to start. */
@@ -73,6 +78,7 @@ export interface ClientSettings extends NatsLogin {
   readonly tls: TlsMaterial | undefined
   readonly cluster: string
   readonly name: string | undefined
+  readonly zone?: string | undefined
   readonly timeoutMs: number
   readonly connectTimeoutMs: number
   readonly requestsMax: number
@@ -104,6 +110,7 @@ const names = [
   'password',
   'tls',
   'name',
+  'zone',
   'signal',
   'connection',
   'authenticator',
@@ -119,8 +126,10 @@ export function clientSettings(options: ConnectOptions): ClientSettings {
   const cluster = options.cluster ?? clientDefaults.cluster
   if (typeof cluster !== 'string' || !isToken(cluster)) throw bad('cluster', cluster, '1 to 64 of A-Z a-z 0-9 _ -')
   const login = clientLogin(options, cluster)
-  const { name } = options
+  const { name, zone } = options
   if (name !== undefined && !isClientName(name)) throw bad('name', name, '1 to 64 printable ASCII characters')
+  if (zone !== undefined && !(typeof zone === 'string' && /^[\w.-]{1,64}$/.test(zone)))
+    throw bad('zone', zone, '1 to 64 of A-Z a-z 0-9 _ . -')
   const servers = login.connection === undefined ? serversOf(options.servers) : [login.connection.getServer()]
   return {
     servers,
@@ -128,6 +137,7 @@ export function clientSettings(options: ConnectOptions): ClientSettings {
     tls: clientTls(options.tls, servers),
     cluster,
     name,
+    zone,
     ...requestLimitsOf(options),
     connectTimeoutMs: whole('connectTimeoutMs', options.connectTimeoutMs, 1, 600_000),
     pairBytesMax: whole('pairBytesMax', options.pairBytesMax, 1, limits.pairBytesCeiling),

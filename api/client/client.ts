@@ -111,6 +111,15 @@ function isLeaving({ hosts }: RingView, server: string): boolean {
   return standing === 'leaving' || standing === 'drained'
 }
 
+/** Warns once if the zone has no host, or loses its last one. It is no error, since programs must outlive their zone's hosts. */
+function warnOfUnknownZone(zone: string | undefined, view: RingView, before: RingView | undefined): void {
+  const hasZone = ({ hosts }: RingView): boolean => hosts.some(host => host.zone === zone)
+  if (zone === undefined || hasZone(view) || (before !== undefined && !hasZone(before))) return
+  const zones = [...new Set(view.hosts.map(host => host.zone))].sort().join(', ')
+  const text = `no host of this datacenter is in the zone ${zone}, so requests go to any zone: set zone to one of ${zones}`
+  process.emitWarning(text, { code: 'CARILLON_UNKNOWN_ZONE' })
+}
+
 interface Opening {
   /** Resources to close if connecting fails. */
   readonly opened: { close(): unknown }[]
@@ -168,6 +177,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     waitsForRoom: true,
     requestsMax: settings.requestsMax,
     preferredHost: place.preferredHost,
+    zone: settings.zone,
     asksOwners: settings.readsFrom === 'owners',
     beginSpan: spans?.beginClientSpan,
     pauses: connection.pauses,
@@ -177,19 +187,17 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   opened.push(core)
   openCore = core
   const time = new HostsTime(systemClock, refresh)
-  const source: RingSource = new RingSource(
-    systemClock,
-    () =>
-      connection.ring(ringTimeoutMs, time).catch(error => {
-        opening.lastError = error as Error
-        throw error
-      }),
-    latest => {
-      view = latest
-      core.setView(view)
-      if (settings.connection === undefined) void bus.moveHome(server => isLeaving(latest, server))
-    }
-  )
+  const fetchRing = (): Promise<RingView> =>
+    connection.ring(ringTimeoutMs, time).catch(error => {
+      opening.lastError = error as Error
+      throw error
+    })
+  const source: RingSource = new RingSource(systemClock, fetchRing, latest => {
+    warnOfUnknownZone(settings.zone, latest, view)
+    view = latest
+    core.setView(view)
+    if (settings.connection === undefined) void bus.moveHome(server => isLeaving(latest, server))
+  })
   opened.push(source)
   await bus.ready()
   // If no host answers yet, the source repeats the request by itself.

@@ -29,6 +29,7 @@ import { type AttemptFigures, Attempts, type AttemptsOptions } from './requests/
 import type { ClientSpan } from './requests/client-spans.ts'
 import { errorOf, type StoreError } from './errors.ts'
 import { type Answer, Request } from './requests/request.ts'
+import type { Routes } from './requests/routes.ts'
 
 /** Most subscriptions of `listen`. */
 const listenersMax = 1024
@@ -131,6 +132,16 @@ export class StoreCore implements Receiver {
 
   get view(): RingView | undefined {
     return this.#attempts.routes?.view
+  }
+
+  /** What this core knows of its peers; undefined until the ring is known. */
+  get routes(): Pick<Routes, 'slowHosts' | 'foundLate'> | undefined {
+    return this.#attempts.routes
+  }
+
+  /** See `Attempts.spendHedge`. */
+  spendHedge(): boolean {
+    return this.#attempts.spendHedge()
   }
 
   /** Milliseconds since 1970, by this machine's clock. */

@@ -67,7 +67,6 @@ class PageReader {
   readonly #untilMs: number
   readonly #retryMs: number
   readonly #pairs: ParcelPair[] = []
-  readonly #silent = new Set<number>()
   readonly #unanswered = new Set<number>()
   #plan: ListingPlan
   #bytes = 0
@@ -129,7 +128,7 @@ class PageReader {
       const { view } = this.#core
       const { epoch, keysOnly } = (this.#plan = this.#planNow())
       const question = { kind: 'read-range', bucket, partitions, range, pairsMax, bytesMax, keysOnly, epoch, version } as const
-      const round = new ListingRound(this.#core, this.#plan, question, this.#silent)
+      const round = new ListingRound(this.#core, this.#plan, question)
       const open = await round.run(untilMs, level === 'one')
       if (open.length > 0 && this.#core.view !== view && this.#core.now() < untilMs) continue
       if (open.length > 0 && (strict || level === 'quorum')) throw errorOf(unansweredFault(open[0]!, level))

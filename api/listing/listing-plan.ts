@@ -107,7 +107,7 @@ function quorumGroups(view: RingView, properties: ServedProperties, door: string
 }
 
 /**
- * A host that was away comes last: it may still have keys that were deleted meanwhile.
+ * A host that was away comes last: it may still have keys that were deleted meanwhile. Before it come those that are aside.
  * @param first if set, all partitions prefer this host and those that follow it, so that few hosts are asked
  */
 function ownersByPartition(
@@ -122,7 +122,10 @@ function ownersByPartition(
     isServing(host) && host.isDirect ? (hosts.indexOf(host) - start + hosts.length) % hosts.length : hosts.length
   return Array.from({ length: view.partitions }, (_, partition) =>
     ownersOf({ hosts, owners: view[ring] }, partition, n).sort(
-      (a, b) => Number(a.isBack) - Number(b.isBack) || (first === undefined ? 0 : distanceOf(a) - distanceOf(b))
+      (a, b) =>
+        Number(a.isBack) - Number(b.isBack) ||
+        Number(a.isAside === true) - Number(b.isAside === true) ||
+        (first === undefined ? 0 : distanceOf(a) - distanceOf(b))
     )
   )
 }

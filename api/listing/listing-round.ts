@@ -2,9 +2,11 @@ import { type HostView, isReachable } from '../../actors/ring/ring-view.ts'
 import type { ParcelPair } from '../../actors/vnode/moves/parcel.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { hasPartition, isInRange, rangeUpTo, sortedIn } from '../../model/key-range.ts'
+import type { Cancellable } from '../../runtime/time/clock.ts'
+import { slowMsBeside } from '../client/requests/routes.ts'
 import type { StoreCore } from '../client/store-core.ts'
 import { type ListingPlan, type OwnerGroup, readsFor } from './listing-plan.ts'
-import { askOwner, type OwnerAnswer, type OwnerRead, type RangeQuestion } from './owner-reads.ts'
+import { askOwner, type OwnerAnswer, type OwnerRead, type RangeQuestion, threadOfRead } from './owner-reads.ts'
 
 /** What the owners that answered hold for one key. */
 export interface Copies {
@@ -15,7 +17,7 @@ export interface Copies {
   readonly agreement: 'differ' | 'same' | 'confirmed'
 }
 
-/** How long to wait for an owner before another is asked. It doubles whenever the same owners are asked again. */
+/** How long to wait for an owner before it counts as failed. It doubles whenever the same owners are asked again. */
 const patienceMsAtFirst = 500
 const retryPauseMs = 50
 
@@ -24,17 +26,14 @@ export class ListingRound {
   readonly #core: StoreCore
   readonly #plan: ListingPlan
   readonly #question: RangeQuestion
-  readonly #silent: Set<number>
   readonly #answers: OwnerAnswer[] = []
   /** Ends the present wait if all wanted answers are there. */
   #onLateAnswer: (() => void) | undefined
 
-  /** @param silent uids of hosts that did not answer, which are asked last. The round adds to it */
-  constructor(core: StoreCore, plan: ListingPlan, question: RangeQuestion, silent: Set<number>) {
+  constructor(core: StoreCore, plan: ListingPlan, question: RangeQuestion) {
     this.#core = core
     this.#plan = plan
     this.#question = question
-    this.#silent = silent
   }
 
   /**
@@ -47,8 +46,13 @@ export class ListingRound {
     const { view } = core
     const failed = new Set<number>()
     const { reads, partitions } = this.#plan
+    const slow = core.routes!.slowHosts(core.now())
     // While all goes as planned, a round does no work for each partition.
-    if (reads !== undefined && this.#question.partitions.length === partitions.length && this.#silent.size === 0) {
+    if (
+      reads !== undefined &&
+      this.#question.partitions.length === partitions.length &&
+      !reads.some(({ host }) => slow.has(host.name))
+    ) {
       await this.#ask(reads, failed, patienceMsAtFirst, untilMs)
       if (failed.size === 0 && this.#answers.every(({ damaged, unowned }) => damaged.length + unowned.length === 0)) return []
     }
@@ -110,44 +114,89 @@ export class ListingRound {
     return count
   }
 
-  /** The requests by which all partitions get the answers that they still want. */
-  #choose(failed: ReadonlySet<number>): OwnerRead[] {
+  /**
+   * The requests by which all partitions get the answers that they still want. Slow hosts are asked last. But if a single answer
+   * decides, a slow host is better than one that was away, which may lack writes.
+   * @param excluded uids of hosts
+   * @param isHedge whether the excluded hosts are merely late
+   */
+  #choose(excluded: ReadonlySet<number>, isHedge = false): OwnerRead[] {
+    const slow = this.#core.routes!.slowHosts(this.#core.now())
     return readsFor(this.#plan.groups, this.#question.partitions, (group, partition) => {
       const missing = group.wanted - this.#count(group, partition)
       if (missing <= 0) return []
-      return this.#inTurn(group.owners[partition]!)
-        .filter(host => isReachable(host) && !failed.has(host.uid) && this.#answerOf(host, partition) === undefined)
+      const owners = group.owners[partition]!
+      const isWorse = (host: HostView): boolean => group.wanted === 1 && host.isBack && !owners[0]!.isBack
+      const rankOf = (host: HostView): number => 2 * Number(isWorse(host)) + Number(slow.has(host.name))
+      return owners
+        .filter(host => isReachable(host) && !excluded.has(host.uid) && this.#answerOf(host, partition) === undefined)
+        .filter(host => !isHedge || !isWorse(host))
+        .sort((a, b) => rankOf(a) - rankOf(b))
         .slice(0, missing)
     })
   }
 
-  #inTurn(hosts: readonly HostView[]): readonly HostView[] {
-    const silent = this.#silent
-    return silent.size === 0 ? hosts : hosts.toSorted((a, b) => Number(silent.has(a.uid)) - Number(silent.has(b.uid)))
+  /**
+   * Once half of the hosts have answered, their time shows when the others are slow. Other owners are then asked as well.
+   * A request stays open after `patienceMs`, so that the work of a slow owner is not wasted.
+   */
+  async #ask(reads: readonly OwnerRead[], failed: Set<number>, patienceMs: number, untilMs: number): Promise<void> {
+    const core = this.#core
+    const startedMs = core.now()
+    const leftMs = (): number => Math.max(retryPauseMs, Math.ceil(untilMs - core.now()))
+    const hosts = uidsOf(reads).size
+    const awaited = new Set<OwnerRead>()
+    let state: 'asked' | 'timed' | 'hedged' | 'ended' = 'asked'
+    const timers: Cancellable[] = []
+    await new Promise<void>((end, fail) => {
+      const send = (read: OwnerRead): void => {
+        awaited.add(read)
+        askOwner(core, read, this.#question, leftMs())
+          .then(answer => take(read, answer))
+          .catch(fail)
+      }
+      const take = (read: OwnerRead, answer: OwnerAnswer | undefined): void => {
+        awaited.delete(read)
+        if (answer !== undefined) this.#answers.push(answer)
+        else if (state !== 'ended') {
+          failed.add(read.host.uid)
+          this.#foundLate([read], patienceMs)
+        }
+        if (awaited.size === 0) end()
+        if (state === 'hedged' || state === 'ended') this.#onLateAnswer?.()
+        else if (state === 'asked' && answer !== undefined && awaited.size > 0 && uidsOf(awaited).size <= hosts / 2) {
+          state = 'timed'
+          const tookMs = core.now() - startedMs
+          timers.push(core.clock.after(slowMsBeside(tookMs) - tookMs, hedge))
+        }
+      }
+      const hedge = (): void => {
+        state = 'hedged'
+        this.#foundLate(awaited, core.now() - startedMs)
+        const others = this.#choose(new Set([...failed, ...uidsOf(awaited)]), true)
+        if (others.length > 0 && core.spendHedge()) others.forEach(send)
+      }
+      const giveUp = (): void => {
+        this.#foundLate(awaited, patienceMs)
+        end()
+      }
+      this.#onLateAnswer = () => (this.#choose(new Set()).length === 0 ? end() : undefined)
+      reads.forEach(send)
+      if (reads.length === 0) end()
+      if (patienceMs < leftMs()) timers.push(core.clock.after(patienceMs, giveUp))
+    })
+    state = 'ended'
+    this.#onLateAnswer = undefined
+    for (const timer of timers) timer.cancel()
+    for (const { host, partitions } of awaited)
+      if (partitions.some(partition => this.#answerOf(host, partition) === undefined)) failed.add(host.uid)
   }
 
-  /** A request stays open after `patienceMs`, so that the work of a slow owner is not wasted. */
-  async #ask(reads: readonly OwnerRead[], failed: Set<number>, patienceMs: number, untilMs: number): Promise<void> {
-    const leftMs = Math.max(retryPauseMs, Math.ceil(untilMs - this.#core.now()))
-    let isLate = false
-    const take = (answer: OwnerAnswer | undefined): void => {
-      if (answer === undefined) return
-      this.#answers.push(answer)
-      if (isLate) this.#onLateAnswer?.()
-    }
-    const replies = reads.map(read => askOwner(this.#core, read, this.#question, leftMs))
-    let end!: () => void
-    const ended = new Promise<void>(resolve => (end = resolve))
-    const timer = patienceMs < leftMs ? this.#core.clock.after(patienceMs, end) : undefined
-    this.#onLateAnswer = () => (this.#choose(new Set()).length === 0 ? end() : undefined)
-    await Promise.race([Promise.all(replies.map(reply => reply.then(take))), ended])
-    timer?.cancel()
-    isLate = true
-    for (const { host, partitions } of reads) {
-      if (this.#answers.some(answer => answer.partitions === partitions)) continue
-      if (partitions.every(partition => this.#answerOf(host, partition) !== undefined)) continue
-      failed.add(host.uid)
-      this.#silent.add(host.uid)
-    }
+  #foundLate(reads: Iterable<OwnerRead>, waitedMs: number): void {
+    for (const read of reads) this.#core.routes!.foundLate(threadOfRead(read), waitedMs, this.#core.now())
   }
+}
+
+function uidsOf(reads: Iterable<OwnerRead>): Set<number> {
+  return new Set(Array.from(reads, ({ host }) => host.uid))
 }

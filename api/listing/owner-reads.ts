@@ -2,7 +2,7 @@ import { dataThreadOf, type HostView, vnodeAddressOf } from '../../actors/ring/r
 import { type RangeRead, type RangeReply, rangeServerName, type ReadRange } from '../../actors/vnode/scans/range-protocol.ts'
 import { decodeParcel, type ParcelPair } from '../../actors/vnode/moves/parcel.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
-import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { addressOf, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { bytesInShare, keysInShare } from '../../model/key-range.ts'
 import { wireOfGroupsAndRanges, wireRangeOf } from '../../model/wire-version.ts'
 import { StoreError } from '../client/errors.ts'
@@ -35,6 +35,11 @@ export function readsOf(host: HostView, owned: readonly number[]): OwnerRead[] {
   return Object.values(parts).map(partitions => ({ host, partitions, wire }))
 }
 
+/** The data thread that serves a request. */
+export function threadOfRead({ host, partitions }: Pick<OwnerRead, 'host' | 'partitions'>): ThreadAddress {
+  return threadAddressOf(host.name, dataThreadOf(host, partitions[0]!))
+}
+
 /** Asks an owner for its share of a question. @returns undefined if the request fails */
 export async function askOwner(
   core: StoreCore,
@@ -60,7 +65,7 @@ async function askThread(
   timeoutMs: number
 ): Promise<OwnerAnswer | undefined> {
   const { partitions } = question
-  const server = refTo(addressOf(threadAddressOf(host.name, dataThreadOf(host, partitions[0]!)), rangeServerName))
+  const server = refTo(addressOf(threadOfRead({ host, partitions }), rangeServerName))
   const reply = await core.ask<RangeReply>(server, question, timeoutMs)
   if (reply.kind !== 'range-read') return undefined
   const pairs = decodeParcel(reply.frame)

@@ -1,5 +1,6 @@
 // test: seconds 420
 import t from 'tap'
+import { clientZone } from './client-zone.ts'
 import { onOneCluster } from './cluster-sections.ts'
 import { jobsAtDoors } from './door-jobs.ts'
 import { frozenHost } from './frozen-host.ts'
@@ -15,6 +16,7 @@ import { silentHost } from './silent-host.ts'
 t.test('three hosts, one fault after the other', t =>
   onOneCluster(t, [
     siblings,
+    clientZone,
     jobsAtDoors,
     readiness,
     frozenHost,

@@ -1,5 +1,6 @@
 import { type ChangesPulled, type FeedShare, type PullChanges, leaseMs } from '../../../actors/feed/feed-protocol.ts'
-import { type HostView, isReachable } from '../../../actors/ring/ring-view.ts'
+import { dataThreadOf, type HostView, isReachable } from '../../../actors/ring/ring-view.ts'
+import { threadAddressOf } from '../../../bus/bus.ts'
 import { LeaseTerm } from '../../../runtime/time/lease-term.ts'
 import { backoffMs } from '../../../model/backoff.ts'
 import { fault, isFinal } from '../../../model/fault.ts'
@@ -12,7 +13,7 @@ import { noProgress, type Progress, workMs } from './member-loan.ts'
 import type { StoreCore } from '../store-core.ts'
 
 /** The part of a client's cluster connection that a feed reader needs. */
-export type FeedCore = Pick<StoreCore, 'ask' | 'clock' | 'isClosed' | 'view'>
+export type FeedCore = Pick<StoreCore, 'ask' | 'clock' | 'isClosed' | 'routes' | 'view'>
 
 export interface FeedTerms {
   readonly bucket: string
@@ -52,7 +53,10 @@ export class FeedReader {
   #isFollowing = false
   /** The host that got the last request for changes, and the lease that began when it was sent. */
   #asked: { readonly host: HostView; readonly term: LeaseTerm } | undefined = undefined
-  /** Hosts that did not answer, each with the time until which a group avoids it. */
+  /**
+   * Hosts that did not answer, each with the time until which a group avoids it. A group cannot go by `Routes`: its members would
+   * find different hosts slow, and so meet at different ones.
+   */
   readonly #avoided = new Map<string, number>()
 
   constructor(core: FeedCore, random: () => number, options: FeedTerms) {
@@ -179,10 +183,12 @@ export class FeedReader {
     return pulled
   }
 
-  #avoid({ name }: HostView): void {
+  #avoid(host: HostView): void {
+    const nowMs = this.#core.clock.now()
     this.#host = undefined
     this.#isFollowing = false
-    this.#avoided.set(name, this.#core.clock.now() + avoidHostMs)
+    this.#avoided.set(host.name, nowMs + avoidHostMs)
+    this.#core.routes?.foundLate(threadAddressOf(host.name, dataThreadOf(host, 0)), graceMs, nowMs)
   }
 
   /** Stays with a host as long as it answers, because that host remembers what it has delivered. */
@@ -190,9 +196,16 @@ export class FeedReader {
     const reachable = (this.#core.view?.hosts ?? []).filter(isReachable)
     const same = reachable.find(({ name }) => name === this.#host)
     if (this.#options.group !== undefined) return this.#meetingPlace(reachable, this.#options.group, same)
-    const host = same ?? reachable[Math.floor(this.#random() * reachable.length)]
+    const host = same ?? this.#anyQuick(reachable)
     this.#host = host?.name
     return host
+  }
+
+  #anyQuick(reachable: readonly HostView[]): HostView | undefined {
+    const slow = this.#core.routes?.slowHosts(this.#core.clock.now())
+    const quick = reachable.filter(({ name }) => slow?.has(name) !== true)
+    const hosts = quick.length > 0 ? quick : reachable
+    return hosts[Math.floor(this.#random() * hosts.length)]
   }
 
   /** All members of a group choose the same host, provided that they see the same hosts. */

@@ -68,6 +68,8 @@ export interface AttemptsOptions {
   readonly pauses?: PauseWatch | undefined
   /** Host whose coordinators are asked first for the keys that it owns: the one on which this door runs. */
   readonly preferredHost?: string | undefined
+  /** The client's zone, whose owners are preferred. */
+  readonly zone?: string | undefined
   /** Whether gets go directly to the owners of a key when that is sufficient; default false. */
   readonly asksOwners?: boolean | undefined
   /** Whether requests wait for `resume` while the bus has no connection, instead of trying at intervals; default false. */
@@ -159,8 +161,15 @@ export class Attempts {
   }
 
   setView(view: RingView): void {
-    this.routes = new Routes(view, this.routes, this.#options.preferredHost)
+    this.routes = new Routes(view, this.routes, this.#options.preferredHost, this.#options.zone)
     this.#staleMs = Math.min(this.#staleMs, staleMsMin)
+  }
+
+  /** Counts a hedge that the caller sends itself. @returns false if the budget for extra attempts is used up */
+  spendHedge(): boolean {
+    if (!this.#budget.spend(this.#clock.now())) return false
+    this.figures.hedges += 1
+    return true
   }
 
   // ---- events

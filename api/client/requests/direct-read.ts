@@ -42,6 +42,11 @@ export class DirectRead {
     return this.#answers >= answer.needed && this.#record !== undefined ? 'agreed' : 'waiting'
   }
 
+  /** Whether the record has arrived, so that only digests are missing. */
+  get hasRecord(): boolean {
+    return this.#record !== undefined
+  }
+
   /** The owners that have not answered. */
   get awaited(): CoordinatorHandle[] {
     return this.owners.filter((_, slot) => (this.#answered & (1 << slot)) === 0)

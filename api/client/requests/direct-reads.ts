@@ -34,8 +34,6 @@ const stayFlushes = 61
 const earlySendSize = 64
 /** Most lists of peeks that are remembered until their owner replies. */
 const sentListsMax = 1024
-/** Late answers to peeks are dropped unseen. They are taken to need this many times as long as they were waited for. */
-const overdueFactor = 8
 
 /** What direct reads share with the client's other requests, and the three transitions that they ask `Attempts` for. */
 export interface DirectReadPorts {
@@ -132,7 +130,7 @@ export class DirectReads {
     const read = request.directRead!
     if (request.state === 'peeking') {
       this.#times.record(nowMs - read.startedMs)
-      for (const owner of read.awaited) owner.took(overdueFactor * (nowMs - read.startedMs), nowMs)
+      for (const owner of read.awaited) owner.foundLate(nowMs - read.startedMs, nowMs)
     }
     const slowMs = read.startedMs + ports.hedgeDelay.msFor(request.timeoutMs, 0)
     const another = nowMs < slowMs ? routes.anotherOwner(request.position, read.owners) : undefined
@@ -143,7 +141,7 @@ export class DirectReads {
     else {
       ports.wait(request, 'peeking-more', slowMs)
       ports.figures.hedges += 1
-      return this.#peek(request, read, read.owners.push(another) - 1, false)
+      return this.#peek(request, read, read.owners.push(another) - 1, read.hasRecord)
     }
     return false
   }

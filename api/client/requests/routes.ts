@@ -32,6 +32,10 @@ const togetherMax = 128
 /** A coordinator is slow if its answers take this many times as long as those of the key's quickest owner, plus `slowMsMin`. */
 const slowFactor = 4
 const slowMsMin = 10
+/** Further delay that is accepted in the client's own zone. Lower: a short pause there makes values cross zones. */
+const zoneAllowanceMs = 25
+/** An overdue answer is taken to need this many times as long as it was waited for. */
+const overdueFactor = 8
 /** A measured delay fades by 1 ms in this time, so a slow coordinator is tried again after at most 4 s. */
 const fadeMs = 16
 const delayMsMax = 250
@@ -46,6 +50,7 @@ export class CoordinatorHandle {
   readonly thread: ThreadAddress
   readonly host: string
   readonly to: Ref
+  zone: string
   /** Whether the ring shows its host as reachable. */
   reachable: boolean
   /** Whether the ring shows its host as down or gone, rather than merely suspected. */
@@ -86,6 +91,7 @@ export class CoordinatorHandle {
   constructor(host: HostView, partition: number) {
     this.thread = threadAddressOf(host.name, dataThreadOf(host, partition))
     this.host = host.name
+    this.zone = host.zone
     this.to = Object.freeze(refTo(coordinatorAddressOf(host, partition)))
     this.reachable = isReachable(host)
     this.isDown = isDown(host)
@@ -124,6 +130,11 @@ export class CoordinatorHandle {
   took(ms: number, nowMs: number): void {
     this.#tookMs = (3 * this.#usualMs(nowMs) + ms) / 4
     this.#timedMs = nowMs
+  }
+
+  /** An answer is overdue. Unlike a penalty, this never moves the requests that the first owner decides. */
+  foundLate(waitedMs: number, nowMs: number): void {
+    this.took(overdueFactor * waitedMs, nowMs)
   }
 
   /** How long a request can expect to wait. If it has fallen silent, that grows from moment to moment. */
@@ -182,11 +193,16 @@ export class CoordinatorHandle {
   }
 }
 
+/** The delay above which a peer counts as slow, if others answer in `quickMs`. */
+export function slowMsBeside(quickMs: number): number {
+  return slowFactor * quickMs + slowMsMin
+}
+
 /** The delay above which an owner counts as slow, compared with the others. */
 function slowMsAmong(owners: readonly CoordinatorHandle[], nowMs: number): number {
   let leastMs = Number.POSITIVE_INFINITY
   for (const owner of owners) if (owner.isInGoodStanding) leastMs = Math.min(leastMs, owner.delayMs(nowMs))
-  return slowFactor * leastMs + slowMsMin
+  return slowMsBeside(leastMs)
 }
 
 function backlogMaxAmong(owners: readonly CoordinatorHandle[]): number {
@@ -214,13 +230,16 @@ export class Routes {
   readonly #coordinators: Map<ThreadAddress, CoordinatorHandle>
   readonly #byPartition: (readonly CoordinatorHandle[] | undefined)[]
   readonly #preferredHost: string | undefined
+  readonly #zone: string | undefined
   #turn = 0
 
   /**
    * @param before the routes of an earlier view: what is known of its coordinators is kept
    * @param preferredHost host that is asked first for the partitions that it owns
+   * @param zone the client's zone, whose owners are preferred
    */
-  constructor(view: RingView, before: Routes | undefined, preferredHost: string | undefined) {
+  constructor(view: RingView, before: Routes | undefined, preferredHost: string | undefined, zone?: string) {
+    this.#zone = zone
     this.view = view
     this.#wire = wireOfAll(hostsOfAll(view))
     this.#preferredHost = preferredHost
@@ -232,6 +251,7 @@ export class Routes {
         const fresh = new CoordinatorHandle(host, thread)
         const known = before?.coordinator(fresh.thread)
         if (known !== undefined) {
+          known.zone = fresh.zone
           known.reachable = fresh.reachable
           known.isDown = fresh.isDown
           known.isSettled = fresh.isSettled
@@ -259,6 +279,24 @@ export class Routes {
     return this.#coordinators.get(thread)
   }
 
+  /** Names of the hosts to ask last, for work that any host can do: those with a thread that is aside, avoided or slow. */
+  slowHosts(nowMs: number): Set<string> {
+    const all = [...this.#coordinators.values()]
+    const slowMs = slowMsAmong(all, nowMs)
+    const slow = new Set<string>()
+    for (const each of all) {
+      // The preferred host gets most writes, so its delay includes flushes that the others' delays lack.
+      const limitMs = each.host === this.#preferredHost ? Math.max(slowMs, delayMsMax / 2) : slowMs
+      if (each.avoidedUntilMs > nowMs || !each.isQuick(limitMs, nowMs)) slow.add(each.host)
+    }
+    return slow
+  }
+
+  /** Another actor of a data thread has not answered in time: see `CoordinatorHandle.foundLate`. */
+  foundLate(thread: ThreadAddress, waitedMs: number, nowMs: number): void {
+    this.#coordinators.get(thread)?.foundLate(waitedMs, nowMs)
+  }
+
   /**
    * @param position of the key in the ring
    * @param inOrder true: pick the first owner that can be asked; false: the owners take turns
@@ -283,6 +321,8 @@ export class Routes {
         for (const owner of owners) if (owner.host === this.#preferredHost && owner !== failed && owner.takes(nowMs)) return owner
       }
       slowMs = slowMsAmong(owners, nowMs)
+      const near = this.#ownerInZone(owners, Number.isFinite(flush) ? flush : 0, slowMs, nowMs, failed)
+      if (near !== undefined) return near
       backlogMax = backlogMaxAmong(owners)
       for (const owner of owners)
         if (owner.hasRoom(flush) && owner !== failed && owner.isQuick(slowMs, nowMs, backlogMax) && owner.takesShare(nowMs))
@@ -314,8 +354,8 @@ export class Routes {
   }
 
   /**
-   * Owners for a get that the client coordinates itself. Those that are asked anyway come first; the others take turns, and
-   * slow or new ones come last.
+   * Owners for a get that the client coordinates itself. One in the client's zone comes first, since the first sends the value.
+   * Then come those that are asked anyway; the others take turns, and slow or new ones come last.
    * @param flush number of the next flush
    * @param sinceFlush owners that got a batch with this flush or later are preferred next
    * @returns `count` owners; undefined if fewer are in good standing, or one has only just come back
@@ -325,6 +365,8 @@ export class Routes {
     for (const owner of owners) if (!owner.isSettled) return undefined
     const chosen: CoordinatorHandle[] = []
     const slowMs = slowMsAmong(owners, nowMs)
+    const near = this.#ownerInZone(owners, sinceFlush, slowMs, nowMs, undefined)
+    if (near !== undefined && chosen.push(near) === count) return chosen
     for (let rank = 0; rank < 4; rank += 1)
       for (let step = 0; step < owners.length; step += 1) {
         const owner = owners[(sinceFlush + step) % owners.length]!
@@ -339,6 +381,23 @@ export class Routes {
   anotherOwner(position: number, asked: readonly CoordinatorHandle[]): CoordinatorHandle | undefined {
     const owners = this.#ownersAt(position)
     return owners.find(owner => owner.isInGoodStanding && !asked.includes(owner))
+  }
+
+  /** An owner in the client's zone that takes a request and is not slow. @param turn chooses among several */
+  #ownerInZone(
+    owners: readonly CoordinatorHandle[],
+    turn: number,
+    slowMs: number,
+    nowMs: number,
+    failed: CoordinatorHandle | undefined
+  ): CoordinatorHandle | undefined {
+    if (this.#zone === undefined) return undefined
+    for (let step = 0; step < owners.length; step += 1) {
+      const owner = owners[(turn + step) % owners.length]!
+      if (owner.zone !== this.#zone || owner === failed || !owner.isInGoodStanding) continue
+      if (owner.isQuick(slowMs + zoneAllowanceMs, nowMs) && owner.takesShare(nowMs)) return owner
+    }
+    return undefined
   }
 
   /** A host that does not own the partition forwards the request. */
