@@ -12,6 +12,7 @@ import { floorAgentName } from './repair/floors/floor-agent-protocol.ts'
 import { changeLister } from './feed/change-lister.ts'
 import { changeListerName, feedServerName } from './feed/feed-protocol.ts'
 import { feedServer } from './feed/feed-server.ts'
+import { diskWatcher } from './membership/disk-watcher.ts'
 import { gossipAgent } from './membership/gossip-agent.ts'
 import { handoffAgent } from './repair/handoff/handoff-agent.ts'
 import { pieceKeeper } from './moves/piece-keeper.ts'
@@ -84,7 +85,8 @@ export function dataTree(door: ActorSpec | undefined, publisher?: ActorSpec): Su
         { type: 'actor', name: 'eraser', behaviour: eraser },
         { type: 'actor', name: clearerName, behaviour: clearer, args: { publisher: publisher?.name }, mailboxMax: 32_768 },
         { type: 'actor', name: recounterName, behaviour: recounter },
-        { type: 'actor', name: rangeServerName, behaviour: rangeServer }
+        { type: 'actor', name: rangeServerName, behaviour: rangeServer },
+        { type: 'actor', name: 'disk-watcher', behaviour: diskWatcher }
       ])
     ]
   }

@@ -107,6 +107,9 @@ export const wireOfPacking = 18
 /** First version in which an operator can end all lists of changes. */
 export const wireOfFeedResets = 19
 
+/** Ring keepers take `degraded`, and coordinators bypass such a host. */
+export const wireOfDegradedHosts = 19
+
 /** First version in which a retry or cancellation of all jobs can be limited to the parked or the failing ones. */
 export const wireOfJobStates = 19
 

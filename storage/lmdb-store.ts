@@ -10,6 +10,7 @@ import { limits } from '../model/limits.ts'
 import type { Summary } from '../model/repair/summary.ts'
 import { CommitLog } from './log/commit-log.ts'
 import type { CommitLogOwner, SealedSegment } from './log/commit-log-owner.ts'
+import { OpenOperations } from './log/open-operations.ts'
 import { tableRange } from './table/spacers.ts'
 import { failureOf, PinnedFiles } from './directory/pinned-files.ts'
 import { diskOperations, type FileOperations } from './file-operations.ts'
@@ -124,6 +125,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   readonly #summaries: TableSummaries
   readonly #thread: number
   readonly #log: CommitLog
+  readonly #operations: OpenOperations
   readonly #tableWriter: TableWriterPort
   readonly #memoryBytesMax: number
   readonly #logBytesMax: number
@@ -197,6 +199,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#memoryBytesMax = options.memoryTableBytesMax ?? limits.memoryTableBytesMax
     this.#logBytesMax = this.#memoryBytesMax * logToMemoryMax
     this.#sparesMax = options.sparesMax ?? sparesMaxDefault
+    this.#operations = new OpenOperations(options.files ?? diskOperations)
     this.#log = new CommitLog(
       {
         directory: logDirectory(options.directory),
@@ -207,7 +210,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
         batchBytesMax: options.batchBytesMax ?? limits.logBatchBytesMax,
         sealAfterMs: options.sealAfterMs ?? sealAfterMsDefault,
         lazyFlushMs: options.lazyFlushMs ?? lazyFlushMsDefault,
-        files: checkedPaths(options.files ?? diskOperations, logFolderCheck(options.directory)),
+        files: checkedPaths(this.#operations.files, logFolderCheck(options.directory)),
         format: this.#format
       },
       this
@@ -439,7 +442,9 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       writes: this.#writes,
       flushes: this.#log.flushes,
       reads: this.#reads,
-      corruptRecords: this.#corruptRecords
+      corruptRecords: this.#corruptRecords,
+      openOperation: this.#operations.oldest,
+      backlogShare: Math.max(this.#memory.bytes / this.#memoryBytesMax, this.#movingBytes / this.#logBytesMax)
     }
   }
 

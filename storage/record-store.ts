@@ -51,6 +51,10 @@ export interface StoreFigures {
   readonly flushes: number
   readonly reads: number
   readonly corruptRecords: number
+  /** Number of the oldest operation on the disk that the log waits for; 0 if there is none. No two have the same. */
+  readonly openOperation: number
+  /** How much of the room for writes that have not reached the table is in use. From 1, writes are refused. */
+  readonly backlogShare: number
 }
 
 /** Reads pages of a store elsewhere, so that its thread does not wait for the disk. `done` is called once, in a later turn. */
@@ -124,7 +128,7 @@ export interface RecordStore {
 }
 
 /** The part of a store that changes nothing. */
-export type RecordReader = Pick<RecordStore, 'prefetcher' | 'read' | 'isSettled' | 'scan' | 'summary'>
+export type RecordReader = Pick<RecordStore, 'prefetcher' | 'read' | 'isSettled' | 'scan' | 'summary' | 'figures'>
 
 /** Lets another thread read records without a message. The store removes a key's entry before it changes that key. */
 export interface RecordPublisher {

@@ -11,7 +11,7 @@ import type { CoordinatorContext, CoordinatorState, KeysBucket, Route, RoutedReq
 import { refuseRequest } from './tracing/ended-request.ts'
 import { needsOf } from './request-needs.ts'
 import type { Replica, RingIndex } from '../ring/ring-index.ts'
-import { dataThreadOf, isDataThreadOf } from '../ring/ring-view.ts'
+import { dataThreadOf, type HostView, isDataThreadOf, startsOrStops } from '../ring/ring-view.ts'
 import { passesLimits } from './admission/job-exemptions.ts'
 
 export const hopsMax = 2
@@ -141,14 +141,28 @@ function placeOf(state: CoordinatorState, request: StoreRequest, route: Route, c
   const isConsistent = properties.type === 'consistent'
   const isDecidedByFirst = (isConsistent || isConditional(request)) && request.hops < hopsMax
   const self = set.replicas[set.selfSlot]
-  if (self?.isPresent === true && !isDecidedByFirst) return self
+  const passesWrite = self !== undefined && isBackedUp(self.host) && request.kind !== 'get' && request.hops < hopsMax
+  if (self?.isPresent === true && !isDecidedByFirst && !passesWrite) return self
   const owner = firstOwnerOf(state, route, context)
   if (owner !== undefined || isConsistent || request.options.sloppy === false || !set.mayFallBack) return owner
   return (isDecidedByFirst ? undefined : set.fallbacks.find(replica => replica.isSelf)) ?? set.fallbacks[0]
 }
 
-/** The first owner that can be reached, as far as the ring and the bus know. Hosts that start or stop come last. */
-function firstOwnerOf(state: CoordinatorState, { set, partition }: Route, context: CoordinatorContext): Replica | undefined {
+/** Whether the host's store may refuse a new version, so that other owners should mint it. */
+function isBackedUp({ isBypassed, degraded }: HostView): boolean {
+  return isBypassed === true && degraded?.isFull === true
+}
+
+/**
+ * The first owner that can be reached, as far as the ring and the bus know. Hosts that start or stop come last. So does a degraded
+ * host for votes, which wait for its disk. Plain writes do not, and each change of their first owner can let two conditions
+ * succeed, so they stay while it has room.
+ */
+function firstOwnerOf(
+  state: CoordinatorState,
+  { set, partition, properties }: Route,
+  context: CoordinatorContext
+): Replica | undefined {
   let aside: Replica | undefined
   let silent: Replica | undefined
   for (const replica of set.replicas) {
@@ -157,7 +171,7 @@ function firstOwnerOf(state: CoordinatorState, { set, partition }: Route, contex
     const maybeSilent = !isSelf && state.silent.isAny
     if (maybeSilent && state.silent.has(threadAddressOf(host.name, dataThreadOf(host, partition)), context.now()))
       silent ??= replica
-    else if (host.isAside === true) aside ??= replica
+    else if (properties.type === 'consistent' ? host.isAside === true : startsOrStops(host) || isBackedUp(host)) aside ??= replica
     else return replica
   }
   return aside ?? silent

@@ -45,7 +45,7 @@ export function erase(state: CoordinatorState, { key, byMs, replyTo }: EraseRequ
 
 /**
  * Deletes a key for the clearer. The limits of its bucket do not apply, and it is never forwarded. It waits for every reachable
- * owner, so that none falls behind.
+ * owner that is not degraded, so that none falls behind.
  */
 export function clearKey(state: CoordinatorState, { key, clears, replyTo }: ClearRequest, context: CoordinatorContext): void {
   const request: DeleteRequest = {
@@ -63,7 +63,8 @@ export function clearKey(state: CoordinatorState, { key, clears, replyTo }: Clea
   if ('code' in routed) return refuse(replyTo, routed, state, context)
   const { set, properties } = routed.route
   let reachable = 0
-  for (const { isPresent, isReachable } of set.replicas) if (isPresent && isReachable) reachable++
+  for (const { isPresent, isReachable, host } of set.replicas)
+    if (isPresent && isReachable && host.isBypassed !== true) reachable++
   const needs = { needed: Math.max(reachable, routed.needs.needed), primaries: 0, durable: 0 }
   const ofAll = { ...routed, request, needs }
   const why = properties.type === 'consistent' ? decide(state, ofAll, context) : write(state, ofAll, context)

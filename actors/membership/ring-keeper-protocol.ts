@@ -1,4 +1,5 @@
 import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
+import type { DegradedMark } from '../../model/membership/disk-health.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
@@ -11,6 +12,10 @@ export const ringLeaseMs = 2_000
 
 /** Handled by the ring keeper of a host: `HOST.system.ring-keeper`. */
 export type RingKeeperMessage =
+  /** From the disk watcher of any host, every `markRenewalMs` while its disk is slow or hangs. */
+  | { readonly kind: 'degraded'; readonly uid: number; readonly thread: ThreadAddress; readonly mark: DegradedMark }
+  /** Timer: that thread has not renewed its mark. */
+  | { readonly kind: 'mark-over'; readonly thread: ThreadAddress }
   /** From the gossip agent, whenever its view has changed. */
   | {
       readonly kind: 'members'
@@ -70,3 +75,7 @@ export function followRing(
   subscribeToRing(context, view?.revision)
   context.after(untilNextMs(context.now(), ringLeaseMs), { kind: 'renew-ring' })
 }
+
+/** How often the mark of a degraded host is renewed, and how long it lasts without that. */
+export const markRenewalMs = 1_000
+export const markLeaseMs = 5_000

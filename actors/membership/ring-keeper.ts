@@ -1,18 +1,20 @@
 import { overruledSettings } from '../../model/kept-settings.ts'
-import type { Ref } from '../../bus/bus.ts'
+import type { Ref, ThreadAddress } from '../../bus/bus.ts'
 import { goneDatacenters, membersIn, otherDatacenters } from '../../model/ring/datacenter.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import { barredOf } from '../../model/moves/lost-hosts.ts'
+import { degradedText } from '../../model/membership/disk-health.ts'
 import { displacedOf, isGone, ringMembers } from '../../model/membership/membership.ts'
 import { atTurn, boundEpochOf, changesOf, decodeSeen, isOrphaned, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { ringOf } from '../../model/ring/ring.ts'
-import type { Behaviour, Context } from '../../runtime/actor.ts'
+import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import { blockedJoinText } from '../ring/blocked-join.ts'
 import { type BucketTable, defaultsIn } from '../ring/bucket-table.ts'
+import { markOf, type MarkReport, withMarks } from './degraded-hosts.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
-import { type RingKeeperMessage, ringLeaseMs } from './ring-keeper-protocol.ts'
+import { markLeaseMs, type RingKeeperMessage, ringLeaseMs } from './ring-keeper-protocol.ts'
 import { revisionOf, type RingNews } from '../ring/ring-news.ts'
-import type { DatacenterView, HostView, RingView } from '../ring/ring-view.ts'
+import { type DatacenterView, hostsOfAll, type HostView, type RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 
 type Of<K extends RingKeeperMessage['kind']> = Extract<RingKeeperMessage, { kind: K }>
@@ -25,6 +27,10 @@ interface Subscription {
 
 interface KeeperState {
   view: RingView | undefined
+  /** The view without the marks of degraded hosts. */
+  unmarked: RingView | undefined
+  /** Only threads of members have one. */
+  readonly reports: Map<ThreadAddress, MarkReport & { readonly timer: TimerId }>
   cluster: ClusterShape | undefined
   others: readonly DatacenterView[]
   table: BucketTable
@@ -43,7 +49,17 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
   kind: 'ring-keeper',
 
   start() {
-    return { view: undefined, cluster: undefined, others: [], table: {}, owned: '', revisions: 0, subscriptions: new Map() }
+    return {
+      view: undefined,
+      unmarked: undefined,
+      reports: new Map(),
+      cluster: undefined,
+      others: [],
+      table: {},
+      owned: '',
+      revisions: 0,
+      subscriptions: new Map()
+    }
   },
 
   receive(state, message, context) {
@@ -54,8 +70,10 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
         return takeMembers(state, message, context)
       case 'buckets':
         state.table = message.table
-        if (state.view !== undefined) publish(state, { ...state.view, revision: nextRevision(state, context) }, context)
-        return
+        return publishAgain(state, context)
+      case 'degraded':
+      case 'mark-over':
+        return takeMark(state, message, context)
       case 'subscribe':
         return subscribe(state, message, context)
       case 'describe-cluster':
@@ -68,6 +86,11 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
           defaults: defaultsIn(state.view.replicas, context.resources.defaults)
         })
     }
+  },
+
+  stop(state) {
+    // Its metrics outlive it, and must not go on showing a mark.
+    state.view = state.unmarked
   },
 
   summary: state => ({
@@ -138,6 +161,35 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
   publish(state, view, context)
 }
 
+function takeMark(state: KeeperState, message: Of<'degraded' | 'mark-over'>, context: KeeperContext): void {
+  const { reports, view } = state
+  const { thread } = message
+  const earlier = reports.get(thread)
+  if (earlier !== undefined) context.cancel(earlier.timer)
+  reports.delete(thread)
+  const uid = message.kind === 'degraded' ? message.uid : earlier?.uid
+  const host = view && hostsOfAll(view).find(each => each.uid === uid)
+  if (host === undefined) return
+  if (message.kind === 'degraded')
+    reports.set(thread, { uid: host.uid, mark: message.mark, timer: context.after(markLeaseMs, { kind: 'mark-over', thread }) })
+  const mark = markOf(host.uid, reports.values())
+  if (mark?.cause === host.degraded?.cause && mark?.isFull === host.degraded?.isFull) return
+  if (mark === undefined) context.log.info({ member: host.name }, 'a host is no longer degraded')
+  else if (host.degraded === undefined) context.log.warn({ member: host.name }, `a host is degraded: ${degradedText(mark)}`)
+  if (mark !== undefined) observeMark(state, host.name, mark.cause, context)
+  publishAgain(state, context)
+}
+
+/** Every host reports every mark, since a host whose disk hangs may not answer a scrape. */
+function observeMark(state: KeeperState, member: string, cause: string, { metrics }: KeeperContext): void {
+  const holds = (): number => Number(hostsOfAll(state.view!).some(host => host.name === member && host.degraded?.cause === cause))
+  metrics.observe('host_degraded', 'Whether the disk of a member is slow or hangs', holds, { member, cause })
+}
+
+function publishAgain(state: KeeperState, context: KeeperContext): void {
+  if (state.unmarked !== undefined) publish(state, { ...state.unmarked, revision: nextRevision(state, context) }, context)
+}
+
 function nextRevision(state: KeeperState, { incarnation }: KeeperContext): string {
   return revisionOf(incarnation, ++state.revisions)
 }
@@ -204,8 +256,10 @@ function hostViewOf(member: SeenMember): HostView {
 }
 
 /** A subscriber that misses the news gets it when it renews its subscription. */
-function publish(state: KeeperState, view: RingView, context: KeeperContext): void {
+function publish(state: KeeperState, unmarked: RingView, context: KeeperContext): void {
+  const view = withMarks(unmarked, [...state.reports.values()])
   warnIfBlocked(state.view, view, context)
+  state.unmarked = unmarked
   state.view = view
   const news: RingNews = { kind: 'ring', view, table: state.table }
   dropExpired(state, context.now())

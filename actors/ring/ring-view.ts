@@ -1,5 +1,6 @@
 import type { Address, ThreadAddress } from '../../bus/bus.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
+import type { DegradedMark } from '../../model/membership/disk-health.ts'
 import type { HostState, Standing } from '../../model/membership/membership.ts'
 
 /** What other threads need to know about a host. */
@@ -38,8 +39,12 @@ export interface HostView {
   readonly arrived: string
   /** Whether it is waiting for permission to join. It owns nothing, and no other host waits for it. */
   readonly isWaiting?: boolean
-  /** Whether it is starting or stopping. It still gets writes as a replica, but no request that other hosts can answer. */
+  /** Whether it is starting, stopping or bypassed. It still gets writes as a replica, but no request that other hosts can answer. */
   readonly isAside?: boolean
+  /** Set while its disk is slow or hangs. */
+  readonly degraded?: DegradedMark
+  /** Whether it is aside only because it is degraded. */
+  readonly isBypassed?: boolean
 }
 
 /**
@@ -154,7 +159,16 @@ export function isReachableDirectly(host: HostView): boolean {
   return isReachable(host) && host.isDirect
 }
 
-/** Whether the host is reachable, and neither starting nor stopping. */
+/** Whether work may wait until the host has stored something. */
+export function storesPromptly(host: HostView): boolean {
+  return isReachableDirectly(host) && host.isBypassed !== true
+}
+
+export function startsOrStops(host: HostView | undefined): boolean {
+  return host?.isAside === true && host.isBypassed !== true
+}
+
+/** Whether the host is reachable, and not aside. */
 export function isServing(host: HostView): boolean {
   return isReachable(host) && host.isAside !== true
 }

@@ -1,7 +1,7 @@
 import type { Msg } from 'nats'
 import { subscribeToRing } from '../../actors/membership/ring-keeper-protocol.ts'
 import { isOutdated } from '../../actors/ring/ring-news.ts'
-import { hostNamed, isReachable, isServing } from '../../actors/ring/ring-view.ts'
+import { hostNamed, isReachable, isServing, startsOrStops } from '../../actors/ring/ring-view.ts'
 import { pairLimitHeader, parseKvSubject, serviceSubjects, timeHeader } from '../../bus/subjects/subject.ts'
 import { isGuestInbox, replySubject } from '../../bus/subjects/user-subject.ts'
 import { fault, isFault } from '../../model/fault.ts'
@@ -76,7 +76,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
         state.ringBytes = undefined
         state.table = message.table
         // While this host starts, its relay passes requests on to those that serve.
-        if (hostNamed(message.view, context.host)?.isAside === true && message.view.hosts.some(isServing)) return
+        if (startsOrStops(hostNamed(message.view, context.host)) && message.view.hosts.some(isServing)) return
         for (const queue of state.queues) queue.follow(message.view)
         return
       case 'tick':

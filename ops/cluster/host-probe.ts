@@ -1,6 +1,6 @@
 import { refTo } from '../../bus/bus.ts'
 import type { CoordinatorMessage } from '../../actors/coordinator/coordinator-protocol.ts'
-import { coordinatorAddressOf, hostNamed, type HostView, type RingView } from '../../actors/ring/ring-view.ts'
+import { coordinatorAddressOf, hostNamed, type HostView, type RingView, startsOrStops } from '../../actors/ring/ring-view.ts'
 import type { Ref } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
 import { probeKeyOf } from '../../model/probe-key.ts'
@@ -131,7 +131,7 @@ export class HostProbe {
 
   /** Whether the host has started, and each data thread has either answered a get and a put, or failed to. */
   get isTried(): boolean {
-    this.#hasStarted ||= hostNamed(this.#core.view, this.#host)?.isAside !== true && this.#core.view !== undefined
+    this.#hasStarted ||= !startsOrStops(hostNamed(this.#core.view, this.#host)) && this.#core.view !== undefined
     return this.#hasStarted && this.#series.every(({ wellMs, fault }) => wellMs !== undefined || fault !== undefined)
   }
 

@@ -5,6 +5,7 @@ import { type Log, withFields } from '../../runtime/log.ts'
 const partOfActors: Readonly<Record<string, LogPart>> = Object.freeze({
   'ring-keeper': 'membership',
   'gossip-agent': 'membership',
+  'disk-watcher': 'membership',
   'user-keeper': 'membership',
   coordinator: 'coordinator',
   vnode: 'vnode',

@@ -299,7 +299,9 @@ export class MemoryStore implements RecordStore {
       writes: this.#writes,
       flushes: this.#flushes,
       reads: this.#reads,
-      corruptRecords: this.#corruptRecords
+      corruptRecords: this.#corruptRecords,
+      openOperation: this.#isWriting ? this.#flushes + this.failures + 1 : 0,
+      backlogShare: this.#memory.bytes / (this.#options.memoryTableBytesMax ?? limits.memoryTableBytesMax)
     }
   }
 

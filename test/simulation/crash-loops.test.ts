@@ -5,7 +5,7 @@ import { JobRig } from './operated-jobs-rig.ts'
 import { servingCluster } from './serving-cluster.ts'
 
 const sideActors = {
-  'data-0': ['record-repairer', 'change-lister', 'feed-server', 'eraser', 'clearer', 'recounter', 'range-server'],
+  'data-0': ['record-repairer', 'change-lister', 'feed-server', 'eraser', 'clearer', 'recounter', 'range-server', 'disk-watcher'],
   system: ['transfer-agent', 'exchange-responder', 'floor-agent', 'work-keeper']
 }
 

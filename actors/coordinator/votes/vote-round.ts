@@ -143,6 +143,13 @@ export class VoteRound implements RequestInFlight {
     const { verdict } = this.slots
     if (verdict === 'unmet') this.#end(this.#isOutvoted ? 'outvoted' : 'too-few', state, context)
     else if (verdict === 'met' && !this.slots.is(this.#options.set.selfSlot, 'asked')) this.#end('won', state, context)
+    else if (verdict === 'waiting' && this.#isOutvoted && this.#awaitsOnlyDegraded()) this.#end('outvoted', state, context)
+  }
+
+  /** If the healthy owners disagree, another round is quicker than the deciding vote of a degraded one. */
+  #awaitsOnlyDegraded(): boolean {
+    const { replicas } = this.#options.set
+    return replicas.every(({ host, isSelf }, slot) => !this.slots.is(slot, 'asked') || (host.isBypassed === true && !isSelf))
   }
 
   #end(result: VoteResult, state: CoordinatorState, context: CoordinatorContext): void {

@@ -2,7 +2,7 @@ import { hostOf, type ThreadAddress } from '../../../bus/bus.ts'
 import type { Fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import type { Refused } from '../../coordinator/coordinator-protocol.ts'
-import { hostNamed, isServing, type RingView } from '../../ring/ring-view.ts'
+import { hostNamed, isReachable, type RingView, startsOrStops } from '../../ring/ring-view.ts'
 import type { FeedPorts } from '../feed-ports.ts'
 import { type ChangesPulled, type FeedShare, feedServerOf, leaseMs, lentChangesMax, type PullChanges } from '../feed-protocol.ts'
 import type { GroupName } from './group-protocol.ts'
@@ -80,7 +80,8 @@ export function reportLate(
   }
 }
 
+/** A degraded host keeps its groups. It goes on serving its own members, so a host that took over would be a second server. */
 export function isServingThread(thread: ThreadAddress, view: RingView): boolean {
   const host = hostNamed(view, hostOf(thread))
-  return host !== undefined && isServing(host)
+  return host !== undefined && isReachable(host) && !startsOrStops(host)
 }

@@ -7,7 +7,7 @@ import type { RingKeeperReply } from '../../membership/ring-keeper-protocol.ts'
 import { propertiesOf, type ServedProperties, versionOf } from '../../ring/bucket-table.ts'
 import { epochOfAll } from '../../ring/floor-owners.ts'
 import { awayOf } from '../../ring/participants.ts'
-import { type HostView, hostsOfAll, isReachableDirectly, type RingView } from '../../ring/ring-view.ts'
+import { type HostView, hostsOfAll, storesPromptly, type RingView } from '../../ring/ring-view.ts'
 import { clearerName, type ClearOrder, clearPasses, type ClearReply } from './clearer-protocol.ts'
 import { homelessFault } from '../../ring/handover.ts'
 
@@ -76,7 +76,7 @@ export function clearStep(
   const { type = 'plain', n, home } = properties
   const version = versionOf(table, bucketOf(keys))
   const rings = [view, ...(view.others ?? [])].filter(({ hosts }) => home === undefined || hosts[0]?.dc === home)
-  const away = rings.flatMap(({ hosts }) => hosts).flatMap(host => (isReachableDirectly(host) ? [] : host.uid))
+  const away = rings.flatMap(({ hosts }) => hosts).flatMap(host => (storesPromptly(host) ? [] : host.uid))
   const terms = `${epochOfAll(view)} ${type} ${n} ${version}`
   const holds = terms === before.terms && away.every(uid => before.away.includes(uid))
   const needsAll = before.needsAll || (isDrop && type === 'consistent')
@@ -142,7 +142,8 @@ function obstacle({ starts, needsAll }: ClearProgress, view: RingView): Fault | 
   if (wireOfAll(hostsOfAll(view)) < wireOfSetsAndLocks)
     return fault('bad_request', 'some hosts run a release that cannot clear keys: upgrade all hosts first')
   if (starts > startsMax) return fault('unavailable', 'the hosts or the properties of the bucket keep changing: try again later')
-  const away = needsAll ? awayOf(view).map(({ name }) => name) : []
+  const bypassed = hostsOfAll(view).filter(({ isBypassed }) => isBypassed === true)
+  const away = needsAll ? [...awayOf(view).map(({ name }) => name), ...bypassed.map(({ name }) => `the disk of ${name}`)] : []
   if (away.length === 0) return undefined
   return fault('unavailable', `a consistent bucket can be dropped only while all hosts are up: wait for ${away.join(', ')}`)
 }

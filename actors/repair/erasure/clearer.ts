@@ -19,7 +19,7 @@ import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import type { Accepted, ClearRequest, PutReply } from '../../coordinator/coordinator-protocol.ts'
 import { defaultsIn, propertiesOf, type ServedProperties, versionOf } from '../../ring/bucket-table.ts'
 import { epochOfAll } from '../../ring/floor-owners.ts'
-import { type HostView, isReachableDirectly, ownersOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
+import { type HostView, storesPromptly, ownersOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import type { ListReply } from '../../vnode/list-protocol.ts'
 import { type RangePage, RangeScan } from '../../vnode/scans/range-scan.ts'
 import type { StoreResources } from '../../vnode/shared/store-resources.ts'
@@ -317,7 +317,7 @@ function outcomeOf({ list }: Asked, reply: Reply | undefined, context: ClearerCo
 type Terms = Pick<Job, 'order' | 'view' | 'properties'>
 
 function reachableOwners({ view, properties }: Terms, partition: number, self: string): readonly HostView[] {
-  return ownersOf(view, partition, properties.n).filter(host => host.name === self || isReachableDirectly(host))
+  return ownersOf(view, partition, properties.n).filter(host => host.name === self || storesPromptly(host))
 }
 
 /** The other owners, if a `TombstoneList` can do all that a coordinator would. */

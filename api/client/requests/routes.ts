@@ -59,8 +59,9 @@ export class CoordinatorHandle {
   goneMs = Number.NEGATIVE_INFINITY
   /** Whether the ring shows that its host has had all its data for a while. */
   isSettled: boolean
-  /** Whether the ring shows that its host is starting or stopping. */
+  /** Whether the ring shows that its host is starting, stopping or bypassed. */
   isAside: boolean
+  isBypassed: boolean
   /** Set if its host has joined or started since the first view. */
   start: SlowStart | undefined
   /** Number of the latest flush that carries a message for it. */
@@ -97,6 +98,7 @@ export class CoordinatorHandle {
     this.isDown = isDown(host)
     this.isSettled = !wantsRepair(host) && !host.isReplaced
     this.isAside = host.isAside === true
+    this.isBypassed = host.isBypassed === true
   }
 
   /** Counts the requests sent to it with that flush. @param requests infinity marks the batch as full */
@@ -256,6 +258,7 @@ export class Routes {
           known.isDown = fresh.isDown
           known.isSettled = fresh.isSettled
           known.isAside = fresh.isAside
+          known.isBypassed = fresh.isBypassed
         }
         const handle = known ?? fresh
         if (started.includes(host.name)) handle.start = new SlowStart()
@@ -318,7 +321,8 @@ export class Routes {
     let backlogMax = Number.POSITIVE_INFINITY
     if (!inOrder) {
       if (this.#preferredHost !== undefined) {
-        for (const owner of owners) if (owner.host === this.#preferredHost && owner !== failed && owner.takes(nowMs)) return owner
+        for (const owner of owners)
+          if (owner.host === this.#preferredHost && owner !== failed && !owner.isBypassed && owner.takes(nowMs)) return owner
       }
       slowMs = slowMsAmong(owners, nowMs)
       const near = this.#ownerInZone(owners, Number.isFinite(flush) ? flush : 0, slowMs, nowMs, failed)

@@ -1,0 +1,38 @@
+import type { DegradedMark } from '../../model/membership/disk-health.ts'
+import { wireOfAll, wireOfDegradedHosts } from '../../model/wire-version.ts'
+import type { HostView, RingView } from '../ring/ring-view.ts'
+
+/** The latest report of one data thread. */
+export interface MarkReport {
+  readonly uid: number
+  readonly mark: DegradedMark
+}
+
+/** The worst that the threads of a host report. */
+export function markOf(uid: number, reports: Iterable<MarkReport>): DegradedMark | undefined {
+  const marks = [...reports].filter(report => report.uid === uid).map(({ mark }) => mark)
+  const worst = marks.find(({ cause }) => cause === 'disk_hangs') ?? marks[0]
+  return worst && { cause: worst.cause, isFull: marks.some(({ isFull }) => isFull) }
+}
+
+/** Adds the marks to a view that has none. */
+export function withMarks(view: RingView, reports: readonly MarkReport[]): RingView {
+  if (reports.length === 0) return view
+  const others = view.others?.map(other => ({ ...other, hosts: marked(other.hosts, reports) }))
+  return { ...view, hosts: marked(view.hosts, reports), ...(others && { others }) }
+}
+
+/**
+ * Requests bypass the marked hosts of a datacenter only while those are a minority. All its hosts must know marks, or they would
+ * disagree on the first owner for as long as a mark lasts.
+ */
+function marked(hosts: readonly HostView[], reports: readonly MarkReport[]): readonly HostView[] {
+  const marks = hosts.map(({ uid }) => markOf(uid, reports))
+  const ofOwners = marks.filter((_, at) => hosts[at]!.standing === 'up' || hosts[at]!.standing === 'leaving')
+  const bypasses = 2 * ofOwners.filter(Boolean).length < ofOwners.length && wireOfAll(hosts) >= wireOfDegradedHosts
+  return hosts.map((host, at) => {
+    const degraded = marks[at]
+    if (degraded === undefined) return host
+    return bypasses && host.isAside !== true ? { ...host, degraded, isAside: true, isBypassed: true } : { ...host, degraded }
+  })
+}

@@ -1,0 +1,53 @@
+import { threadAddressOf } from '../../bus/bus.ts'
+import { DiskHealth, diskTerms } from '../../model/membership/disk-health.ts'
+import { wireOfDegradedHosts, wireRangeOf } from '../../model/wire-version.ts'
+import type { Behaviour } from '../../runtime/actor.ts'
+import { untilNextMs } from '../../runtime/time/clock.ts'
+import { hostNamed, hostsOfAll } from '../ring/ring-view.ts'
+import type { StoreResources } from '../vnode/shared/store-resources.ts'
+import { markRenewalMs, ringKeeperOf, ringLeaseMs } from './ring-keeper-protocol.ts'
+
+interface WatcherState {
+  readonly health: DiskHealth
+  reportedMs: number
+}
+
+/** Time between two looks at a quiet disk. A sole host looks less often, since no other could take its requests. */
+const quietLookMs = 500
+
+/**
+ * Watches the commit log of its data thread, and tells the ring keeper of every host while the disk is slow or hangs. The mark
+ * does not travel by gossip, because the system thread and the main thread can hang on the same disk.
+ */
+export const diskWatcher: Behaviour<WatcherState, { readonly kind: 'look' }, undefined, StoreResources> = {
+  kind: 'disk-watcher',
+
+  start(_, context) {
+    context.after(quietLookMs, { kind: 'look' })
+    return { health: new DiskHealth(), reportedMs: 0 }
+  },
+
+  receive(state, message, context) {
+    const { health } = state
+    const { store, shared } = context.resources
+    const { openOperation, backlogShare } = store.figures()
+    const view = shared.ring.news?.view
+    const hosts = view === undefined ? [] : hostsOfAll(view)
+    const before = health.mark
+    const nowMs = context.now()
+    health.look(openOperation, backlogShare, nowMs)
+    context.after(health.isAlert ? diskTerms.lookMs : untilNextMs(nowMs, hosts.length > 1 ? quietLookMs : ringLeaseMs), message)
+
+    const { mark } = health
+    if (mark === undefined || (mark === before && nowMs - state.reportedMs < markRenewalMs)) return
+    const uid = hostNamed(view, context.host)?.uid
+    if (uid === undefined) return
+    state.reportedMs = nowMs
+    for (const { name, version } of hosts) {
+      if (wireRangeOf(version).most < wireOfDegradedHosts) continue
+      context.signal(ringKeeperOf(threadAddressOf(name, 'system')), { kind: 'degraded', uid, thread: context.thread, mark })
+    }
+  },
+
+  summary: ({ health }) => ({ degraded: health.mark?.cause ?? null })
+}

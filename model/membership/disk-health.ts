@@ -1,0 +1,83 @@
+import { backoffMs } from '../backoff.ts'
+
+/** Why a host is degraded. */
+export interface DegradedMark {
+  readonly cause: 'disk_hangs' | 'disk_slow'
+  /** Whether so many writes have waited for the disk that the host may have to refuse further ones. */
+  readonly isFull: boolean
+}
+
+/** Completes "NAME is degraded: …". */
+export function degradedText({ cause, isFull }: DegradedMark): string {
+  return `its disk ${cause === 'disk_hangs' ? 'hangs' : 'is slow'}${isFull ? ', and writes have piled up in its memory' : ''}`
+}
+
+/** Lower counts find an ill disk sooner, and mistake more short stalls for one. */
+export const diskTerms = Object.freeze({
+  lookMs: 100,
+  /** A disk hangs once this many looks have found the same operation open. */
+  hangingLooks: 16,
+  /** An operation is slow once this many have. */
+  slowLooks: 3,
+  /** A disk is slow if slow operations were open at `slowLooksMin` of the last `windowLooks`. */
+  slowLooksMin: 24,
+  windowLooks: 40,
+  /** The rest of the store's room takes the writes that arrive until all hosts know. */
+  fullShare: 0.5,
+  /** A mark ends after this long without a slow operation. Even an idle host flushes in that time. Each relapse doubles it. */
+  calmMsFirst: 12_000,
+  calmMsMax: 300_000,
+  /** A mark is a relapse if the one before it ended less than this long ago. */
+  relapseMs: 600_000
+})
+
+/**
+ * Judges a disk by regular looks at its oldest open operation. It counts looks instead of time: a thread that was busy or paused
+ * has missed its looks, and sees the operation end before the next one.
+ * @see docs/decisions/0061-degraded-hosts.md
+ */
+export class DiskHealth {
+  mark: DegradedMark | undefined
+  #operation = 0
+  /** For each of the last looks, how many in a row had found the same operation by then. Newest last. */
+  readonly #looks: number[] = []
+  #slowMs = 0
+  #endedMs = Number.NEGATIVE_INFINITY
+  #relapses = 0
+
+  /** Whether the next look is due in `lookMs`. Otherwise it can wait. */
+  get isAlert(): boolean {
+    return this.mark !== undefined || this.#operation !== 0 || this.#looks.some(looks => looks > 1)
+  }
+
+  /**
+   * @param operation number of the oldest open operation; 0 if there is none
+   * @param backlogShare how much of the store's room for waiting writes is in use
+   */
+  look(operation: number, backlogShare: number, nowMs: number): void {
+    const looks = operation === 0 ? 0 : operation === this.#operation ? this.#looks.at(-1)! + 1 : 1
+    this.#operation = operation
+    if (this.#looks.push(looks) > diskTerms.windowLooks) this.#looks.shift()
+    if (looks >= diskTerms.slowLooks) this.#slowMs = nowMs
+    const hangs = looks >= diskTerms.hangingLooks
+    if (this.mark === undefined) {
+      if (!hangs && !this.#isSlow()) return
+      this.#relapses = nowMs - this.#endedMs < diskTerms.relapseMs ? this.#relapses + 1 : 0
+    } else if (nowMs - this.#slowMs >= backoffMs(this.#relapses, diskTerms.calmMsFirst, diskTerms.calmMsMax)) {
+      this.mark = undefined
+      this.#endedMs = nowMs
+      this.#looks.fill(0)
+      return
+    }
+    const cause = hangs ? 'disk_hangs' : 'disk_slow'
+    // It stays set, since each change moves the host that decides conditional writes.
+    const isFull = this.mark?.isFull === true || backlogShare >= diskTerms.fullShare
+    if (cause !== this.mark?.cause || isFull !== this.mark.isFull) this.mark = { cause, isFull }
+  }
+
+  #isSlow(): boolean {
+    const { slowLooks, slowLooksMin } = diskTerms
+    // Once an operation turns out to be slow, its earlier looks count too.
+    return this.#looks.reduce((sum, looks) => sum + (looks === slowLooks ? looks : Number(looks > slowLooks)), 0) >= slowLooksMin
+  }
+}

@@ -1,0 +1,86 @@
+import { randomBytes } from 'node:crypto'
+import t from 'tap'
+import { isServingThread } from '../../actors/feed/groups/group-relays.ts'
+import { withMarks } from '../../actors/membership/degraded-hosts.ts'
+import { threadAddressOf } from '../../bus/bus.ts'
+import { JobRig } from './operated-jobs-rig.ts'
+
+const hangs = Number.POSITIVE_INFINITY
+const keys = Array.from({ length: 24 }, (_, at) => `k${at}`)
+
+function setDisks(rig: JobRig, slowMs: number, ...hosts: string[]): void {
+  for (const host of hosts) for (const disk of rig.cluster.machine(host).disks) disk.slowMs = slowMs
+}
+
+async function writeFor(rig: JobRig, ms: number): Promise<void> {
+  for (const untilMs = rig.clock.now() + ms; rig.clock.now() < untilMs; rig.wait(200))
+    await rig.during(Promise.allSettled([rig.store.bucket('load').set('k', 1)]))
+}
+
+async function marksOf(rig: JobRig): Promise<string[]> {
+  const { view } = await rig.describe('h1')
+  return view.hosts.flatMap(({ name, degraded, isBypassed }) =>
+    degraded === undefined ? [] : `${name} ${degraded.cause}${degraded.isFull ? ' full' : ''}${isBypassed ? ' bypassed' : ''}`
+  )
+}
+
+function forAll<T>(rig: JobRig, call: (key: string) => Promise<T>): Promise<T[]> {
+  return rig.during(Promise.all(keys.map(call)))
+}
+
+for (const [cause, slowMs] of [['disk_hangs', hangs], ['disk_slow', 500]] as const)
+  t.test(`degraded: ${cause} at one of three hosts → votes, locks and clears bypass it until it is calm`, async t => {
+    const rig = await new JobRig(1, { threads: 2 }).setUp({ type: 'consistent' })
+    const orders = rig.store.bucket('orders')
+    const locks = await forAll(rig, key => rig.store.lock(key))
+    setDisks(rig, slowMs, 'h3')
+    await writeFor(rig, 5_000)
+    t.same(await marksOf(rig), [`h3 ${cause} bypassed`])
+    t.ok(isServingThread(threadAddressOf('h3', 'data-0'), (await rig.describe('h1')).view), 'it keeps its groups')
+    await forAll(rig, key => orders.set(key, 1, { timeoutMs: 400 }))
+    t.equal(await rig.during(orders.clear()), keys.length)
+    t.equal(await rig.during(rig.store.bucket('load').clear()), 1)
+    await writeFor(rig, 10_000)
+    t.equal(locks.filter(({ signal }) => signal.aborted).length, 0)
+    await rig.during(Promise.all(locks.map(({ release }) => release())))
+    setDisks(rig, 0, 'h3')
+    rig.wait(20_000)
+    t.same(await marksOf(rig), [])
+  })
+
+t.test('degraded: the memory of a host with a hanging disk fills up → only then do others decide its conditions', async t => {
+  const rig = new JobRig(2, { memoryTableBytesMax: 200_000 })
+  const plain = rig.store.bucket('plain')
+  const deciders = async (prefix: string): Promise<string[]> => {
+    const written = await forAll(rig, key => plain.create(prefix + key, 1, { receipt: true }))
+    return [...new Set(written.map(({ receipt }) => receipt!.coordinator.slice(0, 2)))].sort()
+  }
+  setDisks(rig, hangs, 'h3')
+  await writeFor(rig, 5_000)
+  t.same(await deciders('a'), ['h1', 'h2', 'h3'])
+  for (let at = 0; at < 40; at++, rig.wait(50)) await rig.during(plain.set(`large${at}`, randomBytes(8_000)))
+  t.same(await marksOf(rig), ['h3 disk_hangs full bypassed'])
+  t.same(await deciders('b'), ['h1', 'h2'])
+})
+
+t.test('degraded: most disks are slow, or a host knows no marks → they are reported, and no host is bypassed', async t => {
+  const rig = new JobRig(3)
+  const { view } = await rig.describe('h1')
+  const hosts = view.hosts.map(host => (host.name === 'h2' ? { ...host, version: '0.1.0' } : host))
+  const mark = { cause: 'disk_slow', isFull: false } as const
+  t.same(withMarks({ ...view, hosts }, [{ uid: hosts[2]!.uid, mark }]).hosts[2], { ...hosts[2], degraded: mark })
+  setDisks(rig, 900, 'h2', 'h3')
+  await writeFor(rig, 8_000)
+  t.same(await marksOf(rig), ['h2 disk_slow', 'h3 disk_slow'])
+})
+
+t.test('degraded: a host with a slow disk is told to leave → it does', async t => {
+  const rig = new JobRig(4, { hosts: 4 })
+  await rig.setUp({ type: "consistent" })
+  setDisks(rig, 500, 'h4')
+  for (let turn = 0; turn < 20; turn++, rig.wait(250)) await forAll(rig, key => rig.store.bucket('load').set(key, turn))
+  t.same(await marksOf(rig), ['h4 disk_slow bypassed'])
+  await rig.admin('h1', 'leave', { host: 'h4' })
+  rig.wait(60_000)
+  t.same((await rig.describe('h1')).view.hosts.map(({ name }) => name), ['h1', 'h2', 'h3'])
+})
