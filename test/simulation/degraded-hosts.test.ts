@@ -9,7 +9,7 @@ const hangs = Number.POSITIVE_INFINITY
 const keys = Array.from({ length: 24 }, (_, at) => `k${at}`)
 
 function setDisks(rig: JobRig, slowMs: number, ...hosts: string[]): void {
-  for (const host of hosts) for (const disk of rig.cluster.machine(host).disks) disk.slowMs = slowMs
+  for (const host of hosts) rig.cluster.machine(host).disk.slowMs = slowMs
 }
 
 async function writeFor(rig: JobRig, ms: number): Promise<void> {
@@ -28,7 +28,10 @@ function forAll<T>(rig: JobRig, call: (key: string) => Promise<T>): Promise<T[]>
   return rig.during(Promise.all(keys.map(call)))
 }
 
-for (const [cause, slowMs] of [['disk_hangs', hangs], ['disk_slow', 500]] as const)
+for (const [cause, slowMs] of [
+  ['disk_hangs', hangs],
+  ['disk_slow', 500]
+] as const)
   t.test(`degraded: ${cause} at one of three hosts → votes, locks and clears bypass it until it is calm`, async t => {
     const rig = await new JobRig(1, { threads: 2 }).setUp({ type: 'consistent' })
     const orders = rig.store.bucket('orders')
@@ -76,11 +79,14 @@ t.test('degraded: most disks are slow, or a host knows no marks → they are rep
 
 t.test('degraded: a host with a slow disk is told to leave → it does', async t => {
   const rig = new JobRig(4, { hosts: 4 })
-  await rig.setUp({ type: "consistent" })
+  await rig.setUp({ type: 'consistent' })
   setDisks(rig, 500, 'h4')
   for (let turn = 0; turn < 20; turn++, rig.wait(250)) await forAll(rig, key => rig.store.bucket('load').set(key, turn))
   t.same(await marksOf(rig), ['h4 disk_slow bypassed'])
   await rig.admin('h1', 'leave', { host: 'h4' })
   rig.wait(60_000)
-  t.same((await rig.describe('h1')).view.hosts.map(({ name }) => name), ['h1', 'h2', 'h3'])
+  t.same(
+    (await rig.describe('h1')).view.hosts.map(({ name }) => name),
+    ['h1', 'h2', 'h3']
+  )
 })
