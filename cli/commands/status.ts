@@ -136,8 +136,9 @@ function headlines(
   margin: Margin,
   { healthy, reasons }: ClusterHealth
 ): string[] {
-  // The ring counts an unready host as an owner, although its requests may fail.
-  const assurance = reasons.some(({ code }) => code === 'host_unready') ? '' : ', but every key can be read and written'
+  // The ring counts an unready or degraded host as an owner, although its requests may fail.
+  const mayFail = reasons.some(({ code }) => code === 'host_unready' || code === 'host_degraded')
+  const assurance = mayFail ? '' : ', but every key can be read and written'
   const up = hosts.filter(host => host.state === 'up').length
   const present = hosts.filter(host => host.state !== 'removed' && host.state !== 'left').length
   const health =

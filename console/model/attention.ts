@@ -1,7 +1,7 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
-import { mayRemove } from '../../ops/cluster/host-remedies.ts'
+import { degradedRemedy, mayRemove } from '../../ops/cluster/host-remedies.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
 import { healingWords } from './plan-words.ts'
@@ -65,6 +65,7 @@ const shownLive = new Set([
   'datacenter_behind',
   'host_away',
   'host_unready',
+  'host_degraded',
   'host_waiting',
   'actor_crashing',
   'clock_apart',
@@ -144,6 +145,11 @@ function sentenceOf(cluster: ClusterShown, concerns: number): string {
   const founding = reasons.find(({ code }) => code === 'founding')
   if (founding !== undefined) return `The cluster is being founded: ${founding.detail}.`
   const away = hostsWith('host_away')
+  const degraded = hostsWith('host_degraded').filter(name => !away.includes(name))
+  if (degraded.length > 0) {
+    const others = away.length === 0 ? '' : `, and there is no answer from ${listed(away)}`
+    return `${listed(degraded)} ${degraded.length === 1 ? 'is' : 'are'} slow to store writes${others}.`
+  }
   if (away.length > 0) {
     const areDown = away.every(name => present.some(host => host.name === name && host.state === 'down'))
     const state = areDown ? 'down' : 'not answering'
@@ -189,6 +195,14 @@ function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, 
         cause: 'Its process runs, but its own test requests fail.',
         next: 'Look for actors that crash, and at its log. Restart the host if this stays.',
         link: actorsLink(host)
+      }
+    case 'host_degraded':
+      return {
+        title: detail,
+        since: undefined,
+        level: 'bad',
+        cause: 'It stores writes late or not at all. Requests bypass it as long as most hosts are well.',
+        next: `${sentenceCase(degradedRemedy)}.`
       }
     case 'actor_crashing':
       return {

@@ -87,6 +87,7 @@ tests:
       - { series: 'carillon_corrupt_records_total{job="carillon",instance="a"}', values: 0+1x180 }
       - { series: 'carillon_lost_records_total{job="carillon",instance="a"}', values: 0+1x180 }
       - { series: 'carillon_table_stalled{job="carillon",instance="a"}', values: 1x180 }
+      - { series: 'carillon_host_degraded{job="carillon",instance="a",member="b",cause="disk_hangs"}', values: 1x180 }
       - { series: 'carillon_log_damaged_files{job="carillon",instance="a"}', values: 1x180 }
       - { series: 'carillon_hints_pending{job="carillon",instance="a"}', values: 9x180 }
       - { series: 'carillon_owed_age_seconds{job="carillon",instance="a"}', values: 0+60x180 }
@@ -105,6 +106,7 @@ tests:
           - { labels: '{alertname="CarillonRecordsLost"}', value: 1 }
           - { labels: '{alertname="CarillonLogDamaged"}', value: 1 }
           - { labels: '{alertname="CarillonTableStalled"}', value: 1 }
+          - { labels: '{alertname="CarillonHostDegraded"}', value: 1 }
           - { labels: '{alertname="CarillonHintsWait"}', value: 1 }
           - { labels: '{alertname="CarillonDatacenterBehind"}', value: 1 }
           - { labels: '{alertname="CarillonRepairFails"}', value: 1 }

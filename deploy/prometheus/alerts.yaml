@@ -82,6 +82,14 @@ groups:
           summary: "The disk of {{ $labels.instance }} is full in {{ $value | humanizeDuration }} at the rate of the last hour"
           do: Free or add disk space now, then look for the cause; carillon_bucket_requests_total shows the busiest buckets.
 
+      - alert: CarillonHostDegraded
+        expr: max by (job, member, cause) (max_over_time(carillon_host_degraded[1m])) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.member }} is degraded: {{ $labels.cause }}"
+          do: Look for other programs that use its disk, and for errors in the log of its system. If that stays, replace the host.
+
       - alert: CarillonDiskSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(carillon_log_flush_seconds_bucket[10m]))) > 0.5
         for: 10m

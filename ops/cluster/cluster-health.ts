@@ -4,6 +4,7 @@ import { handoverIn } from '../../actors/ring/handover.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { counted, durationText } from '../../api/wording.ts'
 import { lockBucket } from '../../model/key.ts'
+import { degradedText } from '../../model/membership/disk-health.ts'
 import { type ClockShown, clockApartText } from './clock-offsets.ts'
 import type { ReplicationPair } from './replication.ts'
 import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
@@ -22,6 +23,8 @@ export type HealthCode =
   | 'host_away'
   /** A host is up, but does not answer requests properly. */
   | 'host_unready'
+  /** A host's disk is slow or hangs. */
+  | 'host_degraded'
   /** An actor of a host keeps crashing, so its work is not done. */
   | 'actor_crashing'
   /** A host's wall clock differs from the others'. */
@@ -72,6 +75,7 @@ export function clusterHealthOf(
     ...foundingReasons(view),
     ...removalReasons(table, view),
     ...hosts.flatMap(host => awayReasons(host)),
+    ...hosts.flatMap(degradedReasons),
     ...hosts.flatMap(host => unreadyReasons(host, unready)),
     ...hosts.flatMap(({ name }) => crashLoopsOf(name).map(loop => crashReason(name, loop))),
     ...lags.flatMap(behindReasons),
@@ -116,6 +120,11 @@ function awayReasons({ name, state }: HostView): HealthReason[] {
   if (state === 'down') return [{ code: 'host_away', host: name, detail: `${name} is down` }]
   if (state === 'suspect') return [{ code: 'host_away', host: name, detail: `${name} does not answer and may be down` }]
   return []
+}
+
+function degradedReasons({ name, degraded }: HostView): HealthReason[] {
+  if (degraded === undefined) return []
+  return [{ code: 'host_degraded', host: name, detail: `${name} is degraded: ${degradedText(degraded)}` }]
 }
 
 function unreadyReasons({ name, state }: HostView, unready: ReadonlyMap<string, string>): HealthReason[] {

@@ -1,7 +1,10 @@
-// What to do about a host that is down, for the doctor and the console. It runs in a browser, too.
+// What to do about a host that is down or degraded, for the doctor and the console. It runs in a browser, too.
 import type { ClusterShown, HostShown } from './cluster.ts'
 
 type Hosts = Pick<ClusterShown, 'hosts' | 'hosts_needed'>
+
+export const degradedRemedy =
+  'look for other programs that use its disk, and for errors in the log of its system. If the disk does not recover, replace the host'
 
 /** Whether enough hosts remain without this one, even if the other hosts that are down were removed first. */
 export function mayRemove({ hosts, hosts_needed: needed = Number.POSITIVE_INFINITY }: Hosts, host: HostShown): boolean {

@@ -41,8 +41,8 @@ for (const [cause, slowMs] of [
     t.same(await marksOf(rig), [`h3 ${cause} bypassed`])
     t.ok(isServingThread(threadAddressOf('h3', 'data-0'), (await rig.describe('h1')).view), 'it keeps its groups')
     await forAll(rig, key => orders.set(key, 1, { timeoutMs: 400 }))
-    t.equal(await rig.during(orders.clear()), keys.length)
-    t.equal(await rig.during(rig.store.bucket('load').clear()), 1)
+    t.same(await rig.during(orders.clear()), { deleted: keys.length })
+    t.same(await rig.during(rig.store.bucket('load').clear()), { deleted: 1 })
     await writeFor(rig, 10_000)
     t.equal(locks.filter(({ signal }) => signal.aborted).length, 0)
     await rig.during(Promise.all(locks.map(({ release }) => release())))
@@ -52,7 +52,7 @@ for (const [cause, slowMs] of [
   })
 
 t.test('degraded: the memory of a host with a hanging disk fills up → only then do others decide its conditions', async t => {
-  const rig = new JobRig(2, { memoryTableBytesMax: 200_000 })
+  const rig = await new JobRig(2, { memoryTableBytesMax: 200_000 }).setUp()
   const plain = rig.store.bucket('plain')
   const deciders = async (prefix: string): Promise<string[]> => {
     const written = await forAll(rig, key => plain.create(prefix + key, 1, { receipt: true }))
@@ -64,6 +64,8 @@ t.test('degraded: the memory of a host with a hanging disk fills up → only the
   for (let at = 0; at < 40; at++, rig.wait(50)) await rig.during(plain.set(`large${at}`, randomBytes(8_000)))
   t.same(await marksOf(rig), ['h3 disk_hangs full bypassed'])
   t.same(await deciders('b'), ['h1', 'h2'])
+  const detail = 'h3 is degraded: its disk hangs, and writes have piled up in its memory'
+  t.same((await rig.admin('h1', 'cluster', {})).health.reasons[0], { code: 'host_degraded', host: 'h3', detail })
 })
 
 t.test('degraded: most disks are slow, or a host knows no marks → they are reported, and no host is bypassed', async t => {
