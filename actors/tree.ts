@@ -20,7 +20,6 @@ import { pieceKeeperName } from './moves/piece-keeper-protocol.ts'
 import { strayAgent } from './moves/stray-agent.ts'
 import { recordRepairer } from './repair/scrub/record-repairer.ts'
 import { ringKeeper } from './membership/ring-keeper.ts'
-import { replicationAgent } from './repair/handoff/replication-agent.ts'
 import { scrubAgent } from './repair/scrub/scrub-agent.ts'
 import { userKeeper } from './membership/user-keeper.ts'
 import { userKeeperName } from './membership/user-keeper-protocol.ts'
@@ -107,7 +106,6 @@ export const workBehaviours: WorkBehaviours = {
   exchange: exchangeAgent,
   scrub: scrubAgent,
   clear: strayAgent,
-  replicate: replicationAgent,
   bridge: exchangeAgent
 }
 

@@ -46,10 +46,13 @@ export const limits = Object.freeze({
   handoffBytesPerSecond: 16 * 1024 * 1024,
   /** Operations in flight above which a coordinator pauses taking in writes from other datacenters. */
   adoptsMax: 8_192,
-  /** Keys that one replication agent has in flight to another datacenter at once. */
-  replicationInFlightMax: 64,
-  /** Rate limit of one replication agent. */
-  replicationBytesPerSecond: 8 * 1024 * 1024,
+  /** Keys that one data thread has in flight to another datacenter, however large its window is. */
+  replicationInFlightMax: 4_096,
+  /** Records in one page for another datacenter, and their bytes. A larger record travels alone. */
+  replicationPageKeysMax: 128,
+  replicationPageBytes: 64 * 1024,
+  /** New writes that one data thread queues for another datacenter. Further ones are read from the disk later. */
+  replicationQueueBytesMax: 2 * 1024 * 1024,
   /** Partitions that a host fetches at once. Each has one parcel in flight or in the log. */
   transferRunsMax: 8,
   /** Parcels that a host requests from one data thread at once. */

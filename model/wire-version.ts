@@ -104,6 +104,9 @@ export const wireOfServedProperties = 18
 /** First version in which a compaction can turn packing on or off. */
 export const wireOfPacking = 18
 
+/** First version in which writes travel to other datacenters in pages. */
+export const wireOfPages = 19
+
 /** First version in which an operator can end all lists of changes. */
 export const wireOfFeedResets = 19
 

@@ -9,7 +9,7 @@ import type { Durability } from '../../storage/record-store.ts'
 import type { BucketLimits } from './admission/bucket-limits.ts'
 import type { BucketRequests } from './tracing/bucket-requests.ts'
 import type { BucketTable, ServedProperties } from '../ring/bucket-table.ts'
-import type { Shipments } from './datacenters/shipments.ts'
+import type { Senders } from './datacenters/senders.ts'
 import type {
   Accepted,
   Acknowledgement,
@@ -76,7 +76,7 @@ export interface CoordinatorState {
   readonly silent: SilentThreads
   readonly fullHosts: FullHosts
   /** Records in transit to other datacenters. */
-  readonly shipments: Shipments
+  readonly senders: Senders
   readonly gate: WriteGate
   /** How long reads take, which decides when a further replica is asked. */
   readonly replyTimes: ReplyTimes

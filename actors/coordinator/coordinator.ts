@@ -21,7 +21,7 @@ import type { CoordinatorMessage } from './coordinator-protocol.ts'
 import type { CoordinatorContext, CoordinatorState, RequestInFlight } from './coordinator-state.ts'
 import { adopt } from './datacenters/adopt-operation.ts'
 import type { OwedListed } from './datacenters/adopt-protocol.ts'
-import { Shipments } from './datacenters/shipments.ts'
+import { Senders } from './datacenters/senders.ts'
 import { DeadlineWheel } from './deadline-wheel.ts'
 import { servePeek, servePeekList, waitsForDisk } from './reads/peek-service.ts'
 import { slotsMax } from './replica-slots.ts'
@@ -82,7 +82,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       recent: new RecentWrites(recentWritesMax),
       silent: new SilentThreads(),
       fullHosts: new FullHosts(),
-      shipments: new Shipments(metrics, slotsMax),
+      senders: new Senders(metrics, () => state.nextOperation++ * slotsMax),
       gate: new WriteGate(),
       replyTimes: new ReplyTimes(context.resources.settings.hedgeMs),
       peers: new PeerThreads(metrics),
@@ -159,7 +159,6 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'renew':
         reportHints(context)
         tellOfFullDisk(state, context)
-        state.shipments.expire(context)
         if (state.settling === undefined) reportSettled(state, context)
         return subscribe(state, context)
       case 'list-hints':
@@ -176,11 +175,16 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
           requests: state.slow.list(message)
         })
       case 'adopt':
+      case 'adopt-page':
         if (message.work !== undefined && context.postpone(message.work, message)) return
         return adopt(state, message, context)
       case 'adopted':
       case 'not-adopted':
-        return state.shipments.replied(context.correlation, message, context)
+      case 'page-adopted':
+      case 'owed':
+      case 'send-owed':
+      case 'look-for-owed':
+        return state.senders.receive(message, context)
       case 'list-owed':
         return listOwed(message.replyTo, context)
       case 'got':
@@ -192,12 +196,12 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
   },
 
   undelivered(state, reason, context) {
-    if (state.shipments.undelivered(context.correlation, `it was not reached (${reason})`)) return
+    if (state.senders.undelivered(reason, context)) return
     operationOf(state, context)?.missed(slotOf(context), reason, state, context)
   },
 
   unreachable(state, thread, context) {
-    state.shipments.unreachable(thread)
+    state.senders.unreachable(thread, context)
     if (state.silent.note(thread, context.now())) giveUpOn(thread, state, context)
   },
 
@@ -239,7 +243,6 @@ function tick(state: CoordinatorState, context: CoordinatorContext): void {
     else operation.expired(state, context)
   }
   state.hotReads.age(now)
-  state.shipments.expire(context)
   state.slow.settle(now)
   state.traced.settle(now)
   settle(state, context)
@@ -259,7 +262,7 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   const self = hostNamed(view, context.host)
   state.defaults = defaultsIn(view.replicas, context.resources.settings.defaults)
   state.lastBucket = undefined
-  state.shipments.takeRing(view)
+  state.senders.takeRing(view, context)
   state.peers.takeRing(before, view)
   state.gate.takeRing(state.buckets, view, context.now())
   // Set before vnodes start: a host that is joining, or has lost its disk, serves no reads until it has its data. A host that has

@@ -112,7 +112,7 @@ function take(state: CoordinatorState, request: StoreRequest, route: Route, cont
 
 function get(state: CoordinatorState, routed: RoutedRequest<GetRequest>, context: CoordinatorContext): Fault | undefined {
   const { key, options } = routed.request
-  if (options.level === 'each_quorum' && state.shipments.others.length > 0) return readEach(state, routed, context)
+  if (options.level === 'each_quorum' && state.senders.others.length > 0) return readEach(state, routed, context)
   const isHot = state.hotReads.note(key, routed.route.position)
   if (!listGet(routed, isHot, state, context)) startRead(state, routed, new ClientRead(routed), context)
   return undefined

@@ -23,7 +23,6 @@ const partOfActors: Readonly<Record<string, LogPart>> = Object.freeze({
   'exchange-responder': 'repair',
   'scrub-agent': 'repair',
   'floor-agent': 'repair',
-  'replication-agent': 'repair',
   'transfer-agent': 'moves',
   'transfer-check': 'moves',
   'stray-agent': 'moves',

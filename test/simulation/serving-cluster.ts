@@ -76,7 +76,7 @@ export class SimulatedClient {
   }
 
   /** Sends a put without waiting for its reply. @returns the list that receives the reply */
-  startPut(host: string, key: Key, value: string, ttlSeconds = 0): readonly Message[] {
+  startPut(host: string, key: Key, value: string | Uint8Array, ttlSeconds = 0): readonly Message[] {
     const message = (replyTo: Ref<any>): PutRequest => ({ ...plainPut({ key, value: Buffer.from(value), replyTo }), ttlSeconds })
     const request: PendingRequest = { to: this.#coordinatorOf(host, key), message, replies: [] }
     this.#outbox.requests.push(request)

@@ -1,5 +1,5 @@
-import { hostOf, type Ref, type UndeliveredReason } from '../../../bus/bus.ts'
-import { fault } from '../../../model/fault.ts'
+import { hostOf, type UndeliveredReason } from '../../../bus/bus.ts'
+import { type Fault, fault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import { quorumOf } from '../../../model/quorum.ts'
 import {
@@ -16,15 +16,16 @@ import {
 import { majoritiesOf, ReplicaSlots } from '../replica-slots.ts'
 import { routeBy } from '../request-route.ts'
 import { hostsOfAll } from '../../ring/ring-view.ts'
-import type { ReplicaSet } from '../../ring/ring-index.ts'
+import type { Replica, ReplicaSet } from '../../ring/ring-index.ts'
 import type { Resolver, VnodeReply } from '../../vnode/vnode-protocol.ts'
-import type { AdoptMessage, AdoptReply } from './adopt-protocol.ts'
+import { type AdoptMessage, adoptMs, type AdoptReply } from './adopt-protocol.ts'
+import { type KeyedRecord, unpack } from './record-page.ts'
 
-type Adopt = Extract<AdoptMessage, { kind: 'adopt' }>
+type Adopt = Extract<AdoptMessage, { kind: 'adopt' | 'adopt-page' }>
+/** The replicas that have flushed a record, or why they are too few. */
+type Outcome = readonly Replica[] | Fault
 
-const adoptMs = 2_000
-
-/** Stores a record from another datacenter on the owners in this one. */
+/** Stores records from another datacenter on the owners in this one, and replies once for all of them. */
 export function adopt(state: CoordinatorState, message: Adopt, context: CoordinatorContext): void {
   const refuse = (code: 'overloaded' | 'unavailable', detail: string) =>
     context.send<AdoptReply>(message.replyTo, { kind: 'not-adopted', fault: fault(code, detail) })
@@ -37,11 +38,35 @@ export function adopt(state: CoordinatorState, message: Adopt, context: Coordina
   const from = hostOf(message.replyTo.address)
   if (!hostsOfAll(ring.view).some(({ name }) => name === from))
     return refuse('unavailable', `${context.host} does not know ${from} yet`)
-  const { set, properties } = routeBy(ring, state, message.key)
-  if (set.present === 0) return refuse('unavailable', `the datacenter of ${context.host} has no ring yet`)
-  const operation = new AdoptOperation(state.nextOperation++, message, set, context.now() + adoptMs)
-  begin(operation, state, context)
-  operation.start(message, properties.resolver, state, context)
+  let records: readonly KeyedRecord[]
+  try {
+    records = message.kind === 'adopt' ? [message] : unpack(message)
+  } catch (error) {
+    return refuse('unavailable', `${context.host} cannot read a page from ${from}: ${(error as Error).message}`)
+  }
+  const startedMs = context.now()
+  const outcomes: Outcome[] = []
+  let left = records.length
+  for (const [place, record] of records.entries()) {
+    const done = (outcome: Outcome): void => {
+      outcomes[place] = outcome
+      if (--left === 0) context.send(message.replyTo, replyOf(message, outcomes, Math.floor(context.now() - startedMs)))
+    }
+    const { set, properties } = routeBy(ring, state, record.key)
+    if (set.present === 0) return refuse('unavailable', `the datacenter of ${context.host} has no ring yet`)
+    const operation = new AdoptOperation(state.nextOperation++, record, set, startedMs + adoptMs, done)
+    begin(operation, state, context)
+    operation.start(record, properties.resolver, state, context)
+  }
+}
+
+function replyOf({ kind }: Adopt, outcomes: readonly Outcome[], heldMs: number): AdoptReply {
+  const first = outcomes[0]!
+  if (kind === 'adopt')
+    return 'code' in first ? { kind: 'not-adopted', fault: first } : { kind: 'adopted', acks: acksOf(first, 'flushed'), heldMs }
+  const refused = outcomes.flatMap((outcome, place) => ('code' in outcome ? place : []))
+  const why = outcomes.find(outcome => 'code' in outcome)
+  return { kind: 'page-adopted', refused, heldMs, ...(why !== undefined && { fault: why }) }
 }
 
 /**
@@ -52,15 +77,15 @@ class AdoptOperation implements RequestInFlight {
   readonly id: number
   readonly deadlineMs: number
   readonly bytes: number
-  readonly #replyTo: Ref<AdoptReply>
+  readonly #done: (outcome: Outcome) => void
   readonly #slots: ReplicaSlots
   #isAnswered = false
 
-  constructor(id: number, { siblings, replyTo }: Adopt, set: ReplicaSet, deadlineMs: number) {
+  constructor(id: number, { siblings }: KeyedRecord, set: ReplicaSet, deadlineMs: number, done: (outcome: Outcome) => void) {
     this.id = id
     this.deadlineMs = deadlineMs
     this.bytes = siblings.length
-    this.#replyTo = replyTo
+    this.#done = done
     this.#slots = new ReplicaSlots(set, {
       id,
       needed: quorumOf(set.present),
@@ -72,7 +97,7 @@ class AdoptOperation implements RequestInFlight {
     })
   }
 
-  start({ key, siblings }: Adopt, resolver: Resolver, state: CoordinatorState, context: CoordinatorContext): void {
+  start({ key, siblings }: KeyedRecord, resolver: Resolver, state: CoordinatorState, context: CoordinatorContext): void {
     for (const [slot, replica] of this.#slots.set.replicas.entries()) {
       if (this.#slots.is(slot, 'failed')) continue
       this.#slots.asked(slot)
@@ -83,52 +108,49 @@ class AdoptOperation implements RequestInFlight {
         budgetOf(this, context)
       )
     }
-    this.#proceed(state, context)
+    this.#proceed(state)
   }
 
-  replied(slot: number, reply: VnodeReply, state: CoordinatorState, context: CoordinatorContext): void {
+  replied(slot: number, reply: VnodeReply, state: CoordinatorState): void {
     if (!this.#slots.is(slot, 'asked')) return
     // `obsolete`: the record arrived here earlier, and has been deleted and purged since.
     if (reply.kind === 'stored' || reply.kind === 'obsolete') this.#slots.answered(slot, true)
     else this.#slots.failed(slot)
-    this.#proceed(state, context)
+    this.#proceed(state)
   }
 
-  missed(slot: number, _reason: UndeliveredReason | 'unreachable', state: CoordinatorState, context: CoordinatorContext): void {
+  missed(slot: number, _reason: UndeliveredReason | 'unreachable', state: CoordinatorState): void {
     if (!this.#slots.is(slot, 'asked')) return
     this.#slots.failed(slot)
-    this.#proceed(state, context)
+    this.#proceed(state)
   }
 
   overdue(): void {}
 
-  expired(state: CoordinatorState, context: CoordinatorContext): void {
+  expired(state: CoordinatorState): void {
     for (let slot = 0; slot < this.#slots.count; slot++) if (this.#slots.is(slot, 'asked')) this.#slots.failed(slot)
-    this.#proceed(state, context)
+    this.#proceed(state)
   }
 
   waitsFor(place: string): readonly number[] {
     return this.#slots.waitingOn(place)
   }
 
-  #proceed(state: CoordinatorState, context: CoordinatorContext): void {
+  #proceed(state: CoordinatorState): void {
     const { verdict } = this.#slots
     if (!this.#isAnswered && verdict !== 'waiting') {
       this.#isAnswered = true
       noteAnswer(state)
-      context.send<AdoptReply>(
-        this.#replyTo,
-        verdict === 'unmet' ? this.#refusal() : { kind: 'adopted', acks: acksOf(this.#slots.counted(), 'flushed') }
-      )
+      this.#done(verdict === 'unmet' ? this.#refusal() : this.#slots.counted())
     }
     if (this.#isAnswered && !this.#slots.isWaiting) end(this, state)
   }
 
-  #refusal(): AdoptReply {
+  #refusal(): Fault {
     const { set, present } = this.#slots
     const { acknowledgements, needed } = present
     const dc = set.replicas[0]?.host.dc ?? ''
     const detail = `datacenter ${dc} needs ${needed} of ${set.present} replicas, only ${acknowledgements} answered`
-    return { kind: 'not-adopted', fault: fault('quorum_unavailable', detail, { needed, answered: acknowledgements }) }
+    return fault('quorum_unavailable', detail, { needed, answered: acknowledgements })
   }
 }

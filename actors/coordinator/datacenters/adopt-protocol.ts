@@ -3,6 +3,10 @@ import type { Fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import type { Durability } from '../../../storage/record-store.ts'
 import type { HintFigures } from '../../vnode/shared/hint-ledger.ts'
+import type { RecordPage } from './record-page.ts'
+
+/** How long a coordinator waits for the owners to flush a record from another datacenter. */
+export const adoptMs = 2_000
 
 /** Messages between datacenters, handled by the coordinator. */
 export type AdoptMessage =
@@ -18,14 +22,21 @@ export type AdoptMessage =
       readonly work?: string
       readonly replyTo: Ref<AdoptReply>
     }
+  /** Handled by the coordinator: as `adopt`, for several records. The reply is `page-adopted`, or `not-adopted` for all. */
+  | (RecordPage & { readonly kind: 'adopt-page'; readonly work?: string; readonly replyTo: Ref<AdoptReply> })
   /**
    * Handled by the coordinator: lists the writes that this thread still owes to other datacenters. The reply is `owed-listed`.
    */
   | { readonly kind: 'list-owed'; readonly replyTo: Ref<OwedListed> }
 
-/** Replies to `adopt`, handled by the coordinator or the replication agent that sent it. */
+/** Timers of a coordinator's senders. */
+export type SenderTimer = { readonly kind: 'send-owed' } | { readonly kind: 'look-for-owed' }
+
+/** Handled by the sender. `heldMs` is the time that the owners took, which is no delay of the link. Releases up to 0.5.0 omit it. */
 export type AdoptReply =
-  | { readonly kind: 'adopted'; readonly acks: readonly AdoptAck[] }
+  | { readonly kind: 'adopted'; readonly acks: readonly AdoptAck[]; readonly heldMs?: number }
+  /** A quorum has flushed each record but those at the places `refused`. The fault is that of one of them. */
+  | { readonly kind: 'page-adopted'; readonly refused: readonly number[]; readonly fault?: Fault; readonly heldMs: number }
   | { readonly kind: 'not-adopted'; readonly fault: Fault }
 
 /** A replica in the other datacenter that stored the record. */

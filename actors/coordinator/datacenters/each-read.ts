@@ -38,7 +38,7 @@ export function readEach(
 ): Fault | undefined {
   const missing = missingDatacenter(state, routed.request.options)
   if (missing !== undefined) return missing
-  const read = new EachRead(state.nextOperation++, routed, state.shipments.others, onRead)
+  const read = new EachRead(state.nextOperation++, routed, state.senders.others, onRead)
   begin(read, state, context)
   read.start(context)
   startRead(state, routed, read, context)

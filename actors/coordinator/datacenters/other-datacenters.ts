@@ -1,36 +1,22 @@
 import { type Fault, fault } from '../../../model/fault.ts'
-import type { Key } from '../../../model/key.ts'
 import type { Acknowledgement, QuorumOptions, Receipt } from '../coordinator-protocol.ts'
-import type { CoordinatorContext, CoordinatorState } from '../coordinator-state.ts'
-import { type HostView, isReachable } from '../../ring/ring-view.ts'
-import type { ShipmentWatcher } from './shipments.ts'
+import type { CoordinatorState } from '../coordinator-state.ts'
+import { isReachable } from '../../ring/ring-view.ts'
+import type { WriteWatcher } from './sender.ts'
 import type { RequestSpan } from '../tracing/slow-protocol.ts'
 
-/** How a write involves the other datacenters. */
-export interface OtherDatacenters {
-  /** Tags of the other datacenters, for the vnode that mints: see `owedTagOf`. */
-  readonly tags: readonly number[]
-  readonly partition: number
-  /** Set at `each_quorum`: the datacenters that the write still waits for. */
-  readonly each: EachDatacenter | undefined
-}
-
-/** @returns undefined if there is no other datacenter */
-export function otherDatacentersOf(
-  state: CoordinatorState,
-  partition: number,
-  options: QuorumOptions
-): OtherDatacenters | undefined {
-  const { tags } = state.shipments
-  if (tags === undefined) return undefined
-  const each = options.level === 'each_quorum' ? new EachDatacenter(state.shipments.others.map(({ dc }) => dc)) : undefined
-  return { tags, partition, each }
+/** @returns undefined unless the write has to wait for other datacenters */
+export function eachDatacenterOf(
+  { senders: { others } }: CoordinatorState,
+  { level }: QuorumOptions
+): EachDatacenter | undefined {
+  return level === 'each_quorum' && others.length > 0 ? new EachDatacenter(others.map(({ dc }) => dc)) : undefined
 }
 
 /** The fault for the first datacenter that cannot be reached; undefined if there is none, or the level is not `each_quorum`. */
 export function missingDatacenter(state: CoordinatorState, options: QuorumOptions): Fault | undefined {
   if (options.level !== 'each_quorum') return undefined
-  const away = state.shipments.others.find(({ hosts }) => !hosts.some(isReachable))
+  const away = state.senders.others.find(({ hosts }) => !hosts.some(isReachable))
   return away === undefined ? undefined : missingFault(away.dc, 'none of its hosts can be reached')
 }
 
@@ -41,22 +27,9 @@ export function missingFault(dc: string, why: string): Fault {
   )
 }
 
-/** Sends a new version to the other datacenters. @param minter host of the vnode that has recorded what is owed */
-export function shipTo(
-  others: OtherDatacenters,
-  what: { readonly key: Key; readonly siblings: Uint8Array; readonly deadlineMs: number },
-  minter: HostView,
-  watcher: ShipmentWatcher | undefined,
-  state: CoordinatorState,
-  context: CoordinatorContext
-): void {
-  const { partition } = others
-  state.shipments.ship(state.nextOperation++, { ...what, partition }, minter, watcher, context)
-}
-
 /** Adds the acknowledgements from other datacenters to the receipt. */
-export function withOtherDatacenters(receipt: Receipt, others: OtherDatacenters | undefined): Receipt {
-  const acks = others?.each?.acks ?? []
+export function withOtherDatacenters(receipt: Receipt, others: EachDatacenter | undefined): Receipt {
+  const acks = others?.acks ?? []
   return acks.length === 0 ? receipt : { ...receipt, acks: [...receipt.acks, ...acks] }
 }
 
@@ -80,8 +53,9 @@ export class EachDatacenter {
   }
 
   /** @param proceed called on each change */
-  watched(proceed: () => void, now: () => number): ShipmentWatcher {
+  watched(deadlineMs: number, proceed: () => void, now: () => number): WriteWatcher {
     return {
+      deadlineMs,
       adopted: (dc, acks) => {
         this.#endedMs.set(dc, now())
         if (this.#waiting.delete(dc)) this.acks.push(...acks)

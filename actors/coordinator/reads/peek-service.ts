@@ -115,7 +115,7 @@ function answerOf(state: CoordinatorState, request: PeekRequest, context: Coordi
     : (state.limits.excess(request, properties, context) ?? state.admission.excess(request, state))
   if (excess !== undefined) return excess
   // Only a coordinator can read from several datacenters.
-  if (request.options.level === 'each_quorum' && state.shipments.others.length > 0) return ringChanged
+  if (request.options.level === 'each_quorum' && state.senders.others.length > 0) return ringChanged
   const needs = needsOf(request.options, route, 'read')
   if ('code' in needs) return needs
   const { needed } = needs

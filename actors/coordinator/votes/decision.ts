@@ -346,7 +346,8 @@ export class Decision {
       const { result, slots } = votes
       state.decisions.settled.counted(this.#key, result === 'won' && slots.is(slots.ownSlot, 'answered'), dots)
       if (result === 'won') {
-        this.#ship(record, state, context)
+        // This host's replica noted the value as owed when it voted.
+        state.senders.send(this.#key, this.#route.partition, record, undefined, context)
         return this.#answer(votes, state, context)
       }
       if (basis !== undefined) {
@@ -364,14 +365,6 @@ export class Decision {
     this.#attempts++
     this.#round = Math.max(this.#round, votes.heardOf)
     this.start(state, context)
-  }
-
-  /** Sends a chosen value to the other datacenters. This host's replica noted it as owed when it voted. */
-  #ship(siblings: Uint8Array, state: CoordinatorState, context: CoordinatorContext): void {
-    if (state.shipments.tags === undefined) return
-    const { partition, set } = this.#route
-    const what = { key: this.#key, partition, siblings, deadlineMs: Number.POSITIVE_INFINITY }
-    state.shipments.ship(state.nextOperation++, what, set.replicas[set.selfSlot]!.host, undefined, context)
   }
 
   #voteOn(siblings: Uint8Array, basis?: Uint8Array): (replyTo: Ref<VnodeReply>) => VnodeMessage {
@@ -512,7 +505,7 @@ function misuseOf({ request }: RoutedRequest, home: string | undefined, state: C
     return 'holds consistent values, which have no operations: put the whole value, with If-Match to be sure that it has not changed'
   if (home !== undefined && home !== state.ring?.self?.dc)
     return `is consistent, and decided by the hosts of datacenter ${home}: send the request there`
-  return request.kind !== 'get' && request.options.level === 'each_quorum' && state.shipments.others.length > 0
+  return request.kind !== 'get' && request.options.level === 'each_quorum' && state.senders.others.length > 0
     ? 'is consistent, so its writes wait for no other datacenter: use quorum instead of each_quorum'
     : undefined
 }

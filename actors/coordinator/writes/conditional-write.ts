@@ -188,7 +188,7 @@ function readFirst(
     if (slots !== undefined || !listPut(next, basis, state, context)) put(state, next, basis, context)
   }
 
-  const isEverywhere = request.options.level === 'each_quorum' && state.shipments.others.length > 0
+  const isEverywhere = request.options.level === 'each_quorum' && state.senders.others.length > 0
   const own = !isEverywhere && readsAlone(routed, state) ? state.reader.read(route.partition, request.key) : 'ask-vnode'
   if (own !== 'ask-vnode') return write(own ?? noRecord, undefined, true)
   const reading = { ...routed, needs }

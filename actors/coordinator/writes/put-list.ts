@@ -47,7 +47,8 @@ interface ListedPut extends Listed<WriteRequest> {
 /** @returns false if the write needs an operation of its own */
 export function listPut(routed: RoutedWrite, basis: WriteBasis, state: CoordinatorState, context: CoordinatorContext): boolean {
   const { set, properties } = routed.route
-  if (!mayBeListed(routed, state) || state.shipments.tags !== undefined) return false
+  if (!mayBeListed(routed, state)) return false
+  if (routed.request.options.level === 'each_quorum' && state.senders.tags !== undefined) return false
   if (countOf(reachableOf(set)) < (set.mayFallBack || set.groups.length > 0 ? set.replicas.length : routed.needs.needed))
     return false
   const durability = durabilityOf(routed)
@@ -141,6 +142,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     if (entry === undefined) return
     if (reply.kind === 'minted' && this.stage === 'open' && entry.operation === undefined) {
       entry.minted = reply
+      state.senders.send(entry.routed.request.key, entry.routed.route.partition, reply.siblings, undefined, context)
       // The other vnodes have had their turn, so their replies are in the mailbox.
       if (++this.#mints === this.entries.length) this.depart(state, context)
       else if (this.#mints === 1) context.send(context.replyRef(correlationOf(this.id, 0)), depart)

@@ -19,7 +19,7 @@ import {
 } from '../coordinator-state.ts'
 import { endedRequest, noteEnded, noteRefused, refuseRequest, withPart } from '../tracing/ended-request.ts'
 import type { EndedRequest } from '../tracing/kept-request.ts'
-import { missingDatacenter, type OtherDatacenters, otherDatacentersOf, shipTo } from '../datacenters/other-datacenters.ts'
+import { type EachDatacenter, eachDatacenterOf, missingDatacenter } from '../datacenters/other-datacenters.ts'
 import { findUnexpired } from './expired-siblings.ts'
 import { acceptWrite, durabilityOf, type Minted, type RoutedWrite, type WriteBasis, writeOf } from './put-terms.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
@@ -70,8 +70,8 @@ export class PutOperation implements RequestInFlight {
   readonly slots: ReplicaSlots
   readonly #routed: RoutedWrite
   readonly #basis: WriteBasis
-  /** Set if there are other datacenters. */
-  readonly #others: OtherDatacenters | undefined
+  /** Set if the write waits for other datacenters. */
+  readonly #others: EachDatacenter | undefined
   #lastFault: Fault | undefined
   #minted: Minted | undefined
   #isAnswered = false
@@ -91,8 +91,7 @@ export class PutOperation implements RequestInFlight {
     this.#routed = routed
     this.#basis = basis
     this.#standInAtMs = fallbackAtOf(startedMs, routed.deadlineMs)
-    this.#others =
-      isProbeKey(request.key) || since !== undefined ? undefined : otherDatacentersOf(state, route.partition, request.options)
+    this.#others = isProbeKey(request.key) || since !== undefined ? undefined : eachDatacenterOf(state, request.options)
     this.slots = slotsOf(this.id, routed, 'write', startedMs)
     const { replicas, mayFallBack, selfSlot } = route.set
     if (!mayFallBack) return
@@ -137,7 +136,7 @@ export class PutOperation implements RequestInFlight {
       case 'minted':
         this.slots.minted(context.recently())
         this.#replicate(reply, context)
-        return this.#ship(reply.siblings, slot, state, context)
+        return this.#sendAbroad(reply.siblings, state, context)
       case 'crowded':
         // The key has many versions, and only the first owner may add more.
         return passToFirst(this.#handOver(state), state, context)
@@ -212,7 +211,7 @@ export class PutOperation implements RequestInFlight {
   expired(state: CoordinatorState, context: CoordinatorContext): void {
     this.#leaveHints(state, context)
     if (!this.#isAnswered) {
-      const late = this.slots.present.verdict === 'met' ? this.#others?.each?.late : undefined
+      const late = this.slots.present.verdict === 'met' ? this.#others?.late : undefined
       const why: Fault =
         late === undefined
           ? timeoutFault(this.#operationName(), this.#routed.needs.needed, this.#stored(), 'indeterminate')
@@ -275,7 +274,7 @@ export class PutOperation implements RequestInFlight {
 
   #verdict(): Verdict {
     const here = this.slots.verdict
-    const others = this.#others?.each?.verdict ?? 'met'
+    const others = this.#others?.verdict ?? 'met'
     return here === 'unmet' || others === 'met' ? here : others
   }
 
@@ -301,15 +300,15 @@ export class PutOperation implements RequestInFlight {
       : { kind: 'hint', target: this.slots.ownerOf(slot).host.uid, key, siblings, resolver, durability, replyTo }
   }
 
-  #ship(siblings: Uint8Array, slot: number, state: CoordinatorState, context: CoordinatorContext): void {
-    const others = this.#others
-    const minter = this.slots.replicaAt(slot)
-    if (others === undefined || minter === undefined) return
-    const watcher = others.each?.watched(
+  #sendAbroad(siblings: Uint8Array, state: CoordinatorState, context: CoordinatorContext): void {
+    const { request, route } = this.#routed
+    if (isProbeKey(request.key)) return
+    const watcher = this.#others?.watched(
+      this.deadlineMs,
       () => this.#proceed(state, context),
       () => context.recently()
     )
-    shipTo(others, { key: this.#routed.request.key, siblings, deadlineMs: this.deadlineMs }, minter.host, watcher, state, context)
+    state.senders.send(request.key, route.partition, siblings, watcher, context)
   }
 
   #proceed(state: CoordinatorState, context: CoordinatorContext): void {
@@ -336,7 +335,7 @@ export class PutOperation implements RequestInFlight {
 
   #unmet(): Fault {
     const outcome = this.#minted === undefined ? 'refused' : 'indeterminate'
-    const missing = this.#others?.each?.missing
+    const missing = this.#others?.missing
     if (missing !== undefined) return { ...missing, outcome }
     const { needed } = this.#routed.needs
     const last = this.#lastFault
@@ -349,7 +348,7 @@ export class PutOperation implements RequestInFlight {
 
   #ended(): EndedRequest {
     const { request, begunMs } = this.#routed
-    const others = this.#others?.each?.spans(this.slots.startedMs + (this.slots.mintedMs ?? 0), begunMs)
+    const others = this.#others?.spans(this.slots.startedMs + (this.slots.mintedMs ?? 0), begunMs)
     return { ...endedRequest(request, withPart(this.#routed, 'write', this.slots)), others }
   }
 

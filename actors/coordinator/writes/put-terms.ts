@@ -16,7 +16,7 @@ import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import type { WriteCondition } from '../../vnode/writes/write-condition.ts'
 import type { Accepted, DeleteRequest, PutRequest, Strength, Written } from '../coordinator-protocol.ts'
 import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type RoutedRequest } from '../coordinator-state.ts'
-import { type OtherDatacenters, withOtherDatacenters } from '../datacenters/other-datacenters.ts'
+import { type EachDatacenter, withOtherDatacenters } from '../datacenters/other-datacenters.ts'
 import { readStrengthOf } from '../request-needs.ts'
 import { isLedHere } from '../request-route.ts'
 
@@ -101,7 +101,7 @@ export function writeOf(
     clears: tombstone ? request.clears : undefined,
     isFirst: isLedHere(state, request, route, context),
     expiresMs: expiresMs ?? expiresMsOf(routed, context),
-    owes: isProbeKey(request.key) ? undefined : state.shipments.tags,
+    owes: isProbeKey(request.key) ? undefined : state.senders.tags,
     resolver,
     durability: durabilityOf(routed),
     standIn,
@@ -124,7 +124,7 @@ interface WriteQuorum {
   /** Set if the client wants a receipt. */
   readonly acks: readonly Replica[] | undefined
   readonly isStrict: boolean
-  readonly others?: OtherDatacenters | undefined
+  readonly others?: EachDatacenter | undefined
 }
 
 /** Answers a write that has its quorum, counts it, and tells the event publisher. */

@@ -26,7 +26,7 @@ const listsFrom = 1
 const failuresMax = 128
 
 /**
- * Writes that this host keeps for another host or datacenter, and their delivery. The data threads list the partitions that have
+ * Writes that this host keeps for another host, and their delivery. The data threads list the partitions that have
  * some, and the vnodes return them page by page. Only one page is requested at a time, after the previous one has been sent, so
  * that a long backlog does not pile up in memory.
  */

@@ -61,7 +61,6 @@ export const rhythms: Readonly<Record<WorkKind, Rhythm>> = {
   scrub: { yieldMs: 600_000, periodMs: 86_400_000, againMs: 5_000, firstMs: 600_000, backMs: 86_400_000 },
   // A run does not end by itself: it lasts as long as this host is the leader.
   scale: { yieldMs: 0, periodMs: 1_000, againMs: 1_000, firstMs: 1_000, backMs: 1_000 },
-  replicate: { yieldMs: 0, periodMs: 8_000, againMs: 1_000, firstMs: 4_000, backMs: 300 },
   bridge: { yieldMs: 60_000, periodMs: 60_000, againMs: 5_000, firstMs: 15_000, backMs: 5_000 },
   clear: { yieldMs: 60_000, periodMs: 600_000, againMs: 15_000, firstMs: 60_000, backMs: 10_000 }
 }

@@ -41,6 +41,7 @@ import {
 } from './work-item.ts'
 import {
   type DescribeWork,
+  linkFullMs,
   type WorkArguments,
   type WorkKind,
   type WorkLoss,
@@ -67,6 +68,8 @@ interface KeeperState {
   readonly kinds: ReadonlySet<WorkKind>
   readonly items: Map<string, KeptItem>
   readonly orphans: Set<number>
+  /** When the link to each datacenter was last taken to be full. */
+  readonly fullLinks: Map<string, { readonly sinceMs: number; readonly untilMs: number }>
   view: RingView | undefined
   table: BucketTable
   /** Hash of the buckets' n. */
@@ -81,6 +84,8 @@ interface KeeperState {
 
 /** Workers can be stopped at any time, because their work is idempotent. */
 const workerShutdownMs = 1_000
+/** Only a bridge finds the writes whose notes were lost, so it does not give way for ever. */
+const givesWayMsMax = 3_600_000
 
 /**
  * Decides which repair work runs when, and ensures that each item has only one worker at a time. A worker is started under the
@@ -111,7 +116,6 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
       scrub: context.metrics.counter(name, help, { kind: 'scrub' }),
       clear: context.metrics.counter(name, help, { kind: 'clear' }),
       scale: context.metrics.counter(name, help, { kind: 'scale' }),
-      replicate: context.metrics.counter(name, help, { kind: 'replicate' }),
       bridge: context.metrics.counter(name, help, { kind: 'bridge' })
     })
     return {
@@ -119,6 +123,7 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
       kinds,
       items,
       orphans: new Set(),
+      fullLinks: new Map(),
       view: undefined,
       table: {},
       classes: undefined,
@@ -158,6 +163,12 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
       case 'hints-pending':
         hintsPending(state, message.targets, context)
         break
+      case 'link-full': {
+        const [before, nowMs] = [state.fullLinks.get(message.dc), context.now()]
+        const sinceMs = before !== undefined && before.untilMs > nowMs ? before.sinceMs : nowMs
+        state.fullLinks.set(message.dc, { sinceMs, untilMs: nowMs + 2 * linkFullMs })
+        break
+      }
       case 'owners-differ': {
         const item = state.items.get(`exchange/${message.host}`)
         if (item?.afterReturn === true) runSoon(item, context)
@@ -353,6 +364,26 @@ function giveUp(state: KeeperState, item: KeptItem, why: string, context: Keeper
   context.log.warn({ job, fence, figures, rest_ms: restMs }, `revoked the lease of a repair worker: ${why}`)
 }
 
+/** Bridges give way on full links, unless a run was requested. They keep their progress. */
+function postponeBridges(state: KeeperState, context: KeeperContext): void {
+  const nowMs = context.now()
+  for (const { dc, hosts } of state.view?.others ?? []) {
+    const full = state.fullLinks.get(dc)
+    if (full === undefined || full.untilMs <= nowMs) continue
+    for (const { name } of hosts) {
+      const item = state.items.get(`bridge/${name}`)
+      if (item === undefined || item.runs < item.runsWanted) continue
+      if (nowMs - Math.max(full.sinceMs, item.completeToMs) > givesWayMsMax) continue
+      if (isRunning(item)) {
+        stop(state, item, context)
+        settle(item)
+        revoke(item, nowMs)
+      }
+      item.dueMs = Math.max(item.dueMs, full.untilMs)
+    }
+  }
+}
+
 /** Revokes expired leases, starts due items, and sets the timer for the next one. */
 function proceed(state: KeeperState, context: KeeperContext): void {
   const nowMs = context.now()
@@ -362,6 +393,7 @@ function proceed(state: KeeperState, context: KeeperContext): void {
     settle(item)
     giveUp(state, item, `it did not renew the lease for ${workLeaseMs} ms`, context)
   }
+  postponeBridges(state, context)
   for (;;) {
     const item = nextToRun(state.items.values(), nowMs, terms)
     if (item === undefined) break

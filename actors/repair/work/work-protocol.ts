@@ -7,13 +7,15 @@ import type { Comparison } from '../../../model/repair/comparison.ts'
  *
  * - `handoff/HOST` delivers the hints kept for a host
  * - `exchange/HOST` compares trees with a host
- * - `replicate/DC` sends another datacenter the writes that it lacks
  * - `bridge/HOST` compares trees with a host of another datacenter
  * - `scrub/THREAD` verifies the records on disk
  * - `clear/HOST` evicts the records that this host no longer owns. Its name is public, and has nothing to do with a clear of keys
  * - `scale/CLUSTER` manages the number of hosts; it runs on the host with the lowest number among those that are up
  */
-export type WorkKind = 'handoff' | 'exchange' | 'scrub' | 'clear' | 'scale' | 'replicate' | 'bridge'
+export type WorkKind = 'handoff' | 'exchange' | 'scrub' | 'clear' | 'scale' | 'bridge'
+
+/** Hosts up to 0.5.0 also have `replicate/DC`, which sends another datacenter the writes that it lacks. */
+type AnyWorkKind = WorkKind | 'replicate'
 
 /** Progress of a run. The names depend on the kind of work (`keys`, `bytes`, `repaired`, …). */
 export type WorkFigures = Readonly<Record<string, number>>
@@ -37,6 +39,7 @@ export interface WorkArguments {
 export const workLeaseMs = 5_000
 /** How often a worker sends `renew`, at least. */
 export const workRenewMs = 1_000
+export const linkFullMs = 10_000
 
 /** Handled by the work keeper of a host: `HOST.system.work-keeper`. */
 export type WorkMessage =
@@ -74,9 +77,14 @@ export type WorkMessage =
    * Runs all items of these kinds now. Items that are running start again when they end. With `doubts`, the host first has
    * its stored trees checked. The reply is `work`, as it was before.
    */
-  | { readonly kind: 'run'; readonly kinds: readonly WorkKind[]; readonly doubts?: true; readonly replyTo: Ref<WorkReply> }
+  | { readonly kind: 'run'; readonly kinds: readonly AnyWorkKind[]; readonly doubts?: true; readonly replyTo: Ref<WorkReply> }
   /** Sent by a check of epochs that has found no hints. The first exchange with this host after a return need not wait for any. */
   | { readonly kind: 'owners-differ'; readonly host: string }
+  /**
+   * Sent every `linkFullMs` by a sender whose backlog fills the link to this datacenter. A bridge would send the same records
+   * again, so it gives way. Releases up to 0.5.0 ignore it.
+   */
+  | { readonly kind: 'link-full'; readonly dc: string }
   | DescribeWork
 
 export interface ComparisonKept {
@@ -138,7 +146,7 @@ export interface ComparisonShown {
 /** A piece of work, as `work` lists it. */
 export interface WorkItem {
   readonly job: string
-  readonly kind: WorkKind
+  readonly kind: AnyWorkKind
   readonly subject: string
   /** An exchange is `running` until its comparison is complete, also between two workers. */
   readonly state: 'waiting' | 'running'

@@ -42,12 +42,6 @@ export function workWanted(
     want('handoff', host.name, isReady, host.incarnation)
     if (self.uid < host.uid && neighbours.has(index)) want('exchange', host.name, isReady, host.incarnation)
   })
-  for (const { dc, hosts } of view.others ?? []) {
-    const reachable = hosts.filter(isReachableDirectly)
-    want('replicate', dc, reachable.length > 0, 0)
-  }
-  // Writes owed to a removed datacenter are dropped.
-  for (const dc of view.gone ?? []) want('replicate', dc, true, 0)
   for (const peer of datacenterPeersOf(view, self)) want('bridge', peer.name, true, peer.incarnation)
   for (const uid of orphans) want('handoff', hexWord(uid), true, 0)
   for (let thread = 0; thread < self.threads; thread++) want('scrub', `data-${thread}`, true, 0)

@@ -49,7 +49,7 @@ export interface OwedPair {
   readonly siblings: Uint8Array
 }
 
-/** Reply to `owed-page`, handled by the replication agent. */
+/** Reply to `owed-page`, handled by the coordinator's senders. */
 export type OwedReply = {
   readonly kind: 'owed'
   readonly pairs: readonly OwedPair[]

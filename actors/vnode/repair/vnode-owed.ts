@@ -63,13 +63,14 @@ export class VnodeOwed {
     context: VnodeContext
   ): void {
     const { store } = context.resources
-    const digest = digestOf(siblings)
     for (const tag of tags) {
       const owedKey = owedKeyOf(tag, key)
       const before = this.#read(owedKey, context)
       const copy = isKeptHere
         ? (before?.siblings ?? nothing)
         : mergedBytes(before === undefined || before.siblings.length === 0 ? undefined : before.siblings, siblings, resolver)
+      // The copy may have versions that this write lacks. Delivering the write alone must then not settle the note.
+      const digest = digestOf(copy.length === 0 ? siblings : mergedBytes(copy, siblings, resolver))
       const sinceMs = before?.sinceMs ?? context.wallMs()
       const isAhead = !this.#count.covers(owedKey)
       if (isAhead) this.#assume(tag)

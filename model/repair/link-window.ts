@@ -1,0 +1,99 @@
+/** A message in flight, and the state of the window when it was sent. */
+export interface Departure {
+  readonly bytes: number
+  readonly sentMs: number
+  readonly windowBytes: number
+  /** Bytes in flight, including this message. */
+  readonly flightBytes: number
+}
+
+export const firstWindowBytes = 16 * 1024
+const windowBytesMax = 8 * 1024 * 1024
+const windowBytesMin = 256
+/** How long messages may queue on the link. Higher tolerates more jitter, but delays gossip, which waits in the same queue. */
+const queueMs = 50
+/** The round trip of the empty link is the shortest one of this period and the previous one. */
+const periodMs = 4_000
+/** A longer round trip is always taken for a queue. */
+const emptyTripMsMax = 750
+const restMsMax = 2_000
+
+/**
+ * How many bytes one sender may have in flight on a link that it shares with an unknown number of others. The window follows the
+ * round trip: it grows while that is close to the empty link's, and shrinks in proportion as a queue builds up.
+ * @see Wei, Jin, Low, Hegde: FAST TCP (2006). Windows below one message: Kumar et al., Swift (SIGCOMM 2020)
+ */
+export class LinkWindow {
+  #bytes = firstWindowBytes
+  #tripMs = 0
+  #period = Number.NEGATIVE_INFINITY
+  #shortestMs = emptyTripMsMax
+  #shortestBeforeMs = emptyTripMsMax
+  #restsUntilMs = 0
+
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** The latest round trip; 0 before the first. */
+  get tripMs(): number {
+    return this.#tripMs
+  }
+
+  /** A message that is larger than the window is followed by a rest, so that the window holds on average. */
+  get restsUntilMs(): number {
+    return this.#restsUntilMs
+  }
+
+  get #emptyTripMs(): number {
+    return Math.min(this.#shortestMs, this.#shortestBeforeMs)
+  }
+
+  /**
+   * The bytes that may be in flight now. A queue that never empties would pass for distance, and grow. So all senders hold back at
+   * the start of each period. The wall clock lets them do that together, without messages.
+   */
+  allowedAt(wallMs: number): number {
+    return wallMs % periodMs < 2 * (this.#emptyTripMs + queueMs) && this.#tripMs > 0 ? this.#bytes / 4 : this.#bytes
+  }
+
+  /** @param flightBytes including this message */
+  sent(bytes: number, flightBytes: number, nowMs: number, wallMs: number): Departure {
+    // Others may have taken the link while this sender was idle.
+    if (Math.floor(wallMs / periodMs) > this.#period + 2) this.#bytes = Math.min(this.#bytes, firstWindowBytes)
+    const trips = bytes / this.allowedAt(wallMs)
+    if (trips > 1) this.#restsUntilMs = nowMs + Math.min(restMsMax, trips * this.#tripMs)
+    return { bytes, sentMs: nowMs, windowBytes: this.#bytes, flightBytes }
+  }
+
+  /** @param tripMs time until the reply, without the time that the receiver took */
+  acknowledged({ bytes, windowBytes, flightBytes }: Departure, tripMs: number, wallMs: number): void {
+    this.#measure(Math.max(1, tripMs), wallMs)
+    const factor = Math.min(2, (this.#emptyTripMs + queueMs) / this.#tripMs)
+    // Only the part of a window that was used has been tested.
+    if (factor >= 1) this.#bytes = Math.max(this.#bytes, scaled(Math.min(flightBytes, windowBytes), factor))
+    else this.#bytes += ((scaled(windowBytes, factor) - this.#bytes) * bytes) / flightBytes
+    this.#bytes = Math.min(this.#bytes, windowBytesMax)
+  }
+
+  /** A message timed out, or its receiver is overloaded. Messages that were sent together halve the window once. */
+  missed({ windowBytes }: Departure): void {
+    this.#bytes = Math.max(windowBytesMin, Math.min(this.#bytes, windowBytes / 2))
+  }
+
+  #measure(tripMs: number, wallMs: number): void {
+    const period = Math.floor(wallMs / periodMs)
+    if (period !== this.#period) {
+      this.#shortestBeforeMs = period === this.#period + 1 ? this.#shortestMs : emptyTripMsMax
+      this.#shortestMs = emptyTripMsMax
+      this.#period = period
+    }
+    this.#shortestMs = Math.min(this.#shortestMs, tripMs)
+    this.#tripMs = tripMs
+  }
+}
+
+/** Small windows gain more in proportion, so that senders converge to equal shares. None falls below the least window. */
+function scaled(bytes: number, factor: number): number {
+  return bytes * factor + Math.sqrt(bytes * windowBytesMin)
+}
