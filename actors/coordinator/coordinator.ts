@@ -10,7 +10,7 @@ import type { WorkMessage } from '../repair/work/work-protocol.ts'
 import { defaultsIn, entryOf, resizesOf } from '../ring/bucket-table.ts'
 import { RingIndex } from '../ring/ring-index.ts'
 import { hasAllData, votingOf } from '../vnode/shared/replica-reader.ts'
-import { isOutdated } from '../ring/ring-news.ts'
+import { isOutdated, type RingNews } from '../ring/ring-news.ts'
 import { dataThreadOf, hostNamed, type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
 import type { CoordinatorResources } from '../vnode/shared/store-resources.ts'
 import { BucketLimits } from './admission/bucket-limits.ts'
@@ -148,12 +148,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'tick':
         return tick(state, context)
       case 'ring':
-        if (isOutdated(message.view, state.ring?.view)) return
-        state.buckets = message.table
-        // What may be cached depends on the ring and on the buckets' properties.
-        context.resources.shared.readCache?.clear()
-        context.resources.shared.ring.news = message
-        return takeRing(state, message.view, context)
+        return takeNews(state, message, context)
       case 'disk-full':
         return state.fullHosts.heard(message.host, message.share, context.now())
       case 'renew':
@@ -176,7 +171,6 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         })
       case 'adopt':
       case 'adopt-page':
-        if (message.work !== undefined && context.postpone(message.work, message)) return
         return adopt(state, message, context)
       case 'adopted':
       case 'not-adopted':
@@ -254,6 +248,15 @@ function tick(state: CoordinatorState, context: CoordinatorContext): void {
 function subscribe(state: CoordinatorState, context: CoordinatorContext): void {
   subscribeToRing(context, state.ring?.view.revision)
   context.after(state.ring === undefined ? renewMs / 8 : untilNextMs(context.now(), renewMs), { kind: 'renew' })
+}
+
+function takeNews(state: CoordinatorState, news: RingNews, context: CoordinatorContext): void {
+  if (isOutdated(news.view, state.ring?.view)) return
+  state.buckets = news.table
+  // What may be cached depends on the ring and on the buckets' properties.
+  context.resources.shared.readCache?.clear()
+  context.resources.shared.ring.news = news
+  takeRing(state, news.view, context)
 }
 
 function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorContext): void {

@@ -1,10 +1,10 @@
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
-import type { WorkItem, WorkKind, WorkMessage, WorkReply } from '../../actors/repair/work/work-protocol.ts'
+import type { WorkItem, WorkMessage, WorkReply } from '../../actors/repair/work/work-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 
-const repairKinds: readonly WorkKind[] = ['exchange', 'handoff']
+const repairKinds: readonly WorkItem['kind'][] = ['exchange', 'handoff']
 
 /** The repair work of one host. */
 export interface HostWork {

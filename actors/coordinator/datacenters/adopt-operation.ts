@@ -27,6 +27,7 @@ type Outcome = readonly Replica[] | Fault
 
 /** Stores records from another datacenter on the owners in this one, and replies once for all of them. */
 export function adopt(state: CoordinatorState, message: Adopt, context: CoordinatorContext): void {
+  if (message.work !== undefined && context.postpone(message.work, message)) return
   const refuse = (code: 'overloaded' | 'unavailable', detail: string) =>
     context.send<AdoptReply>(message.replyTo, { kind: 'not-adopted', fault: fault(code, detail) })
   const { ring } = state

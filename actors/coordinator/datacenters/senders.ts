@@ -5,7 +5,7 @@ import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import type { TimerId } from '../../../runtime/actor.ts'
 import type { Metrics } from '../../../runtime/metrics/metrics.ts'
 import { linkFullMs, workKeeperOf } from '../../repair/work/work-protocol.ts'
-import { type DatacenterView, type HostView, isReachable, type RingView } from '../../ring/ring-view.ts'
+import type { DatacenterView, HostView, RingView } from '../../ring/ring-view.ts'
 import type { OwedReply } from '../../vnode/repair/owed-protocol.ts'
 import type { AdoptReply, SenderTimer } from './adopt-protocol.ts'
 import { OwedNotes, type SenderContext } from './owed-notes.ts'
@@ -159,7 +159,7 @@ export class Senders {
       if (!this.#senders.get(other.dc)!.isLinkFull) continue
       this.#reportedMs = context.now()
       const [leaders, dc] = other.dc < own ? [other.hosts, own] : [this.#ownHosts, other.dc]
-      for (const { name } of leaders.filter(isReachable)) context.signal(workKeeperOf(name), { kind: 'link-full', dc })
+      for (const { name } of leaders) context.signal(workKeeperOf(name), { kind: 'link-full', dc })
     }
   }
 

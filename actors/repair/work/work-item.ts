@@ -93,9 +93,11 @@ export function drawn(ms: number, chance: number): number {
 }
 
 export function itemOf({ job, kind, subject, isReady, incarnation }: WorkWanted, nowMs: number, chance: number): KeptItem {
-  const { yieldMs, firstMs } = rhythms[kind]
+  const { yieldMs, firstMs, backMs } = rhythms[kind]
+  // A bridge is also new when its datacenter is back. The senders then need time to report a backlog.
+  const leastMs = kind === 'bridge' ? backMs : 0
   return {
-    ...leasable(yieldMs, nowMs + (kind === 'scrub' ? drawn(firstMs, chance) : firstMs * chance), isReady),
+    ...leasable(yieldMs, nowMs + (kind === 'scrub' ? drawn(firstMs, chance) : leastMs + (firstMs - leastMs) * chance), isReady),
     job,
     kind,
     subject,

@@ -166,7 +166,7 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
       case 'link-full': {
         const [before, nowMs] = [state.fullLinks.get(message.dc), context.now()]
         const sinceMs = before !== undefined && before.untilMs > nowMs ? before.sinceMs : nowMs
-        state.fullLinks.set(message.dc, { sinceMs, untilMs: nowMs + 2 * linkFullMs })
+        state.fullLinks.set(message.dc, { sinceMs, untilMs: nowMs + 4 * linkFullMs })
         break
       }
       case 'owners-differ': {

@@ -39,7 +39,7 @@ export interface WorkArguments {
 export const workLeaseMs = 5_000
 /** How often a worker sends `renew`, at least. */
 export const workRenewMs = 1_000
-export const linkFullMs = 10_000
+export const linkFullMs = 4_000
 
 /** Handled by the work keeper of a host: `HOST.system.work-keeper`. */
 export type WorkMessage =
