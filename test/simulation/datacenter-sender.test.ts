@@ -13,12 +13,12 @@ function distant(seed: number, from: string, to: string, isRepairing = true) {
   const rig = datacenters({ seed, encode: true, isRepairing })
   const { network } = rig.cluster
   const [near, far] = [rig.namesOf(from), rig.namesOf(to)]
-    for (const one of near) {
-      for (const other of far) {
-        network.setLinkWeather(one, other, { delayMinMs: 40, delayMaxMs: 40 })
-        network.setLinkWeather(other, one, { delayMinMs: 40, delayMaxMs: 40 })
-      }
+  for (const one of near) {
+    for (const other of far) {
+      network.setLinkWeather(one, other, { delayMinMs: 40, delayMaxMs: 40 })
+      network.setLinkWeather(other, one, { delayMinMs: 40, delayMaxMs: 40 })
     }
+  }
   const line = network.narrow(near, far, bytesPerSecond)
   const write = (count: number, prefix: string, make: (key: string) => Buffer | string = noise): void =>
     keysNamed(count, prefix).forEach((key, at) => rig.client.startPut(near[at % near.length]!, key, make(key)))
@@ -29,27 +29,30 @@ for (const [from, to] of [
   ['dc1', 'dc2'],
   ['dc2', 'dc1']
 ] as const) {
-  t.test(`sender: ${to} catches up over a narrow line → the line is full of confirmed writes, and its queue is short`, async t => {
-    const rig = distant(21, from, to)
-    rig.cut()
-    rig.run(10_000)
-    rig.write(750, 'key')
-    rig.run(2_000)
-    t.equal(rig.owed(), 750)
-    rig.reconnect()
-    t.ok(rig.until(() => rig.owed() < 750, 60_000))
-    const before = rig.line.bytes
-    let queueMs = 0
-    const isDone = (): boolean => {
-      queueMs = Math.max(queueMs, rig.queueMs())
-      return rig.owed() === 0
+  t.test(
+    `sender: ${to} catches up over a narrow line → the line is full of confirmed writes, and its queue is short`,
+    async t => {
+      const rig = distant(21, from, to)
+      rig.cut()
+      rig.run(10_000)
+      rig.write(750, 'key')
+      rig.run(2_000)
+      t.equal(rig.owed(), 750)
+      rig.reconnect()
+      t.ok(rig.until(() => rig.owed() < 750, 60_000))
+      const before = rig.line.bytes
+      let queueMs = 0
+      const isDone = (): boolean => {
+        queueMs = Math.max(queueMs, rig.queueMs())
+        return rig.owed() === 0
+      }
+      t.ok(rig.until(isDone, 32_000), 'the values alone take 24 s')
+      const share = (750 * valueBytes) / (rig.line.bytes - before)
+      t.ok(share > 0.9 && queueMs < 1_000, `share ${share}, queue ${queueMs} ms`)
+      t.ok(rig.until(() => areAllEqual(rig), 200))
+      t.same(crashesOf(rig.cluster), [])
     }
-    t.ok(rig.until(isDone, 32_000), 'the values alone take 24 s')
-    const share = (750 * valueBytes) / (rig.line.bytes - before)
-    t.ok(share > 0.9 && queueMs < 1_000, `share ${share}, queue ${queueMs} ms`)
-    t.ok(rig.until(() => areAllEqual(rig), 200))
-    t.same(crashesOf(rig.cluster), [])
-  })
+  )
 }
 
 t.test('sender: twice as many writes as the line carries → each crosses once, and each_quorum goes first', async t => {

@@ -37,6 +37,8 @@ interface Flight {
 const noHost = 'none of its hosts can be reached'
 /** How long other hosts are preferred to one that has failed. */
 const avoidMs = 10_000
+/** A reply that a cut has held up must not make the next timeout as long as the cut. */
+const patienceMsMax = 10_000
 /** A large message gets the time that it takes at this rate, before it times out. */
 const slowestBytesPerMs = 64
 /** Messages that have timed out, and whose reply would still count. */
@@ -90,7 +92,9 @@ export class Sender {
   /** Whether records get through, but more slowly than they come. */
   get isLinkFull(): boolean {
     const { fresh, backlog } = this.#queues
-    return this.#failuresInRow === 0 && (backlog.bytes > 0 || fresh.bytes > Math.max(this.window.bytes, limits.replicationPageBytes))
+    return (
+      this.#failuresInRow === 0 && (backlog.bytes > 0 || fresh.bytes > Math.max(this.window.bytes, limits.replicationPageBytes))
+    )
   }
 
   get #flightBytes(): number {
@@ -161,7 +165,7 @@ export class Sender {
   /** Times messages out, and looks for notes whose records are not held. */
   look(context: SenderContext): void {
     const nowMs = context.now()
-    const patienceMs = adoptMs + 3 * this.window.tripMs
+    const patienceMs = Math.min(patienceMsMax, adoptMs + 3 * this.window.tripMs)
     for (const [correlation, flight] of this.#flights) {
       const { departure, host } = flight
       if (nowMs - departure.sentMs <= patienceMs + departure.bytes / slowestBytesPerMs) continue
