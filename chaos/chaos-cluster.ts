@@ -9,7 +9,6 @@ import { Network } from './network.ts'
 import { until } from '../bench/targets/waiting.ts'
 
 export const readyMsMax = 60_000
-const diskMegabytes = 256
 
 export interface ClusterView {
   readonly epoch: string
@@ -25,6 +24,8 @@ export interface ClusterOptions {
   readonly begins?: number
   readonly directory: string
   readonly ground: Ground
+  /** Size of each host's disk. */
+  readonly diskMegabytes: number
   /** Whether `setClock` can change the clocks of the hosts. */
   readonly skewed: boolean
   /** Further settings of the hosts, by flag. */
@@ -58,7 +59,7 @@ export class ChaosCluster {
 
   /** Prepares everything without starting a host. */
   static async make(options: ClusterOptions): Promise<ChaosCluster> {
-    const { hosts: count, begins = count, datacenters, directory, ground, skewed, flags } = options
+    const { hosts: count, begins = count, datacenters, directory, ground, diskMegabytes, skewed, flags } = options
     const network = ground.network === undefined ? await Network.create(count, directory) : undefined
     const base = join(directory, 'data')
     mkdirSync(base)

@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { missingProgram } from './shell.ts'
 
 /** What this machine allows. Each member gives the reason why something is not possible, or undefined if it is. */
@@ -46,6 +47,16 @@ function networkObstacle(): string | undefined {
   } catch (error) {
     return `veth, or tc with HTB and u32, is not permitted here: ${(error as Error).message}`
   }
+}
+
+export function slowDiskObstacle(): string | undefined {
+  if (process.getuid?.() !== 0) return 'it needs root'
+  return missingProgram('strace') === undefined ? undefined : 'strace is not installed'
+}
+
+export function relayObstacle(): string | undefined {
+  if (!existsSync('/dev/net/tun')) return 'there are no TUN devices'
+  return missingProgram('python3') === undefined ? undefined : 'python3 is not installed'
 }
 
 function diskObstacle(): string | undefined {

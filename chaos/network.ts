@@ -76,6 +76,16 @@ export class Network {
     }
   }
 
+  /** Gives a device to a host, which then reaches these other hosts through it. Cuts at the switch no longer affect that way. */
+  async divert(host: number, others: readonly number[], device: string): Promise<void> {
+    const name = nameOf(host)
+    await run('ip', 'link', 'set', device, 'netns', name)
+    await run('ip', '-n', name, 'addr', 'add', `${addressOf(host)}/32`, 'dev', device)
+    await run('ip', '-n', name, 'link', 'set', device, 'up')
+    for (const other of others)
+      await run('ip', '-n', name, 'route', 'add', addressOf(other), 'dev', device, 'src', addressOf(host))
+  }
+
   /** Drops packets until `reconnect` removes the cuts. */
   async cut(cuts: readonly Cut[]): Promise<void> {
     for (const cut of cuts) this.#cuts.add(cut)

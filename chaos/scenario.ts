@@ -34,6 +34,8 @@ export interface StageOptions {
   readonly directory: string
   readonly report: Report
   readonly skewed?: boolean
+  /** Size of each host's disk. */
+  readonly diskMegabytes?: number
   /** Number of initial hosts; omitted: all. */
   readonly begins?: number
   /** Further settings of the hosts, by flag. */
@@ -49,6 +51,7 @@ export async function setStage({
   directory,
   report,
   skewed = false,
+  diskMegabytes = 256,
   begins,
   flags
 }: StageOptions): Promise<Stage> {
@@ -59,6 +62,7 @@ export async function setStage({
     datacenters,
     directory,
     ground,
+    diskMegabytes,
     skewed,
     flags: { threads, ...flags }
   })

@@ -50,7 +50,8 @@ export async function outageOf(system: ReplicatedSystem, afterMs: number): Promi
   }
 }
 
-function longestGap(times: readonly number[]): number {
+/** @param times in ascending order */
+export function longestGap(times: readonly number[]): number {
   let gap = 0
   for (let at = 1; at < times.length; at++) gap = Math.max(gap, times[at]! - times[at - 1]!)
   return gap

@@ -1,0 +1,148 @@
+import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { setTimeout as wait } from 'node:timers/promises'
+import type { Store } from '../../api/client/store.ts'
+import { until } from '../../bench/targets/waiting.ts'
+import { type ChaosCluster, readyMsMax } from '../chaos-cluster.ts'
+import { checkNothingOwed } from '../datacenters.ts'
+import { type DistantLink, insertDistantLink } from '../distant-link.ts'
+import { type Stage, withStore } from '../scenario.ts'
+import { eachOf } from '../shell.ts'
+import { Tally } from '../tally.ts'
+import { codeOf } from '../workload.ts'
+
+const roundTripMs = 80
+/** 2 Mbit/s and 100 Mbit/s. */
+const [narrowBytesPerSecond, wideBytesPerSecond] = [250_000, 12_500_000]
+const valueBytes = 8_000
+const phaseMs = 20_000
+/** Number of values that would fill the link for a phase. */
+const valuesPerPhase = (narrowBytesPerSecond * phaseMs) / 1000 / valueBytes
+const confirmedShareMin = 0.75
+/** Without this limit, a sender that leaves the link idle would pass. */
+const usedShareMin = 0.5
+const callsAtATime = 16
+const pollMs = 1_000
+const bucket = 'narrow'
+
+/**
+ * dc1 delivers random values to dc2 over a narrow link: first the backlog of a cut, then while clients write twice what the link
+ * carries. Most bytes on the link have to be confirmed writes, and no host may count as down. In the end dc2 has every value.
+ */
+export async function narrowLink(stage: Stage): Promise<void> {
+  const { cluster, report } = stage
+  await withStore(stage, async store => {
+    const writer = new RandomWriter(store)
+    const link = await insertDistantLink(stage, roundTripMs)
+    const isCutKnown = async (): Promise<boolean> => {
+      const views = await Promise.all(cluster.hosts.map(host => cluster.viewOf(host)))
+      return views.every(view => view?.hosts.filter(({ state }) => state === 'down').length === cluster.hosts.length / 2)
+    }
+    await until('each datacenter considers the other down', isCutKnown, readyMsMax)
+    await until('the logs show the hosts that are down', () => downsLogged(cluster) > 0)
+    await eachOf(Array.from({ length: valuesPerPhase }), callsAtATime, () => writer.write())
+    report.say(`dc1 owes ${await owedKeys(cluster)} keys, and the link returns`)
+    await link.setRate(narrowBytesPerSecond)
+    // The link is idle until the hosts have connected again.
+    await until('dc1 sends again', async () => (await link.bytesFrom('dc1')) > narrowBytesPerSecond / 2, readyMsMax)
+    await checkPhase(stage, link, writer, 'catching up', async () => {
+      const endMs = performance.now() + 1.5 * phaseMs
+      while (performance.now() < endMs && (await owedKeys(cluster)) > 0) await wait(pollMs)
+    })
+    await checkPhase(stage, link, writer, 'twice its load', () => writer.writeEvenly(2 * valuesPerPhase, phaseMs))
+    report.figure('writes', writer.tally.figures())
+    if (writer.tally.failed > 0) report.violate(`D6: ${writer.tally.failed} writes of dc1 failed: ${writer.tally.reasons[0]}`)
+    await link.setRate(wideBytesPerSecond)
+    await checkNothingOwed(stage, performance.now())
+    const missing = await withStore(stage, distant => writer.countMissingIn(distant), 'dc2')
+    if (missing > 0) report.violate(`I5: dc2 lacks ${missing} of ${writer.tally.succeeded} acknowledged values`)
+  })
+}
+
+async function checkPhase(
+  { cluster, report }: Stage,
+  link: DistantLink,
+  writer: RandomWriter,
+  name: string,
+  phase: () => Promise<void>
+): Promise<void> {
+  const sample = async () => ({
+    confirmed: writer.tally.succeeded - (await owedKeys(cluster)),
+    bytes: await link.bytesFrom('dc1'),
+    atMs: performance.now(),
+    downs: downsLogged(cluster)
+  })
+  const before = await sample()
+  await phase()
+  const after = await sample()
+  const [confirmed, bytes, downs] = [after.confirmed - before.confirmed, after.bytes - before.bytes, after.downs - before.downs]
+  const seconds = (after.atMs - before.atMs) / 1000
+  const confirmedShare = (confirmed * valueBytes) / Math.max(1, bytes)
+  const usedShare = bytes / (seconds * narrowBytesPerSecond)
+  report.figure(name, {
+    seconds: Math.round(seconds),
+    confirmed_writes: confirmed,
+    confirmed_percent: percent(confirmedShare),
+    link_used_percent: percent(usedShare),
+    considered_down: downs
+  })
+  if (confirmedShare < confirmedShareMin)
+    report.violate(
+      `${name}: ${percent(confirmedShare)} % of the bytes were confirmed writes, under ${percent(confirmedShareMin)} %`
+    )
+  if (usedShare < usedShareMin)
+    report.violate(`${name}: ${percent(usedShare)} % of the link was used, under ${percent(usedShareMin)} %`)
+  if (downs > 0) report.violate(`${name}: a live host was considered down ${downs} times`)
+}
+
+/** Reads each host's own metrics, so that the question does not cross the link. */
+async function owedKeys(cluster: ChaosCluster): Promise<number> {
+  const metrics = await Promise.all(cluster.hostsOf('dc1').map(host => host.metrics()))
+  return metrics.reduce((sum, metric) => sum + metric('owed_keys'), 0)
+}
+
+/** Polling would miss a host that is considered down only for a moment. */
+function downsLogged({ hosts }: ChaosCluster): number {
+  return hosts.flatMap(({ place }) => readFileSync(place.logFile, 'utf8').match(/: a host is down /g) ?? []).length
+}
+
+function percent(share: number): number {
+  return Math.floor(100 * share)
+}
+
+/** Writes values that do not compress, each under a new key, so that every write has to cross the link in full. */
+class RandomWriter {
+  readonly tally = new Tally()
+  readonly #store: Store
+  readonly #acknowledged = new Map<string, Buffer>()
+  #keys = 0
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  async write(): Promise<void> {
+    const [key, value, startMs] = [`k${this.#keys++}`, randomBytes(valueBytes), performance.now()]
+    try {
+      await this.#store.bucket<Uint8Array>(bucket).put(key, value)
+      this.#acknowledged.set(key, value)
+      this.tally.success(startMs)
+    } catch (error) {
+      this.tally.failure(codeOf(error), startMs, (error as Error).message)
+    }
+  }
+
+  /** Keeps its pace, however long the writes take. */
+  async writeEvenly(count: number, spanMs: number): Promise<void> {
+    await Promise.all(Array.from({ length: count }, (_, index) => wait((index * spanMs) / count).then(() => this.write())))
+  }
+
+  async countMissingIn(store: Store): Promise<number> {
+    let missing = 0
+    await eachOf(this.#acknowledged, callsAtATime, async ([key, value]) => {
+      const found = await store.bucket<Uint8Array>(bucket).get(key, { consistency: 'local_quorum' })
+      if (found === undefined || !value.equals(found.value)) missing++
+    })
+    return missing
+  }
+}
