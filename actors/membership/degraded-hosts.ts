@@ -1,8 +1,8 @@
-import type { DegradedMark } from '../../model/membership/disk-health.ts'
+import { type DegradedMark, isOfDisk } from '../../model/membership/disk-health.ts'
 import { wireOfAll, wireOfDegradedHosts } from '../../model/wire-version.ts'
 import type { HostView, RingView } from '../ring/ring-view.ts'
 
-/** The latest report of one data thread. */
+/** The latest report of one thread. */
 export interface MarkReport {
   readonly uid: number
   readonly mark: DegradedMark
@@ -11,7 +11,7 @@ export interface MarkReport {
 /** The worst that the threads of a host report. */
 export function markOf(uid: number, reports: Iterable<MarkReport>): DegradedMark | undefined {
   const marks = [...reports].filter(report => report.uid === uid).map(({ mark }) => mark)
-  const worst = marks.find(({ cause }) => cause === 'disk_hangs') ?? marks[0]
+  const worst = marks.find(({ cause }) => cause === 'disk_hangs') ?? marks.find(isOfDisk) ?? marks[0]
   return worst && { cause: worst.cause, isFull: marks.some(({ isFull }) => isFull) }
 }
 
@@ -23,16 +23,18 @@ export function withMarks(view: RingView, reports: readonly MarkReport[]): RingV
 }
 
 /**
- * Requests bypass the marked hosts of a datacenter only while those are a minority. All its hosts must know marks, or they would
- * disagree on the first owner for as long as a mark lasts.
+ * Requests bypass hosts with ill disks only while those are a minority of a datacenter. All its hosts must know marks, or they
+ * would disagree on the first owner for as long as a mark lasts.
  */
 function marked(hosts: readonly HostView[], reports: readonly MarkReport[]): readonly HostView[] {
   const marks = hosts.map(({ uid }) => markOf(uid, reports))
   const ofOwners = marks.filter((_, at) => hosts[at]!.standing === 'up' || hosts[at]!.standing === 'leaving')
-  const bypasses = 2 * ofOwners.filter(Boolean).length < ofOwners.length && wireOfAll(hosts) >= wireOfDegradedHosts
+  const bypasses = 2 * ofOwners.filter(isOfDisk).length < ofOwners.length && wireOfAll(hosts) >= wireOfDegradedHosts
   return hosts.map((host, at) => {
     const degraded = marks[at]
     if (degraded === undefined) return host
-    return bypasses && host.isAside !== true ? { ...host, degraded, isAside: true, isBypassed: true } : { ...host, degraded }
+    return bypasses && isOfDisk(degraded) && host.isAside !== true
+      ? { ...host, degraded, isAside: true, isBypassed: true }
+      : { ...host, degraded }
   })
 }

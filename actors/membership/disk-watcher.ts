@@ -1,11 +1,9 @@
-import { threadAddressOf } from '../../bus/bus.ts'
 import { DiskHealth, diskTerms } from '../../model/membership/disk-health.ts'
-import { wireOfDegradedHosts, wireRangeOf } from '../../model/wire-version.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
 import { hostNamed, hostsOfAll } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/shared/store-resources.ts'
-import { markRenewalMs, ringKeeperOf, ringLeaseMs } from './ring-keeper-protocol.ts'
+import { announceMark, markRenewalMs, ringLeaseMs } from './ring-keeper-protocol.ts'
 
 interface WatcherState {
   readonly health: DiskHealth
@@ -43,10 +41,7 @@ export const diskWatcher: Behaviour<WatcherState, { readonly kind: 'look' }, und
     const uid = hostNamed(view, context.host)?.uid
     if (uid === undefined) return
     state.reportedMs = nowMs
-    for (const { name, version } of hosts) {
-      if (wireRangeOf(version).most < wireOfDegradedHosts) continue
-      context.signal(ringKeeperOf(threadAddressOf(name, 'system')), { kind: 'degraded', uid, thread: context.thread, mark })
-    }
+    announceMark(uid, mark, hosts, context)
   },
 
   summary: ({ health }) => ({ degraded: health.mark?.cause ?? null })

@@ -3,6 +3,7 @@ import { Dissemination } from '../../model/membership/dissemination.ts'
 import { LocalHealth } from '../../model/membership/suspicion.ts'
 import { MemberList } from '../../model/membership/member-list.ts'
 import { isGone, type Member, withStanding, withState } from '../../model/membership/membership.ts'
+import { NetworkHealth } from '../../model/membership/network-health.ts'
 import { ProbeOrder } from '../../model/membership/probe-order.ts'
 import { ownStateAtStart } from '../../model/moves/step/draft.ts'
 import { isPlacedAlike } from '../../model/ring/ring.ts'
@@ -12,6 +13,7 @@ import { bucketsWithProperties } from '../ring/bucket-table.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import { ageRemovals, markFilled, markKnown, saveLockHome, setBucket, takeTable } from './gossip-buckets.ts'
 import { takeRingEvent } from './gossip-changes.ts'
+import { announceMark } from './ring-keeper-protocol.ts'
 import { clocksOf, observeClock } from './gossip-clocks.ts'
 import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
@@ -136,6 +138,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     recent: [],
     moved: [],
     health: new LocalHealth(),
+    network: new NetworkHealth(),
     table: {},
     tableDigest: 0,
     removals: { known: 0, young: 0, untilMs: 0 },
@@ -370,6 +373,7 @@ function round(state: GossipState, context: GossipContext): void {
   const { periodMs } = context.resources.gossip
   const lateMs = context.now() - state.roundDueMs
   if (lateMs > periodMs / 2) handleLateRound(state, lateMs, context)
+  state.network.ranLate(lateMs)
   state.heartbeat++
   runRound(state, context)
   knockAtDoor(state, context)
@@ -378,6 +382,7 @@ function round(state: GossipState, context: GossipContext): void {
     // In the first round the bus may not reach anyone yet, and probes would raise false suspicions.
     if (context.now() > state.startedMs) probeRound(state, state.heartbeat, context)
     settleNames(state, context)
+    reportSlowNetwork(state, context)
     healingRound(state, context)
     drain(state, context)
     sayFarewell(state, context)
@@ -389,6 +394,12 @@ function round(state: GossipState, context: GossipContext): void {
   const nextMs = state.health.scale(periodMs) * (0.9 + 0.2 * context.random())
   state.roundDueMs = context.now() + nextMs
   context.after(nextMs, { kind: 'round' })
+}
+
+function reportSlowNetwork({ network, members }: GossipState, context: GossipContext): void {
+  if (!network.isSlow(context.now())) return
+  const present = members.members.filter(({ state }) => !isGone(state))
+  announceMark(context.resources.self.uid, { cause: 'network_slow', isFull: false }, present, context)
 }
 
 /** A new host that was let in asks again until it knows all members. */

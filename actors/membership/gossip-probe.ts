@@ -187,6 +187,8 @@ export function takeAck(state: GossipState, { gist, target, wallMs }: Gossip<'go
   const heard = state.heard.get(target)
   if (heard === undefined) return
   if (wasDirect && wallMs !== undefined) readClock(state, heard, wallMs, probe.startedMs, context)
+  if (wasDirect && state.members.get(target)?.dc === state.dc)
+    state.network.measured(target, context.now() - probe.startedMs, context.now())
   const before = isDirect(heard)
   heard.misses = wasDirect ? 0 : Math.min(heard.misses + 1, 100)
   if (!wasDirect) {

@@ -7,6 +7,7 @@ import type { HostRun } from '../../model/membership/host-run.ts'
 import { limits } from '../../model/limits.ts'
 import { type Brief, briefOf, type MemberList } from '../../model/membership/member-list.ts'
 import { isGone, type Member, withState } from '../../model/membership/membership.ts'
+import type { NetworkHealth } from '../../model/membership/network-health.ts'
 import type { ProbeOrder } from '../../model/membership/probe-order.ts'
 import type { Plan } from '../../model/moves/staged-plan.ts'
 import type { OwnState } from '../../model/moves/step/draft.ts'
@@ -120,6 +121,7 @@ export interface GossipState {
   /** The members whose rows have changed the ring most recently, the latest at the end. */
   moved: readonly number[]
   readonly health: LocalHealth
+  readonly network: NetworkHealth
   table: BucketTable
   tableDigest: number
   removals: AgedRemovals

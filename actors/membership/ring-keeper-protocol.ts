@@ -1,5 +1,6 @@
 import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import type { DegradedMark } from '../../model/membership/disk-health.ts'
+import { wireOfDegradedHosts, wireRangeOf } from '../../model/wire-version.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
@@ -12,7 +13,7 @@ export const ringLeaseMs = 2_000
 
 /** Handled by the ring keeper of a host: `HOST.system.ring-keeper`. */
 export type RingKeeperMessage =
-  /** From the disk watcher of any host, every `markRenewalMs` while its disk is slow or hangs. */
+  /** From the disk watcher of any host, every `markRenewalMs` while its disk is ill; from its gossip agent for a slow network. */
   | { readonly kind: 'degraded'; readonly uid: number; readonly thread: ThreadAddress; readonly mark: DegradedMark }
   /** Timer: that thread has not renewed its mark. */
   | { readonly kind: 'mark-over'; readonly thread: ThreadAddress }
@@ -79,3 +80,16 @@ export function followRing(
 /** How often the mark of a degraded host is renewed, and how long it lasts without that. */
 export const markRenewalMs = 1_000
 export const markLeaseMs = 5_000
+
+/** Sets or renews this thread's mark at the ring keepers of those hosts that know marks. @param uid of this host */
+export function announceMark(
+  uid: number,
+  mark: DegradedMark,
+  hosts: readonly { readonly name: string; readonly version: string }[],
+  context: Pick<Context, 'signal' | 'thread'>
+): void {
+  for (const { name, version } of hosts) {
+    if (wireRangeOf(version).most < wireOfDegradedHosts) continue
+    context.signal(ringKeeperOf(threadAddressOf(name, 'system')), { kind: 'degraded', uid, thread: context.thread, mark })
+  }
+}

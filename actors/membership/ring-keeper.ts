@@ -3,7 +3,7 @@ import type { Ref, ThreadAddress } from '../../bus/bus.ts'
 import { goneDatacenters, membersIn, otherDatacenters } from '../../model/ring/datacenter.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import { barredOf } from '../../model/moves/lost-hosts.ts'
-import { degradedText } from '../../model/membership/disk-health.ts'
+import { degradedText, isOfDisk } from '../../model/membership/disk-health.ts'
 import { displacedOf, isGone, ringMembers } from '../../model/membership/membership.ts'
 import { atTurn, boundEpochOf, changesOf, decodeSeen, isOrphaned, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { ringOf } from '../../model/ring/ring.ts'
@@ -175,7 +175,8 @@ function takeMark(state: KeeperState, message: Of<'degraded' | 'mark-over'>, con
   const mark = markOf(host.uid, reports.values())
   if (mark?.cause === host.degraded?.cause && mark?.isFull === host.degraded?.isFull) return
   if (mark === undefined) context.log.info({ member: host.name }, 'a host is no longer degraded')
-  else if (host.degraded === undefined) context.log.warn({ member: host.name }, `a host is degraded: ${degradedText(mark)}`)
+  else if (host.degraded === undefined || isOfDisk(mark) !== isOfDisk(host.degraded))
+    context.log.warn({ member: host.name }, `a host is degraded: ${degradedText(mark)}`)
   if (mark !== undefined) observeMark(state, host.name, mark.cause, context)
   publishAgain(state, context)
 }
@@ -183,7 +184,7 @@ function takeMark(state: KeeperState, message: Of<'degraded' | 'mark-over'>, con
 /** Every host reports every mark, since a host whose disk hangs may not answer a scrape. */
 function observeMark(state: KeeperState, member: string, cause: string, { metrics }: KeeperContext): void {
   const holds = (): number => Number(hostsOfAll(state.view!).some(host => host.name === member && host.degraded?.cause === cause))
-  metrics.observe('host_degraded', 'Whether the disk of a member is slow or hangs', holds, { member, cause })
+  metrics.observe('host_degraded', 'Whether a member has a slow or hanging disk, or a slow network', holds, { member, cause })
 }
 
 function publishAgain(state: KeeperState, context: KeeperContext): void {

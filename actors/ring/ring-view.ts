@@ -41,7 +41,7 @@ export interface HostView {
   readonly isWaiting?: boolean
   /** Whether it is starting, stopping or bypassed. It still gets writes as a replica, but no request that other hosts can answer. */
   readonly isAside?: boolean
-  /** Set while its disk is slow or hangs. */
+  /** Set while its disk is slow or hangs, or its network is slow. */
   readonly degraded?: DegradedMark
   /** Whether it is aside only because it is degraded. */
   readonly isBypassed?: boolean

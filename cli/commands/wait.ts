@@ -128,10 +128,10 @@ class StopCheck {
 }
 
 function troublesOf({ health, hosts, plan }: ClusterShown, work: WorkShown): string[] {
-  // A wrong clock, a datacenter's lag and a host that waits for a plan do not make a stop more dangerous.
+  // A wrong clock, a slow network, a datacenter's lag and a host that waits for a plan do not make a stop more dangerous.
   const isWaiting = (detail: string): boolean => detail.includes('waiting for a plan')
   const reasons = health.reasons.filter(
-    ({ code, detail }) => code !== 'clock_apart' && code !== 'datacenter_behind' && !isWaiting(detail)
+    ({ code, detail }) => code !== 'clock_apart' && code !== 'network_slow' && code !== 'datacenter_behind' && !isWaiting(detail)
   )
   if (reasons.length > 0) return reasons.map(({ detail }) => detail)
   if (plan !== null && plan.state === 'under way') return ['a plan is in progress']

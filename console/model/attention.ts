@@ -1,7 +1,7 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
-import { degradedRemedy, mayRemove } from '../../ops/cluster/host-remedies.ts'
+import { degradedRemedy, mayRemove, slowNetworkRemedy } from '../../ops/cluster/host-remedies.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
 import { healingWords } from './plan-words.ts'
@@ -66,6 +66,7 @@ const shownLive = new Set([
   'host_away',
   'host_unready',
   'host_degraded',
+  'network_slow',
   'host_waiting',
   'actor_crashing',
   'clock_apart',
@@ -203,6 +204,14 @@ function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, 
         level: 'bad',
         cause: 'It stores writes late or not at all. Requests bypass it as long as most hosts are well.',
         next: `${sentenceCase(degradedRemedy)}.`
+      }
+    case 'network_slow':
+      return {
+        title: detail,
+        since: undefined,
+        level: 'warn',
+        cause: 'Requests that need it take longer.',
+        next: `${sentenceCase(slowNetworkRemedy)}.`
       }
     case 'actor_crashing':
       return {

@@ -88,6 +88,7 @@ tests:
       - { series: 'carillon_lost_records_total{job="carillon",instance="a"}', values: 0+1x180 }
       - { series: 'carillon_table_stalled{job="carillon",instance="a"}', values: 1x180 }
       - { series: 'carillon_host_degraded{job="carillon",instance="a",member="b",cause="disk_hangs"}', values: 1x180 }
+      - { series: 'carillon_host_degraded{job="carillon",instance="a",member="c",cause="network_slow"}', values: 1x180 }
       - { series: 'carillon_log_damaged_files{job="carillon",instance="a"}', values: 1x180 }
       - { series: 'carillon_hints_pending{job="carillon",instance="a"}', values: 9x180 }
       - { series: 'carillon_owed_age_seconds{job="carillon",instance="a"}', values: 0+60x180 }
@@ -107,6 +108,7 @@ tests:
           - { labels: '{alertname="CarillonLogDamaged"}', value: 1 }
           - { labels: '{alertname="CarillonTableStalled"}', value: 1 }
           - { labels: '{alertname="CarillonHostDegraded"}', value: 1 }
+          - { labels: '{alertname="CarillonNetworkSlow"}', value: 1 }
           - { labels: '{alertname="CarillonHintsWait"}', value: 1 }
           - { labels: '{alertname="CarillonDatacenterBehind"}', value: 1 }
           - { labels: '{alertname="CarillonRepairFails"}', value: 1 }

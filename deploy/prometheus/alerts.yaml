@@ -83,7 +83,7 @@ groups:
           do: Free or add disk space now, then look for the cause; carillon_bucket_requests_total shows the busiest buckets.
 
       - alert: CarillonHostDegraded
-        expr: max by (job, member, cause) (max_over_time(carillon_host_degraded[1m])) == 1
+        expr: max by (job, member, cause) (max_over_time(carillon_host_degraded{cause!="network_slow"}[1m])) == 1
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -251,6 +251,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not compared a partition with another host for {{ $value | humanizeDuration }}"
           do: Run `carillon status`, which names both and shows the progress. If there is none, see the logs of the two hosts.
+
+      - alert: CarillonNetworkSlow
+        expr: max by (job, member) (max_over_time(carillon_host_degraded{cause="network_slow"}[1m])) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The network of {{ $labels.member }} is slow"
+          do: Check its link for errors and other traffic, and whether it runs far from the other hosts.
 
       - alert: CarillonClockApart
         expr: abs(carillon_clock_offset_seconds) > 0.5

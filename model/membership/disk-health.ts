@@ -1,14 +1,21 @@
 import { backoffMs } from '../backoff.ts'
+import { slowRoundTripMs } from './network-health.ts'
 
 /** Why a host is degraded. */
 export interface DegradedMark {
-  readonly cause: 'disk_hangs' | 'disk_slow'
+  /** A slow network is only reported. */
+  readonly cause: 'disk_hangs' | 'disk_slow' | 'network_slow'
   /** Whether so many writes have waited for the disk that the host may have to refuse further ones. */
   readonly isFull: boolean
 }
 
+export function isOfDisk(mark: DegradedMark | undefined): boolean {
+  return mark !== undefined && mark.cause !== 'network_slow'
+}
+
 /** Completes "NAME is degraded: …". */
 export function degradedText({ cause, isFull }: DegradedMark): string {
+  if (cause === 'network_slow') return `its network is slow, with round trips of over ${slowRoundTripMs} ms in its datacenter`
   return `its disk ${cause === 'disk_hangs' ? 'hangs' : 'is slow'}${isFull ? ', and writes have piled up in its memory' : ''}`
 }
 

@@ -4,7 +4,7 @@ import { handoverIn } from '../../actors/ring/handover.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { counted, durationText } from '../../api/wording.ts'
 import { lockBucket } from '../../model/key.ts'
-import { degradedText } from '../../model/membership/disk-health.ts'
+import { degradedText, isOfDisk } from '../../model/membership/disk-health.ts'
 import { type ClockShown, clockApartText } from './clock-offsets.ts'
 import type { ReplicationPair } from './replication.ts'
 import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
@@ -25,6 +25,8 @@ export type HealthCode =
   | 'host_unready'
   /** A host's disk is slow or hangs. */
   | 'host_degraded'
+  /** A host's round trips to the other hosts of its datacenter are slow. */
+  | 'network_slow'
   /** An actor of a host keeps crashing, so its work is not done. */
   | 'actor_crashing'
   /** A host's wall clock differs from the others'. */
@@ -124,7 +126,8 @@ function awayReasons({ name, state }: HostView): HealthReason[] {
 
 function degradedReasons({ name, degraded }: HostView): HealthReason[] {
   if (degraded === undefined) return []
-  return [{ code: 'host_degraded', host: name, detail: `${name} is degraded: ${degradedText(degraded)}` }]
+  const code = isOfDisk(degraded) ? 'host_degraded' : 'network_slow'
+  return [{ code, host: name, detail: `${name} is degraded: ${degradedText(degraded)}` }]
 }
 
 function unreadyReasons({ name, state }: HostView, unready: ReadonlyMap<string, string>): HealthReason[] {

@@ -3,6 +3,8 @@ import type { ClusterShown, HostShown } from './cluster.ts'
 
 type Hosts = Pick<ClusterShown, 'hosts' | 'hosts_needed'>
 
+export const slowNetworkRemedy = 'check its link for errors and other traffic, and whether it runs far from the other hosts'
+
 export const degradedRemedy =
   'look for other programs that use its disk, and for errors in the log of its system. If the disk does not recover, replace the host'
 

@@ -2,7 +2,7 @@ import { counted, durationText } from '../../api/wording.ts'
 import type { CheckupShown, HostCheckup } from '../cluster/checkup.ts'
 import { clockApartText } from '../cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../cluster/cluster.ts'
-import { costOfRemoval, degradedRemedy } from '../cluster/host-remedies.ts'
+import { costOfRemoval, degradedRemedy, slowNetworkRemedy } from '../cluster/host-remedies.ts'
 import { healingText } from '../plans/healing-text.ts'
 import type { ReachOfHosts } from '../reach/reach.ts'
 import { reachTroubles } from '../reach/reach-words.ts'
@@ -160,6 +160,8 @@ function readyFindings(about: ClusterShown): Finding[] {
       ]
     if (code === 'host_degraded')
       return [{ severity: 'problem', code, hosts: named, detail: detail.replace(`${host} is `, ''), remedy: degradedRemedy }]
+    if (code === 'network_slow')
+      return [{ severity: 'warning', code, hosts: named, detail: detail.replace(`${host} is `, ''), remedy: slowNetworkRemedy }]
     if (code === 'actor_crashing') return [{ severity: 'problem', code, hosts: named, detail: text, remedy: crashRemedy(host!) }]
     if (code === 'founding') return [{ severity: 'warning', code, hosts: [], detail: text, remedy: 'start the other hosts' }]
     if (code === 'datacenter_leaving') {
