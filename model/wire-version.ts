@@ -113,6 +113,9 @@ export const wireOfFeedResets = 19
 /** Ring keepers take `degraded`, and coordinators bypass such a host. */
 export const wireOfDegradedHosts = 19
 
+/** First version whose hosts answer the request `repair-datacenters`. */
+export const wireOfDatacenterRepairs = 19
+
 /** First version in which a retry or cancellation of all jobs can be limited to the parked or the failing ones. */
 export const wireOfJobStates = 19
 

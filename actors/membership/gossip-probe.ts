@@ -1,6 +1,7 @@
 import { hostOf, type ThreadAddress } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
 import { isDoubted, isGone, successorOf } from '../../model/membership/membership.ts'
+import { distanceMs } from '../../model/ring/datacenter.ts'
 import type { TimerId } from '../../runtime/actor.ts'
 import { readClock } from './gossip-clocks.ts'
 import { type Gossip, gossipAgentOf, type SwimMessage } from './gossip-protocol.ts'
@@ -113,10 +114,11 @@ function probe(
   })
   ask(state, sequence, uid, member.name, context)
   const { periodMs, probeTimeoutMs } = context.resources.gossip
+  const farMs = distanceMs(state.dc, member.dc)
   // If the probe is for another host, it must report in time, whatever this host's own health.
   if (origin === undefined && !isKnock)
-    timers.push(context.after(state.health.scale(probeTimeoutMs), { kind: 'probe-late', sequence }))
-  const overMs = origin === undefined ? state.health.scale(periodMs) * 0.95 : probeTimeoutMs
+    timers.push(context.after(state.health.scale(probeTimeoutMs) + farMs, { kind: 'probe-late', sequence }))
+  const overMs = origin === undefined ? state.health.scale(periodMs) * 0.95 + 2 * farMs : probeTimeoutMs + farMs
   timers.push(context.after(overMs, { kind: 'probe-over', sequence }))
 }
 

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
-import { bytesText, counted } from '../../api/wording.ts'
+import { bytesText, counted, listed, printable } from '../../api/wording.ts'
 import { comparisonText } from '../../ops/repair/comparison-progress.ts'
+import { DatacenterRepair } from '../../ops/repair/datacenter-repair.ts'
 import { repairPatienceMs } from '../../ops/repair/repair-piece.ts'
 import { type RepairFigures, RepairProgress } from '../../ops/repair/repair-progress.ts'
 import { pause } from '../../runtime/time/clock.ts'
@@ -23,6 +24,9 @@ Each host also checks its trees against its records, which reads all its data.
 With --wait, the exit status is 0 once every partition was compared and all hints were delivered. It is 1 if that did not happen in
 time, a record could not be repaired, or a host could not be reached. A host that goes away meanwhile has ${repairPatienceMs / 1_000} s to return.
 
+With several datacenters, --wait then compares this one with the others. If one of their hosts is away or a ring is changing, it
+skips that with a warning. In --json, datacenters is complete, skipped, failed or open. The figures count only the first part.
+
 --json prints {begun, away}, or with --wait {pieces, through, repaired, delivered, failed, bytes, away, interrupted}. If comparisons
 still run, there is also comparison, as in carillon status.`
 
@@ -43,17 +47,25 @@ export function define(command: Command, terminal: Terminal): void {
         await print(terminal, flags, cluster, { begun: pieces, away }, `started ${counted(pieces, 'job')}${awayText(figures)}`)
         return
       }
+      const across = start.other_datacenters && new DatacenterRepair()
       const isInterrupted = await interruptible(terminal, async signal => {
         const progress = await startProgress(terminal, 'repair', figures.pieces, () => ({
           doneUnits: figures.through,
-          text: figures.comparison ? `${comparisonText(figures.comparison)}; ${figuresText(figures)}` : figuresText(figures)
+          text: progressText(figures, across)
         }))
         const endMs = terminal.clock.now() + flags.within * 1_000
+        const mayWait = (): boolean => !signal.aborted && terminal.clock.now() < endMs
         try {
-          while (!work.hasEnded && !signal.aborted && terminal.clock.now() < endMs) {
+          while (!work.hasEnded && mayWait()) {
             await pause(terminal.clock, pollMs)
             work.follow(await askAdmin(cluster, 'work', {}, flags.timeout, 'hosts'), terminal.clock.now())
             figures = work.figures
+          }
+          if (across === undefined || work.failure !== undefined) return signal.aborted
+          while (across.state === 'open' && mayWait()) {
+            await pause(terminal.clock, pollMs)
+            const step = await askAdmin(cluster, 'repair-datacenters', { cursor: across.cursor }, flags.timeout, 'waits_for')
+            across.follow(step, terminal.clock.now())
           }
         } finally {
           await progress.end()
@@ -64,14 +76,26 @@ export function define(command: Command, terminal: Terminal): void {
         terminal,
         flags,
         cluster,
-        { ...figures, interrupted: isInterrupted },
-        `${figuresText(figures)}${awayText(figures)}`
+        { ...figures, interrupted: isInterrupted, ...(across && { datacenters: across.state }) },
+        `${figuresText(figures)}${awayText(figures)}${across?.state === 'complete' ? '; the datacenters are compared too' : ''}`
       )
       if (isInterrupted) throw new CommandFailure('interrupted, but the hosts continue')
       if (work.failure !== undefined) throw new CommandFailure(`repair is incomplete, as ${work.failure}`)
-      if (!work.hasEnded) throw new CommandFailure(`not complete after ${flags.within} seconds, but the hosts continue`)
+      if (!work.hasEnded || across?.state === 'open')
+        throw new CommandFailure(`not complete after ${flags.within} seconds, but the hosts continue`)
+      if (across?.state === 'failed') throw new CommandFailure(`repair is incomplete, as ${uncomparedText(across)}`)
+      if (across?.state === 'skipped') await terminal.errors.write(`warning: ${uncomparedText(across)}\n`)
     })
   })
+}
+
+function uncomparedText({ waitsFor }: DatacenterRepair): string {
+  return `the datacenters were not compared: wait for ${printable(listed(waitsFor))}, and run the command again`
+}
+
+function progressText(figures: RepairFigures, across: DatacenterRepair | undefined): string {
+  if (across !== undefined && across.waitsFor.length > 0) return `waiting for ${printable(listed(across.waitsFor))}`
+  return figures.comparison ? `${comparisonText(figures.comparison)}; ${figuresText(figures)}` : figuresText(figures)
 }
 
 function print(terminal: Terminal, { json }: Flags, cluster: Cluster, figures: object, text: string): Promise<void> {

@@ -37,8 +37,8 @@ export function RepairView() {
   const button = (
     <ConfirmButton label="Repair now" act={begin}>
       <p>
-        Every host compares its replicas with those of the others, repairs what differs, and delivers its hints. Hosts also do
-        this by themselves, several times a minute.
+        Every host compares its replicas with those of the others in this datacenter, repairs what differs, and delivers its
+        hints. Hosts also do this by themselves, several times a minute.
       </p>
     </ConfirmButton>
   )

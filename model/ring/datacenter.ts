@@ -33,3 +33,11 @@ export function goneDatacenters(members: readonly Member[]): readonly string[] {
   for (const { dc, state } of members) if (!isGone(state)) names.delete(dc)
   return [...names].sort()
 }
+
+/** Longer than the round trip between any two places by cable. */
+const roundTripMsMax = 500
+
+/** What to add to a wait that was chosen for neighbours, if a host in one datacenter asks a host in another. */
+export function distanceMs(from: string, to: string): number {
+  return from === to ? 0 : roundTripMsMax
+}

@@ -233,7 +233,7 @@ export class BucketAdmin {
 
   /** Records the result, so that setting the type again needs no other host. @throws {StoreError} a host has not confirmed it */
   async #confirmConsistent(bucket: string, view: RingView): Promise<void> {
-    const unaware = await this.#unawareAfter(spreadMsMax, view, host => isKnownToAll(this.#core, host, bucket))
+    const unaware = await this.#unawareAfter(spreadMsMax, view, host => isKnownToAll(this.#core, view.hosts[0]!.dc, host, bucket))
     if (unaware.length > 0) throw errorOf(unconfirmedFault(bucket, unaware))
     await this.#change({ kind: 'set-bucket', bucket, properties: {}, isUnconfirmed: false })
   }

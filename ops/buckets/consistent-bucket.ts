@@ -5,6 +5,7 @@ import type { BucketChange, BucketProperties } from '../../model/bucket-properti
 import { type Fault, fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
+import { distanceMs } from '../../model/ring/datacenter.ts'
 import { wireOfVotes, wireSpoken } from '../../model/wire-version.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
@@ -58,12 +59,17 @@ function misfit(name: string, value: unknown, allowed: string): Fault {
  */
 const askTimeoutMs = 250
 
-/** Whether all data threads of the host know that the bucket is consistent. */
-export async function isKnownToAll(core: StoreCore, { name, threads }: HostView, bucket: string): Promise<boolean> {
+/** Whether all data threads of the host know that the bucket is consistent. @param from the caller's datacenter */
+export async function isKnownToAll(
+  core: StoreCore,
+  from: string,
+  { name, threads, dc }: HostView,
+  bucket: string
+): Promise<boolean> {
   const peek = { kind: 'peek', key: keyOfText(bucket, 'k'), options: {}, slot: 0, isDigest: true, epoch: '' }
   const known = Array.from({ length: threads }, async (_, thread) => {
     const to = refTo<never>(addressOf(threadAddressOf(name, `data-${thread}`), 'coordinator'))
-    return core.ask(to, peek, askTimeoutMs).then(
+    return core.ask(to, peek, askTimeoutMs + distanceMs(from, dc)).then(
       () => false,
       (error: unknown) => error instanceof StoreError && error.fault.takesVotes === true
     )

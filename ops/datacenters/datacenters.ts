@@ -35,8 +35,15 @@ export interface HandoverShown {
   readonly cursor: string | null
 }
 
+export interface DatacentersCompared {
+  /** Empty once the comparison is complete. */
+  readonly waits_for: readonly string[]
+  /** For the next request; null if the comparison is complete, or cannot go on now. */
+  readonly cursor: string | null
+}
+
 /**
- * Retires and removes datacenters. It keeps no state between requests, so any host that stays can answer the next one.
+ * Compares, retires and removes datacenters. It keeps no state between requests, so any host that stays can answer the next one.
  * @see docs/decisions/0027-removing-a-datacenter.md
  */
 export class DatacenterAdmin {
@@ -50,6 +57,18 @@ export class DatacenterAdmin {
     this.#host = host
     this.#timeoutMs = timeoutMs
     this.#describe = describe
+  }
+
+  /** Takes one step in comparing this host's datacenter with the others. */
+  async repair(cursor: string): Promise<DatacentersCompared> {
+    const before = progressOf(cursor)
+    const { view } = await this.#describe()
+    if (view.others === undefined) return { waits_for: [], cursor: null }
+    const timeoutMs = this.#timeoutMs / 3
+    const obstacles = await obstaclesToBegin(this.#core, view, timeoutMs)
+    if (obstacles.length > 0) return { waits_for: obstacles, cursor: null }
+    const next = await gatheringStep(this.#core, view, { dc: view.hosts[0]!.dc, purpose: 'repair' }, before, timeoutMs)
+    return next === 'complete' ? { waits_for: [], cursor: null } : { waits_for: next.waitsFor, cursor: cursorOf(next.progress) }
   }
 
   /** Takes one step of a handover. Without a cursor, it first closes the datacenter to writes. */
@@ -113,7 +132,7 @@ export class DatacenterAdmin {
       const trees = (await surveyRoots(this.#core, described, new Set(), timeoutMs)).flat()
       if (trees.every(roots => roots.every(({ hash }) => hash !== undefined && hash === roots[0]!.hash))) return undefined
     }
-    const next = await gatheringStep(this.#core, described.view, heir, before, timeoutMs)
+    const next = await gatheringStep(this.#core, described.view, { dc: heir, purpose: 'heir' }, before, timeoutMs)
     return next === 'complete' ? undefined : { waits_for: next.waitsFor, cursor: cursorOf(next.progress) }
   }
 

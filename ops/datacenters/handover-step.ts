@@ -41,7 +41,14 @@ const gatherings = [
   { kind: 'exchange', among: 'own', text: 'the hosts of the heir to compare their data' }
 ] as const
 
-type Stages = typeof comparisons | typeof gatherings
+/** Both ways, for a datacenter whose own hosts have just compared their data. */
+const repairs = [
+  gatherings[0],
+  comparisons[1],
+  { kind: 'exchange', among: 'all', text: 'all hosts to pass the repairs on' }
+] as const
+
+type Stages = typeof comparisons | typeof gatherings | typeof repairs
 
 const stageAt = (terms: number, stage: number): HandoverProgress => ({ terms, stage, jobs: 0, runs: [] })
 
@@ -63,17 +70,18 @@ export async function handoverStep(
   return advanced(step, comparisons)
 }
 
-/** One step in bringing the heir of a removed datacenter up to date. The rings must be stable. */
+/** One step in bringing `dc` up to date: as the heir of a removed datacenter, or for a repair. The rings must be stable. */
 export async function gatheringStep(
   core: StoreCore,
   view: RingView,
-  heir: string,
+  { dc, purpose }: { readonly dc: string; readonly purpose: 'heir' | 'repair' },
   before: HandoverProgress,
   timeoutMs: number
 ): Promise<Step | 'complete'> {
-  const terms = hashOf([heir, epochOfAll(view), ...membersOf(view).map(({ incarnation }) => incarnation)])
+  const stages = purpose === 'heir' ? gatherings : repairs
+  const terms = hashOf([dc, epochOfAll(view), ...membersOf(view).map(({ incarnation }) => incarnation)])
   const progress = before.terms === terms && before.stage >= 0 ? before : stageAt(terms, 0)
-  return advanced(await compare(core, view, heir, gatherings, progress, timeoutMs), gatherings)
+  return advanced(await compare(core, view, dc, stages, progress, timeoutMs), stages)
 }
 
 function advanced(step: Step, stages: Stages): Step | 'complete' {

@@ -1,4 +1,5 @@
 import { httpOperation, operation } from '../operation.ts'
+import { parameter } from '../parameter.ts'
 import { json, schema } from '../schema.ts'
 
 const work = { hosts: schema.objects() }
@@ -17,12 +18,25 @@ export const repairOperations = {
   repair: operation({
     summary: 'Compare all replicas, repair what differs and deliver hints now; replies with the state at the start',
     notes:
-      'An item is complete once its `last_complete_run` exceeds the `runs` of this reply, by two if it was already running. Each request has all trees checked against their records, so do not repeat it while you wait.',
+      'An item is complete once its `last_complete_run` exceeds the `runs` of this reply, by two if it was already running. Each request has all trees checked against their records, so do not repeat it while you wait. If the reply has `other_datacenters`, go on with `repair-datacenters` afterwards.',
     route: 'POST /api/v1/repair',
     right: 'operator',
     effect: 'idempotent',
     reply: json('Started', work, 202),
     handle: admin => admin.repair()
+  }),
+  'repair-datacenters': operation({
+    summary: 'Compare this datacenter with the others, and repair what differs',
+    notes:
+      'Repeat the request with the `cursor` of the last reply until that is null. The comparison is complete if `waits_for` is then empty. It needs all hosts of all datacenters.',
+    route: 'POST /api/v1/repair/datacenters',
+    right: 'operator',
+    effect: 'idempotent',
+    audit: 'counted',
+    parameters: { cursor: parameter.text() },
+    reply: json('Compared', { waits_for: schema.texts(), cursor: schema.orNull(schema.text()) }),
+    errors: [400],
+    handle: (admin, { cursor = '' }) => admin.datacenters.repair(cursor)
   }),
   'repair-progress': httpOperation({
     summary: 'Progress of the repair: a piece of work is complete when a run that began later has left nothing to do',

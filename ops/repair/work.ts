@@ -1,6 +1,7 @@
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
 import type { WorkItem, WorkMessage, WorkReply } from '../../actors/repair/work/work-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
+import { wireOfAll, wireOfDatacenterRepairs } from '../../model/wire-version.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 
@@ -16,6 +17,8 @@ export interface HostWork {
 
 export interface WorkShown {
   readonly hosts: readonly HostWork[]
+  /** Only at the start of a repair: the datacenters that this work leaves out, if there are any. */
+  readonly other_datacenters?: readonly string[]
 }
 
 /** Pending, running and completed repair work of each host. Hosts that do not answer are shown as such. */
@@ -24,10 +27,12 @@ export function workOfHosts(core: StoreCore, { hosts }: RingView, timeoutMs: num
 }
 
 /** Makes each host do all its repair work now. @returns the state of the work when it begins */
-export async function beginRepair(core: StoreCore, { hosts }: RingView, timeoutMs: number): Promise<WorkShown> {
+export async function beginRepair(core: StoreCore, { hosts, others }: RingView, timeoutMs: number): Promise<WorkShown> {
   // Both sides of an exchange must doubt their trees before it starts.
   await askKeepers(core, hosts, { kind: 'run', kinds: [], doubts: true }, timeoutMs / 2)
-  return onlyRepair(await askKeepers(core, hosts, { kind: 'run', kinds: repairKinds }, timeoutMs / 2))
+  const begun = onlyRepair(await askKeepers(core, hosts, { kind: 'run', kinds: repairKinds }, timeoutMs / 2))
+  if (others === undefined || wireOfAll(hosts) < wireOfDatacenterRepairs) return begun
+  return { ...begun, other_datacenters: others.map(({ dc }) => dc) }
 }
 
 /** The part of the work that `carillon repair` starts. */

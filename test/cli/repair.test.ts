@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { WorkItem } from '../../actors/repair/work/work-protocol.ts'
+import { DatacenterRepair } from '../../ops/repair/datacenter-repair.ts'
 import { RepairProgress } from '../../ops/repair/repair-progress.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { fits } from '../patterns.ts'
@@ -155,3 +156,12 @@ for (const [title, first, later, failure] of courses)
     }
     fits(t, [repair.hasEnded, repair.failure ?? 'none'], [true, failure ?? 'none'])
   })
+
+t.test('repair: a host goes away while datacenters are compared → the progress is kept for a minute, then it fails', async t => {
+  const repair = new DatacenterRepair()
+  repair.follow({ waits_for: ['the datacenters to compare their data'], cursor: '1.2.3' }, 5_000)
+  repair.follow({ waits_for: ['b to answer'], cursor: null }, 64_000)
+  t.same([repair.state, repair.cursor], ['open', '1.2.3'])
+  repair.follow({ waits_for: ['b to answer'], cursor: null }, 65_000)
+  t.equal(repair.state, 'failed')
+})

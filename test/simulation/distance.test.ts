@@ -74,3 +74,54 @@ t.test('a write is owed for 30 s → status, the findings and the console show t
   rig.wait(15_000)
   t.same(await rig.reasons(), [])
 })
+
+t.test('datacenters are 500 ms apart → no host is suspected, and calls that need both succeed', async t => {
+  const rig = new DistantRig(1, 500)
+  const incarnations = async () => (await rig.admin('h1', 'cluster', {})).hosts.map(({ incarnation }) => incarnation)
+  const before = await incarnations()
+  await rig.setUp()
+  await rig.admin('h1', 'bucket-set', { bucket: 'counts', properties: { type: 'counter' } })
+  await rig.admin('h1', 'bucket-set', { bucket: 'seats', properties: { type: 'consistent' } })
+  for (const name of ['b', 'seats']) {
+    const [bucket, level] = [rig.store.bucket(name), { consistency: name === 'b' ? 'each_quorum' : 'quorum' } as const]
+    await rig.during(bucket.set('k', 1, level))
+    t.equal((await rig.during(bucket.get('k', level)))?.value, 1)
+    await rig.during(bucket.delete('k', level))
+    await rig.during(bucket.set('other', 1))
+    await rig.during(bucket.clear())
+  }
+  fits(t, await rig.carillon('repair --wait'), { status: 0, out: /datacenters are compared/ })
+  const { pairs } = await rig.admin('h1', 'replication', {})
+  t.same(
+    pairs.map(({ keys, doubt }) => doubt ?? keys),
+    [0, 0]
+  )
+  t.same(await incarnations(), before)
+})
+
+t.test('repair --wait: the other datacenter has lost notes → a warning while it is away, then all writes arrive', async t => {
+  const rig = new DistantRig(2, 80)
+  const keys = Array.from({ length: 20 }, (_, at) => keyOfText('b', `k${at}`))
+  rig.links('cut')
+  for (const key of keys) await rig.writeAt('h4', key, 'v', false)
+  rig.cluster.kill('h4', false)
+  rig.cluster.wipe('h4')
+  rig.cluster.start('h4')
+  rig.wait(30_000)
+  fits(t, await rig.carillon('repair --wait --json'), { status: 0, out: /"datacenters":"skipped"/, err: /were not compared/ })
+  rig.links('mend')
+  for (let tries = 0; tries < 30 && (await rig.reasons()).length > 0; tries++) rig.wait(100)
+  const copies = () => rig.records().filter(([key]) => keys.includes(key)).length
+  t.ok(copies() < 4 * keys.length)
+  fits(t, await rig.carillon('repair --wait --json'), { status: 0, out: /"datacenters":"complete"/ })
+  t.equal(copies(), 4 * keys.length)
+})
+
+t.test('a key is always written again before its last write is confirmed → the datacenter is not behind', async t => {
+  const rig = new DistantRig(1, 400)
+  for (let write = 0; write < 180; write++) {
+    await rig.writeAt('h1', keyOfText('b', 'k'), `${write}`, false)
+    rig.wait(200)
+  }
+  t.same(await rig.reasons(), [])
+})
