@@ -24,6 +24,8 @@ import type { OwedMessage, OwedPair } from './owed-protocol.ts'
 
 const owedKeys: NoteKeys = { end: owedEnd, receiverOf: tagOfOwed, startOf: owedStartOf }
 const recountMs = 1_000
+/** A note gets a later time at most this often, since that costs a write. */
+const redateMsMin = 5_000
 const pageBytesMax = 256 * 1024
 const nothing = new Uint8Array(0)
 
@@ -123,8 +125,21 @@ export class VnodeOwed {
     }
     const { tag, key, digest, isDropped } = message
     const owed = this.#read(owedKeyOf(tag, key), context)
+    if (owed === undefined) return
     // If a newer version was minted since, it has to arrive too.
-    if (owed !== undefined && owed.digest === digest) this.#erase(tag, key, owed, isDropped !== true, context)
+    if (owed.digest === digest) this.#erase(tag, key, owed, isDropped !== true, context)
+    else this.#redate(tag, key, owed, context)
+  }
+
+  /**
+   * A key that is written more often than once a round trip always has a note. Its age starts over when one of the writes has
+   * arrived, or the datacenter would seem to fall ever further behind.
+   */
+  #redate(tag: number, key: Key, owed: Owed, context: VnodeContext): void {
+    const [owedKey, sinceMs] = [owedKeyOf(tag, key), context.wallMs()]
+    if (sinceMs - owed.sinceMs < redateMsMin) return
+    if (this.#count.covers(owedKey)) this.#ledger.redated(this.#partition, tag, owed.sinceMs, sinceMs)
+    context.resources.store.write(this.#partition, owedKey, encodeOwed({ ...owed, sinceMs }), 'committed', this.#settled(context))
   }
 
   /**

@@ -92,6 +92,12 @@ export class OwedLedger {
     this.#count(partition, tag, sinceMs, -1)
   }
 
+  /** A note has got a later time. */
+  redated(partition: number, tag: number, beforeMs: number, sinceMs: number): void {
+    this.#count(partition, tag, beforeMs, -1)
+    this.#count(partition, tag, sinceMs, 1)
+  }
+
   #count(partition: number, tag: number, sinceMs: number | undefined, by: number): void {
     const tags = this.#partitions.get(partition)
     if (tags === undefined) return
