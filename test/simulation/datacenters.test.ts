@@ -1,5 +1,7 @@
 // test: quick
 import t from 'tap'
+import type { Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import { owedTagOf } from '../../model/repair/owed.ts'
 import { membersIn } from '../../model/ring/datacenter.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import { Site } from '../../simulation/operator/site.ts'
@@ -91,7 +93,9 @@ t.test(
     const each = { level: 'each_quorum' } as const
     rig.cut()
     rig.run(30_000)
-    rig.client.put('h4', key, 'there')
+    const { digest } = rig.client.put('h4', key, 'there') as Written
+    // Without its note, the write stays where it is.
+    rig.client.vnode('h4', key, () => ({ kind: 'owed-delivered', tag: owedTagOf('dc1'), key, digest: digest! }))
     fits(t, rig.client.delete('h1', key, each), { fault: { code: 'quorum_unavailable', outcome: 'refused' } })
     rig.reconnect()
     rig.run(30_000)
