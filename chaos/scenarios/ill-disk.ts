@@ -91,7 +91,7 @@ async function checkStatus(report: Report, phase: string, witness: ChaosHost, il
 }
 
 /** Writes large values until the memory tables of the ill host are full. @returns the results of these writes */
-async function fillMemory({ report, options }: Stage, witness: ChaosHost, ill: ChaosHost): Promise<Tally> {
+async function fillMemory({ cluster, report, options }: Stage, witness: ChaosHost, ill: ChaosHost): Promise<Tally> {
   const store = await connect({ servers: witness.nats })
   const tally = new Tally()
   const fullBytes = options.threads * limits.memoryTableBytesMax
@@ -106,6 +106,8 @@ async function fillMemory({ report, options }: Stage, witness: ChaosHost, ill: C
       tally.failure(codeOf(error), startMs, (error as Error).message)
     }
   }
+  const isDown = async (): Promise<boolean> =>
+    (await cluster.viewOf(witness))?.hosts.find(({ name }) => name === ill.name)?.state === 'down'
   // If the host takes a third of the writes or more, this is enough.
   const keysMax = (3 * fullBytes) / fillerBytes
   while (bytes < fullBytes && tally.operations < keysMax && performance.now() < endMs) {
@@ -113,6 +115,8 @@ async function fillMemory({ report, options }: Stage, witness: ChaosHost, ill: C
     // The ill host does not have to answer each time.
     const metric = await ill.metrics().catch(() => undefined)
     bytes = metric?.('memory_table_bytes') ?? bytes
+    // A host that is considered down gets no more writes.
+    if (metric === undefined && (await isDown())) break
   }
   await store.close()
   report.figure('memory table', { bytes, limit: fullBytes, written: keys * fillerBytes })
