@@ -15,6 +15,12 @@ export function markOf(uid: number, reports: Iterable<MarkReport>): DegradedMark
   return worst && { cause: worst.cause, isFull: marks.some(({ isFull }) => isFull) }
 }
 
+/** A host whose memory was full may have refused writes, so it is treated like one that was away. @param uids of such hosts */
+export function withReturns(view: RingView, uids: readonly number[]): RingView {
+  if (uids.length === 0) return view
+  return { ...view, hosts: view.hosts.map(host => (uids.includes(host.uid) ? { ...host, isBack: true } : host)) }
+}
+
 /** Adds the marks to a view that has none. */
 export function withMarks(view: RingView, reports: readonly MarkReport[]): RingView {
   if (reports.length === 0) return view

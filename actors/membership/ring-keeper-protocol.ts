@@ -17,6 +17,8 @@ export type RingKeeperMessage =
   | { readonly kind: 'degraded'; readonly uid: number; readonly thread: ThreadAddress; readonly mark: DegradedMark }
   /** Timer: that thread has not renewed its mark. */
   | { readonly kind: 'mark-over'; readonly thread: ThreadAddress }
+  /** Timer: that host no longer counts as back from a full memory. */
+  | { readonly kind: 'return-over'; readonly uid: number }
   /** From the gossip agent, whenever its view has changed. */
   | {
       readonly kind: 'members'

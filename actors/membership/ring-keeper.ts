@@ -10,7 +10,7 @@ import { ringOf } from '../../model/ring/ring.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import { blockedJoinText } from '../ring/blocked-join.ts'
 import { type BucketTable, defaultsIn } from '../ring/bucket-table.ts'
-import { markOf, type MarkReport, withMarks } from './degraded-hosts.ts'
+import { markOf, type MarkReport, withMarks, withReturns } from './degraded-hosts.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
 import { markLeaseMs, type RingKeeperMessage, ringLeaseMs } from './ring-keeper-protocol.ts'
 import { revisionOf, type RingNews } from '../ring/ring-news.ts'
@@ -31,6 +31,8 @@ interface KeeperState {
   unmarked: RingView | undefined
   /** Only threads of members have one. */
   readonly reports: Map<ThreadAddress, MarkReport & { readonly timer: TimerId }>
+  /** By uid: see `withReturns`. */
+  readonly returns: Map<number, TimerId>
   cluster: ClusterShape | undefined
   others: readonly DatacenterView[]
   table: BucketTable
@@ -53,6 +55,7 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
       view: undefined,
       unmarked: undefined,
       reports: new Map(),
+      returns: new Map(),
       cluster: undefined,
       others: [],
       table: {},
@@ -74,6 +77,9 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
       case 'degraded':
       case 'mark-over':
         return takeMark(state, message, context)
+      case 'return-over':
+        state.returns.delete(message.uid)
+        return publishAgain(state, context)
       case 'subscribe':
         return subscribe(state, message, context)
       case 'describe-cluster':
@@ -177,8 +183,14 @@ function takeMark(state: KeeperState, message: Of<'degraded' | 'mark-over'>, con
   if (mark === undefined) context.log.info({ member: host.name }, 'a host is no longer degraded')
   else if (host.degraded === undefined || isOfDisk(mark) !== isOfDisk(host.degraded))
     context.log.warn({ member: host.name }, `a host is degraded: ${degradedText(mark)}`)
+  if (host.degraded?.isFull === true && mark?.isFull !== true) noteReturn(state, host.uid, context)
   if (mark !== undefined) observeMark(state, host.name, mark.cause, context)
   publishAgain(state, context)
+}
+
+function noteReturn({ returns }: KeeperState, uid: number, context: KeeperContext): void {
+  if (returns.has(uid)) context.cancel(returns.get(uid)!)
+  returns.set(uid, context.after(context.resources.gossip.backMs, { kind: 'return-over', uid }))
 }
 
 /** Every host reports every mark, since a host whose disk hangs may not answer a scrape. */
@@ -258,7 +270,7 @@ function hostViewOf(member: SeenMember): HostView {
 
 /** A subscriber that misses the news gets it when it renews its subscription. */
 function publish(state: KeeperState, unmarked: RingView, context: KeeperContext): void {
-  const view = withMarks(unmarked, [...state.reports.values()])
+  const view = withMarks(withReturns(unmarked, [...state.returns.keys()]), [...state.reports.values()])
   warnIfBlocked(state.view, view, context)
   state.unmarked = unmarked
   state.view = view

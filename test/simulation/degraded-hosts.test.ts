@@ -66,6 +66,10 @@ t.test('degraded: the memory of a host with a hanging disk fills up → only the
   t.same(await deciders('b'), ['h1', 'h2'])
   const detail = 'h3 is degraded: its disk hangs, and writes have piled up in its memory'
   t.same((await rig.admin('h1', 'cluster', {})).health.reasons[0], { code: 'host_degraded', host: 'h3', detail })
+  setDisks(rig, 0, 'h3')
+  rig.wait(20_000)
+  t.same(await marksOf(rig), [])
+  t.ok((await rig.describe('h1')).view.hosts[2]!.isBack, 'reads include it, since it lacks writes')
 })
 
 t.test('degraded: most disks are slow, or a host knows no marks → they are reported, and no host is bypassed', async t => {

@@ -203,6 +203,14 @@ export class CoordinatorRig {
     this.run()
   }
 
+  setDegraded(host: string): void {
+    const degraded = { cause: 'disk_hangs', isFull: false } as const
+    const view = withHostChanges(this.#view, { [host]: { degraded, isAside: true, isBypassed: true } })
+    this.#view = { ...view, revision: String(++this.#revision) }
+    this.#tellRing()
+    this.run()
+  }
+
   #tellRing(): void {
     this.#system.signal<CoordinatorMessage>(this.#coordinator, { kind: 'ring', view: this.#view, table: this.#table })
   }

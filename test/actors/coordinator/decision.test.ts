@@ -26,3 +26,17 @@ t.test('votes: the host gets a lower id between its intent and its value → a n
   fits(t, rig.replies, [{ kind: 'written' }])
   t.same(rig.crashes, [])
 })
+
+for (const isDegraded of [false, true])
+  t.test(
+    `decision: one owner outvotes, and the silent third is ${isDegraded ? 'degraded → a new round' : 'well → it waits'}`,
+    async t => {
+      const rig = new CoordinatorRig()
+      rig.setBuckets({ [bucketOf(key)]: { version: 1, writer: self, properties: { type: 'consistent' } } })
+      if (isDegraded) rig.setDegraded('h3')
+      rig.put()
+      rig.answer('h2', { kind: 'outvoted', round: 7 })
+      rig.run(50)
+      t.equal(rig.vnodeRequests.filter(({ host }) => host === 'h2').length, isDegraded ? 1 : 0)
+    }
+  )
