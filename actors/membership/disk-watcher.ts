@@ -1,9 +1,16 @@
 import { DiskHealth, diskTerms } from '../../model/membership/disk-health.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
+import type { RecordReader } from '../../storage/record-store.ts'
+import type { RingNews } from '../ring/ring-news.ts'
 import { hostNamed, hostsOfAll } from '../ring/ring-view.ts'
-import type { StoreResources } from '../vnode/shared/store-resources.ts'
 import { announceMark, markRenewalMs, ringLeaseMs } from './ring-keeper-protocol.ts'
+
+/** What the watcher reads of its data thread. */
+interface WatcherResources {
+  readonly store: Pick<RecordReader, 'figures'>
+  readonly shared: { readonly ring: { readonly news?: RingNews | undefined } }
+}
 
 interface WatcherState {
   readonly health: DiskHealth
@@ -17,7 +24,7 @@ const quietLookMs = 500
  * Watches the commit log of its data thread, and tells the ring keeper of every host while the disk is slow or hangs. The mark
  * does not travel by gossip, because the system thread and the main thread can hang on the same disk.
  */
-export const diskWatcher: Behaviour<WatcherState, { readonly kind: 'look' }, undefined, StoreResources> = {
+export const diskWatcher: Behaviour<WatcherState, { readonly kind: 'look' }, undefined, WatcherResources> = {
   kind: 'disk-watcher',
 
   start(_, context) {
