@@ -29,9 +29,11 @@ t.test('chaos options: an invalid value → an error that names it; no seed → 
   t.throws(() => readOptions(['--hosts', '2']), /from 3 to 9/)
   t.throws(() => readOptions(['--scenario', 'resize', '--hosts', '4']), /from 5 to 9/)
   t.ok(readOptions(['--scenario', 'resize', '--kills']).kills)
+  t.equal(readOptions(['--scenario', 'hanging-disk']).hosts, 3)
+  t.equal(readOptions(['--scenario', 'narrow-link']).datacenters, 2)
   t.throws(
     () => readOptions(['--scenario', 'x']),
-    new UsageError('--scenario is x: expected one-down, two-down, pair-cut, frozen, wiped, kill-loop, power-loss, resize')
+    new UsageError('--scenario is x: expected one-down, two-down, pair-cut, frozen, hanging-disk, slow-disk, wiped')
   )
   t.same(readOptions(['--faults', 'kill,power', '--minutes', '0.5', '--seed', '7']).faults, ['kill', 'power'])
   t.type(readOptions([]).seed, 'number')
