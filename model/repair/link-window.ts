@@ -66,10 +66,13 @@ export class LinkWindow {
     return { bytes, sentMs: nowMs, windowBytes: this.#bytes, flightBytes }
   }
 
-  /** @param tripMs time until the reply, without the time that the receiver took */
-  acknowledged({ bytes, windowBytes, flightBytes }: Departure, tripMs: number, wallMs: number): void {
+  /**
+   * @param tripMs time until the reply, without the time that the receiver took
+   * @param busyMs how much of it may be due to busy threads, which a smaller window would not cure
+   */
+  acknowledged({ bytes, windowBytes, flightBytes }: Departure, tripMs: number, wallMs: number, busyMs = 0): void {
     this.#measure(Math.max(1, tripMs), wallMs)
-    const factor = Math.min(2, (this.#emptyTripMs + queueMs) / this.#tripMs)
+    const factor = Math.min(2, (this.#emptyTripMs + queueMs + busyMs) / this.#tripMs)
     // Only the part of a window that was used has been tested.
     if (factor >= 1) this.#bytes = Math.max(this.#bytes, scaled(Math.min(flightBytes, windowBytes), factor))
     else this.#bytes += ((scaled(windowBytes, factor) - this.#bytes) * bytes) / flightBytes

@@ -64,3 +64,12 @@ t.test('link window: messages that were sent together time out → it is halved 
   for (const departure of [window.sent(100, 100, 0, 0), window.sent(100, 200, 0, 0)]) window.missed(departure)
   t.equal(window.bytes, firstWindowBytes / 2)
 })
+
+t.test('link window: a reply is 200 ms late → the window shrinks, unless busy threads explain that', async t => {
+  const shrinks = [0, 200].map(busyMs => {
+    const window = new LinkWindow()
+    for (const tripMs of [80, 280]) window.acknowledged(window.sent(100, 100, 0, 0), tripMs, 0, busyMs)
+    return window.bytes < firstWindowBytes
+  })
+  t.same(shrinks, [true, false])
+})

@@ -18,7 +18,7 @@ import { routeBy } from '../request-route.ts'
 import { hostsOfAll } from '../../ring/ring-view.ts'
 import type { Replica, ReplicaSet } from '../../ring/ring-index.ts'
 import type { Resolver, VnodeReply } from '../../vnode/vnode-protocol.ts'
-import { type AdoptMessage, adoptMs, type AdoptReply } from './adopt-protocol.ts'
+import { adoptBudgetMs, type AdoptMessage, adoptMs, type AdoptReply } from './adopt-protocol.ts'
 import { type KeyedRecord, unpack } from './record-page.ts'
 
 type Adopt = Extract<AdoptMessage, { kind: 'adopt' | 'adopt-page' }>
@@ -46,12 +46,13 @@ export function adopt(state: CoordinatorState, message: Adopt, context: Coordina
     return refuse('unavailable', `${context.host} cannot read a page from ${from}: ${(error as Error).message}`)
   }
   const startedMs = context.now()
+  const arrivedMs = Math.min(startedMs, context.deadlineMs - adoptBudgetMs)
   const outcomes: Outcome[] = []
   let left = records.length
   for (const [place, record] of records.entries()) {
     const done = (outcome: Outcome): void => {
       outcomes[place] = outcome
-      if (--left === 0) context.send(message.replyTo, replyOf(message, outcomes, Math.floor(context.now() - startedMs)))
+      if (--left === 0) context.send(message.replyTo, replyOf(message, outcomes, Math.floor(context.now() - arrivedMs)))
     }
     const { set, properties } = routeBy(ring, state, record.key)
     if (set.present === 0) return refuse('unavailable', `the datacenter of ${context.host} has no ring yet`)

@@ -7,6 +7,8 @@ import type { RecordPage } from './record-page.ts'
 
 /** How long a coordinator waits for the owners to flush a record from another datacenter. */
 export const adoptMs = 2_000
+/** The budget of a sender's messages. Time in transit does not count, so the deadline tells the receiver when one arrived. */
+export const adoptBudgetMs = 5_000
 
 /** Messages between datacenters, handled by the coordinator. */
 export type AdoptMessage =
@@ -32,7 +34,7 @@ export type AdoptMessage =
 /** Timers of a coordinator's senders. */
 export type SenderTimer = { readonly kind: 'send-owed' } | { readonly kind: 'look-for-owed' }
 
-/** Handled by the sender. `heldMs` is the time that the owners took, which is no delay of the link. Releases up to 0.5.0 omit it. */
+/** Handled by the sender. `heldMs` is the time since the arrival, which is no delay of the link. Releases up to 0.5.0 omit it. */
 export type AdoptReply =
   | { readonly kind: 'adopted'; readonly acks: readonly AdoptAck[]; readonly heldMs?: number }
   /** A quorum has flushed each record but those at the places `refused`. The fault is that of one of them. */

@@ -7,7 +7,7 @@ import { wireOfAll, wireOfPages } from '../../../model/wire-version.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { coordinatorAddressOf, type DatacenterView, type HostView, isReachableDirectly } from '../../ring/ring-view.ts'
 import type { OwedReply } from '../../vnode/repair/owed-protocol.ts'
-import { type AdoptAck, type AdoptMessage, adoptMs, type AdoptReply } from './adopt-protocol.ts'
+import { type AdoptAck, adoptBudgetMs, type AdoptMessage, adoptMs, type AdoptReply } from './adopt-protocol.ts'
 import { type OwedNote, OwedNotes, type SenderContext, work } from './owed-notes.ts'
 import { OwedQueue, type OwedRecord } from './owed-queue.ts'
 import { PagePacker, sizeOf } from './record-page.ts'
@@ -45,6 +45,10 @@ const slowestBytesPerMs = 64
 const overdueMax = 256
 /** Longest pause of the backlog while the other side stores nothing. */
 const pauseMsMax = 1_000
+/** Time at the receiver beyond this shrinks the window, as a queue on the link does. */
+const heldMsMax = 1_000
+/** Limit on the delay that is put down to busy threads. If that is wrong, the link's queue is so much longer. */
+const busyMsMax = 400
 const logEveryMs = 60_000
 
 /**
@@ -176,8 +180,8 @@ export class Sender {
     if (this.#hosts.length > 0) this.#notes.look(context)
   }
 
-  /** Ignores the replies to other senders. */
-  replied(reply: AdoptReply, context: SenderContext): void {
+  /** Ignores the replies to other senders. @param lagMs how late this thread has recently been */
+  replied(reply: AdoptReply, lagMs: number, context: SenderContext): void {
     const { correlation } = context
     const flight = this.#flights.get(correlation) ?? this.#overdue.get(correlation)
     if (flight === undefined) return
@@ -190,8 +194,12 @@ export class Sender {
     this.#counters[lane].adopted.add(adopted.length)
     if (!isLate) this.#counters[lane].missed.add(notes.length - adopted.length)
     if (why?.code === 'overloaded') this.window.missed(departure)
-    else if (reply.kind !== 'not-adopted')
-      this.window.acknowledged(departure, context.now() - departure.sentMs - (reply.heldMs ?? 0), context.wallMs())
+    else if (reply.kind !== 'not-adopted') {
+      const heldMs = Math.min(reply.heldMs ?? 0, heldMsMax)
+      // A receiver that is slow to answer has probably been slow to read its socket, too.
+      const busyMs = Math.min(heldMs / 2 + 2 * lagMs, busyMsMax)
+      this.window.acknowledged(departure, context.now() - departure.sentMs - heldMs, context.wallMs(), busyMs)
+    }
     if (adopted.length > 0) this.#failuresInRow = 0
     else this.#noteFailure(flight, why?.detail ?? '', context)
     if (reply.kind === 'adopted') watcher?.adopted(this.#other.dc, reply.acks)
@@ -259,7 +267,7 @@ export class Sender {
     const departure = this.window.sent(bytes, this.#flightBytes, context.now(), context.wallMs())
     const notes = records.map(({ key, partition, digest }) => ({ key, partition, digest }))
     this.#flights.set(correlation, { lane, host: host.name, notes, departure, watcher })
-    context.send(refTo<AdoptMessage>(coordinatorAddressOf(host, partition)), message, 2 * adoptMs + bytes / slowestBytesPerMs)
+    context.send(refTo<AdoptMessage>(coordinatorAddressOf(host, partition)), message, adoptBudgetMs)
   }
 
   /** Any host passes records on to their owners. Those in good health take turns, and owners go first, which saves a hop. */

@@ -36,6 +36,9 @@ export class Senders {
   #ownHosts: readonly HostView[] = []
   #reportedMs = Number.NEGATIVE_INFINITY
   #isLooking = false
+  #lookAtMs = 0
+  /** How late the recent looks were: the longest delay, which fades. */
+  #lagMs = 0
   #wake: { readonly timer: TimerId; readonly atMs: number } | undefined
 
   /** @param nextCorrelation gives ids that the coordinator uses for nothing else */
@@ -109,7 +112,7 @@ export class Senders {
         this.#drop(message, context)
         break
       default:
-        for (const sender of this.#senders.values()) sender.replied(message, context)
+        for (const sender of this.#senders.values()) sender.replied(message, this.#lagMs, context)
     }
     this.#proceed(context)
   }
@@ -138,10 +141,12 @@ export class Senders {
 
   #lookLater(context: SenderContext): void {
     this.#isLooking = this.#senders.size + this.#removed.size > 0
+    this.#lookAtMs = context.now() + lookMs
     if (this.#isLooking) context.after(lookMs, { kind: 'look-for-owed' })
   }
 
   #look(context: SenderContext): void {
+    this.#lagMs = Math.max(0.8 * this.#lagMs, Math.min(lookMs, context.now() - this.#lookAtMs))
     for (const sender of this.#senders.values()) sender.look(context)
     for (const { notes, sinceMs } of this.#removed.values()) {
       if (context.now() - sinceMs < dropAfterMs) continue
