@@ -5,6 +5,8 @@ import { runConsumers } from '../simulation/consumers/consumer-run.ts'
 import { consumerScenarioText, drawConsumerScenario } from '../simulation/consumers/consumer-scenario.ts'
 import { runJobs } from '../simulation/jobs/job-run.ts'
 import { drawJobScenario, jobScenarioText } from '../simulation/jobs/job-scenario.ts'
+import { runSlowHosts } from '../simulation/slow-hosts/slow-run.ts'
+import { drawSlowScenario, slowScenarioText } from '../simulation/slow-hosts/slow-scenario.ts'
 import type { Violation } from '../simulation/checks/violation.ts'
 import { CommandFailure, type Terminal } from './terminal.ts'
 
@@ -46,10 +48,16 @@ const kinds = {
     const scenario = { ...drawJobScenario(seed), ...sizes }
     const outcome = await runJobs(scenario, observer.onLine)
     return { outcome, setting: jobScenarioText(scenario), figure: `${outcome.parked} parked` }
+  },
+  async 'slow-hosts'(seed: number, observer: Observer, sizes: Sizes) {
+    const scenario = { ...drawSlowScenario(seed), ...sizes }
+    const outcome = await runSlowHosts(scenario, observer.onLine)
+    const failures = Object.entries(outcome.failed).map(([kind, count]) => `, ${count} failed (${kind})`)
+    return { outcome, setting: slowScenarioText(scenario), figure: `${outcome.excused} excused${failures.join('')}` }
   }
 }
 
-/** `carillon simulate --consumers` and `--jobs`: runs the seeds in turn, and prints each outcome as it comes. */
+/** `carillon simulate --consumers`, `--jobs` and `--slow-hosts`: runs the seeds in turn, and prints each outcome as it comes. */
 export async function simulatePrograms(
   terminal: Terminal,
   kind: keyof typeof kinds,

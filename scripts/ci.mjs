@@ -72,9 +72,13 @@ const parts = {
   seeds: {
     about: '200 fresh seeds of each kind of simulation, or those that CARILLON_CI_SEEDS names',
     isScheduled: true,
-    commands: ['--minutes 0.25', '--slow-scans --hosts 3 --minutes 0.25 --pause 400', '--consumers', '--jobs'].map(
-      kind => `build/deploy/carillon.js simulate ${kind} --data-threads 1..8 --seeds ${seeds}`
-    )
+    commands: [
+      '--minutes 0.25',
+      '--slow-scans --hosts 3 --minutes 0.25 --pause 400',
+      '--consumers',
+      '--jobs',
+      '--slow-hosts'
+    ].map(kind => `build/deploy/carillon.js simulate ${kind} --data-threads 1..8 --seeds ${seeds}`)
   },
   'ring-changes': {
     about: 'each fault at each step of each kind of ring change',

@@ -48,6 +48,7 @@ interface Flags {
   readonly slowScans?: boolean
   readonly consumers?: boolean
   readonly jobs?: boolean
+  readonly slowHosts?: boolean
   readonly ringChanges?: string
   readonly threads: number
   readonly scenario?: string
@@ -82,7 +83,7 @@ should be 0. --course adds course: {grown_ms, shrunk_ms, under_load}. Many runs 
 undecided, seconds, failures}, and with --course the count under_load.
 
 --consumers --json prints a line for each run: {seed, events, writes, calls, gaps, trace_hash, violations}. With --jobs, it has
-parked instead of gaps.
+parked instead of gaps. With --slow-hosts, it has excused and failed, which counts the other failures by kind of call.
 
 --ring-changes --json prints {runs, failures: [{case, invariant, text}]}.
 
@@ -137,6 +138,7 @@ export function define(command: Command, terminal: Terminal): void {
       '--jobs',
       'run writers and workers of jobs instead; the seed draws the load, the faults and, without --hosts, the hosts'
     )
+    .option('--slow-hosts', 'make each kind of call while disks, hosts and links are slow instead; the seed draws the cluster')
     .option(
       '--ring-changes <SCOPE>',
       'try each fault at each step of ring changes instead: small, all, a kind of change, or one case'
@@ -156,10 +158,11 @@ export function define(command: Command, terminal: Terminal): void {
 }
 
 function refuseUnusedFlags(command: Command, flags: Flags): void {
-  const ofSeeds = [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink', '--consumers', '--jobs']
+  const ofSeeds = [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink', '--consumers', '--jobs', '--slow-hosts']
   if (flags.replay !== undefined) refuseUnused(command, [...ofSeeds, '--ring-changes'], 'with --replay')
   if (flags.ringChanges !== undefined) refuseUnused(command, ofSeeds, 'with --ring-changes')
   if (flags.consumers === true) refuseUnused(command, ['--jobs'], 'with --consumers')
+  if (flags.slowHosts === true) refuseUnused(command, ['--consumers', '--jobs'], 'with --slow-hosts')
   if (flags.slowScans === true) refuseUnused(command, ['--acts'], 'with --slow-scans')
   const programs = programsOf(flags)
   if (programs !== undefined) {
@@ -172,7 +175,8 @@ function refuseUnusedFlags(command: Command, flags: Flags): void {
   if (flags.seeds !== undefined) refuseUnused(command, ['--seed', '--runs'], 'with --seeds')
 }
 
-function programsOf(flags: Flags): 'consumers' | 'jobs' | undefined {
+function programsOf(flags: Flags): 'consumers' | 'jobs' | 'slow-hosts' | undefined {
+  if (flags.slowHosts === true) return 'slow-hosts'
   return (['consumers', 'jobs'] as const).find(kind => flags[kind] === true)
 }
 

@@ -73,6 +73,8 @@ export interface SimulationOptions {
   readonly healAfterMs?: number
   /** The actors of each system thread; default: the product's own. */
   readonly systemTree?: SupervisorSpec
+  /** Whether a system thread stands still while a slow disk saves its members, as a real one does; default false. */
+  readonly blocksOnSave?: boolean
   /** Called whenever a host has saved its members. */
   readonly onSave?: (machine: Machine) => void
 }
@@ -378,7 +380,8 @@ export class SimulatedCluster {
       history: () => machine.runs,
       witnessed: machine.witnessed,
       tick(witnessed) {
-        if (!machine.disk.full && !machine.disk.failing) Object.assign(machine, { runs: withTick(machine.runs), witnessed })
+        const { full, failing, slowMs } = machine.disk
+        if (!full && !failing && Number.isFinite(slowMs)) Object.assign(machine, { runs: withTick(machine.runs), witnessed })
       },
       outdated: () =>
         this.simulation.at(this.clock.now(), () => {
@@ -428,6 +431,8 @@ export class SimulatedCluster {
         save: state => {
           machine.saved = state
           this.#options.onSave?.(machine)
+          if (this.#options.blocksOnSave === true && machine.disk.slowMs > 0)
+            this.host(name).block('system', done => machine.disk.afterDelay((ms, work) => this.clock.after(ms, work), done))
         }
       },
       run: this.#runPortOf(machine),

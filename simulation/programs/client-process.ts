@@ -71,6 +71,8 @@ class WatchedCore extends StoreCore {
 /** A program with the product's client, on virtual time and the memory network. */
 export class ClientProcess {
   readonly name: string
+  /** The datacenter whose hosts it asks; undefined: any. */
+  readonly dc: string | undefined
   readonly store: Store
   readonly core: WatchedCore
   readonly clock: Clock
@@ -83,9 +85,10 @@ export class ClientProcess {
   readonly #ownClock: HostClock
 
   /** @param name its letters and digits are unique in the run @param skewMs how far its wall clock is ahead */
-  constructor(world: ProgramWorld, name: string, skewMs = 0) {
+  constructor(world: ProgramWorld, name: string, skewMs = 0, dc?: string) {
     const { cluster } = world
     this.name = name
+    this.dc = dc
     this.#world = world
     this.startedMs = world.nowMs
     this.#ownClock = cluster.clock.host(name, skewMs)
@@ -153,7 +156,10 @@ export class ClientProcess {
 
   #anyHost(): string {
     const { running, cluster } = this.#world
-    const members = running.filter(name => cluster.machine(name).saved !== undefined)
+    const members = running.filter(name => {
+      const { saved, dc } = cluster.machine(name)
+      return saved !== undefined && dc === (this.dc ?? dc)
+    })
     if (members.length === 0) throw errorOf(fault('unavailable', 'no host is running: try again in a moment'))
     return pick(members, this.dice)
   }
