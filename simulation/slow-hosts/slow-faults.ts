@@ -46,7 +46,8 @@ export class SlowFaults {
     const world = this.#world
     for (let left = isFlapping ? flaps : 1; left > 0; left--) {
       const isBrief = isFlapping || fault === 'all-disks'
-      const lastsMs = isBrief ? this.#dice.next() * flapMsMax : 2 * graceMs + pick([2_000, 2_000, arrivalMsMax], this.#dice)
+      const moreMs = (): number => (fault === 'narrow-link' ? arrivalMsMax : pick([2_000, 2_000, arrivalMsMax], this.#dice))
+      const lastsMs = isBrief ? this.#dice.next() * flapMsMax : 2 * graceMs + moreMs()
       this.begin(fault)
       if (fault === 'all-disks') this.#watch.excuse(lastsMs)
       await world.pause(lastsMs)

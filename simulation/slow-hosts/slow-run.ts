@@ -157,7 +157,8 @@ class SlowRun {
     if (view === undefined) return
     for (const each of [view, ...(view.others ?? [])].flatMap(({ hosts }) => hosts)) {
       if (slowDisks.has(each.name)) continue
-      if ('degraded' in each) this.#world.report(promised.innocence, undefined, `${host} considers ${each.name} degraded`)
+      if (each.degraded !== undefined)
+        this.#world.report(promised.innocence, undefined, `${host} considers ${each.name} degraded`)
       if (each.state === 'down' && each.name !== ill && host !== ill)
         this.#world.report(promised.innocence, undefined, `${host} considers ${each.name} down`)
     }
