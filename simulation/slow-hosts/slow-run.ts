@@ -43,8 +43,8 @@ const rivals = ['r1', 'r2', 'r3']
  * @param onLine gets the history as text: faults, failures and messages
  */
 export async function runSlowHosts(scenario: SlowScenario, onLine?: (line: string) => void): Promise<SlowOutcome> {
-  const { seed, hosts, datacenters, threads } = scenario
-  const options = { seed, hosts, datacenters, threads, memoryTableBytesMax, blocksOnSave: true }
+  const { seed, hosts, datacenters, threads, blocksOnSave } = scenario
+  const options = { seed, hosts, datacenters, threads, memoryTableBytesMax, blocksOnSave }
   const world = new ProgramWorld(options, buckets.followed, onLine)
   const watch = new ProgressWatch(world)
   const run = new SlowRun(world, scenario, watch)
