@@ -22,7 +22,8 @@ t.test('I29, I54, I55: carillon simulate --slow-hosts → no violations, and a s
 const seeds = {
   'a hanging disk fills the memory': 5,
   'a disk flaps, and its host is replaced': 13,
-  'a disk hangs, and its host leaves': 22
+  'a disk hangs, and its host leaves': 22,
+  'twice the load of a narrow link': 33
 }
 for (const [setting, seed] of Object.entries(seeds)) {
   t.test(`I54, I55: ${setting} → no violations with seed ${seed}`, async t => {
