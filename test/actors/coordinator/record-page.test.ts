@@ -1,9 +1,9 @@
 import { deflateRawSync } from 'node:zlib'
-import fc from 'fast-check'
 import t from 'tap'
 import { PagePacker, unpack } from '../../../actors/coordinator/datacenters/record-page.ts'
 import { keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
+import fc from '../../properties.ts'
 
 const recordOf = (bytes: number, at: number) => ({ key: keyOfText('b', `é${at}`), siblings: Buffer.alloc(bytes, at) })
 
