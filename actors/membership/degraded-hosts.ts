@@ -12,7 +12,12 @@ export interface MarkReport {
 export function markOf(uid: number, reports: Iterable<MarkReport>): DegradedMark | undefined {
   const marks = [...reports].filter(report => report.uid === uid).map(({ mark }) => mark)
   const worst = marks.find(({ cause }) => cause === 'disk_hangs') ?? marks.find(isOfDisk) ?? marks[0]
-  return worst && { cause: worst.cause, isFull: marks.some(({ isFull }) => isFull) }
+  const isRecovering = isOfDisk(worst) && !marks.some(isAcute)
+  return worst && { cause: worst.cause, isFull: marks.some(({ isFull }) => isFull), ...(isRecovering && { isRecovering }) }
+}
+
+function isAcute(mark: DegradedMark | undefined): boolean {
+  return isOfDisk(mark) && mark?.isRecovering !== true
 }
 
 /** A host whose memory was full may have refused writes, so it is treated like one that was away. @param uids of such hosts */
@@ -35,11 +40,13 @@ export function withMarks(view: RingView, reports: readonly MarkReport[]): RingV
 function marked(hosts: readonly HostView[], reports: readonly MarkReport[]): readonly HostView[] {
   const marks = hosts.map(({ uid }) => markOf(uid, reports))
   const ofOwners = marks.filter((_, at) => hosts[at]!.standing === 'up' || hosts[at]!.standing === 'leaving')
-  const bypasses = 2 * ofOwners.filter(isOfDisk).length < ofOwners.length && wireOfAll(hosts) >= wireOfDegradedHosts
+  // After a stall of all disks, the marks of those that have recovered must not shield one that is still ill.
+  const isIll = [isOfDisk, isAcute].find(each => 2 * ofOwners.filter(each).length < ofOwners.length)
+  const bypasses = isIll !== undefined && wireOfAll(hosts) >= wireOfDegradedHosts
   return hosts.map((host, at) => {
     const degraded = marks[at]
     if (degraded === undefined) return host
-    return bypasses && isOfDisk(degraded) && host.isAside !== true
+    return bypasses && isIll(degraded) && host.isAside !== true
       ? { ...host, degraded, isAside: true, isBypassed: true }
       : { ...host, degraded }
   })

@@ -3,7 +3,7 @@ import type { Ref, ThreadAddress } from '../../bus/bus.ts'
 import { goneDatacenters, membersIn, otherDatacenters } from '../../model/ring/datacenter.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import { barredOf } from '../../model/moves/lost-hosts.ts'
-import { degradedText, isOfDisk } from '../../model/membership/disk-health.ts'
+import { degradedText, isOfDisk, isSameMark } from '../../model/membership/disk-health.ts'
 import { displacedOf, isGone, ringMembers } from '../../model/membership/membership.ts'
 import { atTurn, boundEpochOf, changesOf, decodeSeen, isOrphaned, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { ringOf } from '../../model/ring/ring.ts'
@@ -179,7 +179,7 @@ function takeMark(state: KeeperState, message: Of<'degraded' | 'mark-over'>, con
   if (message.kind === 'degraded')
     reports.set(thread, { uid: host.uid, mark: message.mark, timer: context.after(markLeaseMs, { kind: 'mark-over', thread }) })
   const mark = markOf(host.uid, reports.values())
-  if (mark?.cause === host.degraded?.cause && mark?.isFull === host.degraded?.isFull) return
+  if (isSameMark(mark, host.degraded)) return
   if (mark === undefined) context.log.info({ member: host.name }, 'a host is no longer degraded')
   else if (host.degraded === undefined || isOfDisk(mark) !== isOfDisk(host.degraded))
     context.log.warn({ member: host.name }, `a host is degraded: ${degradedText(mark)}`)

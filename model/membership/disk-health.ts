@@ -7,6 +7,12 @@ export interface DegradedMark {
   readonly cause: 'disk_hangs' | 'disk_slow' | 'network_slow'
   /** Whether so many writes have waited for the disk that the host may have to refuse further ones. */
   readonly isFull: boolean
+  /** Set if the disk seems well again, and the mark only waits for its end. */
+  readonly isRecovering?: true
+}
+
+export function isSameMark(a: DegradedMark | undefined, b: DegradedMark | undefined): boolean {
+  return a?.cause === b?.cause && a?.isFull === b?.isFull && a?.isRecovering === b?.isRecovering
 }
 
 export function isOfDisk(mark: DegradedMark | undefined): boolean {
@@ -79,7 +85,9 @@ export class DiskHealth {
     const cause = hangs ? 'disk_hangs' : 'disk_slow'
     // It stays set, since each change moves the host that decides conditional writes.
     const isFull = this.mark?.isFull === true || backlogShare >= diskTerms.fullShare
-    if (cause !== this.mark?.cause || isFull !== this.mark.isFull) this.mark = { cause, isFull }
+    const isRecovering = backlogShare < diskTerms.fullShare && this.#looks.every(each => each < diskTerms.slowLooks)
+    const mark: DegradedMark = { cause, isFull, ...(isRecovering && { isRecovering }) }
+    if (!isSameMark(mark, this.mark)) this.mark = mark
   }
 
   #isSlow(): boolean {

@@ -22,6 +22,7 @@ t.test('I29, I54, I55: carillon simulate --slow-hosts → no violations, and a s
 const seeds = {
   'a hanging disk fills the memory': 5,
   'a disk flaps, and its host is replaced': 13,
+  'all disks stall, and then one is slow': 20,
   'a disk hangs, and its host leaves': 22,
   'twice the load of a narrow link': 33
 }
