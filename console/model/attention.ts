@@ -165,6 +165,19 @@ function sentenceOf(cluster: ClusterShown, concerns: number): string {
   return `${all} up, and every key can be read and written.${more}`
 }
 
+const degradedConcerns = {
+  host_degraded: {
+    level: 'bad',
+    cause: 'It stores writes late or not at all. Requests bypass it as long as most hosts are well.',
+    next: `${sentenceCase(degradedRemedy)}.`
+  },
+  network_slow: {
+    level: 'warn',
+    cause: 'Requests that need it take longer.',
+    next: `${sentenceCase(slowNetworkRemedy)}.`
+  }
+} as const
+
 function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, changes: readonly HostChange[]): Concern {
   const since = host === null ? undefined : awaySince(changes, host)
   const about = { title: detail, since }
@@ -198,21 +211,8 @@ function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, 
         link: actorsLink(host)
       }
     case 'host_degraded':
-      return {
-        title: detail,
-        since: undefined,
-        level: 'bad',
-        cause: 'It stores writes late or not at all. Requests bypass it as long as most hosts are well.',
-        next: `${sentenceCase(degradedRemedy)}.`
-      }
     case 'network_slow':
-      return {
-        title: detail,
-        since: undefined,
-        level: 'warn',
-        cause: 'Requests that need it take longer.',
-        next: `${sentenceCase(slowNetworkRemedy)}.`
-      }
+      return { title: detail, since: undefined, ...degradedConcerns[code] }
     case 'actor_crashing':
       return {
         title: detail,
