@@ -71,8 +71,10 @@ export class VnodeOwed {
       const copy = isKeptHere
         ? (before?.siblings ?? nothing)
         : mergedBytes(before === undefined || before.siblings.length === 0 ? undefined : before.siblings, siblings, resolver)
-      // The copy may have versions that this write lacks. Delivering the write alone must then not settle the note.
-      const digest = digestOf(copy.length === 0 ? siblings : mergedBytes(copy, siblings, resolver))
+      // The copy, or the record of a former owner, may have versions that this write lacks. Delivering the write alone must then
+      // not settle the note.
+      const due = isKeptHere || before === undefined ? copy : (this.#recordToDeliver(key, before, context) ?? copy)
+      const digest = digestOf(due.length === 0 ? siblings : mergedBytes(due, siblings, resolver))
       const sinceMs = before?.sinceMs ?? context.wallMs()
       const isAhead = !this.#count.covers(owedKey)
       if (isAhead) this.#assume(tag)
