@@ -106,8 +106,13 @@ function quorumGroups(view: RingView, properties: ServedProperties, door: string
   )
 }
 
+/** Whether the host was away, or refuses writes because its memory is full. */
+export function mayLackWrites({ isBack, degraded }: HostView): boolean {
+  return isBack || degraded?.isFull === true
+}
+
 /**
- * A host that was away comes last: it may still have keys that were deleted meanwhile. Before it come those that are aside.
+ * A host that may lack writes comes last: it may also have keys that were deleted. Before it come those that are aside.
  * @param first if set, all partitions prefer this host and those that follow it, so that few hosts are asked
  */
 function ownersByPartition(
@@ -123,7 +128,7 @@ function ownersByPartition(
   return Array.from({ length: view.partitions }, (_, partition) =>
     ownersOf({ hosts, owners: view[ring] }, partition, n).sort(
       (a, b) =>
-        Number(a.isBack) - Number(b.isBack) ||
+        Number(mayLackWrites(a)) - Number(mayLackWrites(b)) ||
         Number(a.isAside === true) - Number(b.isAside === true) ||
         (first === undefined ? 0 : distanceOf(a) - distanceOf(b))
     )

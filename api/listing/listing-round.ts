@@ -5,7 +5,7 @@ import { hasPartition, isInRange, rangeUpTo, sortedIn } from '../../model/key-ra
 import type { Cancellable } from '../../runtime/time/clock.ts'
 import { slowMsBeside } from '../client/requests/routes.ts'
 import type { StoreCore } from '../client/store-core.ts'
-import { type ListingPlan, type OwnerGroup, readsFor } from './listing-plan.ts'
+import { type ListingPlan, mayLackWrites, type OwnerGroup, readsFor } from './listing-plan.ts'
 import { askOwner, type OwnerAnswer, type OwnerRead, type RangeQuestion, threadOfRead } from './owner-reads.ts'
 
 /** What the owners that answered hold for one key. */
@@ -116,7 +116,7 @@ export class ListingRound {
 
   /**
    * The requests by which all partitions get the answers that they still want. Slow hosts are asked last. But if a single answer
-   * decides, a slow host is better than one that was away, which may lack writes.
+   * decides, a slow host is better than one that may lack writes.
    * @param excluded uids of hosts
    * @param isHedge whether the excluded hosts are merely late
    */
@@ -126,7 +126,7 @@ export class ListingRound {
       const missing = group.wanted - this.#count(group, partition)
       if (missing <= 0) return []
       const owners = group.owners[partition]!
-      const isWorse = (host: HostView): boolean => group.wanted === 1 && host.isBack && !owners[0]!.isBack
+      const isWorse = (host: HostView): boolean => group.wanted === 1 && mayLackWrites(host) && !mayLackWrites(owners[0]!)
       const rankOf = (host: HostView): number => 2 * Number(isWorse(host)) + Number(slow.has(host.name))
       return owners
         .filter(host => isReachable(host) && !excluded.has(host.uid) && this.#answerOf(host, partition) === undefined)

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { Readable } from 'node:stream'
 import t from 'tap'
 import { isServingThread } from '../../actors/feed/groups/group-relays.ts'
 import { withMarks } from '../../actors/membership/degraded-hosts.ts'
@@ -95,4 +96,34 @@ t.test('degraded: a host with a slow disk is told to leave → it does', async t
     (await rig.describe('h1')).view.hosts.map(({ name }) => name),
     ['h1', 'h2', 'h3']
   )
+})
+
+async function listedIn(rig: JobRig, bucket: string): Promise<number> {
+  return (await rig.during(Readable.from(rig.store.bucket(bucket).keys()).toArray())).length
+}
+
+t.test('degraded: a clear bypasses a host → it still gets the deletes, so no key is listed once it is calm', async t => {
+  const rig = await new JobRig(5, { workBehaviours: {} }).setUp()
+  const plain = rig.store.bucket('plain')
+  await forAll(rig, key => plain.set(key, 1))
+  setDisks(rig, 500, 'h3')
+  await writeFor(rig, 5_000)
+  t.same(await marksOf(rig), ['h3 disk_slow bypassed'])
+  t.same(await rig.during(plain.clear()), { deleted: keys.length })
+  setDisks(rig, 0, 'h3')
+  rig.wait(20_000)
+  t.same([await marksOf(rig), await listedIn(rig, 'plain')], [[], 0])
+})
+
+t.test('degraded: one host has refused writes, and another is late → a listing does not rely on the first', async t => {
+  const rig = await new JobRig(7, { memoryTableBytesMax: 200_000 }).setUp({ n: 2, w: 1 })
+  rig.wait(20_000)
+  setDisks(rig, hangs, 'h3')
+  await writeFor(rig, 5_000)
+  for (let at = 0; at < 40; at++, rig.wait(50)) await rig.during(rig.store.bucket('load').set(`k${at}`, randomBytes(8_000)))
+  t.same(await marksOf(rig), ['h3 disk_hangs full bypassed'])
+  await forAll(rig, key => rig.store.bucket('orders').set(key, 1))
+  rig.wait(5_000)
+  rig.cluster.network.setLate('h2', 200)
+  t.equal(await listedIn(rig, 'orders'), keys.length)
 })

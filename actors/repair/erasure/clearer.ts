@@ -328,6 +328,8 @@ function listedOwners(terms: Terms, partition: number, self: string): readonly H
   // A host beyond the owners would keep hints for one that is away.
   const needed = view.hosts.length > properties.n ? properties.n : properties.w || quorumOf(view.hosts.length)
   if (order.type !== 'plain' || !isSettled || owners.length < needed) return undefined
+  // A bypassed owner still serves reads. A coordinator sends it the deletes without waiting for it.
+  if (ownersOf(view, partition, properties.n).some(({ isBypassed }) => isBypassed === true)) return undefined
   return owners.filter(({ name }) => name !== self)
 }
 
