@@ -150,14 +150,15 @@ class SlowRun {
     }
   }
 
-  /** A host whose disk was never slow is not marked. Unless it is the late one, no healthy host considers it down. */
+  /** A host is marked only for a fault that it has had. Unless it is the late one, no healthy host considers it down. */
   async #checkView(host: string): Promise<void> {
     const { ill, slowDisks } = this.#faults
     const view = await answered(this.#operator.ringOf(host))
     if (view === undefined) return
     for (const each of [view, ...(view.others ?? [])].flatMap(({ hosts }) => hosts)) {
       if (slowDisks.has(each.name)) continue
-      if (each.degraded !== undefined)
+      const isLate = each.name === ill && this.#scenario.episodes.some(({ fault }) => fault === 'late-host')
+      if (each.degraded !== undefined && !(isLate && each.degraded.cause === 'network_slow'))
         this.#world.report(promised.innocence, undefined, `${host} considers ${each.name} degraded`)
       if (each.state === 'down' && each.name !== ill && host !== ill)
         this.#world.report(promised.innocence, undefined, `${host} considers ${each.name} down`)
