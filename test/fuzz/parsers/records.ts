@@ -1,4 +1,6 @@
-import { crc32 } from 'node:zlib'
+import { crc32, deflateRawSync } from 'node:zlib'
+import { PagePacker, unpack as unpackPage } from '../../../actors/coordinator/datacenters/record-page.ts'
+import { MalformedFrame } from '../../../bus/encoding/reader.ts'
 import { decodeParcel, encodeParcel } from '../../../actors/vnode/moves/parcel.ts'
 import assert from 'node:assert/strict'
 import { decodeFloor, encodeFloor } from '../../../actors/ring/floor-codec.ts'
@@ -108,6 +110,17 @@ export const recordParsers: readonly FuzzedParser[] = [
       return copy
     },
     call: decodeParcel
+  }),
+  fuzzed<Buffer>({
+    name: 'pages for another datacenter',
+    covers: ['actors/coordinator/datacenters/record-page.ts'],
+    make: draw => Buffer.from(new PagePacker().pack(draw.list(8, () => ({ key, siblings: draw.bytes(32) }))).records),
+    call(records) {
+      const list = unpackPage({ records, isDeflated: false })
+      if (records.length < 65_536) assert.deepEqual(unpackPage({ records: deflateRawSync(records), isDeflated: true }), list)
+      return list
+    },
+    refusals: [MalformedFrame]
   }),
   fuzzed<Buffer>({
     name: 'Merkle trees',
