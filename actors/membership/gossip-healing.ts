@@ -131,7 +131,8 @@ function verdictOf(state: GossipState, { resources }: GossipContext): HealingVer
     return subject && { stands: 'blocked', subject, why: 'a member has a release that cannot heal' }
   }
   const replicaCounts = replicaCountsIn(table, cluster.replicas)
-  return judgeHealing({ members, downMs: healing.downMs, postponedMs: postponedMsOf(state), replicaCounts, promised })
+  const postponedMs = postponedMsOf(state)
+  return judgeHealing({ members, shape: cluster, downMs: healing.downMs, postponedMs, replicaCounts, promised })
 }
 
 /** What operators are told. @returns undefined if there is nothing to heal, and no postponement */

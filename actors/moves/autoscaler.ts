@@ -234,13 +234,13 @@ function judge(state: ScaleState, context: ScaleContext): void {
 /** `decide` waits while a host is down, and healing may wait for a newcomer. This requests one, even at the maximum. */
 function requestReplacement(state: ScaleState, view: RingView, replicaCounts: readonly number[], context: ScaleContext): void {
   if (state.plans.status === undefined) return
-  const { members, healing } = state.plans.status
+  const { members, healing, cluster: shape } = state.plans.status
   const { periodMs, waitMs } = state.settings
   const downMs = new Map(countedIn(members).map(({ uid }) => [uid, (state.downMs.get(uid) ?? -periodMs) + periodMs]))
   state.downMs = downMs
   if (downMs.size === 0) state.nextReplacementMs = 0
   if (healing?.stands !== 'blocked' || context.now() < state.nextReplacementMs) return
-  const dead = hostToReplace({ members, downMs, postponedMs: healing.postponedMs, replicaCounts, promised: undefined })
+  const dead = hostToReplace({ members, shape, downMs, postponedMs: healing.postponedMs, replicaCounts, promised: undefined })
   if (dead === undefined) return
   state.nextReplacementMs = context.now() + waitMs
   state.steps.grow.add()

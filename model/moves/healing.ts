@@ -1,3 +1,5 @@
+import type { RingOptions } from '../ring/ring.ts'
+import { type Inheritance, inheritanceOf } from './inheritance.ts'
 import { isOwner } from './lost-hosts.ts'
 import { type DiskUse, isDoubted, isGone, type Member, type Postponement, successorOf } from '../membership/membership.ts'
 import { namedIn, planIn } from './plan.ts'
@@ -18,6 +20,7 @@ import type { StagedChange } from './staged-plan.ts'
 export interface HealingFacts {
   /** The rows of its datacenter. */
   readonly members: readonly Member[]
+  readonly shape: RingOptions
   /** For how long it has counted each member of `countedIn`, by uid. */
   readonly downMs: ReadonlyMap<number, number>
   /** What is left of an operator's postponement. */
@@ -144,7 +147,7 @@ function whoMayHaveEnded(subject: Member, promised: Promised, members: readonly 
 }
 
 /** @returns the change that takes the subject out, or why there is none */
-function changeFor(subject: Member, { members, replicaCounts }: HealingFacts, isDue: boolean): StagedChange | string {
+function changeFor(subject: Member, { members, replicaCounts, shape }: HealingFacts, isDue: boolean): StagedChange | string {
   const { uid, name, zone } = subject
   if (!isOwner(subject, members)) return { kind: 'remove', uid }
   if (replicaCounts.includes(1)) return `a bucket has n = 1, so ${name} has the only copy of some keys`
@@ -152,10 +155,9 @@ function changeFor(subject: Member, { members, replicaCounts }: HealingFacts, is
   const others = runningOwnersOf(members)
   const neighbours = others.filter(other => other.zone === zone)
   const zones = new Set(others.map(other => other.zone)).size
-  // If each zone has a replica of every partition, the partitions stay in their zone.
-  const heirs = zones <= needed && neighbours.length > 0 ? neighbours : others
-  const weight = heirs.reduce((sum, heir) => sum + heir.weight, 0)
-  const bytes = (heirs.reduce((sum, { healing }) => sum + (healing?.disk?.dataBytes ?? 0), 0) * subject.weight) / weight
+  const { owned, gained } = inheritanceOf(subject, members, shape)
+  const replicaBytes = replicaBytesOf(others, owned)
+  const bytes = replicaBytes * (owned.get(name) ?? 0)
   const newcomers = newcomersFor(subject, members)
   const newcomer = newcomers.find(({ healing }) => hasRoom(healing?.disk, bytes, isDue))
   if (newcomer !== undefined) return { kind: 'replace', uid: newcomer.uid, replaced: uid, isDead: true }
@@ -165,8 +167,17 @@ function changeFor(subject: Member, { members, replicaCounts }: HealingFacts, is
       : 'no newcomer can replace a host that is leaving'
   if (others.length < needed) return `${others.length} hosts are too few for ${needed} replicas, and ${lack}`
   if (neighbours.length === 0 && zones < needed) return `its whole zone is away, and ${lack}`
-  const full = heirs.filter(heir => !hasRoom(heir.healing?.disk, (bytes * heir.weight) / weight, isDue))
+  const full = others.filter(
+    heir => gained.has(heir.name) && !hasRoom(heir.healing?.disk, replicaBytes * gained.get(heir.name)!, isDue)
+  )
   return full.length > 0 ? `there is too little room on ${namesOf(full)}, and ${lack}` : { kind: 'remove', uid }
+}
+
+/** Mean size of a partition's replica at the hosts that have measured their disks. */
+function replicaBytesOf(hosts: readonly Member[], owned: Inheritance['owned']): number {
+  const measured = hosts.filter(({ healing }) => healing?.disk !== undefined)
+  const replicas = measured.reduce((sum, { name }) => sum + (owned.get(name) ?? 0), 0)
+  return measured.reduce((sum, { healing }) => sum + healing!.disk!.dataBytes, 0) / Math.max(1, replicas)
 }
 
 /** A host has until healing is due to measure its disk. */

@@ -3,10 +3,12 @@ import { type HealingFacts, judgeHealing } from '../../model/moves/healing.ts'
 import { barredOf } from '../../model/moves/lost-hosts.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { changesOf, membershipEpoch } from '../../model/moves/ring-change.ts'
+import { ringOf } from '../../model/ring/ring.ts'
 import { newHost } from './members.ts'
 
 type Row = Partial<Member>
 
+const shape = { partitions: 256, replicas: 3 } as const
 const down: Row = { state: 'down' }
 const newcomer: Row = { state: 'joining', standing: 'joining', isWaiting: true }
 const disk = (roomBytes: number): Row => ({ healing: { afterMs: 100, disk: { dataBytes: 600, roomBytes } } })
@@ -18,7 +20,7 @@ const hostsOf = (rows: readonly Row[]): Member[] =>
 function judged(rows: readonly Row[], more: Partial<HealingFacts> = {}): string | undefined {
   const hosts = hostsOf(rows)
   const members = hosts.map(host => ({ ...host, seen: membershipEpoch(hosts) }))
-  const facts = { members, downMs: new Map([[1, 40]]), postponedMs: 0, replicaCounts: [3], promised: undefined }
+  const facts = { members, shape, downMs: new Map([[1, 40]]), postponedMs: 0, replicaCounts: [3], promised: undefined }
   const verdict = judgeHealing({ ...facts, ...more })
   if (verdict?.stands !== 'waiting') return verdict?.stands === 'blocked' ? verdict.why : verdict?.stands
   return `${verdict.keeper.name}: ${verdict.change.kind} h${verdict.change.uid} in ${verdict.leftMs}`
@@ -46,14 +48,38 @@ t.test('healing: the last host of a zone → only by a newcomer of that zone, un
 })
 
 t.test('healing: disks → each host that gains data needs room for it', async t => {
-  t.equal(judged([down, disk(301), disk(301), disk(301)]), 'h2: remove h1 in 60')
-  t.match(judged([down, disk(301), disk(299), disk(301)]), 'too little room on h3,')
-  t.match(judged(inZones('aabbcc').map(row => ({ ...row, ...disk(800) }))), 'too little room on h2,')
+  t.equal(judged([down, disk(400), disk(400), disk(400)]), 'h2: remove h1 in 60')
+  t.match(judged([down, disk(400), disk(200), disk(400)]), 'too little room on h3,')
+  t.match(judged(inZones('aabbcc').map(row => ({ ...row, ...disk(700) }))), 'too little room on h2,')
   t.match(judged([down, disk(0), disk(0), { ...newcomer, ...disk(800) }]), 'no newcomer that reports enough room')
   t.equal(judged([down, disk(0), disk(0), newcomer]), 'h2: replace h4 in 60')
   t.match(judged([down, disk(0), disk(0), newcomer], { downMs: new Map([[1, 100]]) }), 'no newcomer that reports enough room')
   t.equal(judged([down, disk(0), disk(0), { ...newcomer, ...disk(1_000) }]), 'h2: replace h4 in 60')
 })
+
+t.test(
+  'healing: hosts gain unequal shares → each needs room for its own, and a full one that gains nothing is no obstacle',
+  async t => {
+    for (const rows of [[down, { weight: 20 }, {}, {}, {}], inZones('aaaaaaa'), inZones('aabbccdd')]) {
+      const hosts = hostsOf(rows)
+      const [before, after] = [ringOf(hosts, shape).owners, ringOf(hosts.slice(1), shape).owners]
+      const gainOf = (name: string) => after.filter((own, at) => own.includes(name) && !before[at]!.includes(name)).length
+      const withShort = (short: string) =>
+        hosts.map(({ name }, at): Row => {
+          const dataBytes = 100 * before.filter(own => own.includes(name)).length
+          return {
+            ...rows[at],
+            healing: { afterMs: 100, disk: { dataBytes, roomBytes: (name === short ? 149 : 151) * gainOf(name) } }
+          }
+        })
+      for (const { name } of hosts.slice(1))
+        t.equal(
+          judged(withShort(name))?.split(', and')[0],
+          gainOf(name) === 0 ? 'h2: remove h1 in 60' : `there is too little room on ${name}`
+        )
+    }
+  }
+)
 
 t.test('healing: the host may have ended its own change unseen → blocked, except for a leave', async t => {
   const promised = { subject: 1, ticket: 1, announced: [[1, 1] as const] }
