@@ -65,6 +65,7 @@ export function begin(
     coordinator: undefined,
     retries: 0,
     isStuck: false,
+    attemptMs: 0,
     sentMs: context.recently(),
     ahead: state.pending.size,
     request,
@@ -111,7 +112,9 @@ function attempt(state: State, pending: Pending, coordinator: CoordinatorHandle,
   if (pending.correlation !== 0) state.pending.delete(pending.correlation)
   pending.correlation = nextCorrelation(state)
   state.pending.set(pending.correlation, pending)
+  pending.attemptMs = context.recently()
   coordinator.leaves(state.turn)
+  coordinator.asked(pending.attemptMs)
   context.send(coordinator.to as Ref<StoreRequest>, requestOf(pending, context), leftMs, pending.trace?.traceparent)
   if (!state.isTicking) context.after(tickMs, { kind: 'tick' })
   state.isTicking = true
@@ -198,6 +201,7 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
     return retry(state, pending, causeOfRefusal(message), message.fault, context)
   }
   const nowMs = context.recently()
+  pending.coordinator.took(nowMs - pending.attemptMs, nowMs)
   state.intake.answered(nowMs - pending.sentMs, pending.ahead, nowMs)
   state.retries.succeeded()
   const noted = noteInSession(state, pending, message)

@@ -72,6 +72,8 @@ export interface Pending {
   /** Undefined between attempts. */
   coordinator: CoordinatorHandle | undefined
   retries: number
+  /** When its latest attempt was sent. */
+  attemptMs: number
   /** When the door let it in, and how many were in flight then. */
   readonly sentMs: number
   readonly ahead: number

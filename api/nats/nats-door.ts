@@ -72,7 +72,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
         )
       case 'ring':
         if (isOutdated(message.view, state.routes?.view)) return
-        state.routes = new Routes(message.view, state.routes, context.host)
+        state.routes = new Routes(message.view, state.routes, { host: context.host, wallMs: () => context.wallMs() })
         state.ringBytes = undefined
         state.table = message.table
         // While this host starts, its relay passes requests on to those that serve.

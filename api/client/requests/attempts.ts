@@ -161,7 +161,8 @@ export class Attempts {
   }
 
   setView(view: RingView): void {
-    this.routes = new Routes(view, this.routes, this.#options.preferredHost, this.#options.zone)
+    const { preferredHost: host, zone, clock } = this.#options
+    this.routes = new Routes(view, this.routes, host === undefined ? undefined : { host, wallMs: () => clock.wallMs() }, zone)
     this.#staleMs = Math.min(this.#staleMs, staleMsMin)
   }
 

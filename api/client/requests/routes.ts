@@ -13,6 +13,7 @@ import {
 import { refTo, threadAddressOf, type Ref, type ThreadAddress } from '../../../bus/bus.ts'
 import { bucketOf, lockBucket, partitionOf } from '../../../model/key.ts'
 import { SlowStart } from '../../../model/load/slow-start.ts'
+import { Contacts } from './contacts.ts'
 import { isLost } from './retry-policy.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { wireOfAll, wireOfSetsAndLocks } from '../../../model/wire-version.ts'
@@ -68,7 +69,7 @@ export class CoordinatorHandle {
   lastFlush = 0
   /** Number of requests in that flush. */
   #together = 0
-  /** Requests that await its answer. Only the NATS door counts them; clients measure delays instead. */
+  /** Requests that await its answer. Only the NATS door counts them. */
   backlog = 0
   /**
    * Whether it accepts several questions in one message, according to its replies. A restart may bring back an earlier release.
@@ -113,6 +114,10 @@ export class CoordinatorHandle {
   /** Whether that flush, or a later one, has a batch for it that is not full. */
   hasRoom(flush: number): boolean {
     return this.lastFlush >= flush && this.#together < togetherMax
+  }
+
+  isFull(flush: number): boolean {
+    return this.lastFlush >= flush && this.#together >= togetherMax
   }
 
   /** Avoid it for a while, since it did not answer. Requests that fail together count once. */
@@ -224,6 +229,13 @@ export function isConditional(
   return request.kind !== 'get' && (request.ifMatch !== '' || (request.kind === 'put' && request.mode === 'create'))
 }
 
+/** Where a door runs. */
+interface Home {
+  /** It is asked first for the partitions that it owns. */
+  readonly host: string
+  readonly wallMs: () => number
+}
+
 /** Chooses the coordinator for a key, according to one view of the ring. Every door routes with it. */
 export class Routes {
   readonly view: RingView
@@ -233,18 +245,21 @@ export class Routes {
   readonly #byPartition: (readonly CoordinatorHandle[] | undefined)[]
   readonly #preferredHost: string | undefined
   readonly #zone: string | undefined
+  readonly #contacts: Contacts | undefined
+  readonly #ownThreads: CoordinatorHandle[] = []
   #turn = 0
 
   /**
    * @param before the routes of an earlier view: what is known of its coordinators is kept
-   * @param preferredHost host that is asked first for the partitions that it owns
+   * @param home undefined for a client outside the hosts
    * @param zone the client's zone, whose owners are preferred
    */
-  constructor(view: RingView, before: Routes | undefined, preferredHost: string | undefined, zone?: string) {
+  constructor(view: RingView, before: Routes | undefined, home: Home | undefined, zone?: string) {
     this.#zone = zone
     this.view = view
     this.#wire = wireOfAll(hostsOfAll(view))
-    this.#preferredHost = preferredHost
+    this.#preferredHost = home?.host
+    this.#contacts = home && new Contacts(view, home.host, home.wallMs)
     this.#byPartition = new Array<readonly CoordinatorHandle[] | undefined>(view.partitions).fill(undefined)
     this.#coordinators = new Map()
     const started = newlyServing(before?.view, view)
@@ -263,6 +278,7 @@ export class Routes {
         const handle = known ?? fresh
         if (started.includes(host.name)) handle.start = new SlowStart()
         this.#coordinators.set(fresh.thread, handle)
+        if (host.name === home?.host) this.#ownThreads.push(handle)
       }
     }
     if (before === undefined) return
@@ -302,7 +318,7 @@ export class Routes {
 
   /**
    * @param position of the key in the ring
-   * @param inOrder true: pick the first owner that can be asked; false: the owners take turns
+   * @param inOrder true: pick the first owner that can be asked; false: a door prefers its contact, or else the owners take turns
    * @param failed the coordinator that failed this request: asked again only if there is no other
    * @param flush number of the next flush: hosts that get a batch with it are preferred
    * @returns an owner in good standing that is not slow; else any reachable owner, then any reachable host; undefined if there is none
@@ -328,9 +344,12 @@ export class Routes {
       const near = this.#ownerInZone(owners, Number.isFinite(flush) ? flush : 0, slowMs, nowMs, failed)
       if (near !== undefined) return near
       backlogMax = backlogMaxAmong(owners)
+      const contact = this.#contactAt(position, slowMs, backlogMax, nowMs, failed)
+      if (contact?.hasRoom(flush) === true && contact.takesShare(nowMs)) return contact
       for (const owner of owners)
         if (owner.hasRoom(flush) && owner !== failed && owner.isQuick(slowMs, nowMs, backlogMax) && owner.takesShare(nowMs))
           return owner
+      if (contact?.isFull(flush) === false && contact.takesShare(nowMs)) return contact
       this.#turn = (this.#turn + 1) & 0xffff
       turn = this.#turn
     }
@@ -385,6 +404,26 @@ export class Routes {
   anotherOwner(position: number, asked: readonly CoordinatorHandle[]): CoordinatorHandle | undefined {
     const owners = this.#ownersAt(position)
     return owners.find(owner => owner.isInGoodStanding && !asked.includes(owner))
+  }
+
+  /**
+   * The door's contact, unless it is slow or behind. The other owners get no requests from here, and so look idle however busy they
+   * are. So the contact may be a full batch further behind, and its delay is also compared with that of the door's own host.
+   */
+  #contactAt(
+    position: number,
+    slowMs: number,
+    backlogMax: number,
+    nowMs: number,
+    failed: CoordinatorHandle | undefined
+  ): CoordinatorHandle | undefined {
+    const partition = partitionOf(position, this.view.partitions)
+    const place = this.#contacts?.placeIn(partition)
+    const contact = place === undefined ? undefined : this.#ownersAt(position)[place]
+    if (contact === undefined || contact === failed) return undefined
+    const own = this.#ownThreads[partition % this.#ownThreads.length]
+    const limitMs = own?.isInGoodStanding === true ? Math.max(slowMs, slowMsBeside(own.delayMs(nowMs))) : slowMs
+    return contact.isQuick(limitMs, nowMs, backlogMax + togetherMax) ? contact : undefined
   }
 
   /** An owner in the client's zone that takes a request and is not slow. @param turn chooses among several */
