@@ -9,7 +9,7 @@ import { reachTroubles } from '../reach/reach-words.ts'
 import { type Finding, ranked } from './finding.ts'
 import { machineFindings } from './machine-findings.ts'
 import { type ProgramFacts, programFindings } from './program-findings.ts'
-import { bucketFindings, isAway, isUp, lostFindings, riskFindings } from './quorum-findings.ts'
+import { bucketFindings, isAway, isUp, lostFindings, riskFindings, zoneFindings } from './quorum-findings.ts'
 import { settingFindings } from './setting-findings.ts'
 
 /**
@@ -48,6 +48,7 @@ export function clusterFindings(
     ...lost,
     ...awayFindings(about, silent),
     ...riskFindings(ring, about.hosts),
+    ...zoneFindings(ring, about.hosts),
     ...readyFindings(about),
     ...reachFindings(reach, checkup?.hosts ?? [], nowMs),
     ...versionFindings(about),

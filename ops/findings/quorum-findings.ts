@@ -48,6 +48,25 @@ export function riskFindings(ring: RingShown, hosts: readonly HostShown[]): Find
   ]
 }
 
+/**
+ * Zones whose outage would leave partitions without a quorum, if the ring has several zones. With fewer than three replicas, a
+ * single host does that, which `riskFindings` reports.
+ */
+export function zoneFindings({ owners }: RingShown, hosts: readonly HostShown[]): Finding[] {
+  const zoneOf = new Map(hosts.filter(({ partitions }) => partitions > 0).map(({ name, zone }) => [name, zone]))
+  const zones = [...new Set(owners.flat().flatMap(name => zoneOf.get(name) ?? []))].sort()
+  if (zones.length < 2) return []
+  return zones.flatMap((zone): Finding[] => {
+    const held = owners.filter(
+      own => own.length >= 3 && own.filter(name => zoneOf.get(name) !== zone).length < quorumOf(own.length)
+    )
+    if (held.length === 0) return []
+    const detail = `${held.length} of ${counted(owners.length, 'partition')} lose their quorum if zone ${zone} fails`
+    const remedy = `add hosts in ${zones.length === 2 ? 'a third' : 'another'} zone`
+    return [{ severity: 'warning', code: 'zone_quorum', hosts: [], detail, remedy }]
+  })
+}
+
 /** Buckets whose properties ask for more hosts than there are. */
 export function bucketFindings({ defaults, buckets }: CheckupShown, hosts: readonly HostShown[], ring: RingShown): Finding[] {
   // Only this datacenter's hosts count: they are the ones that own partitions in its ring.

@@ -100,6 +100,20 @@ const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
     },
     ['warning quorum_at_risk']
   ],
+  ['one host in a second zone', { hosts: { d: { zone: 'y' } } }, ['warning zone_quorum']],
+  ['two equal zones', { hosts: { c: { zone: 'y' }, d: { zone: 'y' } } }, ['warning zone_quorum', 'warning zone_quorum']],
+  [
+    'a replica in each of three zones',
+    {
+      hosts: { b: { zone: 'y' }, c: { zone: 'z' } },
+      owners: [
+        ['a', 'b', 'c'],
+        ['b', 'c', 'd']
+      ]
+    },
+    []
+  ],
+  ['another datacenter has another zone', { hosts: { d: { dc: 'dc2', zone: 'y' } }, owners: [['a', 'b', 'c']] }, []],
   ['a clock is 90 s ahead', { hosts: { c: { clock_offset_ms: 90_000 } } }, ['problem clock_apart c']],
   ['two releases', { hosts: { d: { version: '1.1.0' } } }, ['warning releases']],
   ['no common wire version', { hosts: { d: { version: '3.0.0' } }, wire: null }, ['problem wire_version']],
