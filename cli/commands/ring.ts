@@ -1,6 +1,8 @@
 import type { Command } from 'commander'
 import { percentOf } from '../../api/wording.ts'
+import { matesOf } from '../../model/ring/mates.ts'
 import type { RingShown } from '../../ops/cluster/cluster.ts'
+import { matesShown, matesText } from '../../ops/cluster/mates-text.ts'
 import { describeRing } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
@@ -17,7 +19,7 @@ export function define(command: Command, terminal: Terminal): void {
     withCluster(terminal, flags, async cluster => {
       const ring = await describeRing(cluster, flags.timeout)
       if (flags.json === true) {
-        await terminal.output.write(jsonLine(cluster, ring))
+        await terminal.output.write(jsonLine(cluster, { ...ring, mates: Object.fromEntries(matesOf(ring.owners)) }))
       } else {
         const head = `epoch ${ring.epoch}, ${ring.partitions} partitions, ${ring.replicas} replicas each\n\n`
         await terminal.output.write(
@@ -49,8 +51,16 @@ function shareTable({ output }: Terminal, { owners }: RingShown): Promise<string
       total += 1
     }
   }
+  const mates = matesOf(owners)
   const rows = [...shares]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([host, { replicas, first }]) => [host, replicas, percentOf(replicas / total), first, percentOf(first / owners.length)])
-  return tableOf(output, ['HOST', 'REPLICAS', 'SHARE', 'FIRST', 'SHARE'], rows)
+    .map(([host, { replicas, first }]) => [
+      host,
+      replicas,
+      percentOf(replicas / total),
+      first,
+      percentOf(first / owners.length),
+      matesText(matesShown(mates.get(host)))
+    ])
+  return tableOf(output, ['HOST', 'REPLICAS', 'SHARE', 'FIRST', 'SHARE', 'SHARES DATA WITH'], rows)
 }

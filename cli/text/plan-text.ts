@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { bytesText, counted, percentOf, printable, durationText } from '../../api/wording.ts'
+import { matesText } from '../../ops/cluster/mates-text.ts'
 import type { AdminRequest } from '../../ops/operations.ts'
 import { healingText } from '../../ops/plans/healing-text.ts'
 import type { HealingShown, Outlook, PlanBrief, PlanShown } from '../../ops/plans/plan.ts'
@@ -102,6 +103,7 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
     percentOf(load.share_before),
     percentOf(load.share_after)
   ])
+  const mates = plan.loads.flatMap(mateRows)
   const margin = plan.quorum_margin
   const marginText = `${counted(margin, 'replica')} beyond a quorum at the worst moment`
   const lines = [
@@ -109,6 +111,7 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
     '',
     await tableOf(output, ['CHANGE', 'STANDS', 'REPLICAS', 'BYTES', 'TIME', 'MARGIN'], steps),
     await tableOf(output, ['HOST', 'REPLICAS', 'AFTER', 'SHARE', 'AFTER'], loads),
+    ...(mates.length === 0 ? [] : [await tableOf(output, ['HOST', 'WHEN', 'SHARES DATA WITH'], mates)]),
     labelled(
       output,
       'to move   ',
@@ -131,6 +134,17 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
     ...(plan.state === 'staged' ? ['', 'Run carillon commit to carry it out, or carillon abort to drop it.'] : [])
   ]
   await output.write(`${lines.join('\n')}\n`)
+}
+
+function mateRows({ host, mates_before: before, mates_after: after }: PlanShown['loads'][number]): string[][] {
+  if (before === undefined || after === undefined) return []
+  const [now, then] = [matesText(before), matesText(after)]
+  return now === then
+    ? [[host, 'now and after', now]]
+    : [
+        [host, 'now', now],
+        [host, 'after', then]
+      ]
 }
 
 /** A change as text: `leave host-2`. */

@@ -1,4 +1,6 @@
+import { groupedBy } from '../../model/grouping.ts'
 import { quorumOf } from '../../model/quorum.ts'
+import { matesOf } from '../../model/ring/mates.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { MoveShown } from '../../ops/plans/moves.ts'
 import type { Level } from './attention.ts'
@@ -30,6 +32,23 @@ export function ringFacts(owners: Owners, reachable: ReadonlySet<string>): (read
     const count = levels.filter(each => each === level).length
     return count === 0 ? [] : [[level, `${counted(count, 'partition')} ${words[level][count === 1 ? 0 : 1]}`] as const]
   })
+}
+
+/** Either hosts that all share data with each other and with no others, or one host and its mates. */
+export interface Sharing {
+  readonly hosts: readonly string[]
+  readonly others: readonly string[]
+}
+
+/** Hosts without mates are left out. */
+export function sharingOf(owners: Owners): Sharing[] {
+  const sharing = [...matesOf(owners)].filter(([, mates]) => mates.length > 0)
+  const circles = groupedBy(sharing, ([host, mates]) => JSON.stringify([host, ...mates].sort()))
+  return [...circles.values()].flatMap((circle): Sharing | Sharing[] =>
+    circle.every(([, mates]) => mates.length === circle.length - 1)
+      ? { hosts: circle.map(([host]) => host), others: [] }
+      : circle.map(([host, others]) => ({ hosts: [host], others }))
+  )
 }
 
 export function movesText(moves: readonly MoveShown[]): string {

@@ -11,6 +11,7 @@ import { post } from '../requests.ts'
 import { Tile } from './card.tsx'
 import { ConfirmButton } from './confirm-button.tsx'
 import { HostName } from './host-name.tsx'
+import { MatesView } from './mates-view.tsx'
 import { useRing } from './ring-view.tsx'
 import { Ring } from './ring.tsx'
 import { type SortedColumn, SortedTable } from './table.tsx'
@@ -110,11 +111,15 @@ function BeforeAndAfter({ plan: { owners_after: after }, cluster, moves }: PlanP
         <Ring label="The ring now" owners={before} reachable={reachable} moves={movesBetween(before, after, moves)} />
         <figcaption>
           Now <small>Marks inside show new owners, and grow once copied.</small>
+          <MatesView owners={before} />
         </figcaption>
       </figure>
       <figure>
         <Ring label="The ring after the plan" owners={after} reachable={reachable} />
-        <figcaption>After the plan</figcaption>
+        <figcaption>
+          After the plan
+          <MatesView owners={after} />
+        </figcaption>
       </figure>
     </>
   )

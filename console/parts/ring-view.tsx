@@ -12,6 +12,7 @@ import { useRights } from '../rights.ts'
 import { hashOfKey } from '../route.ts'
 import { Card } from './card.tsx'
 import { HostName, HostNames, useHostColour } from './host-name.tsx'
+import { MatesView } from './mates-view.tsx'
 import { Badge, Failure, PollNote } from './notes.tsx'
 import { Ring } from './ring.tsx'
 import { useFirstOf } from './table.tsx'
@@ -55,6 +56,7 @@ export function RingView({ cluster }: { readonly cluster: ClusterShown }) {
   const owners = ring.value?.owners ?? []
   const reachable = reachableHosts(cluster)
   const drawn = new Set([...owners.flat(), ...moving.moves.map(({ host }) => host)])
+  const highlighted = chosen !== undefined && drawn.has(chosen) ? chosen : undefined
   const dc = cluster.datacenters.length > 1 ? cluster.hosts.find(({ name }) => drawn.has(name))?.dc : undefined
   const order = (
     <div class="switch" role="group" aria-label="Order of partitions">
@@ -76,7 +78,7 @@ export function RingView({ cluster }: { readonly cluster: ClusterShown }) {
             reachable={reachable}
             moves={moving.moves}
             isByNumber={isByNumber}
-            chosen={chosen !== undefined && drawn.has(chosen) ? chosen : undefined}
+            chosen={highlighted}
             marked={lookup.place?.partition}
           />
           <div>
@@ -89,6 +91,7 @@ export function RingView({ cluster }: { readonly cluster: ClusterShown }) {
             </ul>
             <MoveProgress {...moving} />
             <Legend hosts={drawn} reachable={reachable} chosen={chosen} choose={choose} />
+            <MatesView owners={owners} chosen={highlighted} />
             <small>
               Each slice is a partition and each band one of its owners, the first outermost.
               {[...drawn].some(name => !reachable.has(name)) && ' Marks outside show partitions that lack replicas.'}

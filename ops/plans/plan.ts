@@ -9,9 +9,11 @@ import type { Member } from '../../model/membership/membership.ts'
 import { planIn, type Progress, progressOf, turnsOf } from '../../model/moves/plan.ts'
 import { type Gain, type Preview, previewOf } from '../../model/moves/plan-preview.ts'
 import type { StagedChange } from '../../model/moves/staged-plan.ts'
+import { matesOf } from '../../model/ring/mates.ts'
 import { isWholeNumber } from '../../model/value-checks.ts'
 import { durationMsOf } from '../age-text.ts'
 import { type PartitionSize, sizesOf } from '../buckets/partition-sizes.ts'
+import { type MatesShown, matesShown } from '../cluster/mates-text.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { checkMembers, type Members } from '../../api/request-members.ts'
@@ -82,6 +84,9 @@ export interface PlanShown extends PlanBrief {
     readonly replicas_after: number
     readonly share_before: number
     readonly share_after: number
+    /** The hosts with which it shares data. Hosts of 0.5.0 do not report them. */
+    readonly mates_before?: MatesShown
+    readonly mates_after?: MatesShown
   }[]
   /** Preference list of each partition after the plan. Hosts of an earlier release do not report it. */
   readonly owners_after?: readonly (readonly string[])[]
@@ -255,6 +260,7 @@ function figuresOf(
       ring.owners.reduce((sum, own) => sum + own.length, 0)
     )
   const [allBefore, allAfter] = [total(before), total(after)]
+  const [matesBefore, matesAfter] = [matesOf(before.owners), matesOf(after.owners)]
   const round = (share: number) => Math.round(share * 10_000) / 10_000
   return {
     loads: loads.map(load => ({
@@ -262,7 +268,9 @@ function figuresOf(
       replicas_before: load.before,
       replicas_after: load.after,
       share_before: round(load.before / allBefore),
-      share_after: round(load.after / allAfter)
+      share_after: round(load.after / allAfter),
+      mates_before: matesShown(matesBefore.get(load.host)),
+      mates_after: matesShown(matesAfter.get(load.host))
     })),
     owners_after: after.owners,
     steps: shown,

@@ -14,6 +14,7 @@ export const ringSteps: Steps = {
       await visit(page, 'Overview')
       const ring = ringIn(page)
       await ring.getByText('32 partitions have all their replicas').waitFor()
+      await ring.getByText('host-1, host-2, host-3 share data with each other.').waitFor()
       const { owners } = (await (await api('GET', 'ring')).json()) as RingShown
       const pointsAt = (partition: number) =>
         ring.locator(`[aria-valuetext="Partition ${partition}: ${owners[partition]!.join(', ')}"]`).waitFor()
@@ -142,6 +143,11 @@ export const ringSteps: Steps = {
       await page
         .getByRole('group', { name: 'Data to move' })
         .getByText(/[KM]iB$/)
+        .waitFor()
+      await page
+        .getByRole('figure')
+        .filter({ hasText: 'After the plan' })
+        .getByText(/host-4 shares? data/)
         .waitFor()
       // At this rate, the join stays unfinished for minutes.
       t.ok((await api('POST', 'plan/throttle', { bytes_per_second: 2_048 })).ok)

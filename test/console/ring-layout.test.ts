@@ -7,6 +7,7 @@ import {
   pointAt,
   ringFacts,
   sectorsOf,
+  sharingOf,
   slotAt
 } from '../../console/model/ring-layout.ts'
 
@@ -48,4 +49,12 @@ t.test('1,024 slots → a point in the middle of each is found in that slot, and
   })
   t.strictSame(found, slots)
   t.equal(arcsOf([0], 1_024, 100), 'M-0.10 -100.00A100 100 0 0 1 0.71 -100.00')
+})
+
+t.test('sharing: a whole team → one line; other hosts → a line each, with the closest mate first', async t => {
+  const lines = sharingOf(['cab', 'bca', 'de', 'df', 'fd', 'g'].map(own => own.split('')))
+  t.same(
+    lines.map(({ hosts, others }) => `${hosts.join('')}:${others.join('')}`),
+    ['abc:', 'd:fe', 'e:d', 'f:d']
+  )
 })
