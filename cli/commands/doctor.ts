@@ -17,6 +17,7 @@ whether one could.
 
   CHECKED       PROBLEM                                        WARNING
   partitions    no quorum, or none if one more host fails      the same, although all hosts are up
+  zones                                                        no quorum if one of several zones fails
   hosts         down, silent, not ready, or cut off            slow; waiting for a plan; no direct links
   versions      no common wire version                         different releases; an outdated nats-server
   clocks        more than 500 ms apart
