@@ -184,6 +184,7 @@ function resourcesOf(
     birthShape: {
       partitions: host.partitions,
       replicas: host.replicas,
+      placement: 'spread',
       ...(host.foundingHosts > 1 ? { foundingHosts: host.foundingHosts } : {})
     },
     joins: host.join.length > 0 || host.gatewayJoin.length > 0,

@@ -21,6 +21,7 @@ export function takeRingEvent(state: GossipState, event: RingEvent, context: Gos
     own: before,
     nowMs: context.now(),
     replicaCounts: replicaCountsIn(state.table, state.cluster?.replicas ?? 0),
+    seating: state.cluster,
     isHealingPostponed: postponedMsOf(state) > 0,
     isClosed: before.closing !== '' && hasSettled(state, before.closing, context),
     ...viewpointOf(state)

@@ -7,6 +7,7 @@ import type { Brief } from '../../model/membership/member-list.ts'
 import type { HostState, Member } from '../../model/membership/membership.ts'
 import type { Promised } from '../../model/moves/ring-change.ts'
 import type { StagedChange } from '../../model/moves/staged-plan.ts'
+import type { Placement } from '../../model/ring/teams.ts'
 import type { DescribeReach } from './reach-protocol.ts'
 import type { HintsListed, Refused } from '../coordinator/coordinator-protocol.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
@@ -18,6 +19,8 @@ export interface ClusterShape {
   readonly partitions: number
   /** Default N. */
   readonly replicas: number
+  /** Undefined if 0.5.0 or an earlier release has founded the cluster, which means `spread`. */
+  readonly placement: Placement | undefined
   /** Number of founding hosts. Not set if it was not configured, or once a ring has had that many hosts. */
   readonly foundingHosts?: number | undefined
 }

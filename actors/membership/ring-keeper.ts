@@ -128,11 +128,13 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
   const ringAt = (when: 'present' | 'future'): readonly (readonly number[])[] => {
     const uidOf = new Map(ringMembers(takingPart, when).map(member => [member.name, member.uid] as const))
     const indexOf = new Map(hosts.map((host, index) => [host.uid, index] as const))
-    return ringOf(takingPart, { ...shape, when }).owners.map(names => names.map(name => indexOf.get(uidOf.get(name) ?? -1) ?? -1))
+    return ringOf(takingPart, { ...cluster, when }).owners.map(names =>
+      names.map(name => indexOf.get(uidOf.get(name) ?? -1) ?? -1)
+    )
   }
   const displaced = displacedOf(members)
   const otherNames = members === message.members ? [] : otherDatacenters(message.members, dc)
-  state.others = otherNames.map(name => datacenterViewOf(state, name, membersIn(message.members, name), shape))
+  state.others = otherNames.map(name => datacenterViewOf(state, name, membersIn(message.members, name), cluster))
   const gone = members === message.members ? [] : goneDatacenters(message.members)
   const lost = members.filter(member => member.state === 'removed').length
   const barred = barredOf(message.members, epoch)
@@ -208,12 +210,7 @@ function nextRevision(state: KeeperState, { incarnation }: KeeperContext): strin
 }
 
 /** The ring of another datacenter as it is now. Hosts that are joining or leaving there do not matter here. */
-function datacenterViewOf(
-  state: KeeperState,
-  dc: string,
-  members: readonly SeenMember[],
-  shape: Pick<ClusterShape, 'partitions' | 'replicas'>
-): DatacenterView {
+function datacenterViewOf(state: KeeperState, dc: string, members: readonly SeenMember[], shape: ClusterShape): DatacenterView {
   const hosts = members.filter(member => !isGone(member.state)).sort(byName)
   const epoch = membershipEpoch(members)
   const before = state.others.find(other => other.dc === dc)

@@ -24,6 +24,20 @@ export function hasOwnName(member: Member, members: readonly Member[]): boolean 
   return !members.some(({ name, uid, state }) => name === member.name && uid !== member.uid && !isGone(state))
 }
 
+/** Whether a host is new, and takes neither the place of its former self nor that of another host. */
+export function needsSeat(member: Member, members: readonly Member[]): boolean {
+  const holdsPlace = ({ name, standing, state }: Member): boolean =>
+    name === member.name && standing !== 'joining' && !isGone(state)
+  return isNewcomer(member) && member.replaces === undefined && !members.some(holdsPlace)
+}
+
+/** Newcomers fill teams in the order of their tickets. Those of a plan follow by name, so that its preview can tell their teams. */
+export function bySeatingTurn(a: Member, b: Member): number {
+  const turnOf = ({ planned, isWaiting, ticket = 0 }: Member): number =>
+    planned !== undefined || isWaiting === true ? Number.MAX_SAFE_INTEGER : ticket
+  return turnOf(a) - turnOf(b) || (a.name < b.name ? -1 : a.name > b.name ? 1 : a.uid - b.uid)
+}
+
 /** The group that has joined, if this row proves it. */
 export function joinedGroupOf({ standing, joinsWith }: Member): readonly Joiner[] | undefined {
   return standing === 'joining' ? undefined : joinsWith

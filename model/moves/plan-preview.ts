@@ -2,7 +2,9 @@ import { displacedOf, isDoubted, isGone, type Member } from '../membership/membe
 import { afterChange, type KeptPlan, turnsLeft } from './plan.ts'
 import { quorumOf } from '../quorum.ts'
 import { atTurn } from './ring-change.ts'
-import { type Ring, ringOf } from '../ring/ring.ts'
+import { type Ring, ringOf, type RingOptions } from '../ring/ring.ts'
+import { seated } from '../ring/teams.ts'
+import { bySeatingTurn, needsSeat } from './joint-join.ts'
 import type { StagedChange } from './staged-plan.ts'
 
 /** One replica of a partition that a host gains. */
@@ -39,10 +41,7 @@ export interface Preview {
   readonly margin: number
 }
 
-export interface PreviewOptions {
-  readonly partitions: number
-  readonly replicas: number
-}
+export type PreviewOptions = Omit<RingOptions, 'when'>
 
 /** Previews the remaining changes of a plan from the membership rows alone, so that all hosts with the same rows agree. */
 export function previewOf(kept: KeptPlan, members: readonly Member[], options: PreviewOptions): Preview {
@@ -53,7 +52,8 @@ export function previewOf(kept: KeptPlan, members: readonly Member[], options: P
   let least = marginOf(before, reachableHosts)
   const steps: Step[] = []
   for (const [turn, changes] of turnsLeft(kept, members).entries()) {
-    const next = changes.reduce((each, change) => afterChange(change, withNewcomer(change, each, members)), rows)
+    const known = options.placement === 'teams' ? [...seatedJoiners(changes, rows, members, options), ...members] : members
+    const next = changes.reduce((each, change) => afterChange(change, withNewcomer(change, each, known)), rows)
     const after = ringOf(next, options)
     const margin = Math.min(
       marginOf(ring, reachableHosts),
@@ -70,6 +70,17 @@ export function previewOf(kept: KeptPlan, members: readonly Member[], options: P
     ring = after
   }
   return { before, after: ring, loads: loadsOf(before, ring), steps, margin: least }
+}
+
+/** The hosts that join in one turn, with the seats that they will take then. */
+function seatedJoiners(
+  changes: readonly StagedChange[],
+  rows: readonly Member[],
+  members: readonly Member[],
+  options: PreviewOptions
+): Member[] {
+  const joiners = members.filter(member => changes.some(({ kind, uid }) => kind === 'join' && uid === member.uid))
+  return seated(rows, joiners.filter(each => needsSeat(each, members)).sort(bySeatingTurn), options)
 }
 
 function withNewcomer(change: StagedChange, rows: readonly Member[], members: readonly Member[]): readonly Member[] {

@@ -1,14 +1,17 @@
 import { fairShares, zonesOf, type PlacementHost, type Zones } from './fair-share.ts'
-import { hashOfText } from '../hash.ts'
+import { hashOfText, mix32 } from '../hash.ts'
 import { sortLowest } from './lowest.ts'
 import { blockRow, namedRow, seatRows, seatsMax } from './seat-rows.ts'
-import { rowsOfSeat, type SeatRows } from './seat.ts'
+import { markIn, rowsUnder } from './teams.ts'
 
 /** No host holds more than this multiple of its fair share, plus one partition. */
 const loadFactorMax = 1.1
 
 /** Pairs of host and partition to try for each replica in the first pass. That is enough to fill most partitions. */
 const usualTries = 2
+
+/** With teams, all zones use the rows of this seed. */
+const teamSeed = 1
 
 /**
  * Which hosts hold each partition. A pure function of the set of hosts. Loads stay within `loadFactorMax` of the fair shares, and
@@ -22,19 +25,27 @@ const usualTries = 2
  * hosts get their share although no host holds a partition twice.
  * - A cap removes the remaining imbalance. All pairs of host and partition are taken in the order of their scores, skipping full
  * hosts. This is the stable matching of hosts and partitions, so a change spreads only to pairs of higher score.
+ *
+ * With teams, several hosts have the same rows, and so win the same partitions. Lots decide among them.
  * @param hosts ascending by name; each weight above 0
- * @returns for each partition min(replicas, hosts) hosts by index, lowest score first
+ * @returns for each partition min(replicas, hosts) hosts by index, lowest score first, or with teams lowest lot first
  * @see Thaler, Ravishankar: Using Name-Based Mappings to Increase Hit Rates (1998); Rosén: On Sampling with Probability
  * Proportional to Size (1997); Mirrokni, Thorup, Zadimoghaddam: Consistent Hashing with Bounded Loads (SODA 2018)
  */
-export function placementOf(hosts: readonly PlacementHost[], partitions: number, replicas: number): number[][] {
+export function placementOf(
+  hosts: readonly PlacementHost[],
+  partitions: number,
+  replicas: number,
+  hasTeams: boolean
+): number[][] {
   if (hosts.length === 0) return Array.from({ length: partitions }, () => [])
   const shares = fairShares(hosts, partitions, replicas)
-  const placement: Placement = {
+  const placement: Matching = {
     hostCount: hosts.length,
     n: Math.min(replicas, hosts.length),
     zones: zonesOf(hosts),
-    scores: scoresOf(hosts, shares, partitions, Math.min(replicas, hosts.length)),
+    scores: scoresOf(hosts, shares, partitions, Math.min(replicas, hosts.length), hasTeams),
+    lotSeeds: hasTeams ? hosts.map(({ name }) => hashOfText(name)) : undefined,
     capacities: shares.map(share => Math.min(partitions, Math.floor(share * loadFactorMax + 1))),
     loads: new Array<number>(hosts.length).fill(0),
     owners: Array.from({ length: partitions }, () => [])
@@ -44,26 +55,37 @@ export function placementOf(hosts: readonly PlacementHost[], partitions: number,
     while (own.length < placement.n) complete(placement, partition)
     own.sort((a, b) => scoreOf(placement, partition, a) - scoreOf(placement, partition, b) || a - b)
   })
+  // The scores of mates are so close that any change of a share would reorder them.
+  if (hasTeams) placement.owners.forEach((own, partition) => own.sort(byLot(placement, partition)))
   return placement.owners
 }
 
-interface Placement {
+interface Matching {
   readonly hostCount: number
   readonly n: number
   readonly zones: Zones
   /** Indexed by partition × hosts + host. */
   readonly scores: Float64Array
+  /** By host; only with teams. */
+  readonly lotSeeds: readonly number[] | undefined
   readonly capacities: readonly number[]
   readonly loads: number[]
   readonly owners: number[][]
 }
 
-function scoresOf(hosts: readonly PlacementHost[], shares: readonly number[], partitions: number, depth: number): Float64Array {
+function scoresOf(
+  hosts: readonly PlacementHost[],
+  shares: readonly number[],
+  partitions: number,
+  depth: number,
+  hasTeams: boolean
+): Float64Array {
   const count = hosts.length
   const scores = new Float64Array(partitions * count)
-  const rows = rowsOf(hosts, partitions, depth)
+  const rows = rowsOf(hosts, partitions, depth, hasTeams)
   rows.forEach((row, host) => {
-    const chance = shares[host]! / partitions
+    // Equal shares in different zones may differ in their last bits, and mates have to tie.
+    const chance = (hasTeams ? Math.fround(shares[host]!) : shares[host]!) / partitions
     const odds = chance < 1 ? (1 - chance) / chance : 0
     for (let partition = 0; partition < partitions; partition++) {
       const draw = row[partition]!
@@ -73,23 +95,20 @@ function scoresOf(hosts: readonly PlacementHost[], shares: readonly number[], pa
   return scores
 }
 
-function rowsOf(hosts: readonly PlacementHost[], partitions: number, depth: number): Float64Array[] {
-  const ends = new Map<string, number>()
-  for (const host of hosts) {
-    const rows = seatedRows(host)
-    if (rows !== undefined) ends.set(host.zone, Math.max(ends.get(host.zone) ?? 0, rows.first + rows.count))
-  }
-  const rowsIn = new Map([...ends].map(([zone, end]) => [zone, rememberedRows(partitions, depth, hashOfText(zone), end)]))
-  return hosts.map(host => {
-    const rows = seatedRows(host)
-    if (rows === undefined) return namedRow(partitions, hashOfText(host.name))
-    return blockRow(rowsIn.get(host.zone)!.slice(rows.first, rows.first + rows.count))
+function rowsOf(hosts: readonly PlacementHost[], partitions: number, depth: number, hasTeams: boolean): Float64Array[] {
+  const seats = hosts.map(({ seat, zone }) => {
+    const mark = hasTeams ? markIn(hosts, zone) : 'spread'
+    const rows = seat === undefined ? undefined : rowsUnder(mark, seat)
+    if (rows === undefined || rows.first + rows.count > seatsMax) return undefined
+    return { seed: mark === 'spread' ? hashOfText(zone) : teamSeed, first: rows.first, end: rows.first + rows.count }
   })
-}
-
-function seatedRows({ seat }: PlacementHost): SeatRows | undefined {
-  const rows = seat === undefined ? undefined : rowsOfSeat(seat)
-  return rows === undefined || rows.first + rows.count > seatsMax ? undefined : rows
+  const ends = new Map<number, number>()
+  for (const seat of seats) if (seat !== undefined) ends.set(seat.seed, Math.max(ends.get(seat.seed) ?? 0, seat.end))
+  const rowsBy = new Map([...ends].map(([seed, end]) => [seed, rememberedRows(partitions, depth, seed, end)]))
+  return seats.map((seat, host) => {
+    if (seat === undefined) return namedRow(partitions, hashOfText(hosts[host]!.name))
+    return blockRow(rowsBy.get(seat.seed)!.slice(seat.first, seat.end))
+  })
 }
 
 /** Rows never change, so the last few are cached: a host recomputes its ring at each change of the membership. */
@@ -111,7 +130,7 @@ function rememberedRows(partitions: number, depth: number, seed: number, count: 
  * Assigns every pair that fits, lowest score first. The pairs of the lowest scores fill most partitions, so the remaining pairs
  * are sorted only for partitions that still need hosts.
  */
-function fill(placement: Placement): void {
+function fill(placement: Matching): void {
   const { hostCount, n, owners, scores } = placement
   // Score and pair are packed into one double, because sorting plain numbers is ten times as fast as sorting by comparison.
   const pairs = 2 ** Math.ceil(Math.log2(scores.length + 1))
@@ -121,7 +140,8 @@ function fill(placement: Placement): void {
     const score = scores[pair]!
     order[pair] = Math.floor((score / (1 + score)) * grades) * pairs + pair
   }
-  const pairOf = (packed: number): number => packed - Math.floor(packed / pairs) * pairs
+  const turns = turnsOf(placement)
+  const pairOf = (packed: number): number => turns[packed - Math.floor(packed / pairs) * pairs]!
   const first = Math.min(order.length, owners.length * n * usualTries)
   sortLowest(order, first)
   for (const packed of order.subarray(0, first)) assign(placement, pairOf(packed))
@@ -129,7 +149,34 @@ function fill(placement: Placement): void {
   for (const packed of rest.sort()) assign(placement, pairOf(packed))
 }
 
-function assign(placement: Placement, pair: number): void {
+/** For each pair, the pair that takes its turn. Hosts whose scores are all equal swap their turns, to go by their lots. */
+function turnsOf(placement: Matching): Uint32Array {
+  const { hostCount, lotSeeds, owners, scores } = placement
+  const turns = new Uint32Array(scores.length)
+  for (let pair = 0; pair < turns.length; pair++) turns[pair] = pair
+  if (lotSeeds === undefined) return turns
+  const ties = (a: number, b: number): boolean => owners.every((_, at) => scoreOf(placement, at, a) === scoreOf(placement, at, b))
+  const teams: number[][] = []
+  for (let host = 0; host < hostCount; host++) {
+    const mates = teams.find(([first]) => ties(first!, host))
+    if (mates === undefined) teams.push([host])
+    else mates.push(host)
+  }
+  for (const mates of teams) {
+    for (let partition = 0; mates.length > 1 && partition < owners.length; partition++) {
+      const start = partition * hostCount
+      mates.toSorted(byLot(placement, partition)).forEach((host, at) => (turns[start + mates[at]!] = start + host))
+    }
+  }
+  return turns
+}
+
+/** An order of hosts that differs from partition to partition, and does not depend on the other hosts. */
+function byLot({ lotSeeds }: Matching, partition: number): (a: number, b: number) => number {
+  return (a, b) => mix32(lotSeeds![a]!, partition) - mix32(lotSeeds![b]!, partition) || a - b
+}
+
+function assign(placement: Matching, pair: number): void {
   const { capacities, hostCount, loads, n, owners } = placement
   const host = pair % hostCount
   const own = owners[(pair - host) / hostCount]!
@@ -142,7 +189,7 @@ function assign(placement: Placement, pair: number): void {
  * Adds a host to a partition whose remaining candidates are all full. The best candidate takes it and passes one of its other
  * partitions to a host with room. If none can do so, the candidate that exceeds its share least takes it.
  */
-function complete(placement: Placement, partition: number): void {
+function complete(placement: Matching, partition: number): void {
   const { capacities, hostCount, loads, owners } = placement
   const own = owners[partition]!
   const candidates: number[] = []
@@ -167,7 +214,7 @@ function complete(placement: Placement, partition: number): void {
  * Moves one of `host`'s partitions, other than `except`, to the host with room that scores it lowest.
  * @returns whether there was one
  */
-function handOver(placement: Placement, except: number, host: number): boolean {
+function handOver(placement: Matching, except: number, host: number): boolean {
   const { capacities, hostCount, loads, owners } = placement
   let bestPartition = -1
   let bestHost = -1
@@ -193,7 +240,7 @@ function handOver(placement: Placement, except: number, host: number): boolean {
 }
 
 /** Whether adding `host` to `own` leaves enough places for the zones that are still missing. */
-function keepsZonesApart({ n, zones }: Placement, own: readonly number[], host: number): boolean {
+function keepsZonesApart({ n, zones }: Matching, own: readonly number[], host: number): boolean {
   if (zones.members.length === 1) return true
   const zone = zones.zoneOf[host]!
   let distinct = 0
@@ -209,6 +256,6 @@ function keepsZonesApart({ n, zones }: Placement, own: readonly number[], host: 
   return true
 }
 
-function scoreOf({ hostCount, scores }: Placement, partition: number, host: number): number {
+function scoreOf({ hostCount, scores }: Matching, partition: number, host: number): number {
   return scores[partition * hostCount + host]!
 }

@@ -2,13 +2,12 @@ import { fairShares, type PlacementHost } from './fair-share.ts'
 import { hash32, mix32 } from '../hash.ts'
 import { placeOf, ringMembers, type Member } from '../membership/membership.ts'
 import { placementOf } from './placement.ts'
+import type { SeatingRules } from './teams.ts'
 import { membershipEpoch } from '../moves/ring-change.ts'
 
-export interface RingOptions {
+export interface RingOptions extends SeatingRules {
   /** A power of two, chosen when the cluster is created. */
   readonly partitions: number
-  /** N: distinct hosts for each partition. */
-  readonly replicas: number
   /** `future`: the ring once joining hosts have their data and leaving ones are gone. Default `present`. */
   readonly when?: 'present' | 'future'
 }
@@ -30,17 +29,18 @@ export interface Ring {
  * @throws {RangeError} if partitions, replicas or a member's weight is not a valid number above 0
  * @see DeCandia et al., Dynamo (SOSP 2007), section 6.2, strategy 3: equal partitions
  */
-export function ringOf(members: readonly Member[], { partitions, replicas, when = 'present' }: RingOptions): Ring {
+export function ringOf(members: readonly Member[], { partitions, replicas, placement, when = 'present' }: RingOptions): Ring {
   if (!Number.isInteger(partitions) || partitions < 1)
     throw new RangeError(`partitions is ${partitions}: use a whole number above 0`)
   if (!Number.isInteger(replicas) || replicas < 1) throw new RangeError(`replicas is ${replicas}: use a whole number above 0`)
   const rows = [...ringMembers(members, when)].sort(byPlace)
   const hosts = rows.map(placementHostOf)
-  const owners = placementOf(hosts, partitions, replicas)
+  const owners = placementOf(hosts, partitions, replicas, placement === 'teams')
   const n = Math.min(replicas, hosts.length)
   if (n > 1) {
     const places = fairShares(hosts, partitions, replicas).map(share => share / n)
-    balanceFirstPlaces(owners, places)
+    // A team cannot pass first places to other hosts. If it has too many, further rounds divide them among its members.
+    for (let slack = 0; !balanceFirstPlaces(owners, places, slack) && placement === 'teams'; ) slack++
   }
   return {
     epoch: membershipEpoch(members),
@@ -89,15 +89,18 @@ function placementHostOf(member: Member): PlacementHost {
  * the shortest chain of lists that ends at a host with too few (augmenting paths, as in maximum flow).
  * @param owners changed in place
  * @param places first places that each host should have, not rounded; the sum is the number of lists
+ * @param slack first places that a host may have beyond those
+ * @returns whether no host is left with too many
  * @see Ford, Fulkerson: Maximal Flow Through a Network (1956)
  */
-function balanceFirstPlaces(owners: number[][], places: readonly number[]): void {
-  const most = places.map(place => Math.ceil(place - 1e-6))
+function balanceFirstPlaces(owners: number[][], places: readonly number[], slack: number): boolean {
+  const most = places.map(place => Math.ceil(place - 1e-6) + slack)
   const firsts = new Array<number>(places.length).fill(0)
   for (const own of owners) if (own.length > 0) firsts[own[0]!]!++
   for (let host = 0; host < places.length; host++) {
     while (firsts[host]! > most[host]! && passOn(owners, firsts, most, host));
   }
+  return firsts.every((count, host) => count <= most[host]!)
 }
 
 /** @returns whether a chain from `host` was found and one of its first places was passed on */

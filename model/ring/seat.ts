@@ -7,6 +7,15 @@ const rowsMax = 16
 const rowsUsual = 4
 /** A seat is sent and stored as one number: its first row, plus this step for each further row. */
 const furtherRowStep = 4096
+/** The index of its mark is added in these steps. */
+const markStep = furtherRowStep * rowsMax
+
+/**
+ * Only clusters with teams use marks, see `teams.ts`. `within`: the hosts of this zone form teams among themselves. `spread`: this
+ * ring has no teams after all. The order is stored.
+ */
+const seatMarks = Object.freeze(['none', 'within', 'spread'] as const)
+export type SeatMark = (typeof seatMarks)[number]
 
 type Seating = Pick<Member, 'dc' | 'zone' | 'weight'>
 
@@ -16,12 +25,16 @@ export interface SeatRows {
   readonly count: number
 }
 
-export function seatOf({ first, count }: SeatRows): number {
-  return first + furtherRowStep * (count - 1)
+export function seatOf({ first, count }: SeatRows, mark: SeatMark = 'none'): number {
+  return first + furtherRowStep * (count - 1) + markStep * seatMarks.indexOf(mark)
 }
 
 export function rowsOfSeat(seat: number): SeatRows {
-  return { first: seat % furtherRowStep, count: Math.floor(seat / furtherRowStep) + 1 }
+  return { first: seat % furtherRowStep, count: Math.floor((seat % markStep) / furtherRowStep) + 1 }
+}
+
+export function markOfSeat(seat: number | undefined): SeatMark {
+  return seatMarks[Math.floor((seat ?? 0) / markStep)] ?? 'none'
 }
 
 export function seatsOverlap(one: number, other: number): boolean {
@@ -39,19 +52,22 @@ export function freeSeat(members: readonly Member[], host: Seating): number | un
   const present = members.filter(({ state }) => state !== 'left' && state !== 'removed')
   const seated = present.filter(({ dc, seat }) => dc === host.dc && seat !== undefined)
   const near = seated.filter(({ zone }) => zone === host.zone)
-  const count = rowsFor(host.weight, seated)
-  const taken = new Set<number>()
-  for (const { seat } of near) {
-    const rows = rowsOfSeat(seat!)
-    for (let row = rows.first; row < rows.first + rows.count; row++) taken.add(row)
-  }
+  const taken = near.map(({ seat }) => rowsOfSeat(seat!))
+  return firstFreeRows(taken, rowsFor(host.weight, seated), 1)
+}
+
+/** The seat of the first `count` consecutive rows that are each taken fewer than `hostsMax` times; undefined if none is left. */
+export function firstFreeRows(taken: readonly SeatRows[], count: number, hostsMax: number): number | undefined {
+  const hostsIn = new Map<number, number>()
+  for (const rows of taken)
+    for (let row = rows.first; row < rows.first + rows.count; row++) hostsIn.set(row, (hostsIn.get(row) ?? 0) + 1)
   let first = 0
-  for (let row = 0; row < first + count; row++) if (taken.has(row)) first = row + 1
+  for (let row = 0; row < first + count; row++) if ((hostsIn.get(row) ?? 0) >= hostsMax) first = row + 1
   return first + count > seatsMax && count > 1 ? undefined : seatOf({ first, count })
 }
 
 /** The number of rows that gives a host of this weight the same weight per row as the seated hosts. */
-function rowsFor(weight: number, seated: readonly Member[]): number {
+export function rowsFor(weight: number, seated: readonly Member[]): number {
   const rows = seated.reduce((sum, { seat }) => sum + rowsOfSeat(seat!).count, 0)
   const isCount = Math.round(weight) >= 1 && Math.round(weight) <= rowsMax
   const unit = rows === 0 ? (isCount ? 1 : weight / rowsUsual) : seated.reduce((sum, member) => sum + member.weight, 0) / rows

@@ -65,7 +65,7 @@ type KeeperMessage =
   | { readonly kind: 'members'; readonly members: readonly SeenMember[]; readonly cluster: ClusterShape }
   | { readonly kind: 'buckets'; readonly table: BucketTable }
 
-const shape: ClusterShape = { id: '0123456789abcdef', partitions: 16, replicas: 3 }
+const shape: ClusterShape = { id: '0123456789abcdef', partitions: 16, replicas: 3, placement: 'spread' }
 
 /** Takes the ring keeper's place, and records its messages. */
 type Take = (message: KeeperMessage) => void
@@ -155,7 +155,7 @@ export class MembershipCluster {
     const resources: SystemResources = {
       clusterName: 'simulated',
       self: rowOf(host, 1),
-      birthShape: { partitions: shape.partitions, replicas: shape.replicas },
+      birthShape: { partitions: shape.partitions, replicas: shape.replicas, placement: shape.placement },
       joins: name !== 'h1',
       defaults: bucketDefaults,
       clusterFile: {

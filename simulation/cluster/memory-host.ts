@@ -2,6 +2,7 @@ import { gossipDefaults, type SystemResources } from '../../actors/ring/system-r
 import type { StoreSettings } from '../../actors/vnode/shared/store-resources.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { Member } from '../../model/membership/membership.ts'
+import type { Placement } from '../../model/ring/teams.ts'
 
 /** What a host without a machine says about itself. */
 export type MemoryMember = Pick<Member, 'name' | 'uid' | 'dc' | 'threads' | 'version'> & Partial<Pick<Member, 'zone' | 'weight'>>
@@ -10,13 +11,14 @@ export type MemoryMember = Pick<Member, 'name' | 'uid' | 'dc' | 'threads' | 'ver
 export function memoryMembership(
   member: MemoryMember,
   partitions: number,
-  replicas = 3
+  replicas = 3,
+  placement: Placement = 'spread'
 ): Pick<SystemResources, 'self' | 'birthShape' | 'gossip'> {
   const addresses = { http: '', nats: '', route: '', pid: 1 }
   const start = { incarnation: 1, state: 'up', standing: 'up', heartbeat: 0, seen: '', arrived: '' } as const
   return {
     self: { zone: 'z1', weight: 1, ...member, ...start, ...addresses },
-    birthShape: { partitions, replicas },
+    birthShape: { partitions, replicas, placement },
     gossip: gossipDefaults
   }
 }

@@ -111,7 +111,7 @@ export class RingCluster {
       })
     }
     for (const machine of this.hosts.machines)
-      machine.saved = { cluster: { id: '0123456789abcdef', partitions, replicas: 3 }, members, table: {} }
+      machine.saved = { cluster: { id: '0123456789abcdef', partitions, replicas: 3, placement: 'spread' }, members, table: {} }
     for (const { name } of this.hosts.machines) this.hosts.start(name)
     this.until('the cluster has started', () => this.unrest() === undefined)
     this.order('h1', { kind: 'set-bucket', bucket: 'votes', properties: { type: 'consistent' } })

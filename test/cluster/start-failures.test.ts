@@ -200,7 +200,7 @@ t.test(
     const data = temporaryDirectory(t)
     const withMembers = (count: number): void => {
       const members = Array.from({ length: count }, (_, uid) => ({ uid, state: 'up' }) as Member)
-      clusterFileIn(data).save({ cluster: { id: 'c', partitions: 8, replicas: 3 }, members, table: {} })
+      clusterFileIn(data).save({ cluster: { id: 'c', partitions: 8, replicas: 3, placement: 'spread' }, members, table: {} })
     }
     withMembers(1)
     t.equal(mayResumeEpochs({ data, bind: '127.0.0.1', busServers: [] }), true)

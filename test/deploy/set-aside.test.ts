@@ -22,7 +22,11 @@ function live(data: string, uid: number, end: Partial<Member>): void {
   for (const file of files) writeFileSync(join(data, file), String(uid))
   const { self } = memoryMembership({ name: 'a', uid, dc: 'dc1', threads: 1, version: '' }, 8)
   const table = { carts: { version: 1, writer: 'a', properties: { n: 2 } } }
-  clusterFileIn(data).save({ cluster: { id: 'c', partitions: 8, replicas: 3 }, members: [{ ...self, ...end }], table })
+  clusterFileIn(data).save({
+    cluster: { id: 'c', partitions: 8, replicas: 3, placement: 'spread' },
+    members: [{ ...self, ...end }],
+    table
+  })
 }
 
 t.test('set-aside: a start fails at any of its moves → the next one completes the copy, and leaves the store empty', async t => {

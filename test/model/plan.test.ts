@@ -10,7 +10,7 @@ import { type Plan, planOfText, planText, type StagedChange } from '../../model/
 import fc from '../properties.ts'
 import { newHost } from './members.ts'
 
-const ringOptions = { partitions: 64, replicas: 3 }
+const ringOptions = { partitions: 64, replicas: 3, placement: 'spread' } as const
 const hosts = [1, 2, 3, 4, 5].map(uid => newHost(`h${uid}`, uid, { seat: uid - 1 }))
 const waitingHost = newHost('n1', 9, {
   standing: 'joining',

@@ -1,6 +1,6 @@
 import { fairShares } from '../../model/ring/fair-share.ts'
 import type { Member } from '../../model/membership/membership.ts'
-import { freeSeat } from '../../model/ring/seat.ts'
+import { type Placement, seated } from '../../model/ring/teams.ts'
 import { atTurn, changesOf } from '../../model/moves/ring-change.ts'
 import { type Ring, ringOf } from '../../model/ring/ring.ts'
 import { newHost } from './members.ts'
@@ -28,17 +28,24 @@ export interface RandomCluster {
 }
 
 /** 3 to 100 hosts in three zones, small clusters as often as large ones. */
-export function randomCluster(random: Dice, isWeighted: boolean): readonly Member[] {
+export function randomCluster(random: Dice, isWeighted: boolean, placement: Placement): readonly Member[] {
   const count = 3 + Math.floor(Math.exp((random(1000) / 1000) * Math.log(98.9)) - 1)
   const hosts: Member[] = []
-  for (let at = 0; at < count; at++) hosts.push(randomHost(hosts, random, at + 1, isWeighted, `z${at % 3}`))
+  for (let at = 0; at < count; at++) hosts.push(randomHost(hosts, random, at + 1, isWeighted, `z${at % 3}`, placement))
   return hosts
 }
 
 /** A random host with the first free seat among `hosts`. */
-export function randomHost(hosts: readonly Member[], random: Dice, uid: number, isWeighted: boolean, zone: string): Member {
+export function randomHost(
+  hosts: readonly Member[],
+  random: Dice,
+  uid: number,
+  isWeighted: boolean,
+  zone: string,
+  placement: Placement
+): Member {
   const host = newHost(`host-${random(1_000_000_000)}`, uid, { weight: isWeighted ? 1 + random(8) : 1, zone })
-  return { ...host, seat: freeSeat(hosts, host) }
+  return seated(hosts, [host], { replicas, placement })[0]!
 }
 
 export function sharesOf(hosts: readonly Member[], partitions: number): ReadonlyMap<string, number> {
@@ -52,14 +59,17 @@ export function partitionsFor(clusters: readonly (readonly Member[])[], partitio
   return undefined
 }
 
-export function ringFor(hosts: readonly Member[], partitions: number): Ring {
-  return ringOf(hosts, { partitions, replicas })
-}
-
 /** The rings before and after the change that one of these rows announces. */
-export function ringsOf(rows: readonly Member[], partitions: number): { readonly before: Ring; readonly after: Ring } {
+export function ringsOf(
+  rows: readonly Member[],
+  partitions: number,
+  placement: Placement
+): { readonly before: Ring; readonly after: Ring } {
   const turn = atTurn(rows, changesOf(rows)[0])
-  return { before: ringOf(turn, { partitions, replicas }), after: ringOf(turn, { partitions, replicas, when: 'future' }) }
+  return {
+    before: ringOf(turn, { partitions, replicas, placement }),
+    after: ringOf(turn, { partitions, replicas, placement, when: 'future' })
+  }
 }
 
 export function loadsOf(ring: Ring): ReadonlyMap<string, number> {

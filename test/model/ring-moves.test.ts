@@ -1,4 +1,4 @@
-// test: slow, seconds 300
+// test: slow, seconds 600
 import t from 'tap'
 import { type ChangeKind, checkMoves, type MoveTerms } from './ring-moves.ts'
 

@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
 import { ringMembers, type Member } from '../../model/membership/membership.ts'
 import { atTurn, changesOf } from '../../model/moves/ring-change.ts'
+import { type Placement, placements } from '../../model/ring/teams.ts'
 import {
   randomHost,
   type Dice,
@@ -30,16 +31,20 @@ export interface MoveTerms {
  * compared with the least possible.
  */
 export function checkMoves(t: Test, kind: ChangeKind, terms: MoveTerms): void {
+  for (const placement of placements) checkMovesWith(placement, t, kind, terms)
+}
+
+function checkMovesWith(placement: Placement, t: Test, kind: ChangeKind, terms: MoveTerms): void {
   const random = dice(terms.seed)
   const ratios: number[] = []
   for (let found = 0; found < terms.clusters; ) {
-    const rows = announced(kind, randomCluster(random, terms.isWeighted), random, terms.isWeighted)
+    const rows = announced(kind, randomCluster(random, terms.isWeighted, placement), random, terms.isWeighted, placement)
     const turn = atTurn(rows, changesOf(rows)[0])
     const [before, after] = [ringMembers(turn), ringMembers(turn, 'future')]
     const partitions = partitionsFor([before, after])
     if (partitions === undefined || Math.min(before.length, after.length) < replicas) continue
     found++
-    const rings = ringsOf(rows, partitions)
+    const rings = ringsOf(rows, partitions, placement)
     for (const flaw of [...flawsOf(rings.before, before), ...flawsOf(rings.after, after)])
       t.fail(`cluster ${found} of ${before.length} hosts: ${flaw}`)
     const least = kind === 'replace' ? owned(rings.before, rows) : leastMoved(before, after, partitions)
@@ -48,7 +53,7 @@ export function checkMoves(t: Test, kind: ChangeKind, terms: MoveTerms): void {
   }
   const [median, nine, most, max] = [0.5, 0.9, 0.99, 1].map(q => quantile(ratios, q)) as [number, number, number, number]
   t.comment(
-    `${kind}: moved / least of ${ratios.length}: p50 ${median.toFixed(3)}, p90 ${nine.toFixed(3)}, p99 ${most.toFixed(3)}, max ${max.toFixed(3)}`
+    `${kind}, ${placement}: moved / least of ${ratios.length}: p50 ${median.toFixed(3)}, p90 ${nine.toFixed(3)}, p99 ${most.toFixed(3)}, max ${max.toFixed(3)}`
   )
   t.ok(median <= terms.medianMax, `the median change moves at most ${terms.medianMax} × the least possible: ${median}`)
   t.ok(max <= terms.mostMax, `no change moves more than ${terms.mostMax} × the least possible: ${max}`)
@@ -61,7 +66,13 @@ function owned(ring: { readonly owners: readonly (readonly string[])[] }, rows: 
 }
 
 /** The cluster's rows after one host has announced the change. */
-function announced(kind: ChangeKind, hosts: readonly Member[], random: Dice, isWeighted: boolean): readonly Member[] {
+function announced(
+  kind: ChangeKind,
+  hosts: readonly Member[],
+  random: Dice,
+  isWeighted: boolean,
+  placement: Placement
+): readonly Member[] {
   const at = random(hosts.length)
   const one = hosts[at]!
   switch (kind) {
@@ -69,7 +80,7 @@ function announced(kind: ChangeKind, hosts: readonly Member[], random: Dice, isW
       const zone = `z${hosts.length % new Set(hosts.map(host => host.zone)).size}`
       return [
         ...hosts,
-        { ...randomHost(hosts, random, 1000, isWeighted, zone), state: 'joining', standing: 'joining', ticket: 2 }
+        { ...randomHost(hosts, random, 1000, isWeighted, zone, placement), state: 'joining', standing: 'joining', ticket: 2 }
       ]
     }
     case 'leave':
@@ -80,7 +91,7 @@ function announced(kind: ChangeKind, hosts: readonly Member[], random: Dice, isW
       return hosts.with(at, { ...one, nextWeight, ticket: 2 })
     }
     default: {
-      const newcomer = randomHost(hosts, random, 1000, isWeighted, one.zone)
+      const newcomer = randomHost(hosts, random, 1000, isWeighted, one.zone, placement)
       return [...hosts, { ...newcomer, state: 'joining', standing: 'joining', replaces: one.uid, ticket: 2 }]
     }
   }

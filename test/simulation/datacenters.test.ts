@@ -15,7 +15,7 @@ t.test('I16: two datacenters of three hosts → each has its own ring, and all h
     const members = rig.cluster.machine(name).saved!.members
     t.equal(members.length, 6)
     for (const dc of ['dc1', 'dc2']) {
-      const { owners } = ringOf(membersIn(members, dc), { partitions, replicas: 3 })
+      const { owners } = ringOf(membersIn(members, dc), { partitions, replicas: 3, placement: 'spread' })
       t.ok(owners.every(list => list.length === 3 && list.every(owner => rig.namesOf(dc).includes(owner))))
     }
   }
@@ -79,7 +79,11 @@ t.test('a host joins one of two datacenters → the ring of the other does not c
     rig.cluster.machine('h1').saved?.members.some(row => row.name === name && row.standing === 'up') === true
   t.ok(rig.until(isIn, 60_000))
   t.equal(rig.epochOf('dc1', 'h1'), before)
-  const { owners } = ringOf(membersIn(rig.cluster.machine('h1').saved!.members, 'dc2'), { partitions, replicas: 3 })
+  const { owners } = ringOf(membersIn(rig.cluster.machine('h1').saved!.members, 'dc2'), {
+    partitions,
+    replicas: 3,
+    placement: 'spread'
+  })
   t.ok(owners.some(list => list.includes(name)))
   for (const key of keys) t.same(rig.client.values('h5', key), [key])
   t.same(crashesOf(rig.cluster), [])

@@ -90,7 +90,11 @@ t.test('joint join: a plan with four joins → one change of the ring, as previe
   const names = Array.from({ length: 4 }, () => rig.newcomer())
   for (const host of names) t.equal(rig.stage('h1', { kind: 'join', host }), '')
   rig.run(500)
-  const { steps } = previewOf(rig.plan('h1')!, rig.cluster.machine('h1').saved!.members, { partitions, replicas: 3 })
+  const { steps } = previewOf(rig.plan('h1')!, rig.cluster.machine('h1').saved!.members, {
+    partitions,
+    replicas: 3,
+    placement: 'spread'
+  })
   rig.order('h1', { what: 'commit' })
   rig.expectUp(t, names)
   t.same([...rig.sizes], [3, 7])

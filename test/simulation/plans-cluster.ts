@@ -107,7 +107,11 @@ export class PlansRig {
 
   /** The ring according to `host`, without pending changes. */
   ring(host: string): Ring {
-    return ringOf(atTurn(this.cluster.machine(host).saved?.members ?? [], undefined), { partitions, replicas: 3 })
+    return ringOf(atTurn(this.cluster.machine(host).saved?.members ?? [], undefined), {
+      partitions,
+      replicas: 3,
+      placement: 'spread'
+    })
   }
 
   /** Whether all running hosts have the same ring. */

@@ -1,7 +1,8 @@
 import { limits } from '../../limits.ts'
-import { isGone, type Joiner, type Member, ringMembers } from '../../membership/membership.ts'
+import { isGone, type Joiner, laterSelfOf, type Member, ringMembers } from '../../membership/membership.ts'
 import { freeSeat, seatsOverlap } from '../../ring/seat.ts'
-import { hasOwnName, isListed } from '../joint-join.ts'
+import { seated, type SeatingRules } from '../../ring/teams.ts'
+import { bySeatingTurn, hasOwnName, isListed, needsSeat } from '../joint-join.ts'
 import { isToBeRefilled, isUnfounded } from '../readiness.ts'
 import { changesOf, deputyOf, hasPromised, promisedChange } from '../ring-change.ts'
 import type { Draft } from './draft.ts'
@@ -13,9 +14,11 @@ const lateJoinersMs = 30_000
 /** Settles what the ring with this newcomer depends on: its zone and seat, its rank among its namesakes, and its companions. */
 export function prepareNewcomer(draft: Draft): void {
   inheritZone(draft)
-  keepSeatApart(draft)
+  const { seating } = draft.input
+  if (seating?.placement !== 'teams') keepSeatApart(draft)
   outliveFormerSelf(draft)
   buryDatacenter(draft)
+  if (seating?.placement === 'teams') takeTeamSeat(draft, seating)
   gatherCompanions(draft)
 }
 
@@ -42,6 +45,19 @@ function keepSeatApart(draft: Draft): void {
   if (!others.some(other => overlaps(other) && isEarlier(other))) return
   const seat = freeSeat(others, self)
   draft.write(seat === undefined ? without(self, 'seat') : { ...self, seat })
+}
+
+/**
+ * Each newcomer works out the seats of all, and takes its own. It ignores the seats that the others announce, so hosts that start
+ * together settle as soon as they know each other. A spare is seated when it joins.
+ */
+function takeTeamSeat(draft: Draft, rules: SeatingRules): void {
+  const { self, members } = draft
+  const joiners = members.filter(
+    each => needsSeat(each, members) && each.isWaiting !== true && laterSelfOf(each, members) === undefined
+  )
+  const { seat } = seated(members, joiners.sort(bySeatingTurn), rules).find(({ uid }) => uid === self.uid) ?? self
+  if (seat !== self.seat) draft.write(seat === undefined ? without(self, 'seat') : { ...self, seat })
 }
 
 /**
