@@ -173,19 +173,20 @@ export class DevCluster {
   }
 
   /** Handles a request of a host's autoscaler. A host that leaves ends by itself; new hosts are started here. */
-  #scale({ hosts }: ScaleRequest): void {
+  #scale({ hosts, zones = [] }: ScaleRequest): void {
     while (!this.#isStopping && this.#hosts.length < hosts) {
       const place = this.#places.find(each => !this.#hosts.includes(each))
       if (place === undefined) return this.#options.say(`${hosts} hosts are wanted; there are places for ${this.#places.length}`)
       if (hasLeft(place)) renameSync(place.data, freeName(`${place.data}.left`))
       this.#options.say(`${place.name} is started, since ${hosts} hosts are wanted`)
+      const zone = zones.at(this.#hosts.length - hosts)
       this.#hosts = [...this.#hosts, place]
       this.#unwanted.delete(place.name)
-      this.#launch(place)
+      this.#launch(place, zone)
     }
   }
 
-  #launch(host: DevHost): void {
+  #launch(host: DevHost, zone?: string): void {
     const window = restartWindow(restartsMax, restartsPeriodMs)
     const { token, threads, logLevel, autoscale, settings } = this.#options
     const others = this.hosts.filter(other => other.name !== host.name && other.dc === host.dc)
@@ -199,6 +200,7 @@ export class DevCluster {
       threads: dataThreadsOf({ threads }),
       'founding-hosts': this.#options.hosts,
       'log-level': logLevel,
+      ...(zone === undefined ? {} : { zone }),
       ...(autoscale === undefined
         ? {}
         : {

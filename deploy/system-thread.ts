@@ -64,6 +64,7 @@ function scaleSettingsOf(host: HostSettings): ScaleSettings | undefined {
     cooldownMs: host.autoscaleCooldownMs,
     waitMs,
     vetoMs,
+    stopsLastOnly: host.autoscale === 'kubernetes',
     periodMs: host.autoscalePeriodMs
   }
 }

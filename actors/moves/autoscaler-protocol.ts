@@ -13,6 +13,8 @@ export interface ScaleOrder {
   readonly hosts: number
   /** Number of hosts that it has now. */
   readonly present: number
+  /** The zone of each host to start; empty if one is to be stopped. */
+  readonly zones?: readonly string[]
   /** Names of all members, including those that wait to join. None of them may be stopped. */
   readonly members: readonly string[]
   /** Names of hosts that were taken out as dead, and have not returned. Their machines may still be listed, but do not run. */

@@ -4,10 +4,11 @@ import {
   decide,
   type Decision,
   firstMemory,
-  lastOf,
   type Observation,
   vetoed
 } from '../../model/autoscale/autoscale.ts'
+import { lastOf } from '../../model/autoscale/host-order.ts'
+import type { KnownLayouts } from '../../model/autoscale/layout.ts'
 import { type HostLoad, loadBetween, type LoadSample } from '../../model/autoscale/load.ts'
 import { type Fate, fateOf, planSeen, type Submitted } from '../../model/autoscale/plan-watch.ts'
 import { hostToReplace, lostNames } from '../../model/autoscale/replacement.ts'
@@ -16,6 +17,7 @@ import { countedIn } from '../../model/moves/healing.ts'
 import type { Counter } from '../../runtime/metrics/metrics.ts'
 import { gossipAgentOf, type PlanOrder, type PlanReply } from '../membership/gossip-protocol.ts'
 import type { HostMessage, HostReply } from '../membership/host-protocol.ts'
+import { workKeeperOf, type WorkReply } from '../repair/work/work-protocol.ts'
 import { selfIn, workerBehaviour, type WorkerContext, type WorkerState } from '../repair/work/worker.ts'
 import { highestN, replicaCountsIn } from '../ring/bucket-table.ts'
 import { type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
@@ -72,6 +74,9 @@ interface ScaleState extends WorkerState {
     string,
     { readonly incarnation: number; readonly sample: LoadSample; readonly load: HostLoad | undefined }
   >
+  /** Members that had yet to delete records that they no longer own, when they last answered. */
+  readonly evicting: Set<string>
+  readonly layouts: KnownLayouts
   readonly plans: PlanWatch
   /** Hosts that have left and are still to be stopped, each with the reason why that last failed. None is a member. */
   readonly departed: Map<string, string | undefined>
@@ -82,6 +87,8 @@ interface ScaleState extends WorkerState {
   /** No newcomer for healing is requested before this time. */
   nextReplacementMs: number
   last: Decision | undefined
+  /** Why the latest step was refused, if it was. */
+  refusal: string | undefined
   readonly steps: Readonly<Record<'grow' | 'join' | 'shrink', Counter>>
   readonly failed: Counter
 }
@@ -89,7 +96,8 @@ interface ScaleState extends WorkerState {
 const submitCorrelation = 2
 const orderCorrelation = 3
 const tellCorrelation = 4
-const firstCorrelation = 5
+const workCorrelation = 5
+const firstCorrelation = 6
 /** Starting a host may involve other systems, so allow plenty of time. */
 const orderMs = 30_000
 
@@ -114,12 +122,15 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
       asked: new Map(),
       correlation: firstCorrelation,
       samples: new Map(),
+      evicting: new Set(),
+      layouts: new Map(),
       plans: planWatch(context),
       departed: new Map(),
       stopping: undefined,
       downMs: new Map(),
       nextReplacementMs: 0,
       last: undefined,
+      refusal: undefined,
       steps: { grow: steps('grow'), join: steps('join'), shrink: steps('shrink') },
       failed: context.metrics.counter('autoscaler_failures_total', 'Requests of the autoscaler that were refused or not answered')
     }
@@ -128,6 +139,9 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
       'Use of the busiest resource relative to its target: 1 is the target; -1 unknown',
       () => scaling.last?.pressure ?? -1
     )
+    context.metrics.observe('autoscaler_stuck', '1 while the autoscaler cannot bring the cluster to its target', () =>
+      Number(scaling.last?.isStuck === true)
+    )
     context.after(settings.periodMs, { kind: 'measure' })
     return scaling
   },
@@ -135,6 +149,16 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
   figures: ({ looks }) => ({ looks }),
 
   takeCluster: (state, { view }, before) => noteDepartures(state, before?.view.hosts ?? [], view.hosts),
+
+  takeWork({ evicting }, { host, items }) {
+    const item = items.find(({ kind }) => kind === 'clear')
+    // All work counts as unfinished until its first run.
+    if (item !== undefined && (item.state === 'running' || (item.unfinished === true && item.runs > 0))) evicting.add(host)
+    else evicting.delete(host)
+  },
+
+  // Its gauges outlive it.
+  stop: state => void (state.last = undefined),
 
   receive(state, message, context) {
     switch (message.kind) {
@@ -158,10 +182,12 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
     refused(state, `it was not answered (${reason})`, context)
   },
 
-  summary: ({ args, last, cluster, departed, memory, plans }) => ({
+  summary: ({ args, last, cluster, departed, memory, plans, refusal }) => ({
     job: args.job,
     why: last?.why ?? null,
     pressure: last?.pressure ?? null,
+    stuck:
+      last?.isStuck !== true ? null : refusal === undefined ? last.why : `${last.why}; its last step was refused: ${refusal}`,
     leaving: cluster?.view.hosts.find(isLeaving)?.name ?? '',
     departed: [...departed.keys()].join(' '),
     plan: plans.own?.id ?? null,
@@ -202,30 +228,39 @@ function takeLoad(state: ScaleState, { sample }: Extract<HostReply, { kind: 'hos
   const isSame = before?.incarnation === host.incarnation
   const load = isSame ? loadBetween(before.sample, sample) : undefined
   state.samples.set(name, { incarnation: host.incarnation, sample, load })
+  const { targets, periodMs } = state.settings
+  if (load === undefined || targets.disk === 0 || load.disk <= targets.disk) return void state.evicting.delete(name)
+  context.send(workKeeperOf(name), { kind: 'describe-work', replyTo: context.replyRef<WorkReply>(workCorrelation) }, periodMs / 2)
 }
 
 function judge(state: ScaleState, context: ScaleContext): void {
   if (state.cluster === undefined) return
   const { view, table } = state.cluster
   for (const name of state.samples.keys()) if (!view.hosts.some(host => host.name === name)) state.samples.delete(name)
+  for (const name of state.evicting) if (!state.samples.has(name)) state.evicting.delete(name)
   const watched = watchPlan(state.plans, state.args.job, context)
   followPlan(state, watched, context)
   stopDepartedHost(state, view, context)
   const silent = new Set(state.asked.values())
   requestReplacement(state, view, replicaCountsIn(table, view.replicas), context)
+  const { status } = state.plans
   const seen: Observation = {
     atMs: context.now(),
     hosts: view.hosts.map(({ name, state: stands, standing, isReplaced, isRemoving, isWaiting }) => ({
       name,
       isWaiting: isWaiting === true && stands === 'joining',
       isUp: stands === 'up' && standing === 'up' && !isReplaced && !isRemoving,
+      isEvicting: state.evicting.has(name),
       load: silent.has(name) ? undefined : state.samples.get(name)?.load
     })),
+    ring: status && { members: status.members, shape: status.cluster },
     needed: highestN(table, view.replicas),
     isMoving: view.moving !== 0,
     plan: watched.text
   }
-  const decision = decide(state.settings, state.memory, seen)
+  const decision = decide(state.settings, state.memory, seen, state.layouts)
+  if (decision.isStuck && state.last?.isStuck !== true)
+    context.log.warn({ job: state.args.job }, `the autoscaler is stuck: ${decision.why}`)
   state.memory = decision.memory
   state.last = decision
   carryOut(state, decision, view, context)
@@ -246,22 +281,23 @@ function requestReplacement(state: ScaleState, view: RingView, replicaCounts: re
   state.steps.grow.add()
   const why = `${dead.name} stays down, and healing needs a newcomer in zone ${dead.zone}`
   context.log.info({ job: state.args.job, present: view.hosts.length }, `requesting another host: ${why}`)
-  order(state, view, { hosts: view.hosts.length + 1, why, left: '' }, orderCorrelation, context)
+  order(state, view, { hosts: view.hosts.length + 1, zones: [dead.zone], why, left: '' }, orderCorrelation, context)
 }
 
-function carryOut(state: ScaleState, { step, why, hosts, memory }: Decision, view: RingView, context: ScaleContext): void {
+function carryOut(state: ScaleState, { step, why, hosts, zones, memory }: Decision, view: RingView, context: ScaleContext): void {
   if (step === 'hold') return
   const present = view.hosts.length
   const { job } = state.args
   state.steps[step].add()
+  state.refusal = undefined
   if (step === 'grow') {
     const wanted = memory.wanted?.hosts ?? 0
-    assert(wanted > present, 'the autoscaler grows a cluster by at least one host')
+    assert(wanted > present && zones.length === wanted - present, 'the autoscaler asks for hosts, and names a zone for each')
     context.log.info(
-      { job, present },
+      { job, present, zones },
       `requesting ${wanted - present === 1 ? 'another host' : `${wanted - present} more hosts`}: ${why}`
     )
-    return order(state, view, { hosts: wanted, why, left: '' }, orderCorrelation, context)
+    return order(state, view, { hosts: wanted, zones, why, left: '' }, orderCorrelation, context)
   }
   const kind = step === 'join' ? 'join' : 'leave'
   const names = hosts.join(', ')
@@ -307,7 +343,7 @@ function stopDepartedHost(state: ScaleState, view: RingView, context: ScaleConte
   // If this host is cut off, it may not know that the other has joined again.
   if (selfIn(state, context) === undefined || !view.hosts.every(isReachable)) return
   state.stopping = { name, correlation: ++state.correlation, untilMs: context.now() + orderMs }
-  order(state, view, { hosts: view.hosts.length, why: `${name} has left`, left: name }, state.correlation, context)
+  order(state, view, { hosts: view.hosts.length, zones: [], why: `${name} has left`, left: name }, state.correlation, context)
 }
 
 /** A failure causes no cooldown, so that a host that cannot be stopped does not keep the cluster from growing. */
@@ -327,7 +363,7 @@ function endStop(state: ScaleState, failure: string | undefined, context: ScaleC
 function order(
   { plans }: ScaleState,
   view: RingView,
-  wish: Pick<ScaleOrder, 'hosts' | 'why' | 'left'>,
+  wish: Pick<ScaleOrder, 'hosts' | 'zones' | 'why' | 'left'>,
   correlation: number,
   context: ScaleContext
 ): void {
@@ -347,6 +383,7 @@ function refused(state: ScaleState, why: string, context: ScaleContext): void {
   const { correlation } = context
   if (correlation !== submitCorrelation && correlation !== orderCorrelation) return endStop(state, why, context)
   state.failed.add()
+  state.refusal = why
   context.log.warn({ job: state.args.job }, `the autoscaler's step was refused: ${why}`)
   if (correlation === submitCorrelation) state.plans.fates.refused.add()
   coolDown(state, context)

@@ -141,7 +141,9 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
           .noteBackup(message.beganMs)
           .then(() => context.send(message.replyTo, { kind: 'backup-noted' }))
       case 'measure-load':
-        return context.resources.load(sample => context.send(message.replyTo, { kind: 'host-load', sample }))
+        return context.resources.load(sample =>
+          context.send(message.replyTo, { kind: 'host-load', sample: { files: context.resources.space.bytes(), ...sample } })
+        )
       case 'scale':
         return context.resources.scale(message.order, why =>
           context.send(message.replyTo, why === undefined ? { kind: 'scaled' } : refused(fault('unavailable', why)))

@@ -13,7 +13,7 @@ export interface EventConnection {
   close(): Promise<void>
 }
 
-/** `<cluster>.event.autoscaler`. The payload is JSON: `{"hosts","present","left","why"}`. */
+/** `<cluster>.event.autoscaler`. The payload is JSON: `{"hosts","present","zones","left","why"}`. */
 export function scaleSubject(cluster: string): string {
   return `${cluster}.event.autoscaler`
 }
@@ -21,10 +21,10 @@ export function scaleSubject(cluster: string): string {
 /** Publishes the wanted number of hosts for an external system. Orders are rare, so each opens its own connection. */
 function eventActuator(connect: () => Promise<EventConnection>): Actuator {
   return {
-    async scale({ cluster, hosts, present, left, why }: ScaleOrder) {
+    async scale({ cluster, hosts, present, zones = [], left, why }: ScaleOrder) {
       const connection = await connect()
       try {
-        connection.publish(scaleSubject(cluster), JSON.stringify({ hosts, present, left, why }))
+        connection.publish(scaleSubject(cluster), JSON.stringify({ hosts, present, zones, left, why }))
         await connection.flush()
       } finally {
         await connection.close()
@@ -41,7 +41,7 @@ export function actuatorOf(settings: CommonSettings, log: Log): Actuator {
     async scale(order) {
       await actuator.scale(order)
       log.info(
-        { by: autoscale, hosts: order.hosts, present: order.present, left: order.left },
+        { by: autoscale, hosts: order.hosts, present: order.present, zones: order.zones, left: order.left },
         `hosts were asked for: ${order.why}`
       )
     }

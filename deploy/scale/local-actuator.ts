@@ -5,6 +5,8 @@ import type { Actuator } from './actuator.ts'
 export interface ScaleRequest {
   readonly kind: 'scale'
   readonly hosts: number
+  /** The zone of each host to start. Hosts up to 0.5.0 leave it out. */
+  readonly zones?: readonly string[]
   readonly left: string
 }
 
@@ -13,13 +15,13 @@ type Send = (request: ScaleRequest, sent: (error: Error | null) => void) => void
 /** @param send sends to the parent process; undefined if there is none that listens */
 export function localActuator(send: Send | undefined): Actuator {
   return {
-    scale({ hosts, left }: ScaleOrder) {
+    scale({ hosts, zones = [], left }: ScaleOrder) {
       if (send === undefined)
         return Promise.reject(
           new Error('no process starts hosts here: use autoscale `local` only with `carillon dev --autoscale`')
         )
       return new Promise((resolve, reject) =>
-        send({ kind: 'scale', hosts, left }, error => (error === null ? resolve() : reject(error)))
+        send({ kind: 'scale', hosts, zones, left }, error => (error === null ? resolve() : reject(error)))
       )
     }
   }

@@ -1,16 +1,10 @@
-import { requestCost } from '../capacity/request-cost.ts'
-import { limits } from '../limits.ts'
+import { type Member, ringMembers } from '../membership/membership.ts'
+import type { RingOptions } from '../ring/ring.ts'
+import { inOrder } from './host-order.ts'
+import type { KnownLayouts } from './layout.ts'
 import type { HostLoad } from './load.ts'
-
-/** Highest intended load of a host. 0: no target. */
-export interface AutoscaleTargets {
-  /** Share of the cores in use. */
-  readonly cpu: number
-  readonly requestsPerSecond: number
-  readonly p99Ms: number
-  /** Share of the disk in use. */
-  readonly disk: number
-}
+import { type AutoscaleTargets, highestOf, type LoadedHost, peakOf, type Use, usesOf } from './pressure.ts'
+import { isPressing, type Leaver, leaverFor, newcomersFor, type Situation } from './steps.ts'
 
 export interface AutoscaleSettings {
   readonly hostsMin: number
@@ -30,6 +24,8 @@ export interface AutoscaleSettings {
   readonly waitMs: number
   /** How long a change that an operator has aborted is not submitted again. */
   readonly vetoMs: number
+  /** Only the host with the highest number can be stopped, as in a StatefulSet. */
+  readonly stopsLastOnly?: boolean
 }
 
 /** The state of the cluster at one moment. */
@@ -37,6 +33,8 @@ export interface Observation {
   readonly atMs: number
   /** All members. */
   readonly hosts: readonly ObservedHost[]
+  /** What the ring is computed from; undefined if gossip has not answered. */
+  readonly ring: { readonly members: readonly Member[]; readonly shape: RingOptions } | undefined
   /** The highest number of replicas that any bucket uses. */
   readonly needed: number
   /** A change of the ring is in progress. */
@@ -45,8 +43,7 @@ export interface Observation {
   readonly plan?: string | undefined
 }
 
-export interface ObservedHost {
-  readonly name: string
+export interface ObservedHost extends Omit<LoadedHost, 'load'> {
   /** The host has its place on the ring and is not suspected. */
   readonly isUp: boolean
   /** The host has started but owns nothing until a plan lets it join. It counts neither as a member nor as down. */
@@ -65,6 +62,14 @@ interface Wanted {
   readonly joinAtMs?: number
 }
 
+/** Latency or refusals made the cluster grow to `hosts`. No forecast shows whether they would return, so the traffic has to. */
+interface Shortage {
+  readonly hosts: number
+  /** Of all hosts together, at that time. */
+  readonly requestsPerSecond: number
+  readonly untilMs: number
+}
+
 /** State kept from one observation to the next. */
 export interface AutoscaleMemory {
   readonly growing: number
@@ -74,6 +79,9 @@ export interface AutoscaleMemory {
   readonly wanted: Wanted | undefined
   /** An operator has aborted a plan of the autoscaler. It submits no join, or no leave, before these times. */
   readonly vetoed: { readonly joinUntilMs: number; readonly leaveUntilMs: number }
+  readonly shortage?: Shortage | undefined
+  /** Since when the pressure has been above 1 without a change of the ring. */
+  readonly overSinceMs?: number | undefined
 }
 
 /** `join`: let waiting hosts join. `grow`: request new hosts from the system that starts them. */
@@ -87,8 +95,15 @@ export interface Decision {
   readonly pressure: number | undefined
   /** The hosts to join, or the one to remove. */
   readonly hosts: readonly string[]
+  /** The zone of each host to request. */
+  readonly zones: readonly string[]
+  /** The cluster is above its target or its maximum, and will stay there unless an operator acts. */
+  readonly isStuck: boolean
   readonly memory: AutoscaleMemory
 }
+
+/** A decision, without what all of them have in common. */
+type Choice = Pick<Decision, 'why' | 'memory'> & Partial<Pick<Decision, 'step' | 'hosts' | 'zones' | 'isStuck'>>
 
 /** A new autoscaler starts with a pause, because its predecessor may have acted a moment ago. */
 export function firstMemory(settings: AutoscaleSettings, atMs: number): AutoscaleMemory {
@@ -97,6 +112,10 @@ export function firstMemory(settings: AutoscaleSettings, atMs: number): Autoscal
 
 /** How long requested hosts that have started wait for the others. Higher: relief comes later. Lower: records may move twice. */
 const gatherMs = 30_000
+/** How long a shortage is remembered. Higher: hosts that a hiccup has added stay longer. Lower: more steps are undone. */
+const shortageMs = 86_400_000
+/** If the autoscaler has waited above its target for this much longer than a cooldown, it is stuck. */
+const patienceMs = 600_000
 
 const noVeto = Object.freeze({ joinUntilMs: 0, leaveUntilMs: 0 })
 
@@ -119,152 +138,189 @@ export function vetoed(
 /**
  * Decides whether to add hosts, remove one, or do neither.
  *
- * The cluster grows after `growLooks` consecutive observations with some resource above its target. It shrinks if, with one host
- * fewer, every resource would have stayed below `shrinkBelow` of its target for `shrinkLooks` observations. So a constant load
- * never makes it oscillate.
+ * The cluster grows after `growLooks` consecutive observations with some resource above its target. It shrinks if, in the ring
+ * without one host, every host would have stayed below `shrinkBelow` of its targets for `shrinkLooks` observations. So a constant
+ * load never makes it oscillate.
  *
  * It waits while there is a plan, while a host is not up, while the ring is changing, while a requested host is missing, and for
  * a while after each step. If a host is waiting to join, it joins before another is requested. Meanwhile no host leaves, because
  * the system that stops hosts might stop the waiting one.
  */
-export function decide(settings: AutoscaleSettings, before: AutoscaleMemory, seen: Observation): Decision {
+export function decide(
+  settings: AutoscaleSettings,
+  before: AutoscaleMemory,
+  seen: Observation,
+  layouts: KnownLayouts = new Map()
+): Decision {
   const { atMs } = seen
-  const hosts = seen.hosts.filter(({ isWaiting }) => isWaiting !== true)
-  const waiting = ordered(seen.hosts.filter(({ isWaiting }) => isWaiting === true))
-  const least = Math.max(settings.hostsMin, seen.needed)
-  const most = Math.max(settings.hostsMax, least)
-  const reset = { ...before, growing: 0, shrinking: 0 }
-  const done = (hostsThen: number): AutoscaleMemory => ({
-    ...reset,
-    restUntilMs: atMs + settings.cooldownMs,
-    wanted: { hosts: hostsThen, from: hosts.length, untilMs: atMs + settings.waitMs }
-  })
-  const unsettled = unsettledOf(seen)
-  // Something is in progress; the pause starts when it ends.
-  if (unsettled !== undefined)
-    return hold(unsettled, { ...reset, restUntilMs: Math.max(before.restUntilMs, atMs + settings.cooldownMs) })
+  const hosts = seen.hosts.flatMap(({ load, ...host }) =>
+    load === undefined || host.isWaiting === true ? [] : { load, ...host }
+  )
+  const top = hosts.length === 0 ? undefined : highestOf(usesOf(settings.targets, hosts))
+  const choice =
+    pendingChoice(settings, before, seen) ?? settledChoice(settings, { ...before, wanted: undefined }, seen, hosts, layouts)
+  const isAdvancing = seen.isMoving && !seen.hosts.some(({ load }) => load === undefined)
+  const overSinceMs = top === undefined || top.pressure <= 1 || isAdvancing ? undefined : (before.overSinceMs ?? atMs)
+  const figures = top && `${top.resource} at ${percent(top.pressure)} of its target on ${hosts.length} hosts`
+  return {
+    step: choice.step ?? 'hold',
+    why: [choice.why, figures].filter(Boolean).join('; '),
+    pressure: top?.pressure,
+    hosts: choice.hosts ?? [],
+    zones: choice.zones ?? [],
+    isStuck: choice.isStuck === true || atMs - (overSinceMs ?? atMs) >= settings.cooldownMs + patienceMs,
+    memory: { ...choice.memory, overSinceMs }
+  }
+}
+
+/** What to do while a change is in progress or requested; undefined if there is none. */
+function pendingChoice(settings: AutoscaleSettings, before: AutoscaleMemory, seen: Observation): Choice | undefined {
+  const { atMs } = seen
   const { wanted, vetoed } = before
-  if (wanted !== undefined && hosts.length < wanted.hosts && waiting.length > 0 && atMs >= vetoed.joinUntilMs) {
-    const started = waiting.slice(0, wanted.hosts - hosts.length)
+  const waiting = inOrder(seen.hosts.filter(({ isWaiting }) => isWaiting === true)).map(({ name }) => name)
+  const count = seen.hosts.length - waiting.length
+  const reset = { ...before, growing: 0, shrinking: 0 }
+  const restUntilMs = Math.max(before.restUntilMs, atMs + settings.cooldownMs)
+  const unsettled = unsettledOf(seen)
+  // The pause starts when the change ends.
+  if (unsettled !== undefined) return { why: unsettled, memory: { ...reset, restUntilMs } }
+  if (wanted === undefined || count === wanted.hosts) return undefined
+  if (count < wanted.hosts && waiting.length > 0 && atMs >= vetoed.joinUntilMs) {
+    const started = waiting.slice(0, wanted.hosts - count)
     const why = `${wanted.hosts} hosts are wanted, and ${started.join(', ')} ${started.length === 1 ? 'has' : 'have'} started`
     const { joinAtMs = atMs + gatherMs } = wanted
-    if (hosts.length + started.length < wanted.hosts && atMs < joinAtMs)
-      return hold(why, { ...reset, wanted: { ...wanted, joinAtMs } })
-    return { step: 'join', why, pressure: undefined, hosts: started, memory: done(wanted.hosts) }
+    if (count + started.length < wanted.hosts && atMs < joinAtMs)
+      return { why, memory: { ...reset, wanted: { ...wanted, joinAtMs } } }
+    return { step: 'join', why, hosts: started, memory: afterStep(settings, before, atMs, count, wanted.hosts) }
   }
   // A program may start only one host for each request. Once any has joined, the load decides again.
-  const hasGrown = wanted !== undefined && wanted.from < hosts.length && hosts.length < wanted.hosts
-  if (wanted !== undefined && hosts.length !== wanted.hosts && !hasGrown) {
-    if (atMs < wanted.untilMs) return hold(`waiting for ${wanted.hosts} hosts, there are ${hosts.length}`, reset)
-    return hold(`${wanted.hosts} hosts did not start in time`, {
-      ...reset,
-      wanted: undefined,
-      restUntilMs: atMs + settings.cooldownMs
-    })
-  }
-  const known: AutoscaleMemory = { ...before, wanted: undefined }
-  const loads = hosts.flatMap(({ load }) => (load === undefined ? [] : [load]))
-  if (loads.length < hosts.length)
-    return hold(`${hosts.length - loads.length} hosts have not reported their load`, { ...known, growing: 0, shrinking: 0 })
-  const { pressure, resource } = highestOf(usesOf(settings.targets, loads, hosts.length))
-  const text = `${resource} at ${Math.round(pressure * 100)} % of its target on ${hosts.length} hosts`
-  const isTooFew = hosts.length < least
-  const isTooMany = hosts.length > most
-  const wouldBe = highestOf(usesOf(settings.targets, loads, Math.max(1, hosts.length - 1))).pressure
-  const memory: AutoscaleMemory = {
-    ...known,
-    growing: isTooFew || (pressure > 1 && !isTooMany) ? before.growing + 1 : 0,
-    shrinking: isTooMany || (wouldBe < settings.shrinkBelow && !isTooFew) ? before.shrinking + 1 : 0
-  }
-  if (atMs < before.restUntilMs) return hold(`pausing after the last change; ${text}`, memory, pressure)
-  if (memory.growing >= settings.growLooks) {
-    if (hosts.length >= most) return hold(`${text}, but there are already ${most} hosts, the maximum`, memory, pressure)
-    const why = isTooFew ? `there are ${hosts.length} hosts, below the minimum of ${least}` : text
-    if (atMs < vetoed.joinUntilMs) return hold(`an operator has aborted a join; ${text}`, memory, pressure)
-    const count = grownSize(settings.targets, loads, least, most)
-    const joining = waiting.slice(0, count - hosts.length)
-    if (joining.length > 0) return { step: 'join', why, pressure, hosts: joining, memory: done(hosts.length + joining.length) }
-    return { step: 'grow', why, pressure, hosts: [], memory: done(count) }
-  }
-  if (memory.shrinking >= settings.shrinkLooks && hosts.length > least) {
-    const why = isTooMany ? `there are ${hosts.length} hosts, above the maximum of ${most}` : text
-    if (atMs < vetoed.leaveUntilMs) return hold(`an operator has aborted a leave; ${text}`, memory, pressure)
-    if (waiting.length > 0) return hold(`${waiting[0]} is waiting to join, so no host leaves; ${text}`, memory, pressure)
-    return { step: 'shrink', why, pressure, hosts: ordered(hosts).slice(-1), memory: done(hosts.length - 1) }
-  }
-  return hold(text, memory, pressure)
+  if (wanted.from < count && count < wanted.hosts) return undefined
+  if (atMs < wanted.untilMs) return { why: `waiting for ${wanted.hosts} hosts, there are ${count}`, memory: reset }
+  return { why: `${wanted.hosts} hosts did not start in time`, memory: { ...reset, wanted: undefined, restUntilMs } }
 }
 
-function hold(why: string, memory: AutoscaleMemory, pressure?: number): Decision {
-  return { step: 'hold', why, pressure, hosts: [], memory }
-}
-
-/** The fewest hosts that would meet the targets. A step adds at least one, and at most doubles the cluster for its load. */
-function grownSize(targets: AutoscaleTargets, loads: readonly HostLoad[], least: number, most: number): number {
-  const isShort = (count: number): boolean => usesOf(targets, loads, count).some(use => !use.isSymptom && use.pressure > 1)
-  let count = Math.max(least, loads.length + 1)
-  while (count < Math.min(most, 2 * loads.length) && isShort(count)) count++
-  return Math.min(count, loads.length + limits.planChangesMax)
-}
-
-function unsettledOf({ hosts, isMoving, plan }: Observation): string | undefined {
+function unsettledOf({ hosts, isMoving, plan, ring }: Observation): string | undefined {
   if (plan !== undefined) return plan
-  const away = hosts.find(({ isUp, isWaiting }) => !isUp && isWaiting !== true)
-  if (hosts.length === 0) return 'no hosts are known'
+  const owners = hosts.filter(({ isWaiting }) => isWaiting !== true)
+  if (owners.length === 0 || ring === undefined) return 'no hosts are known'
+  const away = owners.find(({ isUp }) => !isUp)
   if (away !== undefined) return `${away.name} is not up`
-  return isMoving ? 'the ring is changing' : undefined
+  // Gossip may be ahead of the ring's view.
+  const known = new Set([...ringMembers(ring.members), ...waitingIn(ring.members)].map(labelOf))
+  const isSame = known.size === hosts.length && hosts.every(host => known.has(labelOf(host)))
+  return isMoving || !isSame ? 'the ring is changing' : undefined
 }
 
-/** The use of one resource, relative to its target. */
-interface Use {
-  readonly resource: string
-  readonly pressure: number
-  /** It shows that hosts are missing, but not how many. */
-  readonly isSymptom?: boolean
+function labelOf({ name, isWaiting }: Pick<Member, 'name' | 'isWaiting'>): string {
+  return `${name} ${isWaiting === true}`
 }
 
-/**
- * The use of each resource if `count` hosts shared the load. CPU and request rate are averaged over the hosts; for p99 and disk,
- * the worst host counts. Refused messages count as above any target.
- */
-function usesOf(targets: AutoscaleTargets, loads: readonly HostLoad[], count: number): readonly Use[] {
-  const mean = (figure: 'cpu' | 'requestsPerSecond' | 'refusedPerSecond'): number =>
-    loads.reduce((sum, load) => sum + load[figure], 0) / loads.length
-  const most = (figure: 'p99Ms' | 'disk'): number => Math.max(...loads.map(load => load[figure]))
-  const share = (value: number, target: number): number => (target > 0 ? value / target : 0)
-  const spread = loads.length / count
-  const work = spread * (requestCost(count) / requestCost(loads.length))
-  return [
-    { resource: 'CPU', pressure: share(mean('cpu'), targets.cpu) * work },
-    { resource: 'request rate', pressure: share(mean('requestsPerSecond'), targets.requestsPerSecond) * spread },
-    // Clients wait for the slowest host.
-    { resource: 'p99', pressure: share(most('p99Ms'), targets.p99Ms) * work, isSymptom: true },
-    { resource: 'disk', pressure: share(most('disk'), targets.disk) * spread },
-    { resource: 'refused requests', pressure: mean('refusedPerSecond') > 0 ? refusalPressure : 0, isSymptom: true }
-  ]
+function waitingIn(members: readonly Member[]): readonly Member[] {
+  return members.filter(({ state, isWaiting }) => isWaiting === true && state === 'joining')
 }
 
-function highestOf(uses: readonly Use[]): Use {
-  return uses.reduce((top, use) => (use.pressure > top.pressure ? use : top), { resource: 'CPU', pressure: 0 })
+/** One check of a cluster at rest. */
+interface Check {
+  readonly settings: AutoscaleSettings
+  readonly situation: Situation
+  readonly uses: readonly Use[]
+  readonly atMs: number
+  /** Bounds on the number of hosts. */
+  readonly least: number
+  readonly most: number
 }
 
-const refusalPressure = 1.5
-
-/**
- * The host with the highest number at the end of its name. A StatefulSet removes that one first, and a local cluster started it
- * last.
- */
-export function lastOf(hosts: readonly Pick<ObservedHost, 'name'>[]): string | undefined {
-  return ordered(hosts).at(-1)
+function settledChoice(
+  settings: AutoscaleSettings,
+  before: AutoscaleMemory,
+  { atMs, needed, ring }: Observation,
+  hosts: readonly LoadedHost[],
+  layouts: KnownLayouts
+): Choice {
+  const { targets } = settings
+  const members = ringMembers(ring!.members)
+  const reset = { ...before, growing: 0, shrinking: 0 }
+  if (hosts.length < members.length)
+    return { why: `${members.length - hosts.length} hosts have not reported their load`, memory: reset }
+  const least = Math.max(settings.hostsMin, needed)
+  const most = Math.max(settings.hostsMax, least)
+  const situation = { targets, shape: ring!.shape, layouts, members, hosts, waiting: waitingIn(ring!.members) }
+  const uses = usesOf(targets, hosts)
+  const check = { settings, situation, uses, atMs, least, most }
+  if (hosts.length < least || (hosts.length <= most && uses.some(isPressing)))
+    return growth(check, { ...reset, growing: before.growing + 1 })
+  const { pressure, excuse = '' } = highestOf(uses)
+  if (pressure > 1 && hosts.length <= most) return { why: excuse, memory: reset }
+  return hosts.length > least ? shrinkage(check, { ...reset, shrinking: before.shrinking + 1 }) : { why: '', memory: reset }
 }
 
-/** The host that would be removed last. */
-export function firstOf(hosts: readonly Pick<ObservedHost, 'name'>[]): string | undefined {
-  return ordered(hosts)[0]
+const pausing = 'pausing after the last change'
+
+function growth({ settings, situation, uses, atMs, least, most }: Check, memory: AutoscaleMemory): Choice {
+  const count = situation.members.length
+  if (atMs < memory.restUntilMs) return { why: pausing, memory }
+  if (memory.growing < settings.growLooks) return { why: '', memory }
+  if (count >= most) return { why: `there are already ${most} hosts, the maximum`, memory, isStuck: true }
+  if (atMs < memory.vetoed.joinUntilMs) return { why: 'an operator has aborted a join', memory }
+  const newcomers = newcomersFor(situation, least, most)
+  if (newcomers.length === 0) return { why: `no step within the maximum of ${most} hosts would help`, memory, isStuck: true }
+  const why = count < least ? `there are ${count} hosts, below the minimum of ${least}` : ''
+  const joining = newcomers.slice(0, situation.waiting.length).map(({ name }) => name)
+  const size = count + (joining.length || newcomers.length)
+  const shortage = uses.some(use => use.isSymptom === true && isPressing(use))
+    ? { hosts: size, requestsPerSecond: trafficOf(situation), untilMs: atMs + shortageMs }
+    : memory.shortage
+  const then = { ...afterStep(settings, memory, atMs, count, size), shortage }
+  if (joining.length > 0) return { step: 'join', why, hosts: joining, memory: then }
+  return { step: 'grow', why, zones: newcomers.map(({ zone }) => zone), memory: then }
 }
 
-function ordered(hosts: readonly Pick<ObservedHost, 'name'>[]): string[] {
-  const ordinal = (name: string): number => Number(/([0-9]{1,9})$/.exec(name)?.[1] ?? -1)
-  const order = (a: string, b: string): number => ordinal(a) - ordinal(b) || (a < b ? -1 : a > b ? 1 : 0)
-  return hosts.map(({ name }) => name).sort(order)
+function shrinkage(check: Check, memory: AutoscaleMemory): Choice {
+  const { settings, situation, atMs, most } = check
+  const count = situation.members.length
+  const why = count > most ? `there are ${count} hosts, above the maximum of ${most}` : ''
+  const leaver = leaverOf(check, memory.shortage)
+  if ('obstacle' in leaver) {
+    const isStuck = count > most
+    return { why: isStuck ? `${why}, but ${leaver.obstacle}` : leaver.obstacle, memory: { ...memory, shrinking: 0 }, isStuck }
+  }
+  if (atMs < memory.restUntilMs) return { why: pausing, memory }
+  if (memory.shrinking < settings.shrinkLooks) return { why, memory }
+  if (atMs < memory.vetoed.leaveUntilMs) return { why: 'an operator has aborted a leave', memory }
+  const [waiting] = situation.waiting
+  if (waiting !== undefined) return { why: `${waiting.name} is waiting to join, so no host leaves`, memory }
+  return { step: 'shrink', why, hosts: [leaver.host], memory: afterStep(settings, memory, atMs, count, count - 1) }
+}
+
+/** Above the maximum, a host leaves whatever the traffic, but the disks of the others must have room. */
+function leaverOf({ settings, situation, atMs, most }: Check, shortage: Shortage | undefined): Leaver {
+  const { shrinkBelow, stopsLastOnly = false } = settings
+  const count = situation.members.length
+  const isTooMany = count > most
+  const isRemembered = shortage !== undefined && atMs < shortage.untilMs && count <= shortage.hosts
+  if (isRemembered && !isTooMany && trafficOf(situation) > shrinkBelow * shortage.requestsPerSecond)
+    return { obstacle: `fewer hosts were too slow for ${Math.round(shortage.requestsPerSecond)} requests a second` }
+  return leaverFor(situation, stopsLastOnly, uses => {
+    const high = uses.find(use => (isTooMany ? use.host !== undefined && use.pressure > 1 : peakOf([use]) >= shrinkBelow))
+    return high && `${high.resource} would be at ${percent(peakOf([high]))} of its target`
+  })
+}
+
+function afterStep(
+  settings: AutoscaleSettings,
+  before: AutoscaleMemory,
+  atMs: number,
+  from: number,
+  hosts: number
+): AutoscaleMemory {
+  const wanted = { hosts, from, untilMs: atMs + settings.waitMs }
+  return { ...before, growing: 0, shrinking: 0, restUntilMs: atMs + settings.cooldownMs, wanted }
+}
+
+function trafficOf({ hosts }: Situation): number {
+  return hosts.reduce((sum, { load }) => sum + load.requestsPerSecond, 0)
+}
+
+function percent(share: number): string {
+  return `${Math.round(share * 100)} %`
 }

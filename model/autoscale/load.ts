@@ -1,3 +1,5 @@
+import type { DataBytes } from '../machine-facts.ts'
+
 /** Counters of a host since it started, and its resources. The load in between follows from two samples. Plain values. */
 export interface LoadSample {
   /** The host's own monotonic clock. */
@@ -14,6 +16,8 @@ export interface LoadSample {
   readonly cores: number
   readonly diskBytes: number
   readonly diskUsedBytes: number
+  /** The host's own files. Releases up to 0.5.0 leave it out: all that is on their disks counts as data. */
+  readonly files?: DataBytes
 }
 
 /** The load of a host. */
@@ -24,7 +28,10 @@ export interface HostLoad {
   readonly cpu: number
   /** 0 if there were no requests. */
   readonly p99Ms: number
+  /** Share of the disk in use, without the free pages inside the host's files. */
   readonly disk: number
+  /** Share of the disk that the host's data takes: a part of `disk`. */
+  readonly diskData: number
 }
 
 /** @returns undefined if the samples are not consecutive: the host restarted in between, or no time has passed */
@@ -39,8 +46,16 @@ export function loadBetween(before: LoadSample, after: LoadSample): HostLoad | u
     refusedPerSecond: (after.refused - before.refused) / seconds,
     cpu: after.cores > 0 ? (after.cpuSeconds - before.cpuSeconds) / seconds / after.cores : 0,
     p99Ms: 1_000 * quantile(after.bounds, took, 0.99),
-    disk: after.diskBytes > 0 ? after.diskUsedBytes / after.diskBytes : 0
+    ...diskSharesOf(after)
   }
+}
+
+function diskSharesOf({ diskBytes, diskUsedBytes, files }: LoadSample): Pick<HostLoad, 'disk' | 'diskData'> {
+  if (diskBytes === 0) return { disk: 0, diskData: 0 }
+  // On a file system that compresses, files take less than their size.
+  const own = Math.min(files?.data_bytes ?? diskUsedBytes, diskUsedBytes)
+  const free = files === undefined ? 0 : own * Math.min(1, files.data_free_bytes / Math.max(1, files.data_bytes))
+  return { disk: (diskUsedBytes - free) / diskBytes, diskData: (own - free) / diskBytes }
 }
 
 /** Upper bound of the bucket that contains the quantile. The last bucket has none; twice the last bound is used. */

@@ -15,7 +15,7 @@ export function hostToReplace(facts: HealingFacts): Member | undefined {
 }
 
 /** The row of an imagined newcomer in the same zone, with room for any data. No real host has its name or its uid. */
-function spareFor({ dc, zone, weight, threads, version }: Member): Member {
+export function spareFor({ dc, zone, weight, threads, version }: Member): Member {
   const healing = { afterMs: 0, disk: { dataBytes: 0, roomBytes: Number.MAX_SAFE_INTEGER } }
   const blank = { name: '', incarnation: 0, heartbeat: 0, pid: 0, http: '', nats: '', route: '', seen: '', arrived: '' }
   return {

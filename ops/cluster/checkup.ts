@@ -34,6 +34,8 @@ export interface HostCheckup {
   readonly limited: number | null
   /** For each reachable host whose exchange this one leads. Releases up to 0.4.0 leave it out. */
   readonly uncompared?: readonly Uncompared[]
+  /** Why the autoscaler is stuck; only set at its host, and only while it is. */
+  readonly autoscaler_stuck?: string
 }
 
 /** The partition that has gone uncompared with a peer for the longest time. */
@@ -122,6 +124,7 @@ async function checkupOfHost(
     askMain({ kind: 'read-history', samplesMax: limits.historySamplesMax, isLive: false }),
     ask<WorkReply>('system', 'work-keeper', { kind: 'describe-work' })
   ])
+  const [stuck] = tree?.kind === 'host-description' ? stuckIn(tree.tree) : []
   return {
     host: name,
     reached: [machine, tree, ring].some(reply => reply !== undefined),
@@ -130,8 +133,14 @@ async function checkupOfHost(
     restarted: tree?.kind === 'host-description' ? restartedIn(tree.tree) : [],
     hints,
     limited: history?.kind === 'host-history' ? limitedIn(history) : null,
-    uncompared: work?.kind === 'work' ? work.items.flatMap(uncomparedIn) : []
+    uncompared: work?.kind === 'work' ? work.items.flatMap(uncomparedIn) : [],
+    ...(stuck !== undefined && { autoscaler_stuck: stuck })
   }
+}
+
+function stuckIn({ kind, summary, children }: ActorDescription): string[] {
+  const why = summary?.['stuck']
+  return kind === 'autoscaler' && typeof why === 'string' ? [why] : children.flatMap(stuckIn)
 }
 
 function uncomparedIn({ subject, ready, comparison }: WorkItem): Uncompared[] {

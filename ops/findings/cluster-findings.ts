@@ -58,6 +58,7 @@ export function clusterFindings(
     ...(checkup?.hosts ?? []).flatMap(uncomparedFindings),
     ...(checkup?.hosts ?? []).flatMap(host => restartFindings(host, nowMs)),
     ...(checkup?.hosts ?? []).flatMap(limitFindings),
+    ...(checkup?.hosts ?? []).flatMap(autoscalerFindings),
     ...(checkup?.hosts ?? []).flatMap(host => settingFindings(host, about.hosts, ring)),
     // Without a quorum, neither jobs nor groups can be read.
     ...(lost.length > 0 ? [] : programFindings(programs, about.wire ?? 0)),
@@ -287,6 +288,13 @@ function limitFindings({ host, limited }: Pick<HostCheckup, 'host'> & Partial<Ho
       remedy: 'see who it is with carillon log --level warn; raise the limit, or let that client send less'
     }
   ]
+}
+
+function autoscalerFindings({ autoscaler_stuck: why }: HostCheckup): Finding[] {
+  if (why === undefined) return []
+  const remedy =
+    'remove that obstacle: raise autoscale.hostsMax, make room on the disk, or check what starts the hosts. If the load is acceptable, raise the target'
+  return [{ severity: 'warning', code: 'autoscaler_stuck', hosts: [], detail: `the autoscaler is stuck: ${why}`, remedy }]
 }
 
 function restartFindings({ host, restarted }: HostCheckup, nowMs: number): Finding[] {

@@ -41,8 +41,8 @@ for (const lost of [0, 1, 2])
     rig.cluster.clock.advance(healAfterMs)
     t.equal(rig.replicas, 3, 'no pod is requested before healing is due')
     t.ok(rig.reaches([...others, 3], 4), 'healed')
-    rig.load = 1.9
-    t.ok(rig.reaches([...others, 3, 4], 5), 'grown')
+    rig.load = 9
+    t.ok(rig.reaches([...others, 3, 4, 5], 6), 'grown')
     rig.load = 0
     t.ok(rig.reaches([...others, 3], 4), 'shrunk')
     rig.start(hostOf(lost))

@@ -1,4 +1,4 @@
-import { firstOf } from '../../../model/autoscale/autoscale.ts'
+import { firstOf } from '../../../model/autoscale/host-order.ts'
 import { hexWord } from '../../../model/hex-word.ts'
 import { wireOfAll, wireOfScalerByName } from '../../../model/wire-version.ts'
 import { isSettled } from '../../ring/stray-partitions.ts'
@@ -51,7 +51,7 @@ export function workWanted(
 }
 
 /**
- * The host that runs the autoscaler: the one that it would let go last. If it removed its own host, a successor could start too
+ * The host that runs the autoscaler: the one that it never lets go. If it removed its own host, a successor could start too
  * late to see that, and the machine would stay. Hosts that are cut off from each other may run two, so it waits while any is away.
  */
 function scalerOf({ hosts }: RingView): string | undefined {

@@ -35,12 +35,14 @@ export interface WorkerState {
 export interface Worker<S extends WorkerState, M extends Message>
   extends Pick<
     Behaviour<S, M | WorkerMessage, WorkArguments, SystemResources>,
-    'kind' | 'undelivered' | 'unreachable' | 'summary'
+    'kind' | 'undelivered' | 'unreachable' | 'stop' | 'summary'
   > {
   begin(state: WorkerState, context: WorkerContext<M>): S
   figures(state: S): WorkFigures
   /** The ring keeper has answered: after the start, and every `workRenewMs`. @param before its previous answer */
   takeCluster?(state: S, cluster: RingKeeperReply, before: RingKeeperReply | undefined, context: WorkerContext<M>): void
+  /** A work keeper has answered `describe-work`. */
+  takeWork?(state: S, work: Extract<WorkReply, { kind: 'work' }>): void
   receive(state: S, message: M, context: WorkerContext<M>): void
   /** Called every `lookMs`: gives up requests that have taken too long, and sends what the pace now allows. */
   look?(state: S, context: WorkerContext<M>): void
@@ -50,7 +52,7 @@ export interface Worker<S extends WorkerState, M extends Message>
 export function workerBehaviour<S extends WorkerState, M extends Message>(
   worker: Worker<S, M>
 ): Behaviour<S, M | WorkerMessage, WorkArguments, SystemResources> {
-  const { begin, figures, takeCluster, receive, look, ...rest } = worker
+  const { begin, figures, takeCluster, takeWork, receive, look, ...rest } = worker
   const renew = (state: S, context: WorkerContext<M>): void => {
     renewLease(state.args, figures(state), 0, context)
     describeCluster(0, context)
@@ -73,7 +75,7 @@ export function workerBehaviour<S extends WorkerState, M extends Message>(
         case 'lapsed':
           return context.exit('normal')
         case 'work':
-          return
+          return takeWork?.(state, own)
         case 'renew-lease':
           return renew(state, context)
         case 'cluster': {

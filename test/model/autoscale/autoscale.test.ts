@@ -2,18 +2,32 @@ import t from 'tap'
 import {
   type AutoscaleMemory,
   type AutoscaleSettings,
-  decide,
+  decide as decideWithRing,
   type Decision,
   firstMemory,
-  lastOf,
-  type Observation
+  type Observation as WholeObservation
 } from '../../../model/autoscale/autoscale.ts'
+import { lastOf } from '../../../model/autoscale/host-order.ts'
+import type { KnownLayouts } from '../../../model/autoscale/layout.ts'
+import { newHost } from '../members.ts'
 import { type HostLoad, loadBetween, type LoadSample, quantile } from '../../../model/autoscale/load.ts'
 import { requestCost } from '../../../model/capacity/request-cost.ts'
 import fc from '../../properties.ts'
 import { fits } from '../../patterns.ts'
 
-const idle: HostLoad = { requestsPerSecond: 0, refusedPerSecond: 0, cpu: 0, p99Ms: 0, disk: 0 }
+type Observation = Omit<WholeObservation, 'ring'>
+
+const layouts: KnownLayouts = new Map()
+
+/** Decides for equal hosts in one zone. */
+function decide(given: AutoscaleSettings, memory: AutoscaleMemory, seen: Observation): Decision {
+  const members = seen.hosts.map(({ name, isWaiting }, at) =>
+    newHost(name, at + 1, isWaiting ? { isWaiting, state: 'joining', standing: 'joining' } : { seat: at })
+  )
+  return decideWithRing(given, memory, { ...seen, ring: { members, shape: { partitions: 256, replicas: 3 } } }, layouts)
+}
+
+const idle: HostLoad = { requestsPerSecond: 0, refusedPerSecond: 0, cpu: 0, p99Ms: 0, disk: 0, diskData: 0 }
 const settings: AutoscaleSettings = {
   hostsMin: 3,
   hostsMax: 9,
@@ -55,7 +69,8 @@ const anyLoad: fc.Arbitrary<HostLoad> = fc.record({
   refusedPerSecond: fc.constantFrom(0, 0, 0, 5),
   cpu: fc.double({ min: 0, max: 1.2, noNaN: true }),
   p99Ms: fc.integer({ min: 0, max: 500 }),
-  disk: fc.double({ min: 0, max: 1, noNaN: true })
+  disk: fc.double({ min: 0.2, max: 1, noNaN: true }),
+  diskData: fc.constantFrom(0, 0.2)
 })
 const anyHosts = fc
   .array(
@@ -162,8 +177,8 @@ t.test(
   'autoscaler: a short spike → no change; a lasting one → the hosts that it needs in one step, and they leave afterwards',
   async t => {
     t.ok(run(settings, 3, look => (look === 20 || look === 21 ? 9 : 0.9), 100).counts.every(count => count === 3))
-    const { counts, decisions } = run(settings, 3, look => (look > 20 && look < 200 ? 2.99 / requestCost(5) : 0.9), 500)
-    t.equal(Math.max(...counts), 5, 'a load of 3 cores at a target of 0.6')
+    const { counts, decisions } = run(settings, 3, look => (look > 20 && look < 200 ? 2.7 / requestCost(5) : 0.9), 500)
+    t.equal(Math.max(...counts), 5, 'a load of 2.7 cores at a target of 0.6')
     t.equal(
       counts.find(count => count > 3),
       5
@@ -178,7 +193,7 @@ t.test('autoscaler: a single resource above its target → it grows and names th
   const cases: [Partial<HostLoad>, RegExp][] = [
     [{ cpu: 0.7 }, /CPU at 117 %/],
     [{ p99Ms: 80 }, /p99 at 160 %/],
-    [{ disk: 0.8 }, /disk at 114 %/],
+    [{ disk: 0.8, diskData: 0.8 }, /disk at 114 %/],
     [{ refusedPerSecond: 3 }, /refused requests at 150 %/]
   ]
   for (const [load, why] of cases) {
@@ -218,11 +233,11 @@ t.test(
       decide(settings, { ...ready, growing: 9, shrinking: 9 }, observed(count, load)).memory.wanted?.hosts
     const fillsFive = (0.6 * 5) / 3 / requestCost(5)
     t.same(
-      [0.999, 1.001, 9].map(times => wanted(3, { cpu: fillsFive * times })),
+      [0.9, 1.001, 9].map(times => wanted(3, { cpu: fillsFive * times })),
       [5, 6, 6],
       'at most twice as many'
     )
-    t.equal(wanted(3, { disk: 0.93 }), 4)
+    t.equal(wanted(3, { disk: 0.85, diskData: 0.85 }), 4)
     t.equal(wanted(3, { p99Ms: 5_000 }), 4)
     const fitsThree = 0.7 * 0.6 * (3 / 4) * requestCost(4)
     t.same(
@@ -266,7 +281,14 @@ t.test('load: two samples → the load between them; undefined after a restart, 
     diskUsedBytes: 40
   }
   const after: LoadSample = { ...before, atMs: 3_000, requests: 300, refused: 3, took: [180, 119, 1, 0], cpuSeconds: 7 }
-  t.same(loadBetween(before, after), { requestsPerSecond: 100, refusedPerSecond: 1, cpu: 0.5, p99Ms: 10, disk: 0.4 })
+  t.same(loadBetween(before, after), {
+    requestsPerSecond: 100,
+    refusedPerSecond: 1,
+    cpu: 0.5,
+    p99Ms: 10,
+    disk: 0.4,
+    diskData: 0.4
+  })
   t.equal(loadBetween(after, before), undefined)
   t.equal(loadBetween(after, { ...after, atMs: 4_000, requests: 5 }), undefined)
   t.equal(loadBetween(after, after), undefined)
