@@ -141,9 +141,7 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
           .noteBackup(message.beganMs)
           .then(() => context.send(message.replyTo, { kind: 'backup-noted' }))
       case 'measure-load':
-        return context.resources.load(sample =>
-          context.send(message.replyTo, { kind: 'host-load', sample: { files: context.resources.space.bytes(), ...sample } })
-        )
+        return reportLoad(context, message.replyTo)
       case 'scale':
         return context.resources.scale(message.order, why =>
           context.send(message.replyTo, why === undefined ? { kind: 'scaled' } : refused(fault('unavailable', why)))
@@ -156,6 +154,11 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
         return context.send(message.replyTo, profileReply(host, message, context.resources.profiles))
     }
   }
+}
+
+function reportLoad(context: Context<HostMessage, HostInspection>, replyTo: Ref<HostReply>): void {
+  const { resources } = context
+  resources.load(sample => context.send(replyTo, { kind: 'host-load', sample: { files: resources.space.bytes(), ...sample } }))
 }
 
 function describeBriefly(context: Context<HostMessage, HostInspection>, replyTo: Ref<HostReply>): void {

@@ -90,6 +90,7 @@ tests:
       - { series: 'carillon_host_degraded{job="carillon",instance="a",member="b",cause="disk_hangs"}', values: 1x180 }
       - { series: 'carillon_host_degraded{job="carillon",instance="a",member="c",cause="network_slow"}', values: 1x180 }
       - { series: 'carillon_log_damaged_files{job="carillon",instance="a"}', values: 1x180 }
+      - { series: 'carillon_autoscaler_stuck{job="carillon",instance="a"}', values: 1x180 }
       - { series: 'carillon_hints_pending{job="carillon",instance="a"}', values: 9x180 }
       - { series: 'carillon_owed_age_seconds{job="carillon",instance="a"}', values: 0+60x180 }
       - { series: 'carillon_exchange_uncompared_seconds{job="carillon",instance="a"}', values: 0+60x180 }
@@ -115,6 +116,7 @@ tests:
           - { labels: '{alertname="CarillonPartitionUncompared"}', value: 1 }
           - { labels: '{alertname="CarillonActorCrashes"}', value: 1 }
           - { labels: '{alertname="CarillonClockApart"}', value: 1 }
+          - { labels: '{alertname="CarillonAutoscalerStuck"}', value: 1 }
           - { labels: '{alertname="CarillonCertificateExpires"}', value: 1 }
 
   - name: a cluster without reserve, a disk that is full tonight, a slow disk, and a thread that is blocked

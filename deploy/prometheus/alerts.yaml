@@ -268,6 +268,14 @@ groups:
           summary: "The clock of {{ $labels.instance }} differs from the others' by {{ $value | humanizeDuration }}"
           do: Synchronise it with NTP. Last-write-wins and times to live depend on the clocks.
 
+      - alert: CarillonAutoscalerStuck
+        expr: carillon_autoscaler_stuck > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The autoscaler on {{ $labels.instance }} cannot bring the cluster to its target
+          do: Run `carillon doctor`, which names the obstacle.
+
       - alert: CarillonCertificateExpires
         expr: carillon_certificate_expiration_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }

@@ -1,7 +1,7 @@
 import { limits } from '../limits.ts'
 import type { Member } from '../membership/membership.ts'
 import type { RingOptions } from '../ring/ring.ts'
-import { freeSeat } from '../ring/seat.ts'
+import { markIn, rowsUnder, seated } from '../ring/teams.ts'
 import { inOrder } from './host-order.ts'
 import { burdenOf, type KnownLayouts, type Layout, layoutOf } from './layout.ts'
 import { type AutoscaleTargets, effectOf, highestOf, type LoadedHost, peakOf, type Use, usesOf } from './pressure.ts'
@@ -42,13 +42,15 @@ export function isPressing({ pressure, excuse }: Use): boolean {
  * @returns waiting hosts first, then imagined ones; none if no step would help
  */
 export function newcomersFor(situation: Situation, least: number, most: number): readonly Member[] {
-  const count = situation.members.length
+  const { members, shape } = situation
+  const count = members.length
   const sizeMax = Math.min(most, Math.max(least, 2 * count), count + limits.planChangesMax)
-  const now = forecastOf(situation, situation.members)
+  const now = forecastOf(situation, members)
   const hasSymptom = now.uses.some(use => use.isSymptom === true && isPressing(use))
   let best = now
   for (let next = now; next.members.length < sizeMax; ) {
-    next = forecastOf(situation, [...next.members, nextNewcomer(situation, next)])
+    const newcomers = [...next.members.slice(count), nextNewcomer(situation, next)]
+    next = forecastOf(situation, [...members, ...seated(members, newcomers, shape)])
     const size = next.members.length
     if (size <= least || excessOf(next) < excessOf(best) || (hasSymptom && best === now)) best = next
     const meetsTargets = peakOf(next.uses.filter((use, at) => isSizing(use) && isPressing(now.uses[at]!))) <= 1
@@ -81,7 +83,7 @@ function nextNewcomer(situation: Situation, forecast: Forecast): Member {
   const spare = spareFor(inOrder(situation.members).at(-1)!)
   const imagined = { ...spare, zone, uid: spare.uid + members.length, name: `new ${members.length}` }
   const host = waiting.find(each => each.zone === zone) ?? waiting[0] ?? imagined
-  return { ...host, state: 'up', standing: 'up', isWaiting: undefined, seat: host.seat ?? freeSeat(members, host) }
+  return { ...host, state: 'up', standing: 'up', isWaiting: undefined }
 }
 
 /** The zone with the least weight. But if each zone holds one whole copy, only a newcomer in its own zone relieves a disk. */
@@ -125,8 +127,27 @@ export function leaverFor(
   return { obstacle: obstacle ?? `${candidates[0]!.name} is the last host of zone ${candidates[0]!.zone}` }
 }
 
-/** The best host of each zone and weight, best first. The first host runs the autoscaler, and stays. */
-function leaversInOrder({ members }: Situation): readonly Member[] {
-  const hosts = inOrder(members).slice(1).reverse()
+/**
+ * The best host of each zone and weight, best first. The smallest team goes first, and of equal ones the latest, which leaves no
+ * gap in the seats. The first host runs the autoscaler and stays, so its team comes last.
+ */
+function leaversInOrder({ members, shape }: Situation): readonly Member[] {
+  const all = inOrder(members).map(host => ({ host, ...teamOf(host, members, shape) }))
+  const sizes = new Map<string, number>()
+  for (const { team } of all) sizes.set(team, (sizes.get(team) ?? 0) + 1)
+  sizes.set(all[0]!.team, members.length)
+  const hosts = all
+    .slice(1)
+    .reverse()
+    .sort((a, b) => sizes.get(a.team)! - sizes.get(b.team)! || b.row - a.row)
+    .map(({ host }) => host)
   return hosts.filter(host => host === hosts.find(({ zone, weight }) => zone === host.zone && weight === host.weight))
+}
+
+/** A label for a host's team, and the first row of its seat. If the ring has no teams, all hosts get the same. */
+function teamOf({ zone, seat }: Member, members: readonly Member[], { placement }: RingOptions): { team: string; row: number } {
+  const mark = placement === 'teams' ? markIn(members, zone) : 'spread'
+  if (mark === 'spread' || seat === undefined) return { team: '', row: 0 }
+  const row = rowsUnder(mark, seat).first
+  return { team: mark === 'within' ? `${row} ${zone}` : `${row}`, row }
 }

@@ -3,7 +3,7 @@ import type { ScaleOrder, ScaleSettings } from '../../actors/moves/autoscaler-pr
 import type { LoadSample } from '../../model/autoscale/load.ts'
 import { fault } from '../../model/fault.ts'
 import type { Behaviour, SupervisorSpec } from '../../runtime/actor.ts'
-import { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
+import { SimulatedCluster, type SimulationOptions } from '../../simulation/cluster/simulated-cluster.ts'
 
 export const settings: ScaleSettings = {
   hostsMin: 3,
@@ -17,6 +17,9 @@ export const settings: ScaleSettings = {
   vetoMs: 120_000,
   periodMs: 1_000
 }
+
+/** `zones`: those of the first hosts. */
+type RigOptions = Partial<SimulationOptions> & { readonly zones?: readonly string[] }
 
 /** Simulated hosts with an autoscaler. The rig sets their load, and starts the machines that the autoscaler requests. */
 export class AutoscalerRig {
@@ -32,8 +35,9 @@ export class AutoscalerRig {
   readonly failures: ('refused' | 'lost')[] = []
   readonly #used = new Map<string, { seconds: number; atMs: number }>()
 
-  constructor(seed: number, hosts: number, healAfterMs = 0) {
-    this.cluster = new SimulatedCluster({ seed, hosts, partitions: 16, threads: 1, autoscale: settings, healAfterMs })
+  constructor(seed: number, hosts: number, healAfterMs = 0, { zones = [], ...options }: RigOptions = {}) {
+    this.cluster = new SimulatedCluster({ seed, hosts, partitions: 16, threads: 1, autoscale: settings, healAfterMs, ...options })
+    for (const [at, zone] of zones.entries()) this.cluster.machines[at]!.settings = { zone }
     for (const { name } of this.cluster.machines) this.start(name)
   }
 
@@ -50,9 +54,13 @@ export class AutoscalerRig {
     this.cluster.host(name).thread('main', { resources: () => this, tree: inspectorTree })
   }
 
+  cpuOf(_: string): number {
+    return this.load / Math.max(1, this.up)
+  }
+
   sampleOf(name: string, atMs: number): LoadSample {
     const before = this.#used.get(name) ?? { seconds: 0, atMs }
-    const seconds = before.seconds + ((atMs - before.atMs) / 1_000) * (this.load / Math.max(1, this.up))
+    const seconds = before.seconds + ((atMs - before.atMs) / 1_000) * this.cpuOf(name)
     this.#used.set(name, { seconds, atMs })
     return { atMs, requests: 0, refused: 0, bounds: [], took: [0], cpuSeconds: seconds, cores: 1, diskBytes: 0, diskUsedBytes: 0 }
   }
@@ -61,9 +69,9 @@ export class AutoscalerRig {
     this.orders.push({ atMs, by, order })
     if (order.left !== '' || this.isOutOfMachines) return
     const { simulation } = this.cluster
-    for (let more = 0; more < order.hosts - order.present; more++)
+    for (const [more, zone] of order.zones!.entries())
       simulation.at(this.cluster.clock.now() + 500 + more * 3_000, () =>
-        this.start(this.cluster.add({ asksFirst: this.doNewcomersWait }).name)
+        this.start(Object.assign(this.cluster.add({ asksFirst: this.doNewcomersWait }), { settings: { zone } }).name)
       )
   }
 
