@@ -24,7 +24,12 @@ function decide(given: AutoscaleSettings, memory: AutoscaleMemory, seen: Observa
   const members = seen.hosts.map(({ name, isWaiting }, at) =>
     newHost(name, at + 1, isWaiting ? { isWaiting, state: 'joining', standing: 'joining' } : { seat: at })
   )
-  return decideWithRing(given, memory, { ...seen, ring: { members, shape: { partitions: 256, replicas: 3, placement: 'spread' } } }, layouts)
+  return decideWithRing(
+    given,
+    memory,
+    { ...seen, ring: { members, shape: { partitions: 256, replicas: 3, placement: 'spread' } } },
+    layouts
+  )
 }
 
 const idle: HostLoad = { requestsPerSecond: 0, refusedPerSecond: 0, cpu: 0, p99Ms: 0, disk: 0, diskData: 0 }
