@@ -9,10 +9,12 @@ import { runSlowHosts } from '../simulation/slow-hosts/slow-run.ts'
 import { drawSlowScenario, slowScenarioText } from '../simulation/slow-hosts/slow-scenario.ts'
 import type { Violation } from '../simulation/checks/violation.ts'
 import { CommandFailure, type Terminal } from './terminal.ts'
+import type { Placement } from '../model/ring/teams.ts'
 
 export interface ProgramFlags {
   readonly trace?: string
   readonly json?: boolean
+  readonly placement?: Placement
   /** For jobs: the initial number of hosts, instead of the one that the seed draws. */
   readonly hostsBy?: ((seed: number) => number) | undefined
   /** The number of data threads of each host, if it is given. */
@@ -23,6 +25,7 @@ export interface ProgramFlags {
 interface Sizes {
   readonly hosts?: number
   readonly threads?: number
+  readonly placement?: Placement
 }
 
 interface Outcome {
@@ -79,14 +82,15 @@ export async function simulatePrograms(
   if (failed.length === 0) return
   const { hosts, threads } = sizesOf(failed[0]!, flags)
   const sizes = (hosts === undefined ? '' : ` --hosts ${hosts}`) + (threads === undefined ? '' : ` --data-threads ${threads}`)
+  const placement = flags.placement === undefined ? '' : ` --placement ${flags.placement}`
   throw new CommandFailure(
-    `${failed.length} of ${counted(to - from + 1, 'run')} violated an invariant. Reproduce the first with: carillon simulate --${kind} --seed ${failed[0]}${sizes}`
+    `${failed.length} of ${counted(to - from + 1, 'run')} violated an invariant. Reproduce the first with: carillon simulate --${kind} --seed ${failed[0]}${sizes}${placement}`
   )
 }
 
 function sizesOf(seed: number, flags: ProgramFlags): Sizes {
   const [hosts, threads] = [flags.hostsBy?.(seed), flags.threadsBy(seed)]
-  return { ...(hosts !== undefined && { hosts }), ...(threads !== undefined && { threads }) }
+  return { ...(hosts !== undefined && { hosts }), ...(threads !== undefined && { threads }), ...(flags.placement && { placement: flags.placement }) }
 }
 
 /** The figures, and the first violation of each invariant. */

@@ -9,16 +9,18 @@ import type { Violation } from '../simulation/checks/violation.ts'
 import { interruptible } from './interruption.ts'
 import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
 import { startProgress } from './text/progress.ts'
+import type { Placement } from '../model/ring/teams.ts'
 
 export interface RingFlags {
   readonly threads: number
   readonly trace?: string
   readonly json?: boolean
+  readonly placement?: Placement
 }
 
 /** `carillon simulate --ring-changes SCOPE`: runs each case of the scope, and names those that fail. */
 export async function simulateRingChanges(terminal: Terminal, scope: string, flags: RingFlags): Promise<void> {
-  const cases = [...faultCasesOf(scope)]
+  const cases = [...faultCasesOf(scope, flags.placement)]
   if (cases.length === 0)
     throw new UsageError(
       `--ring-changes has no case ${scope}: use small, all, a case's name, or one of ${Object.keys(changeKinds).join(', ')}`
@@ -52,9 +54,10 @@ export async function simulateRingChanges(terminal: Terminal, scope: string, fla
   await progress.end()
   const summary = `${counted(runs, 'run')}, ${failures.length} with violations`
   await terminal.output.write(`${flags.json === true ? JSON.stringify({ runs, failures }) : summary}\n`)
+  const placement = flags.placement === undefined ? '' : ` --placement ${flags.placement}`
   if (failures[0] !== undefined)
     throw new CommandFailure(
-      `${summary}. Replay the first with: carillon simulate --ring-changes ${failures[0].case} --trace run.txt`
+      `${summary}. Replay the first with: carillon simulate --ring-changes ${failures[0].case}${placement} --trace run.txt`
     )
   if (runs < cases.length) throw new CommandFailure(`interrupted after ${runs} of ${cases.length} runs`)
 }

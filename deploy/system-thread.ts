@@ -185,7 +185,7 @@ function resourcesOf(
     birthShape: {
       partitions: host.partitions,
       replicas: host.replicas,
-      placement: 'spread',
+      placement: host.placement,
       ...(host.foundingHosts > 1 ? { foundingHosts: host.foundingHosts } : {})
     },
     joins: host.join.length > 0 || host.gatewayJoin.length > 0,

@@ -1,9 +1,12 @@
+import type { Placement } from './ring/teams.ts'
+
 /** The settings that decide where data lies. A restart moves no data, so the ring keeps its own values of them. */
 export interface KeptSettings {
   readonly zone: string
   readonly weight: number
   readonly partitions: number
   readonly replicas: number
+  readonly placement: Placement
 }
 
 /** How an operator gets what the setting was meant to do. */
@@ -11,6 +14,7 @@ const ways: Readonly<Record<keyof KeptSettings, (host: string, wanted: string | 
   zone: () => 'let the host leave and join again, as in docs/growing.md#give-a-cluster-zones',
   weight: (host, weight) => `run carillon weight ${host} ${weight} and carillon commit`,
   partitions: () => 'restore a backup into a new cluster',
+  placement: () => 'restore a backup into a new cluster',
   replicas: () => 'change the n of each bucket, as in docs/growing.md#change-the-n-of-a-bucket'
 }
 

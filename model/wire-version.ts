@@ -20,7 +20,7 @@ export interface WireRange {
  * 14: hosts join together, and the cluster heals itself.
  * 15: lists of changes are stored and move with their partitions, groups lend keys, and datacenters hand over.
  * 16: buckets have jobs. 17: hosts know the envelope of jobs. 18: exchanges have windows.
- * 19: an operator can end all lists of changes.
+ * 19: an operator can end all lists of changes, and new clusters have teams, so they never use an earlier version.
  */
 export const wireRange: WireRange = Object.freeze({ least: 3, most: 19 })
 

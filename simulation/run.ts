@@ -21,7 +21,7 @@ import { type Disagreement, disagreements, resizingBuckets, straysAt, wrongSumma
 import { checkRings } from './checks/ring-check.ts'
 import { ringObserver, type RingViews } from './cluster/ring-observer.ts'
 import { RingWatch } from './checks/ring-watch.ts'
-import { type CourseOutcome, newcomersOfResize, ResizeOperator } from './faults/resize-course.ts'
+import { type CourseOutcome, ResizeOperator } from './faults/resize-course.ts'
 import type { Scenario } from './scenario.ts'
 import { SetCrew } from './clients/set-crew.ts'
 import { SimulatedCluster, type SimulationOptions } from './cluster/simulated-cluster.ts'
@@ -156,6 +156,7 @@ class Run {
       datacenters,
       threads,
       partitions,
+      placement: scenario.placement,
       weather,
       encode: encodes,
       mixesForms,
@@ -334,7 +335,7 @@ class Run {
 
   #courseOf({ course }: Scenario): ResizeOperator | undefined {
     if (course === undefined) return undefined
-    const newcomers = Array.from({ length: newcomersOfResize }, () =>
+    const newcomers = Array.from({ length: course.leaving.length }, () =>
       this.#cluster.add({ asksFirst: course.asksFirst, hasCome: false })
     )
     return new ResizeOperator(this.#cluster, course, newcomers, (host, message) => this.#injector.order(host, message))

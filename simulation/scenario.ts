@@ -2,9 +2,10 @@ import type { LinkWeather } from '../bus/memory/memory-bus.ts'
 import { type Random, SeededRandom } from '../runtime/random.ts'
 import { drawFaults, type FaultKind, type PlanBounds, type PlannedFault, survivable } from './faults/fault-plan.ts'
 import { type Act, type ActKind, drawActs } from './operator/act.ts'
-import { drawResize, faultsBeside, newcomersOfResize, type ResizeCourse } from './faults/resize-course.ts'
+import { drawResize, faultsBeside, type ResizeCourse } from './faults/resize-course.ts'
 import { drawSlowScans, type SlowScans } from './faults/slow-scans.ts'
 import { type WorkloadName, workloadNames } from './clients/workload.ts'
+import type { Placement } from '../model/ring/teams.ts'
 
 /** Everything that a run depends on. Plain data, so it can be printed, saved, replayed and shrunk. */
 export interface Scenario {
@@ -17,6 +18,8 @@ export interface Scenario {
   readonly partitions: number
   /** Size limit of a key and its value in bytes; omitted: the product's default. */
   readonly pairBytesMax?: number
+  /** Default `spread`. */
+  readonly placement?: Placement | undefined
   /** Workload of each client. */
   readonly clients: readonly WorkloadName[]
   /** Maximum number of operations of each client. */
@@ -71,15 +74,19 @@ export interface ScenarioOptions {
   readonly datacenters?: number
   /** Data threads of each host, at most `simulatedThreadsMax`; default: the seed draws 1 or 2. */
   readonly threads?: number | undefined
+  /** Default `spread`. */
+  readonly placement?: Placement | undefined
   /** Virtual time for clients and faults; default 5. */
   readonly minutes?: number
   readonly faults: readonly FaultKind[]
-  /** Two hosts join and two leave during the faults. One run in four has no faults. */
+  /** Two hosts join and two leave, or with `team` three, during the faults. One run in four has no faults. */
   readonly course?: CourseName
   /** Whether there are clients of a consistent bucket; default: in some runs. */
   readonly isConsistent?: boolean
   /** Whether there are clients that compete for locks; default: in some runs. */
   readonly hasLocks?: boolean
+  /** What the run has, whatever its seed. `healing` needs the fault `outage`, and no course. */
+  readonly features?: readonly Feature[] | undefined
   /** Whether one partition is large, and takes up to minutes to scan; default: no. */
   readonly hasSlowScans?: boolean
   /** The kinds from which an operator's acts are drawn; default: none. Needs a single datacenter. */
@@ -93,7 +100,10 @@ export interface ScenarioOptions {
   readonly pauseMs?: number
 }
 
-export const courseNames = Object.freeze(['resize'] as const)
+export const featureNames = Object.freeze(['feeds', 'locks', 'healing'] as const)
+export type Feature = (typeof featureNames)[number]
+
+export const courseNames = Object.freeze(['resize', 'team'] as const)
 export type CourseName = (typeof courseNames)[number]
 
 /** The smallest simulated ring has a partition for each of these. */
@@ -152,6 +162,7 @@ export function drawScenario(options: ScenarioOptions): Scenario {
 
 function drawFrom(fromMs: number, options: ScenarioOptions): Scenario {
   const { seed, hosts = 5, datacenters = 1, minutes = 5, workloads = workloadNames, clients = 6, acts = [] } = options
+  const has = (feature: Feature): boolean => options.features?.includes(feature) === true
   const dice = new SeededRandom(seed).fork('scenario')
   const drawnThreads = 1 + dice.below(2)
   const { threads = drawnThreads } = options
@@ -160,7 +171,7 @@ function drawFrom(fromMs: number, options: ScenarioOptions): Scenario {
   const first = dice.below(Math.max(1, workloads.length))
   const names = Array.from({ length: hosts * datacenters }, (_, index) => `h${index + 1}`)
   const groups = Array.from({ length: datacenters }, (_, index) => names.slice(index * hosts, (index + 1) * hosts))
-  const bounds = { hosts: names, datacenters: groups, threads, fromMs, untilMs }
+  const bounds = { hosts: names, datacenters: groups, threads, fromMs, untilMs, hasOutage: has('healing') }
   const drawnClients = Array.from(
     { length: workloads.length === 0 ? 0 : clients },
     (_, index) => workloads[(first + index) % workloads.length]!
@@ -173,6 +184,7 @@ function drawFrom(fromMs: number, options: ScenarioOptions): Scenario {
     seed,
     hosts,
     ...(datacenters === 1 ? {} : { datacenters }),
+    ...(options.placement !== undefined && { placement: options.placement }),
     threads,
     partitions,
     clients: drawnClients,
@@ -187,10 +199,10 @@ function drawFrom(fromMs: number, options: ScenarioOptions): Scenario {
     ...(seed % coldShare === 2 ? { isCold: true } : {}),
     ...(seed % tallyingShare === 0 ? { hasTallies: true } : {}),
     ...((options.isConsistent ?? (heals || seed % consistentShare === 1)) ? { isConsistent: true } : {}),
-    ...(seed % feedingShare === 0 ? { hasFeeds: true } : {}),
+    ...(has('feeds') || seed % feedingShare === 0 ? { hasFeeds: true } : {}),
     ...(seed % settingShare === 1 && workloads.length === workloadNames.length ? { hasSets: true } : {}),
     ...(seed % expiringShare === 2 ? { hasExpiry: true } : {}),
-    ...((options.hasLocks ?? (heals || (seed % lockingShare === 3 && workloads.length === workloadNames.length)))
+    ...(has('locks') || (options.hasLocks ?? (heals || (seed % lockingShare === 3 && workloads.length === workloadNames.length)))
       ? { hasLocks: true }
       : {}),
     ...(seed % clearingShare === 1 && workloads.length === workloadNames.length ? { hasClears: true } : {}),
@@ -209,11 +221,11 @@ interface DrawnCourse {
 }
 
 /** Draws a course and the faults during it, including those of the new hosts. */
-function drawCourse({ faults: kinds }: ScenarioOptions, bounds: PlanBounds, dice: Random): DrawnCourse {
+function drawCourse({ faults: kinds, course: name }: ScenarioOptions, bounds: PlanBounds, dice: Random): DrawnCourse {
   const { hosts, fromMs } = bounds
-  const newcomers = Array.from({ length: newcomersOfResize }, (_, index) => `h${hosts.length + index + 1}`)
+  const newcomers = Array.from({ length: name === 'team' ? 3 : 2 }, (_, index) => `h${hosts.length + index + 1}`)
   const names = [...hosts, ...newcomers]
-  const course = drawResize(names, fromMs, dice)
+  const course = drawResize(names, newcomers.length, fromMs, dice)
   if (dice.next() < calmShare) return { course, faults: [], isCalm: true }
   const { all, first } = faultsBeside(kinds)
   const faults = [

@@ -220,7 +220,8 @@ function firstMembers(known: ClusterState | undefined, context: GossipContext): 
   const alone = known !== undefined && before === undefined && belongsTo(known, context)
   const incarnation = Math.max(self.incarnation, (before?.incarnation ?? 0) + 1)
   const founds = known === undefined && !resources.joins
-  const seat = founds ? freeSeat([], self) : before?.seat
+  // A lone host with a new identity needs a seat too, or it would never have a team.
+  const seat = founds || (alone && known.cluster.placement === 'teams') ? freeSeat([], self) : before?.seat
   const standing = before?.standing ?? (founds || alone ? 'up' : 'joining')
   const row = {
     ...self,

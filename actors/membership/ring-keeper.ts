@@ -108,7 +108,10 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
 
 function warnOfSettings({ cluster, members }: Of<'members'>, { resources: { self, birthShape }, log }: KeeperContext): void {
   const own = members.find(({ uid }) => uid === self.uid) ?? self
-  for (const { detail, remedy } of overruledSettings(self.name, { ...self, ...birthShape }, { ...own, ...cluster }))
+  const kept = { ...own, ...cluster, placement: cluster.placement ?? 'spread' }
+  // `teams` is the default, so the hosts of every upgraded cluster have it.
+  const placement = birthShape.placement === 'spread' ? 'spread' : kept.placement
+  for (const { detail, remedy } of overruledSettings(self.name, { ...self, ...birthShape, placement }, kept))
     log.warn({}, `${detail}: ${remedy}`)
 }
 
@@ -160,6 +163,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     ...(boundEpoch !== undefined && { boundEpoch }),
     ...(pace === undefined ? {} : { pace }),
     ...(message.isUnconfirmed && { isUnconfirmed: message.isUnconfirmed }),
+    ...(cluster.placement === 'teams' && { placement: cluster.placement }),
     ...(cluster.foundingHosts === undefined ? {} : { foundingHosts: cluster.foundingHosts }),
     ...(state.others.length === 0 ? {} : { others: state.others }),
     ...(gone.length === 0 ? {} : { gone }),

@@ -61,6 +61,8 @@ export interface RingView {
   readonly partitions: number
   /** Default number of replicas, N. */
   readonly replicas: number
+  /** Not set if the cluster's placement is `spread`. */
+  readonly placement?: 'teams'
   readonly hosts: readonly HostView[]
   readonly owners: readonly (readonly number[])[]
   readonly future: readonly (readonly number[])[]

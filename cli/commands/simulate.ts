@@ -14,6 +14,8 @@ import {
   courseNames,
   type CourseName,
   drawScenario,
+  type Feature,
+  featureNames,
   type Scenario,
   type ScenarioOptions,
   simulatedThreadsMax
@@ -28,6 +30,7 @@ import {
   type WorkloadName
 } from '../../simulation/clients/workload.ts'
 import { describe, printShrunk, reportOf, undecidedText } from '../text/simulation-report.ts'
+import { type Placement, placements } from '../../model/ring/teams.ts'
 
 interface Flags {
   readonly seed?: number
@@ -37,6 +40,7 @@ interface Flags {
   readonly hosts?: readonly [number, number]
   readonly dataThreads?: readonly [number, number]
   readonly datacenters: number
+  readonly placement?: Placement
   readonly minutes: number
   readonly clients: number
   readonly operations?: number
@@ -44,6 +48,7 @@ interface Flags {
   readonly faults: readonly FaultKind[]
   readonly workload: readonly WorkloadChoice[]
   readonly acts?: readonly ActKind[]
+  readonly with?: readonly Feature[]
   readonly course?: CourseName
   readonly slowScans?: boolean
   readonly consumers?: boolean
@@ -71,7 +76,7 @@ const failuresShown = 10
 /** Options from which a scenario is drawn. */
 const drawingFlags = [
   ...['--seed', '--hosts', '--data-threads', '--datacenters', '--minutes', '--clients'],
-  ...['--operations', '--pause', '--faults', '--acts', '--workload', '--course', '--slow-scans']
+  ...['--operations', '--pause', '--faults', '--acts', '--workload', '--with', '--course', '--slow-scans']
 ]
 
 export const notes = `
@@ -104,6 +109,7 @@ export function define(command: Command, terminal: Terminal): void {
       )
     )
     .addOption(dataThreadsOption())
+    .addOption(new Option('--placement <NAME>', 'placement of the replicas (default: spread)').choices(placements))
     .addOption(
       wholeOption('--datacenters <N>', 'number of datacenters, each with --hosts hosts and its own ring', 1, 4).default(1)
     )
@@ -126,12 +132,8 @@ export function define(command: Command, terminal: Terminal): void {
         .default(workloadChoices, 'all')
         .argParser(workloadsOf)
     )
-    .addOption(
-      new Option(
-        '--course <NAME>',
-        'resize: two hosts join and two leave during the faults; one run in four has no faults'
-      ).choices(courseNames)
-    )
+    .addOption(featuresOption())
+    .addOption(courseOption())
     .option('--slow-scans', 'let one partition differ and take up to three minutes to scan, and kill exchanges; without acts')
     .option('--consumers', 'run consumers of feeds and groups instead; the seed draws the hosts, the load and the faults')
     .option(
@@ -159,7 +161,7 @@ export function define(command: Command, terminal: Terminal): void {
 
 function refuseUnusedFlags(command: Command, flags: Flags): void {
   const ofSeeds = [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink', '--consumers', '--jobs', '--slow-hosts']
-  if (flags.replay !== undefined) refuseUnused(command, [...ofSeeds, '--ring-changes'], 'with --replay')
+  if (flags.replay !== undefined) refuseUnused(command, [...ofSeeds, '--ring-changes', '--placement'], 'with --replay')
   if (flags.ringChanges !== undefined) refuseUnused(command, ofSeeds, 'with --ring-changes')
   if (flags.consumers === true) refuseUnused(command, ['--jobs'], 'with --consumers')
   if (flags.slowHosts === true) refuseUnused(command, ['--consumers', '--jobs'], 'with --slow-hosts')
@@ -171,7 +173,7 @@ function refuseUnusedFlags(command: Command, flags: Flags): void {
     )
     refuseUnused(command, [...drawn, '--threads', '--scenario', '--shrink'], `with --${programs}`)
   }
-  if (flags.scenario !== undefined) refuseUnused(command, drawingFlags, 'with --scenario')
+  if (flags.scenario !== undefined) refuseUnused(command, [...drawingFlags, '--placement'], 'with --scenario')
   if (flags.seeds !== undefined) refuseUnused(command, ['--seed', '--runs'], 'with --seeds')
 }
 
@@ -183,6 +185,16 @@ function programsOf(flags: Flags): 'consumers' | 'jobs' | 'slow-hosts' | undefin
 function dataThreadsOption(): Option {
   const text = 'data threads of each host; 1..8: chosen by the seed (default: 1 or 2, and 1 with --jobs)'
   return new Option('--data-threads <N>', text).argParser(counts => countsOf(counts, simulatedThreadsMax))
+}
+
+function featuresOption(): Option {
+  const text = `what every run has: all, or any of ${featureNames.join(', ')} (default: chosen by the seed)`
+  return new Option('--with <FEATURES>', text).argParser(names => kindsOf(featureNames, names))
+}
+
+function courseOption(): Option {
+  const text = 'resize: two hosts join and two leave during the faults; team: three do; one run in four has no faults'
+  return new Option('--course <NAME>', text).choices(courseNames)
 }
 
 function actsOption(): Option {
@@ -208,6 +220,8 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
     throw new UsageError('--course supports a single datacenter: remove --datacenters')
   if ((flags.acts ?? []).length > 0 && flags.datacenters > 1)
     throw new UsageError('--acts supports a single datacenter: remove --datacenters')
+  if (flags.with?.includes('healing') === true && (flags.course !== undefined || !flags.faults.includes('outage')))
+    throw new UsageError('--with healing needs the fault outage, which a course leaves out: list it in --faults, without --course')
   const seed = flags.seed ?? systemRandom().below(seedDrawn)
   const programs = programsOf(flags)
   if (programs !== undefined) {
@@ -303,6 +317,8 @@ function optionsOf(flags: Flags, seed: number): ScenarioOptions {
   return {
     ...{ seed, hosts: hostsBy(seed, flags), datacenters: flags.datacenters, minutes, clients, faults },
     threads: threadsBy(seed, flags),
+    placement: flags.placement,
+    features: flags.with,
     acts: flags.acts ?? (faults === faultKinds && flags.datacenters === 1 && flags.slowScans !== true ? actKinds : []),
     hasSlowScans: flags.slowScans === true,
     workloads: workload.filter((name): name is WorkloadName => name !== consistentWorkload && name !== lockWorkload),
@@ -337,11 +353,13 @@ function replayOf(seed: number, flags: Flags): string {
   const words = ['carillon', 'simulate', '--seed', `${seed}`, '--hosts', `${hostsBy(seed, flags)}`, '--minutes', `${minutes}`]
   if (flags.datacenters > 1) words.push('--datacenters', `${flags.datacenters}`)
   if (flags.dataThreads !== undefined) words.push('--data-threads', `${threadsBy(seed, flags)}`)
+  if (flags.placement !== undefined) words.push('--placement', flags.placement)
   words.push('--clients', `${clients}`)
   if (operations !== undefined) words.push('--operations', `${operations}`)
   if (pause !== undefined) words.push('--pause', `${pause}`)
   if (faults !== faultKinds) words.push('--faults', faults.length === 0 ? 'none' : faults.join())
   if (flags.acts !== undefined) words.push('--acts', flags.acts.join() || 'none')
+  if (flags.with !== undefined) words.push('--with', flags.with.join() || 'none')
   if (flags.course !== undefined) words.push('--course', flags.course)
   if (flags.slowScans === true) words.push('--slow-scans')
   if (workload !== workloadChoices) words.push('--workload', workload.join())

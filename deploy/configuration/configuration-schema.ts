@@ -10,6 +10,7 @@ import { storageSettings } from './configuration-storage.ts'
 import { traceSettings } from './configuration-traces.ts'
 import { applies, type Declarations, type Declared, refused, type SettingChange, stays } from './setting-change.ts'
 import { filePath, Type } from './setting-types.ts'
+import { defaultZone, type Placement, placements } from '../../model/ring/teams.ts'
 
 /**
  * Every setting of a host, defined once: type, bounds, default, description, and what a change means for a host with data.
@@ -181,7 +182,7 @@ export const hostSettingsSchema = Type.Object(
       ...placeName('Datacenter of the host.')
     }),
     zone: Type.String({
-      default: 'zone1',
+      default: defaultZone,
       onChange: stays(
         'It also stays if the host has lost its disk. A waiting spare takes a new zone if you empty its directory. See [Give a cluster zones](growing.md#give-a-cluster-zones).'
       ),
@@ -220,6 +221,14 @@ export const hostSettingsSchema = Type.Object(
       ),
       description:
         'N: hosts that hold each key, unless the bucket sets it. It is fixed when the cluster is founded. A cluster with fewer hosts keeps one replica on each.'
+    }),
+    placement: Type.Unsafe<Placement>({
+      type: 'string',
+      enum: [...placements],
+      default: 'teams',
+      onChange: stays('A cluster that 0.5.0 or an earlier release has founded keeps `spread`. See [Teams](growing.md#teams).'),
+      description:
+        'Which hosts share partitions. `teams`: groups of N hosts, so requests cost less CPU, and fewer combinations of failures do harm. `spread`: nearly all, so all hosts share the load of a dead one. It is fixed when the cluster is founded.'
     }),
     foundingHosts: Type.Integer({
       default: 0,

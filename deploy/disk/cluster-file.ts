@@ -22,8 +22,13 @@ const formatVersion = 1
  * read this file before they open the table, and ask for the release that wrote it. The content is the same.
  */
 const packedVersion = 2
+/** Its version in a cluster with teams, packed or not. Releases up to 0.5.0 would compute another ring under the same epoch. */
+const teamsVersion = 3
 
-const versionFor = (directory: string): number => (hasMark(directory, 'packed') ? packedVersion : formatVersion)
+function versionFor({ cluster }: ClusterState, directory: string): number {
+  if (cluster.placement === 'teams') return teamsVersion
+  return hasMark(directory, 'packed') ? packedVersion : formatVersion
+}
 
 /**
  * Why a host must not start with this directory: it has left the cluster or was removed, so its data is outdated. It would bring
@@ -157,11 +162,11 @@ export function clusterFileIn(directory: string, tableIn = directory): ClusterFi
   return {
     load() {
       if (!existsSync(path)) return undefined
-      return versionedContent(readFileSync(path, 'utf8'), path, packedVersion)['state'] as ClusterState
+      return versionedContent(readFileSync(path, 'utf8'), path, teamsVersion)['state'] as ClusterState
     },
     refusal: () => (canOpen(1) ? undefined : shortageFault),
     save(state) {
-      replaceWithReserve(path, `${JSON.stringify({ version: versionFor(tableIn), state }, undefined, 2)}\n`)
+      replaceWithReserve(path, `${JSON.stringify({ version: versionFor(state, tableIn), state }, undefined, 2)}\n`)
     }
   }
 }
@@ -173,8 +178,8 @@ export function clusterFileIn(directory: string, tableIn = directory): ClusterFi
 export function restateVersion(directory: string): boolean {
   const path = stateFile(directory, 'cluster')
   if (!existsSync(path)) return false
-  const { version, state } = versionedContent(readFileSync(path, 'utf8'), path, packedVersion)
-  if (version !== versionFor(directory)) clusterFileIn(directory).save(state as ClusterState)
+  const { version, state } = versionedContent(readFileSync(path, 'utf8'), path, teamsVersion)
+  if (version !== versionFor(state as ClusterState, directory)) clusterFileIn(directory).save(state as ClusterState)
   return true
 }
 

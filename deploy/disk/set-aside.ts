@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
 import { assert } from '../../model/assertion.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
+import { freeSeat } from '../../model/ring/seat.ts'
 import type { Log } from '../../runtime/log.ts'
 import { flushFolder, replaceFile } from '../../storage/directory/durable-file.ts'
 import { type IdentityFile, identityIn } from '../../storage/directory/host-identity.ts'
@@ -72,7 +73,7 @@ function loneRowOf(row: Member): Member {
   const dc = hostSettingsSchema.properties.dc.default as string
   const { name, uid, incarnation, zone, weight, heartbeat, threads, http, nats, route, version, pid } = row
   const kept = { name, uid, incarnation, dc, zone, weight, heartbeat, threads, http, nats, route, version, pid }
-  return { state: 'up', standing: 'up', seen: '', arrived: '', ...kept }
+  return { state: 'up', standing: 'up', seen: '', arrived: '', seat: freeSeat([], kept), ...kept }
 }
 
 /**

@@ -80,7 +80,7 @@ export async function setUpCluster({ directory, cluster, hosts, zones, days, por
     const others = hosts.filter(each => each !== address).map(each => hostPort(each, route))
     await writeSecret(
       join(folder, 'carillon.yaml'),
-      settingsText({ cluster, name, address, zone: zones?.[index], ports, others, isFirst: index === 0 })
+      settingsText({ cluster, name, address, zone: zones?.[index], zoneCount: new Set(zones).size, ports, others, isFirst: index === 0 })
     )
   }
   return { token, hosts: folders, authority }
@@ -111,14 +111,16 @@ interface HostSettingsText {
   readonly others: readonly string[]
   readonly isFirst: boolean
   readonly zone: string | undefined
+  readonly zoneCount: number
   readonly ports: Ports
 }
 
-function settingsText({ cluster, name, address, zone, ports, others, isFirst }: HostSettingsText): string {
+function settingsText({ cluster, name, address, zone, zoneCount, ports, others, isFirst }: HostSettingsText): string {
   const list = `join: [${others.map(each => JSON.stringify(each)).join(', ')}]`
   const joins = isFirst ? `# This host founds the cluster. Remove the # below once all hosts run.\n# ${list}` : list
   const place = [
     ...(zone === undefined ? [] : [`zone: ${JSON.stringify(zone)}\n`]),
+    ...(zoneCount === 2 ? ['# Teams gain nothing in two zones.\nplacement: spread\n'] : []),
     ...Object.entries(ports).map(([door, port]) => `${door}: { port: ${port} }\n`)
   ]
   return `# Start the host in this folder: carillon host

@@ -67,7 +67,7 @@ export interface Member {
   readonly zone: string
   readonly weight: number
   /**
-   * The host's rows among those of its datacenter and zone: the first that were free when it joined, see `freeSeat`. It never
+   * The host's rows among those of its datacenter and zone: the first that were free when it joined, see `seated`. It never
    * changes afterwards. Hosts without a seat get less even shares.
    */
   readonly seat?: number | undefined

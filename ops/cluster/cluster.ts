@@ -12,6 +12,7 @@ import { type ClusterHealth, clusterHealthOf } from './cluster-health.ts'
 import { lagsOf } from './replication.ts'
 import { partitionsBelowQuorum } from './ring-quorum.ts'
 import type { CrashLoop } from '../../runtime/supervision/crash.ts'
+import type { Placement } from '../../model/ring/teams.ts'
 
 /** One host as `/api/v1/cluster` shows it. */
 export interface HostShown extends ClockShown {
@@ -62,6 +63,8 @@ export interface RingShown {
   readonly epoch: string
   readonly partitions: number
   readonly replicas: number
+  /** The setting with which the cluster was founded. Hosts of 0.5.0 and earlier leave it out. */
+  readonly placement?: Placement
   /** Preference list of each partition, as host names in order. */
   readonly owners: readonly (readonly string[])[]
 }
@@ -79,6 +82,7 @@ export function ringShown(view: RingView): RingShown {
     epoch: view.epoch,
     partitions: view.partitions,
     replicas: view.replicas,
+    placement: view.placement ?? 'spread',
     owners: view.owners.map(owners => owners.map(index => names[index]!))
   }
 }

@@ -8,7 +8,8 @@ export function settingFindings({ host, machine }: HostCheckup, hosts: readonly 
   // A host that joins or leaves could not follow the remedies.
   const shown = hosts.find(({ name, state }) => name === host && state === 'up')
   if (shown === undefined) return []
-  const kept = { zone: shown.zone, weight: shown.weight, partitions: ring.partitions, replicas: ring.replicas }
+  const { partitions, replicas, placement = 'spread' } = ring
+  const kept = { zone: shown.zone, weight: shown.weight, partitions, replicas, placement }
   return overruledSettings(host, machine?.settings ?? {}, kept).map(({ detail, remedy }) => ({
     severity: 'warning',
     code: 'setting_kept',

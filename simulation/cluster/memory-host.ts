@@ -2,7 +2,7 @@ import { gossipDefaults, type SystemResources } from '../../actors/ring/system-r
 import type { StoreSettings } from '../../actors/vnode/shared/store-resources.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { Member } from '../../model/membership/membership.ts'
-import type { Placement } from '../../model/ring/teams.ts'
+import { defaultZone, type Placement } from '../../model/ring/teams.ts'
 
 /** What a host without a machine says about itself. */
 export type MemoryMember = Pick<Member, 'name' | 'uid' | 'dc' | 'threads' | 'version'> & Partial<Pick<Member, 'zone' | 'weight'>>
@@ -17,7 +17,7 @@ export function memoryMembership(
   const addresses = { http: '', nats: '', route: '', pid: 1 }
   const start = { incarnation: 1, state: 'up', standing: 'up', heartbeat: 0, seen: '', arrived: '' } as const
   return {
-    self: { zone: 'z1', weight: 1, ...member, ...start, ...addresses },
+    self: { zone: placement === 'teams' ? defaultZone : 'z1', weight: 1, ...member, ...start, ...addresses },
     birthShape: { partitions, replicas, placement },
     gossip: gossipDefaults
   }

@@ -29,6 +29,7 @@ import { memoryMembership, memorySettings } from './memory-host.ts'
 import type { SimulatedHost } from './simulated-host.ts'
 import { Simulation } from '../simulation.ts'
 import { storedForm } from '../clients/stored-forms.ts'
+import type { Placement } from '../../model/ring/teams.ts'
 
 export interface SimulationOptions {
   readonly seed: number
@@ -40,6 +41,8 @@ export interface SimulationOptions {
   readonly partitions?: number
   /** Number of owners of each key; default 3. */
   readonly replicas?: number
+  /** Default `spread`. */
+  readonly placement?: Placement | undefined
   readonly weather?: Partial<LinkWeather>
   /** Whether messages are encoded and decoded; default true. */
   readonly encode?: boolean
@@ -419,7 +422,8 @@ export class SimulatedCluster {
       ...memoryMembership(
         { name, uid: machine.uid, dc, threads: this.threads, version: machine.version ?? versionWithRange('0'), ...own },
         partitions,
-        defaults?.n ?? this.#options.replicas
+        defaults?.n ?? this.#options.replicas,
+        this.#options.placement
       ),
       joins: machine.name !== 'h1' || machine.uid > uidAfterWipe,
       // Once the host is a member, it does not need a plan any more.

@@ -1,5 +1,6 @@
 import { type Random, SeededRandom } from '../../runtime/random.ts'
 import { pick } from '../operator/act.ts'
+import type { Placement } from '../../model/ring/teams.ts'
 
 /** What can happen in a run, with the fewest hosts that it needs. `cluster-acts.ts` and `load-acts.ts` carry it out. */
 const hostsNeeded = {
@@ -44,6 +45,8 @@ export interface FollowerPlan {
 /** Plain data: all that a seed decides before its run begins. */
 export interface ConsumerScenario {
   readonly seed: number
+  /** Default `spread`. */
+  readonly placement?: Placement | undefined
   readonly hosts: number
   readonly threads: number
   readonly kind: 'plain' | 'last-write-wins' | 'consistent'

@@ -113,6 +113,8 @@ export type PlannedFault = { readonly atMs: number; readonly lastsMs: number } &
 )
 
 export interface PlanBounds {
+  /** Whether an outage is certain, if that kind is drawn at all. */
+  readonly hasOutage?: boolean
   readonly hosts: readonly string[]
   /** Hosts of each datacenter; omitted if there is only one. */
   readonly datacenters?: readonly (readonly string[])[]
@@ -186,7 +188,7 @@ export function drawFaults(kinds: readonly FaultKind[], bounds: PlanBounds, rand
     if (kind === 'replace') count = dice.below(replacementsMax + 1)
     if (kind === 'weight') count = dice.below(weightsMax + 1)
     if (kind === 'replicas' && dice.next() < 0.5) count = 1 + dice.below(replicaChangesMax)
-    if (kind === 'outage') count = Number(dice.next() < outageShare)
+    if (kind === 'outage') count = Number(dice.next() < outageShare || bounds.hasOutage === true)
     if (destructive.includes(kind)) count = kind === lost ? 1 : 0
     for (let drawn = 0; drawn < count; drawn++)
       faults.push(kind === 'join' && drawn === 0 ? drawJointJoin(kinds, bounds, dice) : drawFault(kind, bounds, dice))

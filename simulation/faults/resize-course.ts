@@ -5,17 +5,17 @@ import { nobody } from './fault-injector.ts'
 import type { FaultKind } from './fault-plan.ts'
 import type { Machine, SimulatedCluster } from '../cluster/simulated-cluster.ts'
 
-/** Two hosts join, and once they are up, any two hosts leave. Plain data, like faults. */
+/** Some hosts join, and once they are up, as many leave. Plain data, like faults. */
 export interface ResizeCourse {
-  /** When the first new host joins. The second one follows after `apartMs`. */
+  /** When the first new host joins. Each further one follows after `apartMs`. */
   readonly growAtMs: number
   readonly apartMs: number
   /** Whether new hosts wait until a plan that includes them is committed. */
   readonly asksFirst: boolean
-  /** Time from when all hosts are up until two are told to leave. */
+  /** Time from when all hosts are up until some are told to leave. */
   readonly restMs: number
   readonly leaving: readonly string[]
-  /** Whether one plan includes both departures. Otherwise each host is told separately. */
+  /** Whether one plan includes all departures. Otherwise each host is told separately. */
   readonly isPlanned: boolean
 }
 
@@ -25,7 +25,6 @@ export interface CourseOutcome {
   readonly shrunkMs: number | undefined
 }
 
-export const newcomersOfResize = 2
 const growMsMin = 3_000
 const growMsMax = 15_000
 const apartMsMax = 6_000
@@ -53,15 +52,18 @@ export function faultsBeside(kinds: readonly FaultKind[]): {
   }
 }
 
-export function drawResize(names: readonly string[], fromMs: number, dice: Random): ResizeCourse {
+export function drawResize(names: readonly string[], count: number, fromMs: number, dice: Random): ResizeCourse {
   const first = dice.below(names.length)
   const second = (first + 1 + dice.below(names.length - 1)) % names.length
+  const leaving = [names[first]!, names[second]!]
+  while (leaving.length < count) leaving.push(names.filter(name => !leaving.includes(name))[dice.below(names.length - leaving.length)]!)
   return {
     growAtMs: fromMs + growMsMin + dice.below(growMsMax - growMsMin),
-    apartMs: dice.below(apartMsMax),
+    // Half of the teams start at once, so that some partitions change all their owners in one step.
+    apartMs: count > 2 && dice.next() < 0.5 ? 0 : dice.below(apartMsMax),
     asksFirst: dice.next() < 0.3,
     restMs: restMsMin + dice.below(restMsMax - restMsMin),
-    leaving: [names[first]!, names[second]!],
+    leaving,
     isPlanned: dice.next() < 0.7
   }
 }

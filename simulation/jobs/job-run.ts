@@ -40,7 +40,7 @@ const bystanders = 3
  */
 export async function runJobs(scenario: JobScenario, onLine?: (line: string) => void): Promise<JobOutcome> {
   const { seed, hosts, threads = 1 } = scenario
-  const world = new ProgramWorld({ seed, hosts, threads }, jobBucket, onLine)
+  const world = new ProgramWorld({ seed, hosts, threads, placement: scenario.placement }, jobBucket, onLine)
   const ledger = new JobLedger(world, scenario)
   await world.judge(new JobRun(world, scenario, ledger).play())
   return {

@@ -1,5 +1,6 @@
 import { SeededRandom } from '../../runtime/random.ts'
 import { pick, shuffled } from '../operator/act.ts'
+import type { Placement } from '../../model/ring/teams.ts'
 
 export const jobBucket = 'orders'
 
@@ -9,6 +10,8 @@ export type HostEvent = (typeof hostEvents)[number]
 /** Plain data: all that a seed decides before its run begins. */
 export interface JobScenario {
   readonly seed: number
+  /** Default `spread`. */
+  readonly placement?: Placement | undefined
   readonly hosts: number
   /** Data threads of each host; omitted: 1. */
   readonly threads?: number

@@ -1,18 +1,19 @@
 import { subsetsOf } from '../checks/ring-watch.ts'
 import { changeKinds } from './change-kinds.ts'
 import { blowKinds, type FaultCase, savedAfterSplit, type Side, stepsOf } from './fault-run.ts'
+import type { Placement } from '../../model/ring/teams.ts'
 
 /**
  * Lists the cases of a scope, always in the same order.
  * @param scope `all`; `small`: only the leader is struck, as it ends the change or, without a split, at any of its steps; or the
  * beginning of the cases' names, up to a slash
  */
-export function* faultCasesOf(scope: string): Generator<FaultCase> {
+export function* faultCasesOf(scope: string, placement?: Placement): Generator<FaultCase> {
   for (const kind of Object.keys(changeKinds)) {
-    if (scope === 'small') yield* casesOf(kind, 'leader')
-    else if (scope === 'all' || scope === kind) yield* casesOf(kind, 'distinct')
+    if (scope === 'small') yield* casesOf(kind, 'leader', placement)
+    else if (scope === 'all' || scope === kind) yield* casesOf(kind, 'distinct', placement)
     else if (scope.split('/')[0] === kind)
-      for (const each of casesOf(kind, 'every')) if (`${nameOf(each)}/`.startsWith(`${scope}/`)) yield each
+      for (const each of casesOf(kind, 'every', placement)) if (`${nameOf(each)}/`.startsWith(`${scope}/`)) yield each
   }
 }
 
@@ -24,10 +25,10 @@ export function nameOf({ kind, step, cut, blow, back }: FaultCase): string {
 }
 
 /** @param which `distinct`: if a split leaves the same saved states as at an earlier step, the blows are not tried again */
-function* casesOf(kind: string, which: 'leader' | 'distinct' | 'every'): Generator<FaultCase> {
+function* casesOf(kind: string, which: 'leader' | 'distinct' | 'every', placement?: Placement): Generator<FaultCase> {
   const isSmall = which === 'leader'
   const { leader, absent } = changeKinds[kind]!
-  const { steps, hosts } = stepsOf(changeKinds[kind]!)
+  const { steps, hosts } = stepsOf(changeKinds[kind]!, placement)
   const promised = steps.findIndex(({ host, isPromised }) => host === leader && isPromised)
   const end = steps.findIndex(({ host }, at) => host === leader && at > promised)
   // The first host stays with the rest, so that each split comes once.
@@ -41,7 +42,7 @@ function* casesOf(kind: string, which: 'leader' | 'distinct' | 'every'): Generat
     const tried = new Set<string>()
     for (const [at, { host }] of steps.entries()) {
       if (isSmall && (cut.length === 0 ? host !== leader : at !== end)) continue
-      const plain = { kind, step: at + 1, cut, blow: undefined, back: undefined }
+      const plain = { kind, placement, step: at + 1, cut, blow: undefined, back: undefined }
       const saved = which === 'distinct' && cut.length > 0 ? savedAfterSplit(plain) : String(at)
       const isNew = !tried.has(saved)
       tried.add(saved)

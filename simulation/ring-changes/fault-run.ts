@@ -6,6 +6,7 @@ import type { Violation } from '../checks/violation.ts'
 import { type ChangeKind, changeKinds } from './change-kinds.ts'
 import { ReadWatch } from './read-watch.ts'
 import { announcementsOf, RingCluster, Stuck } from './ring-cluster.ts'
+import type { Placement } from '../../model/ring/teams.ts'
 
 /**
  * What happens to one host after the split. `wipe`: it loses its disk. `remove`: it dies, and an operator removes it. `heal`: the
@@ -19,6 +20,8 @@ export type Side = 'cut' | 'rest'
 /** One combination of faults during one change. */
 export interface FaultCase {
   readonly kind: string
+  /** Default `spread`. */
+  readonly placement?: Placement | undefined
   /** The network splits at this saved step, counted from 1. */
   readonly step: number
   readonly cut: readonly string[]
@@ -43,8 +46,8 @@ const commandRoundsMax = 20
 const namedRemoval = /carillon remove (h\d+)( --accept-loss)?/g
 
 /** Runs a change without faults. @returns its steps, and the hosts that take part */
-export function stepsOf(kind: ChangeKind): { readonly steps: readonly SavedStep[]; readonly hosts: readonly string[] } {
-  const cluster = new RingCluster(seed, kind.owners)
+export function stepsOf(kind: ChangeKind, placement?: Placement): { readonly steps: readonly SavedStep[]; readonly hosts: readonly string[] } {
+  const cluster = new RingCluster(seed, kind.owners, placement)
   const steps: SavedStep[] = []
   beginChange(cluster, kind, step => steps.push(step))
   cluster.run(noticeMsMax)
@@ -78,7 +81,7 @@ function stepText({ saved }: Machine): string {
 /** What the hosts have saved about the change, once both sides of a split have come to rest. */
 export function savedAfterSplit(faults: FaultCase): string {
   const kind = changeKinds[faults.kind]!
-  const cluster = new RingCluster(seed, kind.owners)
+  const cluster = new RingCluster(seed, kind.owners, faults.placement)
   new FaultRun(cluster, kind, faults).split()
   return cluster.running.map(machine => machine.saved && stepText(machine)).join('\n')
 }
@@ -86,7 +89,7 @@ export function savedAfterSplit(faults: FaultCase): string {
 /** Plays one case to its end. @param onLine gets the history */
 export function runFaultCase(faults: FaultCase, onLine?: (line: string) => void): readonly Violation[] {
   const kind = changeKinds[faults.kind]!
-  const cluster = new RingCluster(seed, kind.owners, onLine)
+  const cluster = new RingCluster(seed, kind.owners, faults.placement, onLine)
   const reads = new ReadWatch(cluster)
   cluster.watch.checkReads = (self, view) => reads.check(self, view)
   try {

@@ -13,7 +13,7 @@ import { systemTree } from '../../actors/tree.ts'
 import type { Message } from '../../bus/bus.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
 import { arrivalOf } from '../../model/moves/ring-change.ts'
-import { freeSeat } from '../../model/ring/seat.ts'
+import { type Placement, seated } from '../../model/ring/teams.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import type { ActorSystem } from '../../runtime/actor-system.ts'
@@ -83,14 +83,14 @@ export class RingCluster {
   readonly #onLine: ((line: string) => void) | undefined
 
   /** Starts hosts that are members already. @param onLine gets a line for each saved state and each act */
-  constructor(seed: number, owners: number, onLine?: (line: string) => void) {
+  constructor(seed: number, owners: number, placement: Placement = 'spread', onLine?: (line: string) => void) {
     this.#onLine = onLine
     const tree = systemTree()
     const real = tree.children.filter(({ name }) => name === 'ring-keeper' || name === 'gossip-agent')
     const args: Transfers['reaches'] = (host, source) =>
       this.running.some(({ name, uid }) => uid === source && this.hosts.network.isOpen(host, name))
     this.hosts = new SimulatedCluster({
-      ...{ seed, hosts: owners, threads: 0, partitions, healAfterMs, encode: false },
+      ...{ seed, hosts: owners, threads: 0, partitions, placement, healAfterMs, encode: false },
       weather: { delayMinMs: 0.2, delayMaxMs: 2 },
       systemTree: { ...tree, children: [...real, { type: 'actor', name: 'transfer-agent', behaviour: emptyTransfers, args }] },
       onSave: machine => {
@@ -103,15 +103,14 @@ export class RingCluster {
     this.#operator = this.hosts.simulation.host('operator').thread('main', { tree: treeOf(inbox, this.#replies) })
     const members: Member[] = []
     for (const { name, uid, dc } of this.hosts.machines) {
-      const { self } = memoryMembership({ name, uid, dc, threads: 0, version: versionWithRange('0') }, partitions)
+      const { self, birthShape } = memoryMembership({ name, uid, dc, threads: 0, version: versionWithRange('0') }, partitions, 3, placement)
       members.push({
-        ...self,
-        seat: freeSeat(members, self),
+        ...seated(members, [self], birthShape)[0]!,
         healing: { afterMs: healAfterMs, postponement: { id: 1, ms: dayMs } }
       })
     }
     for (const machine of this.hosts.machines)
-      machine.saved = { cluster: { id: '0123456789abcdef', partitions, replicas: 3, placement: 'spread' }, members, table: {} }
+      machine.saved = { cluster: { id: '0123456789abcdef', partitions, replicas: 3, placement }, members, table: {} }
     for (const { name } of this.hosts.machines) this.hosts.start(name)
     this.until('the cluster has started', () => this.unrest() === undefined)
     this.order('h1', { kind: 'set-bucket', bucket: 'votes', properties: { type: 'consistent' } })

@@ -45,7 +45,7 @@ const rivals = ['r1', 'r2', 'r3']
 export async function runSlowHosts(scenario: SlowScenario, onLine?: (line: string) => void): Promise<SlowOutcome> {
   const { seed, hosts, datacenters, threads, blocksOnSave } = scenario
   const options = { seed, hosts, datacenters, threads, memoryTableBytesMax, blocksOnSave }
-  const world = new ProgramWorld(options, buckets.followed, onLine)
+  const world = new ProgramWorld({ ...options, placement: scenario.placement }, buckets.followed, onLine)
   const watch = new ProgressWatch(world)
   const run = new SlowRun(world, scenario, watch)
   await world.judge(run.play())

@@ -1,5 +1,6 @@
 import { SeededRandom } from '../../runtime/random.ts'
 import { pick } from '../operator/act.ts'
+import type { Placement } from '../../model/ring/teams.ts'
 
 /** The promises that these runs check, by their numbers in docs/testing.md. */
 export const promised = Object.freeze({
@@ -26,6 +27,8 @@ export interface Episode {
 /** Plain data: all that a seed decides before its run begins. */
 export interface SlowScenario {
   readonly seed: number
+  /** Default `spread`. */
+  readonly placement?: Placement | undefined
   /** In each datacenter. */
   readonly hosts: number
   readonly datacenters: number

@@ -1,8 +1,9 @@
 import { execFile } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import { crc32 } from 'node:zlib'
 import type * as Library from '../../index.ts'
 import { root } from '../project/checkout.ts'
 
@@ -48,6 +49,12 @@ export async function buildOf(commit: string): Promise<string> {
 /** What programs imported from `carillon` as of a commit. */
 export async function libraryOf(commit: string): Promise<typeof Library> {
   return (await import(new URL('../index.js', pathToFileURL(await buildOf(commit))).href)) as typeof Library
+}
+
+/** To show that a release leaves a directory unchanged. */
+export function checksumsIn(data: string): string[] {
+  const files = readdirSync(data, { recursive: true, encoding: 'utf8' }).filter(file => statSync(join(data, file)).isFile())
+  return files.sort().map(file => `${file} ${crc32(readFileSync(join(data, file)))}`)
 }
 
 /** Installs only the packages that this checkout no longer has, in the versions of the earlier lockfile. */

@@ -1,9 +1,8 @@
 // test: seconds 300
 import { execFile } from 'node:child_process'
-import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { crc32 } from 'node:zlib'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
@@ -12,7 +11,7 @@ import { hasMark } from '../../storage/directory/packing-marks.ts'
 import { stateFile } from '../../storage/directory/state-files.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
-import { buildOf, libraryOf, unlessInHistory } from './earlier-build.ts'
+import { buildOf, checksumsIn, libraryOf, unlessInHistory } from './earlier-build.ts'
 
 /** 0.4.0, the last release that cannot unpack. */
 const beforePacking = '92f3f40d'
@@ -34,11 +33,6 @@ async function intactIn(opened: Promise<Store>): Promise<number> {
   for await (const { key, value } of store.bucket('b').entries())
     if (JSON.stringify(value) === JSON.stringify(valueOf(key))) intact++
   return intact
-}
-
-function checksumsIn(data: string): string[] {
-  const files = readdirSync(data, { recursive: true, encoding: 'utf8' }).filter(file => statSync(join(data, file)).isFile())
-  return files.sort().map(file => `${file} ${crc32(readFileSync(join(data, file)))}`)
 }
 
 await t.test(
@@ -71,6 +65,8 @@ await t.test(
     rmSync(stateFile(data, 'cluster'))
     await rejectsWith(t, run(await buildOf(beforePacking), 'status', '--data', data), { message: /needs >0\.4/ })
 
+    // Without that file, the next start founds a new cluster.
+    await (await openStore({ data, placement: 'spread' })).close()
     await run(carillonPath, 'compact', '--packing', 'off', '--data', data)
     t.equal(await intactIn(earlier.openStore({ data })), count)
   }

@@ -166,7 +166,7 @@ await t.test(
 
 await t.test(`${withListsInMemory} writes to a directory of this build → earlier positions get a gap`, { skip }, async t => {
   const data = temporaryDirectory(t)
-  await using first = await openStore({ data })
+  await using first = await openStore({ data, placement: 'spread' })
   const since = await pauseIn(first)
   await first.close()
   await using earlier = await (await libraryOf(withListsInMemory)).openStore({ data })

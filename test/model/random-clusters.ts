@@ -120,3 +120,8 @@ export function flawsOf(ring: Ring, hosts: readonly Member[]): string[] {
 export function quantile(values: readonly number[], q: number): number {
   return [...values].sort((a, b) => a - b)[Math.floor((values.length - 1) * q)]!
 }
+
+/** For each host, with how many others it shares partitions. */
+export function mateCountsOf(owners: Ring['owners']): number[] {
+  return [...new Set(owners.flat())].map(name => new Set(owners.filter(own => own.includes(name)).flat()).size - 1)
+}
