@@ -90,7 +90,11 @@ export async function simulatePrograms(
 
 function sizesOf(seed: number, flags: ProgramFlags): Sizes {
   const [hosts, threads] = [flags.hostsBy?.(seed), flags.threadsBy(seed)]
-  return { ...(hosts !== undefined && { hosts }), ...(threads !== undefined && { threads }), ...(flags.placement && { placement: flags.placement }) }
+  return {
+    ...(hosts !== undefined && { hosts }),
+    ...(threads !== undefined && { threads }),
+    ...(flags.placement && { placement: flags.placement })
+  }
 }
 
 /** The figures, and the first violation of each invariant. */

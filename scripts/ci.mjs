@@ -74,8 +74,9 @@ const parts = {
     isScheduled: true,
     commands: [
       '--minutes 0.25',
+      '--placement teams --hosts 6..9 --minutes 0.25',
       '--slow-scans --hosts 3 --minutes 0.25 --pause 400',
-      '--consumers',
+      '--consumers --placement teams',
       '--jobs',
       '--slow-hosts'
     ].map(kind => `build/deploy/carillon.js simulate ${kind} --data-threads 1..8 --seeds ${seeds}`)
@@ -83,7 +84,7 @@ const parts = {
   'ring-changes': {
     about: 'each fault at each step of each kind of ring change',
     isScheduled: true,
-    commands: ['build/deploy/carillon.js simulate --ring-changes all']
+    commands: ['teams', 'spread'].map(name => `build/deploy/carillon.js simulate --ring-changes all --placement ${name}`)
   },
   'all-frameworks': {
     about: 'the package in all projects of test/frameworks',

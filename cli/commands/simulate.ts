@@ -221,7 +221,9 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
   if ((flags.acts ?? []).length > 0 && flags.datacenters > 1)
     throw new UsageError('--acts supports a single datacenter: remove --datacenters')
   if (flags.with?.includes('healing') === true && (flags.course !== undefined || !flags.faults.includes('outage')))
-    throw new UsageError('--with healing needs the fault outage, which a course leaves out: list it in --faults, without --course')
+    throw new UsageError(
+      '--with healing needs the fault outage, which a course leaves out: list it in --faults, without --course'
+    )
   const seed = flags.seed ?? systemRandom().below(seedDrawn)
   const programs = programsOf(flags)
   if (programs !== undefined) {

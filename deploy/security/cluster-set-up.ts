@@ -80,7 +80,16 @@ export async function setUpCluster({ directory, cluster, hosts, zones, days, por
     const others = hosts.filter(each => each !== address).map(each => hostPort(each, route))
     await writeSecret(
       join(folder, 'carillon.yaml'),
-      settingsText({ cluster, name, address, zone: zones?.[index], zoneCount: new Set(zones).size, ports, others, isFirst: index === 0 })
+      settingsText({
+        cluster,
+        name,
+        address,
+        zone: zones?.[index],
+        zoneCount: new Set(zones).size,
+        ports,
+        others,
+        isFirst: index === 0
+      })
     )
   }
   return { token, hosts: folders, authority }
@@ -120,7 +129,7 @@ function settingsText({ cluster, name, address, zone, zoneCount, ports, others, 
   const joins = isFirst ? `# This host founds the cluster. Remove the # below once all hosts run.\n# ${list}` : list
   const place = [
     ...(zone === undefined ? [] : [`zone: ${JSON.stringify(zone)}\n`]),
-    ...(zoneCount === 2 ? ['# Teams gain nothing in two zones.\nplacement: spread\n'] : []),
+    ...(zoneCount === 2 && others.length > 1 ? ['# Teams gain nothing in two zones.\nplacement: spread\n'] : []),
     ...Object.entries(ports).map(([door, port]) => `${door}: { port: ${port} }\n`)
   ]
   return `# Start the host in this folder: carillon host

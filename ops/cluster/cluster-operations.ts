@@ -69,7 +69,13 @@ export const clusterOperations = {
     route: 'GET /api/v1/ring',
     right: 'reader',
     effect: 'reads',
-    reply: json('Ring', { epoch: text(), partitions: whole(), replicas: whole(), placement: choice(['teams', 'spread']), owners: list(texts()) }),
+    reply: json('Ring', {
+      epoch: text(),
+      partitions: whole(),
+      replicas: whole(),
+      placement: choice(['teams', 'spread']),
+      owners: list(texts())
+    }),
     handle: admin => admin.ring()
   }),
   moves: operation({

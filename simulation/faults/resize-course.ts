@@ -56,7 +56,8 @@ export function drawResize(names: readonly string[], count: number, fromMs: numb
   const first = dice.below(names.length)
   const second = (first + 1 + dice.below(names.length - 1)) % names.length
   const leaving = [names[first]!, names[second]!]
-  while (leaving.length < count) leaving.push(names.filter(name => !leaving.includes(name))[dice.below(names.length - leaving.length)]!)
+  while (leaving.length < count)
+    leaving.push(names.filter(name => !leaving.includes(name))[dice.below(names.length - leaving.length)]!)
   return {
     growAtMs: fromMs + growMsMin + dice.below(growMsMax - growMsMin),
     // Half of the teams start at once, so that some partitions change all their owners in one step.

@@ -46,7 +46,10 @@ const commandRoundsMax = 20
 const namedRemoval = /carillon remove (h\d+)( --accept-loss)?/g
 
 /** Runs a change without faults. @returns its steps, and the hosts that take part */
-export function stepsOf(kind: ChangeKind, placement?: Placement): { readonly steps: readonly SavedStep[]; readonly hosts: readonly string[] } {
+export function stepsOf(
+  kind: ChangeKind,
+  placement?: Placement
+): { readonly steps: readonly SavedStep[]; readonly hosts: readonly string[] } {
   const cluster = new RingCluster(seed, kind.owners, placement)
   const steps: SavedStep[] = []
   beginChange(cluster, kind, step => steps.push(step))

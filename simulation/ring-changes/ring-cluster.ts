@@ -103,7 +103,12 @@ export class RingCluster {
     this.#operator = this.hosts.simulation.host('operator').thread('main', { tree: treeOf(inbox, this.#replies) })
     const members: Member[] = []
     for (const { name, uid, dc } of this.hosts.machines) {
-      const { self, birthShape } = memoryMembership({ name, uid, dc, threads: 0, version: versionWithRange('0') }, partitions, 3, placement)
+      const { self, birthShape } = memoryMembership(
+        { name, uid, dc, threads: 0, version: versionWithRange('0') },
+        partitions,
+        3,
+        placement
+      )
       members.push({
         ...seated(members, [self], birthShape)[0]!,
         healing: { afterMs: healAfterMs, postponement: { id: 1, ms: dayMs } }

@@ -60,44 +60,56 @@ async function byEarlierClient(host: TargetHost, writes: boolean): Promise<unkno
   return await Promise.all(keys.map(async key => (await bucket.get(key, patient))?.value))
 }
 
-await t.test('a cluster of 0.5.0 → keeps its ring through an upgrade and the loss of its founder, and grows', { skip }, async t => {
-  const hosts = await hostsOf(t, 5)
-  const [founder, three, four] = [hosts[0]!, hosts.slice(0, 3), hosts.slice(0, 4)]
-  await startAs(await buildOf(beforeTeams), three)
-  await agreedRing(three)
-  await byEarlierClient(founder, true)
-  await startAs(carillonPath, [hosts[3]!])
-  const before = await agreedRing(four)
-  await startAs(carillonPath, three)
-  t.strictSame(await agreedRing(four), before, 'the upgrade changes neither owners nor epoch')
+await t.test(
+  'a cluster of 0.5.0 → keeps its ring through an upgrade and the loss of its founder, and grows',
+  { skip },
+  async t => {
+    const hosts = await hostsOf(t, 5)
+    const [founder, three, four] = [hosts[0]!, hosts.slice(0, 3), hosts.slice(0, 4)]
+    await startAs(await buildOf(beforeTeams), three)
+    await agreedRing(three)
+    await byEarlierClient(founder, true)
+    await startAs(carillonPath, [hosts[3]!])
+    const before = await agreedRing(four)
+    await startAs(carillonPath, three)
+    t.strictSame(await agreedRing(four), before, 'the upgrade changes neither owners nor epoch')
 
-  await founder.stop()
-  rmSync(founder.place.data, { recursive: true })
-  founder.start()
-  t.strictSame((await agreedRing(four)).owners, before.owners, 'the empty founder gives up its own teams')
-  await startAs(carillonPath, [hosts[4]!])
-  t.equal(new Set((await agreedRing(hosts)).owners.flat()).size, 5)
-  t.strictSame(await byEarlierClient(hosts[4]!, false), keys)
-})
+    await founder.stop()
+    rmSync(founder.place.data, { recursive: true })
+    founder.start()
+    t.strictSame((await agreedRing(four)).owners, before.owners, 'the empty founder gives up its own teams')
+    await startAs(carillonPath, [hosts[4]!])
+    t.equal(new Set((await agreedRing(hosts)).owners.flat()).size, 5)
+    t.strictSame(await byEarlierClient(hosts[4]!, false), keys)
+  }
+)
 
-await t.test('a new cluster → has teams, and serves clients of 0.5.0; hosts of 0.5.0 cannot join or open it', { skip }, async t => {
-  const [hosts, earlier] = [await hostsOf(t, 5), await buildOf(beforeTeams)]
-  const [founder, four, stranger] = [hosts[0]!, hosts.slice(0, 4), hosts[4]!]
-  await startAs(carillonPath, four)
-  const ring = await agreedRing(four)
-  t.strictSame(mateCountsOf(ring.owners), [1, 1, 1, 1])
-  t.strictSame(await byEarlierClient(founder, true), keys)
+await t.test(
+  'a new cluster → has teams, and serves clients of 0.5.0; hosts of 0.5.0 cannot join or open it',
+  { skip },
+  async t => {
+    const [hosts, earlier] = [await hostsOf(t, 5), await buildOf(beforeTeams)]
+    const [founder, four, stranger] = [hosts[0]!, hosts.slice(0, 4), hosts[4]!]
+    await startAs(carillonPath, four)
+    const ring = await agreedRing(four)
+    t.strictSame(mateCountsOf(ring.owners), [1, 1, 1, 1])
+    t.strictSame(await byEarlierClient(founder, true), keys)
 
-  await startAs(earlier, [stranger])
-  const isRefused = async () => /gossip_refused_total.*wire-version/.test(await (await founder.ask('/metrics')).text())
-  await until('the host of 0.5.0 is refused', isRefused, patienceMs)
-  t.strictSame(await agreedRing(four), ring)
-  t.equal(clusterFileIn(stranger.place.data).load(), undefined)
+    await startAs(earlier, [stranger])
+    const isRefused = async () => /gossip_refused_total.*wire-version/.test(await (await founder.ask('/metrics')).text())
+    await until('the host of 0.5.0 is refused', isRefused, patienceMs)
+    t.strictSame(await agreedRing(four), ring)
+    t.equal(clusterFileIn(stranger.place.data).load(), undefined)
 
-  await Promise.all(hosts.map(host => host.stop()))
-  const { data, name } = founder.place
-  const [files, message] = [checksumsIn(data), /has version 3.*use the release that wrote it/]
-  await rejectsWith(t, promisify(execFile)(process.execPath, [earlier, 'host', '--name', name, '--data', data], { timeout: 60_000 }), { message })
-  await rejectsWith(t, (await libraryOf(beforeTeams)).openStore({ data }), { message })
-  t.strictSame(checksumsIn(data), files)
-})
+    await Promise.all(hosts.map(host => host.stop()))
+    const { data, name } = founder.place
+    const [files, message] = [checksumsIn(data), /has version 3.*use the release that wrote it/]
+    await rejectsWith(
+      t,
+      promisify(execFile)(process.execPath, [earlier, 'host', '--name', name, '--data', data], { timeout: 60_000 }),
+      { message }
+    )
+    await rejectsWith(t, (await libraryOf(beforeTeams)).openStore({ data }), { message })
+    t.strictSame(checksumsIn(data), files)
+  }
+)

@@ -48,7 +48,10 @@ t.test('teams: 5 to 24 equal hosts, without zones or in three → at most six ma
 t.test('teams: three teams lose a host each → newcomers fill the holes, whatever spares and other datacenters have', async t => {
   const hosts = oneByOne(hostsOf(12))
   const [gone, rest] = [hosts.filter((_, at) => at % 4 === 1), hosts.filter((_, at) => at % 4 !== 1)]
-  const others: Member[] = [{ ...gone[1]!, state: 'joining', standing: 'joining', isWaiting: true }, { ...gone[2]!, dc: 'far' }]
+  const others: Member[] = [
+    { ...gone[1]!, state: 'joining', standing: 'joining', isWaiting: true },
+    { ...gone[2]!, dc: 'far' }
+  ]
   t.strictSame(matesOf([...rest, ...seated([...rest, ...others], hostsOf(15).slice(12), shape)]), new Array(12).fill(2))
 })
 
@@ -82,7 +85,12 @@ t.test('teams: 12 hosts, buckets with n from 1 to 5 → no host holds more than 
 })
 
 t.test('placement: the rings of stored clusters never change; without a placement they are those of 0.5.0', async t => {
-  const clusters = [hostsOf(4), hostsOf(14), hostsOf(11, inTurn), hostsOf(9, at => ({ zone: `z${at % 2}`, weight: 1 + (at % 3) }))]
+  const clusters = [
+    hostsOf(4),
+    hostsOf(14),
+    hostsOf(11, inTurn),
+    hostsOf(9, at => ({ zone: `z${at % 2}`, weight: 1 + (at % 3) }))
+  ]
   const digestOf = (placement: Placement | undefined): number =>
     crc32(JSON.stringify(clusters.map(hosts => ringOf(oneByOne(hosts, placement ?? 'spread'), { ...shape, placement }))))
   t.strictSame([digestOf(undefined), digestOf('spread'), digestOf('teams')], [4244668347, 4244668347, 3485725673])

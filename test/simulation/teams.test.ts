@@ -13,32 +13,49 @@ import { mateCountsOf } from '../model/random-clusters.ts'
 /** The ring that the seats would give with the default number of partitions. */
 function ringIn(cluster: SimulatedCluster, dc = 'dc1'): Ring {
   const { members, cluster: shape } = cluster.machine('h1').saved!
-  return ringOf(members.filter(member => member.dc === dc), { ...shape, partitions: 256 })
+  return ringOf(
+    members.filter(member => member.dc === dc),
+    { ...shape, partitions: 256 }
+  )
 }
 
 function hasOwners(cluster: SimulatedCluster, count: number): boolean {
   return cluster.simulation.runUntil(() => ringMembers(cluster.machine('h1').saved?.members ?? []).length === count, 120_000, 100)
 }
 
-for (const [hosts, datacenters] of [[6, 2], [12, 1]] as const)
+for (const [hosts, datacenters] of [
+  [6, 2],
+  [12, 1]
+] as const)
   for (const hasZones of [false, true])
     for (const apartMs of [0, 30, 1_500])
-      t.test(`teams: ${datacenters} × ${hosts} hosts start ${apartMs} ms apart${hasZones ? ', in zones' : ''} → two mates each`, async t => {
-        const cluster = new SimulatedCluster({ seed: 1 + apartMs, hosts, datacenters, threads: 1, partitions: 8, placement: 'teams' })
-        for (const [at, machine] of cluster.machines.entries()) {
-          if (hasZones) machine.settings = { zone: `z${at % 3}` }
-          cluster.simulation.at(at * apartMs, () => cluster.start(machine.name))
+      t.test(
+        `teams: ${datacenters} × ${hosts} hosts start ${apartMs} ms apart${hasZones ? ', in zones' : ''} → two mates each`,
+        async t => {
+          const cluster = new SimulatedCluster({
+            seed: 1 + apartMs,
+            hosts,
+            datacenters,
+            threads: 1,
+            partitions: 8,
+            placement: 'teams'
+          })
+          for (const [at, machine] of cluster.machines.entries()) {
+            if (hasZones) machine.settings = { zone: `z${at % 3}` }
+            cluster.simulation.at(at * apartMs, () => cluster.start(machine.name))
+          }
+          t.ok(hasOwners(cluster, hosts * datacenters))
+          for (const dc of new Set(cluster.machines.map(machine => machine.dc)))
+            t.strictSame(mateCountsOf(ringIn(cluster, dc).owners), new Array(hosts).fill(2))
         }
-        t.ok(hasOwners(cluster, hosts * datacenters))
-        for (const dc of new Set(cluster.machines.map(machine => machine.dc)))
-          t.strictSame(mateCountsOf(ringIn(cluster, dc).owners), new Array(hosts).fill(2))
-      })
+      )
 
 t.test('teams: a plan lets five of seven spares join four hosts → whole teams, as previewed', async t => {
   const rig = new RingCluster(1, 4, 'teams')
   for (let spare = 0; spare < 7; spare++) rig.launch(true)
   rig.until('all hosts know each other', () => rig.unrest() === undefined)
-  for (const host of ['h9', 'h6', 'h11', 'h8', 'h10']) rig.order('h1', { kind: 'plan', order: { what: 'stage', change: { kind: 'join', host } } })
+  for (const host of ['h9', 'h6', 'h11', 'h8', 'h10'])
+    rig.order('h1', { kind: 'plan', order: { what: 'stage', change: { kind: 'join', host } } })
   const { members, cluster } = rig.hosts.machine('h1').saved!
   const { after } = previewOf(planIn(members)!, members, { ...cluster, partitions: 256 })
   rig.order('h1', { kind: 'plan', order: { what: 'commit' } })
