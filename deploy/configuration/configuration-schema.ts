@@ -222,7 +222,7 @@ export const hostSettingsSchema = Type.Object(
       description:
         'N: hosts that hold each key, unless the bucket sets it. It is fixed when the cluster is founded. A cluster with fewer hosts keeps one replica on each.'
     }),
-    placement: Type.Unsafe<Placement>({
+    placement: Type.Unsafe<Placement, SettingChange<'stays'>>({
       type: 'string',
       enum: [...placements],
       default: 'teams',

@@ -8,7 +8,7 @@ import { type HostLogger, logInto } from '../configuration/host-logger.ts'
 import { sharedSettingNames } from './shared-terms.ts'
 
 /** The settings of a host that apply without a network. Their types, defaults and checks are those of the host's schema. */
-const hostSettingNames = [...sharedSettingNames, 'logLevel', 'logParts'] as const satisfies readonly SettingName[]
+const hostSettingNames = [...sharedSettingNames, 'placement', 'logLevel', 'logParts'] as const satisfies readonly SettingName[]
 
 type GivenHostSettings = { readonly [P in (typeof hostSettingNames)[number]]?: HostSettings[P] | undefined }
 

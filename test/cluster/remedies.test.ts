@@ -137,7 +137,8 @@ t.test('hosts wait, or are lost one by one → they are joined, removed and repl
 
 t.test('a host has another weight in its settings → the ring takes it, for that host alone', async t => {
   const rig = new JobRig(6)
-  const overruled = overruledSettings('h2', { weight: 2 }, { zone: '', weight: 1, partitions: 8, replicas: 3 })
+  const kept = { zone: '', weight: 1, partitions: 8, replicas: 3, placement: 'teams' } as const
+  const overruled = overruledSettings('h2', { weight: 2 }, kept)
   await follow(t, rig, ...advised([{ code: 'setting_kept', remedy: overruled[0]!.remedy }], 'setting_kept'))
   rig.wait(120_000)
   t.same(
