@@ -54,7 +54,7 @@ export class AutoscalerRig {
     this.cluster.host(name).thread('main', { resources: () => this, tree: inspectorTree })
   }
 
-  cpuOf(_: string): number {
+  cpuOf(_name: string): number {
     return this.load / Math.max(1, this.up)
   }
 
