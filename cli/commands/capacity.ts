@@ -2,9 +2,10 @@ import { type Command, Option } from 'commander'
 import { bytesText, counted } from '../../api/wording.ts'
 import { capacityFormulae, type CapacityEstimate, estimateCapacity } from '../../model/capacity/capacity.ts'
 import { capacityConstants, unusedConstants } from '../../model/capacity/capacity-constants.ts'
-import { totalOf } from '../../model/capacity/capacity-demand.ts'
+import { type Demand, totalOf } from '../../model/capacity/capacity-demand.ts'
 import { capacityBounds, capacityDefaults, type CapacityPlan } from '../../model/capacity/capacity-plan.ts'
 import { keyOrders } from '../../model/capacity/table-pages.ts'
+import { placements } from '../../model/ring/teams.ts'
 import { renamed } from '../options.ts'
 import { type QuantityUnit, quantityOption } from '../quantity.ts'
 import { tableOf } from '../text/table.ts'
@@ -23,7 +24,7 @@ const requiredOptions: readonly (readonly [Bounded, flags: string, description: 
 ]
 
 const defaultedOptions: readonly (readonly [
-  Exclude<keyof typeof capacityDefaults, 'keyOrder'>,
+  Exclude<keyof typeof capacityDefaults, 'keyOrder' | 'placement'>,
   string,
   string,
   QuantityUnit,
@@ -75,6 +76,9 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(
       new Option('--key-order <ORDER>', 'order in which new keys arrive').choices(keyOrders).default(capacityDefaults.keyOrder)
     )
+    .addOption(
+      new Option('--placement <KIND>', 'the cluster’s setting placement').choices(placements).default(capacityDefaults.placement)
+    )
     .option('--formulae', 'show the formulae, and the source of each measured constant')
     .option('--json', 'print JSON')
     .action(async (flags: Flags) => {
@@ -118,6 +122,8 @@ function shownAsJson(estimate: CapacityEstimate): object {
       put_us: host.putUs,
       get_us: host.getUs,
       join_seconds: Math.ceil(host.joinSeconds),
+      mates: host.mates,
+      refill_seconds: host.refillSeconds === undefined ? null : Math.ceil(host.refillSeconds),
       disk: host.disk,
       memory: host.memory,
       iops: host.iops
@@ -143,7 +149,9 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
       `The fullest host holds ${keys}, at ${(totalOf(host.disk) / Math.max(1, host.pairs)).toFixed(0)} B of disk each.`
     ),
     labelled(terminal.output, '', `It needs about ${timeText(host.joinSeconds)} to join.`),
+    labelled(terminal.output, '', lossText(host)),
     labelled(terminal.output, '', `Create the cluster with ${host.partitions} partitions.`),
+    labelled(terminal.output, '', 'A quiet host uses more CPU than estimated, since its batches are smaller.'),
     ...warningsOf(estimate).map(warning => labelled(terminal.output, '', warning)),
     ''
   ].join('\n')
@@ -159,6 +167,11 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
     `${what}: ${where}`
   ])
   return `${head}\n${table}\n${formulae}\n${await tableOf(terminal.output, ['CONSTANT', 'WHAT, AND WHERE IT WAS MEASURED'], constants)}`
+}
+
+function lossText({ mates, refillSeconds }: Demand): string {
+  if (refillSeconds === undefined) return 'No other host has its keys.'
+  return `If it dies, its requests and a refill of about ${timeText(refillSeconds)} fall to ${counted(mates, 'host')}.`
 }
 
 function resourceRows({ plan, host, use }: CapacityEstimate): string[][] {

@@ -36,8 +36,12 @@ export interface Demand {
   readonly cpu: number
   /** Bytes a second, in one direction. */
   readonly network: number
-  /** How long the host needs to fetch its data when it joins, or has lost its disk. */
+  /** How long the host needs to fetch its data when it joins. */
   readonly joinSeconds: number
+  /** Number of hosts with which it shares data. */
+  readonly mates: number
+  /** How long they need to refill it after it has lost its disk, while they serve requests; undefined if it has no mates. */
+  readonly refillSeconds: number | undefined
 }
 
 const valueBytesMeasured = 100
@@ -63,8 +67,7 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
   const pages = tablePages(pairs, keyBytes, recordBytes * plan.compressTo, plan.keyOrder, partitions * share, batchPairs)
   const cost = requestCost(hosts, threads)
   const [putUs, getUs] = [putTime(plan, cost), getTime(plan, cost)]
-  // While some hosts are down, the others take over their requests. The fullest host gets more than the average.
-  const requestShare = Math.min(1, known.loadFactor.value / Math.max(1, hosts - plan.failures))
+  const requestShare = requestShareOf(plan, hosts)
   const disk = diskOf(pages, segmentBytes * threads)
   const keyMemory = keyMemoryOf(plan, pairs, threads)
   const memory = {
@@ -85,12 +88,13 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
   const cachedShare = Math.max(0, plan.hostMemory * plan.memoryUse - totalOf(memory) + memory.pageCache) / disk.table
   const load = {
     // The writes of a host that is down reach the others as hints.
-    writes: writes * Math.min(1, n * requestShare),
+    writes: writes * Math.min(1, n * evenShareOf(plan, hosts)),
     reads: reads * Math.min(1, replicasAsked(n, plan.r) * requestShare),
     coldShare: Math.max(0, 1 - cachedShare),
     entryBytes,
     threads
   }
+  const network = (writes * putBytes(plan, hosts) + reads * getBytes(plan, hosts)) * requestShare + known.gossipBytes.value
   return {
     partitions,
     threads,
@@ -103,12 +107,44 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
     putUs,
     getUs,
     cpu: ((writes * putUs + reads * getUs) * requestShare + (hosts - 1) * known.routeSecondUs.value) / 1e6,
-    network: (writes * putBytes(plan, hosts) + reads * getBytes(plan, hosts)) * requestShare + known.gossipBytes.value,
-    joinSeconds: Math.max(
-      (pairs * (known.joinPairUs.value + (plan.keyBytes + plan.valueBytes) * known.joinByteUs.value)) / 1e6,
-      (pairs * (keyBytes + recordBytes)) / plan.hostNetwork
-    )
+    network,
+    ...transfersOf(plan, hosts, pairs, keyBytes + recordBytes, network)
   }
+}
+
+/** The fullest host's share of the work that all hosts take over from those that are down. */
+function evenShareOf({ failures }: CapacityPlan, hosts: number): number {
+  return Math.min(1, known.loadFactor.value / Math.max(1, hosts - failures))
+}
+
+/**
+ * The busiest host's share of the requests while hosts are down. In a team, only its mates take over a host's requests. At most half
+ * of one team counts as down: beyond that its keys lack a majority, however large the hosts are.
+ */
+function requestShareOf(plan: CapacityPlan, hosts: number): number {
+  const { n, failures, placement } = plan
+  const running = placement === 'teams' ? n - Math.min(failures, Math.floor(n / 2)) : n
+  return Math.max(evenShareOf(plan, hosts), Math.min(1, (known.loadFactor.value * n) / running / hosts))
+}
+
+/** Share of its network that a mate has for a refill, even if requests would take all of it. */
+const refillShareMin = 0.05
+
+/** @param network what requests need at each mate */
+function transfersOf(
+  plan: CapacityPlan,
+  hosts: number,
+  pairs: number,
+  pairBytes: number,
+  network: number
+): Pick<Demand, 'joinSeconds' | 'mates' | 'refillSeconds'> {
+  const { n, hostNetwork, placement } = plan
+  const pairUs = known.joinPairUs.value + (plan.keyBytes + plan.valueBytes) * known.joinByteUs.value
+  const joinSeconds = pairs * Math.max(pairUs / 1e6, pairBytes / hostNetwork)
+  if (n === 1) return { joinSeconds, mates: 0, refillSeconds: undefined }
+  const mates = (placement === 'teams' ? n : hosts) - 1
+  const spare = Math.max(hostNetwork - network, refillShareMin * hostNetwork)
+  return { joinSeconds, mates, refillSeconds: Math.max(joinSeconds, (pairs * pairBytes) / mates / spare) }
 }
 
 /** What the store of one host has to do. */

@@ -1,4 +1,5 @@
 import { limits } from '../limits.ts'
+import { type Placement, placements } from '../ring/teams.ts'
 import { type KeyOrder, keyOrders } from './table-pages.ts'
 
 /** Expected load of a cluster and the resources of its hosts. Bytes, seconds, and shares from 0 to 1. */
@@ -28,6 +29,7 @@ export interface CapacityPlan {
   /** Share of the keys that have also been written at other replicas. Their versions have an entry for each. */
   readonly rewritten: number
   readonly keyOrder: KeyOrder
+  readonly placement: Placement
   /** Number of hosts that may be down without overloading the others. */
   readonly failures: number
   /** Resources of one host: CPU in cores, memory and disk in bytes, network in bytes a second in one direction. */
@@ -46,6 +48,7 @@ export interface CapacityPlan {
 }
 
 const anyOrder: KeyOrder = 'any'
+const inTeams: Placement = 'teams'
 
 /** A host with four cores, 16 GB of memory, a 500 GB SSD and a gigabit network. Keys, sizes and rates have no default. */
 export const capacityDefaults = Object.freeze({
@@ -62,6 +65,7 @@ export const capacityDefaults = Object.freeze({
   deletedShare: 0,
   rewritten: 1,
   keyOrder: anyOrder,
+  placement: inTeams,
   failures: 1,
   hostCpu: 4,
   hostMemory: 16e9,
@@ -82,7 +86,7 @@ interface Bound {
 }
 
 /** Accepted range of each figure. Beyond these the formulae are meaningless. */
-export const capacityBounds: Readonly<Record<Exclude<keyof CapacityPlan, 'keyOrder'>, Bound>> = Object.freeze({
+export const capacityBounds: Readonly<Record<Exclude<keyof CapacityPlan, 'keyOrder' | 'placement'>, Bound>> = Object.freeze({
   keys: { least: 1, most: 1e13, isInteger: true },
   keyBytes: { least: 1, most: limits.keyBytesMax },
   valueBytes: { least: 0, most: limits.pairBytesCeiling },
@@ -122,6 +126,8 @@ export function checkedCapacityPlan(plan: CapacityPlan): CapacityPlan {
     )
   }
   if (!keyOrders.includes(plan.keyOrder)) throw new RangeError(`keyOrder is ${plan.keyOrder}: expected ${keyOrders.join(' or ')}`)
+  if (!placements.includes(plan.placement))
+    throw new RangeError(`placement is ${plan.placement}: expected ${placements.join(' or ')}`)
   for (const name of ['r', 'w'] as const)
     if (plan[name] > plan.n) throw new RangeError(`${name} is ${plan[name]}: use at most n = ${plan.n}`)
   if (plan.compressTo < 1 && plan.valueBytes > limits.deflatedBytesMax)

@@ -124,7 +124,11 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ],
   ['CPU of a get', `${known.getUs.value} µs × cost of size; a byte ${known.getByteUs.value} µs for each of R`],
   ['bus messages', `put 2 + 2 (n − 1), get 2 + 2 (r − 1) + ${2 * known.askAllShare.value} (n − r)`],
-  ['cores', `(puts a second × µs + gets a second × µs) × ${known.loadFactor.value} ÷ (hosts − failures)`],
+  [
+    'request share',
+    `${known.loadFactor.value} ÷ (hosts − failures); in teams at least ${known.loadFactor.value} ÷ hosts × n ÷ (n − min(failures, ⌊n ÷ 2⌋))`
+  ],
+  ['cores', '(puts a second × µs + gets a second × µs) × request share'],
   ['network', 'bytes of puts and gets, by the same share, one way'],
   [
     'log flushes',
@@ -138,5 +142,6 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ['cold reads', 'cold share × (reads + writes of replicas) × (1 + pages of a long record)'],
   ['scrub', 'cold share × pages of the table, each day'],
   ['join', `pairs × (${known.joinPairUs.value} µs + ${known.joinByteUs.value} µs a byte), or as long as the network needs`],
+  ['refill', 'as a join, or as long as the mates need with the network that requests leave them; a team has n − 1 mates'],
   ['hosts', 'the smallest number, at least n, that keeps CPU, memory, disk, IOPS and network within their allowed shares']
 ])

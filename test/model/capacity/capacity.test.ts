@@ -27,6 +27,7 @@ const anyPlan: fc.Arbitrary<CapacityPlan> = fc
     hotShare: fc.double({ min: 0, max: 1, noNaN: true }),
     rewritten: fc.double({ min: 0, max: 1, noNaN: true }),
     keyOrder: fc.constantFrom('any' as const, 'ascending' as const),
+    placement: fc.constantFrom('teams' as const, 'spread' as const),
     failures: fc.integer({ min: 0, max: 3 }),
     hostCpu: fc.integer({ min: 1, max: 64 }),
     hostMemory: fc.integer({ min: 2e9, max: 512e9 }),
@@ -74,6 +75,8 @@ for (const [name, most] of workInputs) {
         const value = (less[name] as number) + ((most - (less[name] as number)) * share) ** (0.3 + 0.7 * share)
         const raised = { ...less, [name]: Math.min(most, integerInputs.includes(name) ? Math.ceil(value) : value) }
         if (raised.r > raised.n) return true
+        // A larger team has more mates to take over.
+        if (name === 'n' && less.placement === 'teams' && less.failures > 0) return true
         return hostsOf(raised) >= hostsOf(less)
       }),
       { numRuns: 40 }
@@ -143,6 +146,31 @@ t.test('capacity: too much data for any cluster → undefined; an invalid plan �
   t.throws(() => estimateCapacity({ ...plan, keys: 0 }), /keys is 0: use a whole number from 1/)
   t.throws(() => estimateCapacity({ ...plan, years: Number.NaN }), /years is NaN/)
   t.throws(() => capacityOf(plan, 2), /hosts is 2/)
+})
+
+t.test(
+  'capacity: one of twelve hosts is down → its two mates need half as much again; without teams, all need 9 % more',
+  async t => {
+    const growth = (placement: CapacityPlan['placement']) => {
+      const [well, ill] = [0, 1].map(failures => capacityOf({ ...plan, placement, failures, writesPerSecond: 0 }, 12).host)
+      return [ill!.cpu / well!.cpu, ill!.network / well!.network, ill!.iops.coldReads / well!.iops.coldReads].map(each =>
+        each.toFixed(1)
+      )
+    }
+    t.same(growth('teams'), ['1.5', '1.5', '1.5'])
+    t.same(growth('spread'), ['1.1', '1.1', '1.1'])
+  }
+)
+
+t.test('capacity: requests take three quarters of the mates’ network → a refill takes twice as long as a join', async t => {
+  const hostNetwork = capacityOf(plan, 12).host.network / 0.75
+  const refill = (changes: Partial<CapacityPlan>) => {
+    const { mates, refillSeconds, joinSeconds } = capacityOf({ ...plan, hostNetwork, ...changes }, 12).host
+    return [mates, refillSeconds && (refillSeconds / joinSeconds).toFixed(1)]
+  }
+  t.same(refill({}), [2, '2.0'])
+  t.same(refill({ placement: 'spread' }), [11, '1.0'])
+  t.same(refill({ n: 1, r: 1, w: 1 }), [0, undefined])
 })
 
 const onThree = (changes: Partial<CapacityPlan>) => capacityOf({ ...plan, ...changes }, 3).host
