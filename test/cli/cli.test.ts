@@ -541,3 +541,13 @@ t.test('an option that would have no effect → exit 2 with its name, before any
     fits(t, [status, terminal.err, terminal.connections.length], [2, including(`carillon: ${text}`), 0], line)
   }
 })
+
+t.test('carillon ring → names the hosts that share data: the closest six as text, and all as JSON', async t => {
+  const owners = ['abc', 'ade', 'afg', 'ahi', 'iha'].map(own => own.split(''))
+  const cluster = new TestCluster({ ring: () => ({ epoch: '1', partitions: 5, replicas: 3, owners }) })
+  const [text, json] = [new TestTerminal(cluster), new TestTerminal(cluster)]
+  await run(text, 'ring')
+  t.match(text.out, /SHARES DATA WITH\na .* h, i, b, c, d, e and 2 more\nb .* a, c\n/)
+  await run(json, 'ring', '--json')
+  fits(t, JSON.parse(json.out), { owners, mates: { a: 'hibcdefg'.split(''), b: ['a', 'c'] } })
+})

@@ -64,7 +64,15 @@ const plan: PlanShown = {
   throttle: 2 ** 30,
   changes: names.map(host => ({ change: 'replace', host, replaces: names[2], is_dead: true, stands: 'waiting' })),
   waits_for: [`${names[0]} is fetching partitions from ${names[1]}, and has 1234 of 16384 left`],
-  loads: names.map(host => ({ host, replicas_before: 16_384, replicas_after: 16_384, share_before: 0.33, share_after: 0.33 })),
+  loads: names.map(host => ({
+    host,
+    replicas_before: 16_384,
+    replicas_after: 16_384,
+    share_before: 0.33,
+    share_after: 0.33,
+    mates_before: { count: 40, names },
+    mates_after: { count: 3, names }
+  })),
   steps: names.map(host => ({ change: 'replace', host, replicas: 16_384, bytes: 2 ** 40, seconds: 86_400, quorum_margin: 1 })),
   replicas_to_move: 49_152,
   bytes_to_move: 3 * 2 ** 40,

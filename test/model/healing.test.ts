@@ -3,12 +3,13 @@ import { type HealingFacts, judgeHealing } from '../../model/moves/healing.ts'
 import { barredOf } from '../../model/moves/lost-hosts.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { changesOf, membershipEpoch } from '../../model/moves/ring-change.ts'
-import { ringOf } from '../../model/ring/ring.ts'
+import { ringOf, type RingOptions } from '../../model/ring/ring.ts'
+import { seated } from '../../model/ring/teams.ts'
 import { newHost } from './members.ts'
 
 type Row = Partial<Member>
 
-const shape = { partitions: 256, replicas: 3 } as const
+const shape = { partitions: 256, replicas: 3, placement: 'spread' } as const
 const down: Row = { state: 'down' }
 const newcomer: Row = { state: 'joining', standing: 'joining', isWaiting: true }
 const disk = (roomBytes: number): Row => ({ healing: { afterMs: 100, disk: { dataBytes: 600, roomBytes } } })
@@ -60,9 +61,15 @@ t.test('healing: disks → each host that gains data needs room for it', async t
 t.test(
   'healing: hosts gain unequal shares → each needs room for its own, and a full one that gains nothing is no obstacle',
   async t => {
-    for (const rows of [[down, { weight: 20 }, {}, {}, {}], inZones('aaaaaaa'), inZones('aabbccdd')]) {
+    const teams = { ...shape, placement: 'teams' } as const
+    const clusters: [Row[], RingOptions][] = [
+      [[down, { weight: 20 }, {}, {}, {}], shape],
+      [inZones('aabbccdd'), shape],
+      [seated([], hostsOf(inZones('aaaaaaa')), teams), teams]
+    ]
+    for (const [rows, options] of clusters) {
       const hosts = hostsOf(rows)
-      const [before, after] = [ringOf(hosts, shape).owners, ringOf(hosts.slice(1), shape).owners]
+      const [before, after] = [ringOf(hosts, options).owners, ringOf(hosts.slice(1), options).owners]
       const gainOf = (name: string) => after.filter((own, at) => own.includes(name) && !before[at]!.includes(name)).length
       const withShort = (short: string) =>
         hosts.map(({ name }, at): Row => {
@@ -74,7 +81,7 @@ t.test(
         })
       for (const { name } of hosts.slice(1))
         t.equal(
-          judged(withShort(name))?.split(', and')[0],
+          judged(withShort(name), { shape: options })?.split(', and')[0],
           gainOf(name) === 0 ? 'h2: remove h1 in 60' : `there is too little room on ${name}`
         )
     }
