@@ -162,6 +162,8 @@ export interface RequestInFlight {
   heard?(slot: number, reply: GetReply, state: CoordinatorState, context: CoordinatorContext): void
   /** The replica in that slot was not reached, or did not take the message. */
   missed(slot: number, reason: UndeliveredReason | 'unreachable', state: CoordinatorState, context: CoordinatorContext): void
+  /** A new view of the ring bypasses some hosts. */
+  bypassed?(state: CoordinatorState, context: CoordinatorContext): void
   /** The operation is taking unusually long: ask other replicas. */
   overdue(state: CoordinatorState, context: CoordinatorContext): void
   expired(state: CoordinatorState, context: CoordinatorContext): void

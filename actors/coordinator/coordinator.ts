@@ -184,6 +184,9 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'got':
       case 'refused':
         return operationOf(state, context)?.heard?.(slotOf(context), message, state, context)
+      case 'failed':
+        if (state.senders.scanFailed(context)) return
+        return operationOf(state, context)?.replied(slotOf(context), message, state, context)
       default:
         return operationOf(state, context)?.replied(slotOf(context), message, state, context)
     }
@@ -289,6 +292,8 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
     const mayAnswer = isReachable(host) || (host.state === 'suspect' && view.hosts.length <= view.replicas)
     if (host.name !== context.host && !mayAnswer) giveUpOn(host.name, state, context)
   }
+  if (view.hosts.some(({ isBypassed }) => isBypassed === true))
+    for (const operation of [...state.operations.values()]) operation.bypassed?.(state, context)
 }
 
 /** Once all requests of the previous ring have ended, every write of this thread goes to the present and the future owners. */

@@ -35,7 +35,7 @@ export function routeOf(
   const place = placeOf(state, request, route, context)
   // If no host can take the request, the operation refuses it, with figures.
   const isMine = place === undefined || (place.isSelf && isDataThreadOf(place.host, route.partition, context.thread))
-  return isMine ? route : passOn(state, request, route.partition, place, deadlineMs, context)
+  return isMine ? route : passOn(state, request, route, place, deadlineMs, context)
 }
 
 /**
@@ -189,7 +189,7 @@ export function passToFirst(routed: RoutedRequest, state: CoordinatorState, cont
   const why =
     first === undefined
       ? fault('unavailable', 'no owner of the key can be reached: try again', { outcome: 'refused' })
-      : passOn(state, request, route.partition, first, deadlineMs, context)
+      : passOn(state, request, route, first, deadlineMs, context)
   if (why !== undefined) refuseRequest(request, why, state, context, routed)
 }
 
@@ -197,7 +197,7 @@ export function passToFirst(routed: RoutedRequest, state: CoordinatorState, cont
 function passOn(
   state: CoordinatorState,
   request: StoreRequest,
-  partition: number,
+  { partition, properties }: Route,
   place: Replica,
   deadlineMs: number,
   context: CoordinatorContext
@@ -210,6 +210,9 @@ function passOn(
   const budgetMs = deadlineMs === Number.POSITIVE_INFINITY ? 0 : Math.max(1, deadlineMs - context.now())
   // The next host applies the bucket's `writes` by itself.
   const asked = request.kind === 'put' && request.isSetImplied ? { ...request, mode: 'put' as const } : request
-  context.send(state.ring!.coordinatorOf(place.host, partition), { ...asked, hops: request.hops + 1 }, budgetMs)
+  // The next owner may not have this host's mark yet, and must not send a vote back.
+  const isLastHop = properties.type === 'consistent' && !place.isSelf && state.ring!.self?.isBypassed === true
+  const hops = isLastHop ? hopsMax : request.hops + 1
+  context.send(state.ring!.coordinatorOf(place.host, partition), { ...asked, hops }, budgetMs)
   return undefined
 }

@@ -11,9 +11,13 @@ export interface MarkReport {
 /** The worst that the threads of a host report. */
 export function markOf(uid: number, reports: Iterable<MarkReport>): DegradedMark | undefined {
   const marks = [...reports].filter(report => report.uid === uid).map(({ mark }) => mark)
-  const worst = marks.find(({ cause }) => cause === 'disk_hangs') ?? marks.find(isOfDisk) ?? marks[0]
+  const worst = marks.find(hangs) ?? marks.find(isOfDisk) ?? marks[0]
   const isRecovering = isOfDisk(worst) && !marks.some(isAcute)
   return worst && { cause: worst.cause, isFull: marks.some(({ isFull }) => isFull), ...(isRecovering && { isRecovering }) }
+}
+
+function hangs(mark: DegradedMark | undefined): boolean {
+  return mark?.cause === 'disk_hangs'
 }
 
 function isAcute(mark: DegradedMark | undefined): boolean {
@@ -40,8 +44,8 @@ export function withMarks(view: RingView, reports: readonly MarkReport[]): RingV
 function marked(hosts: readonly HostView[], reports: readonly MarkReport[]): readonly HostView[] {
   const marks = hosts.map(({ uid }) => markOf(uid, reports))
   const ofOwners = marks.filter((_, at) => hosts[at]!.standing === 'up' || hosts[at]!.standing === 'leaving')
-  // After a stall of all disks, the marks of those that have recovered must not shield one that is still ill.
-  const isIll = [isOfDisk, isAcute].find(each => 2 * ofOwners.filter(each).length < ofOwners.length)
+  // If most hosts have marks, the milder ones must not shield the worst.
+  const isIll = [isOfDisk, isAcute, hangs].find(each => 2 * ofOwners.filter(each).length < ofOwners.length)
   const bypasses = isIll !== undefined && wireOfAll(hosts) >= wireOfDegradedHosts
   return hosts.map((host, at) => {
     const degraded = marks[at]

@@ -72,7 +72,9 @@ function newPlan(view: RingView, properties: ServedProperties, { level, content 
   const isCalm = view.future.length === 0 && smaller.length === 0 && view.foundingHosts === undefined && !needsRepair
   // Only a coordinator holds a vote, or counts a read towards the bucket's rate.
   const replacesGets = content === 'records' && isCalm && type !== 'consistent' && rate === 0
-  const wanted = level === 'union' ? n : replacesGets ? Math.min(n, r || quorumOf(n)) : 1
+  // A majority has voted for each value of a consistent bucket, so any majority knows its key.
+  const united = type === 'consistent' ? quorumOf(n) : n
+  const wanted = level === 'union' ? united : replacesGets ? Math.min(n, r || quorumOf(n)) : 1
   // If the answers meet every write, any owners will do. Otherwise the first ones are best, since writes reach them first.
   const owners = ownersByPartition(view, 'owners', filled, wanted > 1 && wanted + (w || quorumOf(n)) > n ? door : undefined)
   const groups =

@@ -27,7 +27,7 @@ export interface ListingQuery {
   /**
    * - `one`: the keys of one owner of each partition
    * - `quorum`: the keys for which a strong read finds a value; always strict
-   * - `union`: the keys that any owner has, of which a majority has to answer
+   * - `union`: the keys that any owner has, of which a majority has to answer; in a consistent bucket only those are asked
    */
   readonly level: (typeof listingLevels)[number] | 'union'
   /** Fail instead of omitting a partition that does not answer. */

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import t from 'tap'
+import { hostOf } from '../../bus/bus.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
 import { areAllEqual, datacenters, keysNamed, owedOnDisk } from './datacenters-cluster.ts'
 import { crashesOf } from './exchange-cluster.ts'
@@ -104,4 +105,18 @@ t.test('sender: a host of the other side knows no pages → records travel singl
   rig.run(5_000)
   t.same([rig.owed(), rig.heldBy('h5').size], [0, 60])
   t.ok(rig.line.bytes > 60 * valueBytes)
+})
+
+t.test('sender: a host of the other side is degraded → it gets no pages, and all writes arrive', async t => {
+  const rig = distant(26, 'dc1', 'dc2', false)
+  rig.cluster.machine('h5').disk.slowMs = Number.POSITIVE_INFINITY
+  rig.client.put('h4', keysNamed(1, 'local')[0]!, 'v')
+  rig.run(4_000)
+  const receivers = new Set<string>()
+  rig.cluster.simulation.watch(({ to, message }) => {
+    if (message.kind === 'adopt-page') receivers.add(hostOf(to.address))
+  })
+  for (let turn = 0; turn < 6; turn++, rig.run(200)) rig.write(3, `${turn}`, key => key)
+  rig.run(1_000)
+  t.same([[...receivers].sort(), rig.owed()], [['h4', 'h6'], 0])
 })

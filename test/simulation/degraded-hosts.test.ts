@@ -4,6 +4,7 @@ import t from 'tap'
 import { isServingThread } from '../../actors/feed/groups/group-relays.ts'
 import { withMarks } from '../../actors/membership/degraded-hosts.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
+import { clusterHealthOf } from '../../ops/cluster/cluster-health.ts'
 import { JobRig } from './operated-jobs-rig.ts'
 
 const hangs = Number.POSITIVE_INFINITY
@@ -126,4 +127,72 @@ t.test('degraded: one host has refused writes, and another is late → a listing
   rig.wait(5_000)
   rig.cluster.network.setLate('h2', 200)
   t.equal(await listedIn(rig, 'orders'), keys.length)
+})
+
+t.test('degraded: votes wait for a disk when its mark comes → the next owner decides them, each once', async t => {
+  const rig = await new JobRig(8, { threads: 2 }).setUp({ type: 'consistent' })
+  setDisks(rig, hangs, 'h3')
+  const written = await forAll(rig, key => rig.store.bucket('orders').create(key, 1, { timeoutMs: 4_000, receipt: true }))
+  t.same(new Set(written.map(({ receipt }) => receipt!.coordinator.slice(0, 2))), new Set(['h1', 'h2']))
+})
+
+t.test('degraded: one disk hangs, and the others are slow → the first is bypassed, and no lock is lost', async t => {
+  const rig = await new JobRig(9).setUp()
+  const locks = await forAll(rig, key => rig.store.lock(key))
+  setDisks(rig, 400, 'h1', 'h2')
+  await writeFor(rig, 10_000)
+  setDisks(rig, hangs, 'h3')
+  await writeFor(rig, 20_000)
+  t.same(await marksOf(rig), ['h1 disk_slow', 'h2 disk_slow', 'h3 disk_hangs bypassed'])
+  t.equal(locks.filter(({ signal }) => signal.aborted).length, 0)
+})
+
+for (const remedy of ['removed', 'replaced'])
+  t.test(`degraded: gossip hangs in a save → the host is down, its disk is still named, and it can be ${remedy}`, async t => {
+    const rig = await new JobRig(10, { hosts: 4, blocksOnSave: true }).setUp({ type: 'consistent' })
+    await forAll(rig, key => rig.store.bucket('orders').set(key, 1))
+    setDisks(rig, hangs, 'h4')
+    await forAll(rig, key => rig.store.bucket('load').set(key, 1))
+    await rig.admin('h1', 'bucket-set', { bucket: 'other', properties: { ttl: 60 } })
+    rig.wait(10_000)
+    const reasons = async () => clusterHealthOf((await rig.describe('h1')).view).reasons.map(({ detail }) => detail)
+    t.same(await reasons(), ['h4 is down', 'h4 is degraded: its disk hangs'])
+    if (remedy === 'removed') await rig.admin('h1', 'remove', { host: 'h4' })
+    else {
+      rig.cluster.start(rig.cluster.add({ asksFirst: true }).name)
+      rig.wait(5_000)
+      await rig.admin('h1', 'plan.stage', { change: 'replace', host: 'h5', replaces: 'h4' })
+      await rig.admin('h1', 'plan.commit', {})
+    }
+    rig.wait(40_000)
+    t.same([await reasons(), await listedIn(rig, 'orders')], [[], keys.length])
+  })
+
+t.test('degraded: the store of a host refuses writes, and it is not bypassed → its groups store their positions', async t => {
+  const rig = await new JobRig(11).setUp()
+  const plain = rig.store.bucket('plain')
+  const writers = () =>
+    rig.records().flatMap(
+      ([, record]) =>
+        Buffer.from(record)
+          .toString()
+          .match(/"writer":"h\d/g) ?? []
+    )
+  rig.cluster.machine('h3').disk.full = true
+  const feeds = keys.slice(0, 8).map(group => plain.changes({ group }))
+  await rig.during(Promise.all(feeds.map(feed => feed.ready())))
+  t.ok(writers().includes('"writer":"h3'))
+})
+
+t.test('late host: locks are listed → a majority names them, without a wait for that host', async t => {
+  const rig = await new JobRig(12).setUp()
+  await forAll(rig, key => rig.store.lock(key))
+  for (const late of ['h2', 'h3']) {
+    rig.cluster.network.setLate(late, 200)
+    const beganMs = rig.clock.now()
+    await rig.admin('h1', 'locks', { prefix: 'free' })
+    t.ok(rig.clock.now() - beganMs < 100, `${rig.clock.now() - beganMs} ms`)
+    t.equal((await rig.admin('h1', 'locks', {})).locks.length, keys.length)
+    rig.cluster.network.setLate(late, 0)
+  }
 })

@@ -81,7 +81,7 @@ export class OwedNotes {
   }
 
   /**
-   * @param page undefined if the vnode did not handle the request
+   * @param page undefined if the vnode did not handle the request, or failed
    * @returns the records that the sender does not hold; undefined if the current message is not about the awaited page
    */
   take(page: OwedReply | undefined, context: SenderContext): OwedRecord[] | undefined {

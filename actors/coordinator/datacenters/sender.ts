@@ -209,7 +209,7 @@ export class Sender {
   /** @returns whether the message that was not handled is this sender's */
   undelivered(reason: string, context: SenderContext): boolean {
     const flight = this.#flights.get(context.correlation)
-    if (flight === undefined) return this.scanned(undefined, context)
+    if (flight === undefined) return false
     const why = `it was not reached (${reason})`
     this.window.missed(flight.departure)
     this.#giveUp(context.correlation, flight, why, context)

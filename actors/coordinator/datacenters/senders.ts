@@ -108,8 +108,7 @@ export class Senders {
         this.#look(context)
         break
       case 'owed':
-        for (const sender of this.#senders.values()) sender.scanned(message, context)
-        this.#drop(message, context)
+        this.#scanned(message, context)
         break
       default:
         for (const sender of this.#senders.values()) sender.replied(message, this.#lagMs, context)
@@ -120,6 +119,13 @@ export class Senders {
   /** @returns whether the message that was not handled is a sender's */
   undelivered(reason: UndeliveredReason, context: SenderContext): boolean {
     const isOwn = [...this.#senders.values()].some(sender => sender.undelivered(reason, context))
+    if (isOwn) this.#wakeAt(0, context)
+    return isOwn || this.scanFailed(context)
+  }
+
+  /** The scan goes on with the next partition. @returns whether the current message is about a page that a scan awaits */
+  scanFailed(context: SenderContext): boolean {
+    const isOwn = this.#scanned(undefined, context)
     if (isOwn) this.#wakeAt(0, context)
     return isOwn
   }
@@ -168,7 +174,9 @@ export class Senders {
     }
   }
 
-  #drop(page: OwedReply, context: SenderContext): void {
+  /** @returns whether a scan has awaited the page */
+  #scanned(page: OwedReply | undefined, context: SenderContext): boolean {
+    for (const sender of this.#senders.values()) if (sender.scanned(page, context)) return true
     for (const [dc, removed] of this.#removed) {
       const { notes } = removed
       const found = notes.take(page, context)
@@ -176,9 +184,11 @@ export class Senders {
       for (const note of found) notes.settle(note, context, true)
       removed.dropped += found.length
       notes.read(true, context)
-      if (notes.isScanning || removed.dropped === 0) continue
+      if (notes.isScanning || removed.dropped === 0) return true
       context.log.warn({ dc, keys: removed.dropped }, 'dropped the writes owed to a removed datacenter')
       removed.dropped = 0
+      return true
     }
+    return false
   }
 }

@@ -25,7 +25,7 @@ import {
   type RoutedRequest
 } from '../coordinator-state.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
-import { routeBy, routeOf } from '../request-route.ts'
+import { isLedHere, routeBy, routeOf } from '../request-route.ts'
 import type { RequestPart } from '../tracing/request-spans.ts'
 import { expiresMsOf, noValue } from '../writes/put-terms.ts'
 import { type DecidedRequest, type Effect, effectsOf } from './decided-request.ts'
@@ -160,6 +160,7 @@ export class Decision {
     const nowMs = context.now()
     this.#refuse(({ deadlineMs }) => deadlineMs <= nowMs, this.#timeoutFault, state, context)
     if (state.ring!.view !== this.#route.view) this.#route = routeBy(state.ring!, state, this.#key)
+    this.#passOnIfBypassed(state, context)
     const basis = this.#requests.length === 0 ? undefined : this.#readOwn(state, context)
     if (basis === undefined) return this.#decideNext(state, context)
     this.#ring = shared.ring.voting
@@ -251,6 +252,14 @@ export class Decision {
       this.#refuse(() => true, damaged, state, context)
       return undefined
     }
+  }
+
+  /** Requests that came before this host's mark would wait for its disk. Once a value was sent, they have to. */
+  #passOnIfBypassed(state: CoordinatorState, context: CoordinatorContext): void {
+    if (state.ring!.self?.isBypassed !== true || this.#sent.isAny) return
+    const passed = this.#requests.filter(({ request }) => !isLedHere(state, request, this.#route, context))
+    this.#requests = this.#requests.filter(request => !passed.includes(request))
+    for (const request of passed) this.#forward(request, state, context)
   }
 
   /** Forwards a request to an owner, because the ring has changed since it arrived. Refuses it if no owner is reachable. */
@@ -393,6 +402,7 @@ export class Decision {
       startedMs: context.now(),
       deadlineMs,
       trace: this.#requests[0]!.progress.trace,
+      isMovable: step === 'read' && !this.#sent.isAny,
       messageOf,
       counted
     })

@@ -5,6 +5,7 @@ import type { Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { counterOf } from '../../../model/versions/version-vector.ts'
 import type { ReplicaSet } from '../../ring/ring-index.ts'
+import { hostNamed } from '../../ring/ring-view.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import {
   begin,
@@ -22,13 +23,15 @@ import { majoritiesOf, ReplicaSlots, type SlotTerms } from '../replica-slots.ts'
 export interface VoteTerms extends Pick<SlotTerms, 'id' | 'needed' | 'startedMs' | 'trace'> {
   readonly set: ReplicaSet
   readonly deadlineMs: number
+  /** Whether another host could still take the requests over, since no value has been sent. */
+  readonly isMovable: boolean
   readonly messageOf: (replyTo: Ref<VnodeReply>) => VnodeMessage
   /** Called once, when the result is known. */
   readonly counted: (round: VoteRound, state: CoordinatorState, context: CoordinatorContext) => void
 }
 
-/** `outvoted`: an owner has seen a higher round, or serves another ring. */
-export type VoteResult = 'waiting' | 'won' | 'outvoted' | 'too-few' | 'late'
+/** `outvoted`: an owner has seen a higher round, or serves another ring. `bypassed`: this host has become degraded. */
+export type VoteResult = 'waiting' | 'won' | 'outvoted' | 'too-few' | 'late' | 'bypassed'
 
 const none: readonly Siblings[] = Object.freeze([])
 
@@ -117,6 +120,13 @@ export class VoteRound implements RequestInFlight {
     this.#endIfDecided(state, context)
   }
 
+  bypassed(state: CoordinatorState, context: CoordinatorContext): void {
+    const { isMovable, set } = this.#options
+    const isNews = state.ring!.self?.isBypassed === true && set.replicas[set.selfSlot]!.host.isBypassed !== true
+    if (isMovable && isNews) this.#end('bypassed', state, context)
+    else this.#endIfDecided(state, context)
+  }
+
   overdue(): void {}
 
   expired(state: CoordinatorState, context: CoordinatorContext): void {
@@ -143,13 +153,16 @@ export class VoteRound implements RequestInFlight {
     const { verdict } = this.slots
     if (verdict === 'unmet') this.#end(this.#isOutvoted ? 'outvoted' : 'too-few', state, context)
     else if (verdict === 'met' && !this.slots.is(this.#options.set.selfSlot, 'asked')) this.#end('won', state, context)
-    else if (verdict === 'waiting' && this.#isOutvoted && this.#awaitsOnlyDegraded()) this.#end('outvoted', state, context)
+    else if (verdict === 'waiting' && this.#isOutvoted && this.#awaitsOnlyDegraded(state)) this.#end('outvoted', state, context)
   }
 
   /** If the healthy owners disagree, another round is quicker than the deciding vote of a degraded one. */
-  #awaitsOnlyDegraded(): boolean {
+  #awaitsOnlyDegraded({ ring }: CoordinatorState): boolean {
     const { replicas } = this.#options.set
-    return replicas.every(({ host, isSelf }, slot) => !this.slots.is(slot, 'asked') || (host.isBypassed === true && !isSelf))
+    return replicas.every(
+      ({ host, isSelf }, slot) =>
+        !this.slots.is(slot, 'asked') || (!isSelf && hostNamed(ring?.view, host.name)?.isBypassed === true)
+    )
   }
 
   #end(result: VoteResult, state: CoordinatorState, context: CoordinatorContext): void {

@@ -1,6 +1,6 @@
 import type { Message, ThreadAddress } from '../../../bus/bus.ts'
 import type { CausalContext } from '../../../model/causal-context.ts'
-import { type Fault, fault, isFault } from '../../../model/fault.ts'
+import { type Fault, fault, type FaultCode, isFault } from '../../../model/fault.ts'
 import { groupBucket, type Key, keyInPartition } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { contextForClient } from '../../../model/versions/siblings.ts'
@@ -9,7 +9,15 @@ import { digestOfText } from '../../../model/text-digest.ts'
 import { plainVersions } from '../../../model/versions/value-coding.ts'
 import { wireOfAll, wireOfGroupsAndRanges, wireOfStoredLists } from '../../../model/wire-version.ts'
 import type { Got, Refused, Written } from '../../coordinator/coordinator-protocol.ts'
-import { coordinatorAddressOf, hostNamed, hostsOfAll, type RingView } from '../../ring/ring-view.ts'
+import {
+  coordinatorAddressOf,
+  hostNamed,
+  hostsOfAll,
+  type HostView,
+  isServing,
+  ownersOf,
+  type RingView
+} from '../../ring/ring-view.ts'
 import type { FeedPorts } from '../feed-ports.ts'
 import { FeedReads } from '../feed-reads.ts'
 import type { GroupOwner } from './group-owner.ts'
@@ -82,6 +90,8 @@ const recordsBegin = `${groupBucket}\0` as Key
 /** Only a quorum of the owners can say that a group does not exist. */
 const options = Object.freeze({ level: 'quorum', sloppy: false })
 const timeoutMs = 2_000
+/** Why the store of one host may refuse a write that another would take. */
+const storeTroubles: readonly FaultCode[] = ['overloaded', 'storage_full', 'storage_failed']
 
 /** A text that differs for all groups of a datacenter. It begins with the bucket and NUL, and orders listings. */
 export function groupIdOf({ bucket, prefix, group }: GroupName): string {
@@ -183,10 +193,21 @@ export class GroupRecords {
     const digest = digestOfText(`${dc}\0${groupIdOf(name)}`).slice(0, 32)
     const key = keyInPartition(`${recordsBegin}${digest}.`, partition, view.partitions)
     const message = { key, options, hops: 0, timeoutMs, ...request }
-    this.#ports.ask<R | Refused>(coordinatorAddressOf(host, partition), message, timeoutMs, reply => {
-      if (reply === undefined) done(unavailable('timeout'))
-      else done(reply.kind === 'refused' ? unavailable(reply.fault.code) : reply)
-    })
+    const askAt = (to: HostView): void =>
+      this.#ports.ask<R | Refused>(coordinatorAddressOf(to, partition), message, timeoutMs, reply => {
+        if (reply?.kind !== 'refused') return done(reply ?? unavailable('timeout'))
+        const { code, outcome } = reply.fault
+        const other = to === host && outcome === 'refused' && storeTroubles.includes(code) ? this.#otherOwner() : undefined
+        if (other === undefined) done(unavailable(code))
+        else askAt(other)
+      })
+    askAt(host)
+  }
+
+  /** The last one, since a host that is no owner has passed its request to the first. */
+  #otherOwner(): HostView | undefined {
+    const owners = ownersOf(this.#ports.view(), partition, this.#ports.replicaCountsOf(groupBucket)[0]!)
+    return owners.findLast(owner => owner.name !== this.#host && isServing(owner))
   }
 }
 

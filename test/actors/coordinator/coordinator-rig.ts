@@ -211,6 +211,15 @@ export class CoordinatorRig {
     this.run()
   }
 
+  /** Adds a datacenter with one host. */
+  addDatacenter(dc: string, host: string): void {
+    const hosts = [hostViewOf(host, uidOfHost(host), { dc })]
+    const other = { dc, epoch: dc, hosts, owners: this.#view.owners.map(() => [0]), isMoving: false }
+    this.#view = { ...this.#view, others: [other], revision: String(++this.#revision) }
+    this.#tellRing()
+    this.run()
+  }
+
   #tellRing(): void {
     this.#system.signal<CoordinatorMessage>(this.#coordinator, { kind: 'ring', view: this.#view, table: this.#table })
   }

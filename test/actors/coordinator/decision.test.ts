@@ -27,6 +27,31 @@ t.test('votes: the host gets a lower id between its intent and its value → a n
   t.same(rig.crashes, [])
 })
 
+t.test('decision: one owner outvotes, and then the silent third is marked → a new round', async t => {
+  const rig = new CoordinatorRig()
+  rig.setBuckets({ [bucketOf(key)]: { version: 1, writer: self, properties: { type: 'consistent' } } })
+  rig.put()
+  rig.answer('h2', { kind: 'outvoted', round: 7 })
+  rig.setDegraded('h3')
+  rig.run(50)
+  t.equal(rig.vnodeRequests.filter(({ host }) => host === 'h2').length, 1)
+})
+
+for (const isSent of [false, true])
+  t.test(
+    `decision: this host is marked ${isSent ? 'after it sent a value → it stays' : 'during an intent → it moves for good'}`,
+    async t => {
+      const rig = new CoordinatorRig()
+      rig.setBuckets({ [bucketOf(key)]: { version: 1, writer: self, properties: { type: 'consistent' } } })
+      rig.put()
+      if (isSent) rig.answer('h2', { kind: 'voted', siblings: undefined })
+      rig.setDegraded(self)
+      if (isSent) for (const host of ['h2', 'h3', 'h3']) rig.answer(host, { kind: 'outvoted', round: 7 })
+      rig.run(50)
+      t.same([rig.passedTo, rig.passedOn.map(({ hops }) => hops), rig.replies], isSent ? [[], [], []] : [['h2'], [2], []])
+    }
+  )
+
 for (const isDegraded of [false, true])
   t.test(
     `decision: one owner outvotes, and the silent third is ${isDegraded ? 'degraded → a new round' : 'well → it waits'}`,
