@@ -17,6 +17,11 @@ const periodMs = 4_000
 /** A longer round trip is always taken for a queue. */
 const emptyTripMsMax = 750
 const restMsMax = 2_000
+/** A queue delays all of the recent replies, and a busy machine only some. More of them find a queue later. */
+const recentTripsMax = 8
+const recentMs = 1_000
+/** A longer delay counts at once, since such a queue would soon make gossip time out. */
+const pauseMsMax = 400
 
 /**
  * How many bytes one sender may have in flight on a link that it shares with an unknown number of others. The window follows the
@@ -30,6 +35,7 @@ export class LinkWindow {
   #shortestMs = emptyTripMsMax
   #shortestBeforeMs = emptyTripMsMax
   #restsUntilMs = 0
+  readonly #recent: { readonly tripMs: number; readonly wallMs: number }[] = []
 
   get bytes(): number {
     return this.#bytes
@@ -72,10 +78,14 @@ export class LinkWindow {
    */
   acknowledged({ bytes, windowBytes, flightBytes }: Departure, tripMs: number, wallMs: number, busyMs = 0): void {
     this.#measure(Math.max(1, tripMs), wallMs)
-    const factor = Math.min(2, (this.#emptyTripMs + queueMs + busyMs) / this.#tripMs)
+    const targetMs = this.#emptyTripMs + queueMs + busyMs
+    const factor = Math.min(2, targetMs / this.#tripMs)
     // Only the part of a window that was used has been tested.
     if (factor >= 1) this.#bytes = Math.max(this.#bytes, scaled(Math.min(flightBytes, windowBytes), factor))
-    else this.#bytes += ((scaled(windowBytes, factor) - this.#bytes) * bytes) / flightBytes
+    else {
+      const lastingMs = Math.max(targetMs, Math.min(...this.#recent.map(each => each.tripMs)))
+      this.#bytes += ((scaled(windowBytes, targetMs / lastingMs) - this.#bytes) * bytes) / flightBytes
+    }
     this.#bytes = Math.min(this.#bytes, windowBytesMax)
   }
 
@@ -93,6 +103,9 @@ export class LinkWindow {
     }
     this.#shortestMs = Math.min(this.#shortestMs, tripMs)
     this.#tripMs = tripMs
+    if (tripMs > this.#emptyTripMs + pauseMsMax) this.#recent.length = 0
+    this.#recent.push({ tripMs, wallMs })
+    while (this.#recent.length > recentTripsMax || wallMs - this.#recent[0]!.wallMs >= recentMs) this.#recent.shift()
   }
 }
 

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { type Departure, firstWindowBytes, LinkWindow } from '../../model/repair/link-window.ts'
+import { SeededRandom } from '../../runtime/random.ts'
 
 interface Setting {
   readonly senders: number
@@ -9,13 +10,17 @@ interface Setting {
   readonly tripMs?: number
   /** How far each sender's clock is ahead of the previous one's. */
   readonly skewMs?: number
+  /** Mean length of the pauses in which a busy machine passes no reply on. */
+  readonly pauseMs?: number
 }
 
 /** Senders with endless work start one after another on one link. @returns figures of the second minute */
-function share({ senders, mbit, bytes, tripMs = 80, skewMs = 0 }: Setting) {
+function share({ senders, mbit, bytes, tripMs = 80, skewMs = 0, pauseMs = 0 }: Setting) {
+  const dice = new SeededRandom(1)
   const all = Array.from({ length: senders }, () => ({
     window: new LinkWindow(),
     flights: [] as { departure: Departure; dueMs: number }[],
+    readsMs: 0,
     sent: 0
   }))
   let freeMs = 0
@@ -24,7 +29,10 @@ function share({ senders, mbit, bytes, tripMs = 80, skewMs = 0 }: Setting) {
     for (const [at, sender] of all.entries()) {
       const { window, flights } = sender
       const wallMs = nowMs + at * skewMs
-      while (flights.length > 0 && flights[0]!.dueMs <= nowMs) {
+      const reads = nowMs >= sender.readsMs
+      if (reads && pauseMs > 0) sender.readsMs = nowMs - pauseMs * Math.log(1 - dice.next())
+      const readToMs = reads ? nowMs : 0
+      while (flights.length > 0 && flights[0]!.dueMs <= readToMs) {
         const { departure } = flights.shift()!
         window.acknowledged(departure, nowMs - departure.sentMs, wallMs)
       }
@@ -50,6 +58,7 @@ const settings: [Setting, queueMsMax: number][] = [
   [{ senders: 24, mbit: 20, bytes: 8_000 }, 300],
   [{ senders: 3, mbit: 1_000, bytes: 64_000 }, 300],
   [{ senders: 3, mbit: 20, bytes: 8_000, tripMs: 300 }, 300],
+  [{ senders: 3, mbit: 20, bytes: 16_000, pauseMs: 60 }, 300],
   [{ senders: 6, mbit: 20, bytes: 8_000, skewMs: 700 }, 1_000]
 ]
 for (const [setting, queueMsMax] of settings) {
@@ -65,11 +74,14 @@ t.test('link window: messages that were sent together time out → it is halved 
   t.equal(window.bytes, firstWindowBytes / 2)
 })
 
-t.test('link window: a reply is 200 ms late → the window shrinks, unless busy threads explain that', async t => {
-  const shrinks = [0, 200].map(busyMs => {
-    const window = new LinkWindow()
-    for (const tripMs of [80, 280]) window.acknowledged(window.sent(100, 100, 0, 0), tripMs, 0, busyMs)
-    return window.bytes < firstWindowBytes
-  })
-  t.same(shrinks, [true, false])
-})
+t.test(
+  'link window: the only reply in a second is 200 ms late → the window shrinks, unless busy threads explain that',
+  async t => {
+    const shrinks = [0, 200].map(busyMs => {
+      const window = new LinkWindow()
+      for (const [at, tripMs] of [80, 280].entries()) window.acknowledged(window.sent(100, 100, 0, 0), tripMs, 1_000 * at, busyMs)
+      return window.bytes < firstWindowBytes
+    })
+    t.same(shrinks, [true, false])
+  }
+)
