@@ -5,9 +5,9 @@ import type { ListerContext } from '../../../actors/feed/lister-context.ts'
 import type { ChangeList } from '../../../actors/vnode/changes/change-list.ts'
 import { ChangeLists, type SavedChanges } from '../../../actors/vnode/changes/change-lists.ts'
 import { notedOfKey } from '../../../actors/vnode/changes/change-note.ts'
-import { placeIn } from '../../../actors/vnode/changes/list-head.ts'
+import { coverageOf, placeIn } from '../../../actors/vnode/changes/list-head.ts'
 import { marksByList } from '../../../model/feed-position.ts'
-import { keyOfText } from '../../../model/key.ts'
+import { type Key, keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { MetricRegistry } from '../../../runtime/metrics/metrics.ts'
 import { VirtualClock } from '../../../runtime/time/virtual-clock.ts'
@@ -22,10 +22,10 @@ const ignored = { settled() {} }
 function machine() {
   const [clock, disk] = [new VirtualClock(), new VirtualDisk()]
   const context = listContext(clock)
+  const open = () => new MemoryStore({ disk, schedule: (ms, work) => void clock.after(ms, work), commitMs: 1, flushMs: 1 })
   const start = (saved?: SavedChanges): ChangeLists => {
     disk.losePower()
-    const store = new MemoryStore({ disk, schedule: (ms, work) => void clock.after(ms, work), commitMs: 1, flushMs: 1 })
-    const lists = new ChangeLists(store, new CountingDotClock({ vnode: 7, counter: 0 }), { partition: 0, era: 1, saved })
+    const lists = new ChangeLists(open(), new CountingDotClock({ vnode: 7, counter: 0 }), { partition: 0, era: 1, saved })
     lists.open(context)
     return lists
   }
@@ -40,8 +40,39 @@ function machine() {
     }
     return names
   }
-  return { clock, disk, context, start, note, namesAfter }
+  return { clock, disk, context, open, start, note, namesAfter }
 }
+
+t.test(
+  'lists: a head and notes as 0.6.0 stores them → a moved note has its age, and reused notes narrow the coverage',
+  async t => {
+    const { clock, context, open, start } = machine()
+    const head =
+      '{"id":9,"era":1,"from":10,"isTrimmed":true,"runs":[[10,14]],"intakes":[{"number":12,"partitions":[0],' +
+      '"lists":[[71,2],[72,3]],"reused":{"first":11,"lists":[[71,5]]}}],"spans":[],"clockMs":0,"askedMs":0,"expiredToMs":0,' +
+      '"bytes":0,"compactedBytes":0}'
+    const store = open()
+    for (const [key, bytes] of [
+      ['\0yb', Buffer.from(head)],
+      ['\0z\0\0\0\0\0\0\x09\0\0\0\0\0\0\x0b', Buffer.from('02016100000000000000000000000000', 'hex')],
+      ['\0z\0\0\0\0\0\0\x09\0\0\0\0\0\0\x0d', Buffer.from('020162000000000000000000000000024706ac02', 'hex')]
+    ] as const)
+      store.write(0, key as Key, bytes, 'flushed', ignored)
+    clock.advance(10)
+    const list = start().held('b')!
+    const notes = list
+      .after(10, 9, context)
+      .notes.map(each => [each.note.key, each.note.origins, list.ageMsOf(each, clock.now())])
+    t.same(notes, [
+      ['b\0a', [], 0],
+      ['b\0b', [71, 6], 300_000]
+    ])
+    const covered = (): string => coverageOf(list.head, [0])[0]!.lists.join(' ')
+    t.equal(covered(), '71,2 72,3 9,12')
+    list.trim(11, 0, context)
+    t.equal(covered(), '71,5 9,12')
+  }
+)
 
 t.test(
   'lists: the write of a record is in flight → feeds see neither its note nor later ones; a refused one is left out',
