@@ -160,7 +160,10 @@ export function decide(
   const choice =
     pendingChoice(settings, before, seen) ?? settledChoice(settings, { ...before, wanted: undefined }, seen, hosts, layouts)
   const isAdvancing = seen.isMoving && !seen.hosts.some(({ load }) => load === undefined)
-  const overSinceMs = top === undefined || top.pressure <= 1 || isAdvancing ? undefined : (before.overSinceMs ?? atMs)
+  // Overloaded hosts often report too late, which must not hide that the cluster is stuck.
+  const isOver = top === undefined ? before.overSinceMs !== undefined : top.pressure > 1
+  const overSinceMs = isOver && !isAdvancing ? (before.overSinceMs ?? atMs) : undefined
+  const isAtMaximum = seen.hosts.filter(({ isWaiting }) => isWaiting !== true).length >= settings.hostsMax
   const figures = top && `${top.resource} at ${percent(top.pressure)} of its target on ${hosts.length} hosts`
   return {
     step: choice.step ?? 'hold',
@@ -168,7 +171,7 @@ export function decide(
     pressure: top?.pressure,
     hosts: choice.hosts ?? [],
     zones: choice.zones ?? [],
-    isStuck: choice.isStuck === true || atMs - (overSinceMs ?? atMs) >= settings.cooldownMs + patienceMs,
+    isStuck: choice.isStuck === true || atMs - (overSinceMs ?? atMs) > settings.cooldownMs + (isAtMaximum ? 0 : patienceMs),
     memory: { ...choice.memory, overSinceMs }
   }
 }

@@ -265,6 +265,16 @@ t.test('autoscaler: two of three requested hosts start → they wait a while for
   t.same(decide(settings, first.memory, observed(3, {}, 2, 60_000)).hosts, ['h4', 'h5'])
 })
 
+t.test('autoscaler: overloaded at its maximum, and hosts report too late → stuck after a cooldown', async t => {
+  const look = (memory: AutoscaleMemory, atMs: number, silent: number): Decision => {
+    const seen = observed(9, { cpu: 1 }, 0, atMs)
+    const hosts = seen.hosts.map((host, at) => (at < silent ? { ...host, load: undefined } : host))
+    return decide(settings, memory, { ...seen, hosts })
+  }
+  const early = look(look(ready, 1, 1).memory, 20_000, 9)
+  t.strictSame([early.isStuck, look(early.memory, 40_000, 1).isStuck], [false, true])
+})
+
 t.test('autoscaler: it shrinks → the host with the highest number leaves', async t => {
   const of = (...names: string[]) => lastOf(names.map(name => ({ name })))
   t.equal(of('host-2', 'host-10', 'host-9'), 'host-10')
