@@ -1,4 +1,5 @@
-// test: soak, alone, seconds 300
+// test: soak, alone, seconds 600
+import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
 import { connect as connectNats } from 'nats'
 import { until } from '../../bench/targets/waiting.ts'
@@ -33,48 +34,52 @@ const quick = {
 }
 
 t.test(
-  '3 local hosts, load above the target → a fourth joins and takes its share; when the load ends it leaves, and nothing is lost',
+  '3 local hosts, load far above the target → three more form a team; when it falls they leave, and no write is lost',
   async t => {
-    const cluster = await startCluster(t, {
-      autoscale: { min: 3, max: 4 },
-      settings: quick
-    })
+    const cluster = await startCluster(t, { autoscale: { min: 3, max: 6 }, settings: { ...quick, partitions: 32 } })
     const [first] = cluster.hosts
-    const shown = async () =>
-      (await ask<Cluster>(first!.httpPort, '/api/v1/cluster')).hosts.map(({ name, state }) => `${name} ${state}`).sort()
-    const three = ['host-1 up', 'host-2 up', 'host-3 up']
-    const store = await connect({ servers: cluster.servers[0]! })
+    const areUp = async (count: number): Promise<boolean> => {
+      const { hosts } = await ask<Cluster>(first!.httpPort, '/api/v1/cluster')
+      return hosts.length === count && hosts.every(({ state }) => state === 'up')
+    }
+    const store = await connect({ servers: cluster.servers[0]!, timeoutMs })
     t.teardown(() => store.close())
     const bucket = store.bucket<number>('scaled')
-    for (let at = 0; at < pairs; at++) await bucket.put(`k${at}`, at, { timeoutMs })
-
     const failures: string[] = []
-    const stop = new AbortController()
-    t.teardown(() => stop.abort())
-    const load = Array.from({ length: 4 }, async (_, reader) => {
-      for (let turn = reader; !stop.signal.aborted; turn++) {
-        const key = turn % pairs
-        try {
-          const value = (await bucket.get(`k${key}`, { timeoutMs }))?.value
-          if (value !== key) failures.push(`k${key} is ${value}`)
-        } catch (error) {
-          failures.push(String(error))
-        }
+    const written: number[] = []
+    const [peak, day] = [new AbortController(), new AbortController()]
+    t.teardown(() => [peak, day].forEach(each => each.abort()))
+    const repeat = async ({ signal }: AbortController, pauseMs: number, call: (turn: number) => Promise<unknown>) => {
+      for (let turn = 0; !signal.aborted; turn++) {
+        await call(turn).catch((error: unknown) => failures.push(String(error)))
+        await pause(pauseMs)
       }
-    })
-    await until('a fourth host is up', async () => (await shown()).includes('host-4 up'), scalingMsMax)
-    t.equal(cluster.hosts.length, 4)
-    stop.abort()
+    }
+    const write = (key: number) => bucket.set(`k${key}`, key).then(() => written.push(key))
+    const check = async (key: number): Promise<void> => {
+      const value = (await bucket.get(`k${key}`))?.value
+      if (value !== key) failures.push(`k${key} is ${value}`)
+    }
+    await Promise.all(Array.from({ length: pairs }, (_, key) => write(key)))
+    const load = [
+      repeat(day, 200, turn => write(pairs + turn)),
+      repeat(peak, 200, () => Promise.all(written.slice(-pairs).map(check)))
+    ]
+    await until('six hosts are up', () => areUp(6), scalingMsMax)
+    const { owners } = await store.admin('ring')
+    t.equal(new Set(owners.map(names => names.toSorted().join())).size, 2, 'two teams')
+    const isStuck = async () => (await store.admin('findings')).findings.some(({ code }) => code === 'autoscaler_stuck')
+    await until('a finding reports that the maximum is too low', isStuck, scalingMsMax)
+    peak.abort()
+    await until('three hosts have left', () => areUp(3), 2 * scalingMsMax)
+    const completed = /^carillon_autoscaler_plans_total\{[^}]*outcome="through"[^}]*\} 3$/m
+    await until('their plans are completed', async () => completed.test(await readMetrics(first!.httpPort)), 60_000)
+    await until('their processes have ended', () => cluster.hosts.length === 3, 60_000)
+    await until('the finding is gone', async () => !(await isStuck()), 60_000)
+    day.abort()
     await Promise.all(load)
-    await until('the fourth host has left', async () => (await shown()).join() === three.join(), scalingMsMax)
-    const completed = /^carillon_autoscaler_plans_total\{[^}]*outcome="through"[^}]*\} 1$/m
-    const metrics = () => Promise.all(cluster.hosts.map(({ httpPort }) => readMetrics(httpPort)))
-    await until('the plan that removed it is completed', async () => (await metrics()).some(text => completed.test(text)), 60_000)
-    await until('its process has ended', () => cluster.hosts.length === 3, 60_000)
-    t.same(failures, [])
-    // Only some of them: reading all would be enough load to bring the fourth host back.
-    for (let at = 0; at < pairs; at += 10)
-      if ((await bucket.get(`k${at}`, { timeoutMs, r: 3 }))?.value !== at) t.fail(`k${at} is lost`)
+    await Promise.all(written.map(check))
+    t.same(failures, [], `${written.length} writes are read back`)
   }
 )
 
@@ -104,7 +109,13 @@ t.test(
     stop.abort()
     await Promise.all(load)
     t.same(failures, [])
-    fits(t, published[0], { hosts: 4, present: 3, left: '', why: /^request rate at \d+ % of its target on 3 hosts$/ })
+    fits(t, published[0], {
+      hosts: 4,
+      present: 3,
+      zones: ['zone1'],
+      left: '',
+      why: /^request rate at \d+ % of its target on 3 hosts$/
+    })
     t.equal(cluster.hosts.length, 3)
   }
 )
