@@ -345,3 +345,26 @@ t.test('erasure: the disk of the only host refuses the tombstone → the value g
   t.ok(cluster.simulation.runUntil(isErased, 20_000, 500))
   calm(t, cluster)
 })
+
+t.test(
+  'erasure: a host falls silent after the first page of a scan → a later scan finds the values of the other pages',
+  async t => {
+    const { cluster, client } = servingCluster({ seed: 44, hosts: 2, partitions: 4 })
+    const keys = Array.from({ length: 2_000 }, (_, index) => keyOfText('b', `k${index}`))
+      .filter(key => partitionOf(positionOf(key), 4) === 0)
+      .slice(0, 300)
+    for (const key of keys) client.startPut('h1', key, 'x', 5)
+    wait(cluster, 1_000)
+    for (const { name } of cluster.machines) cluster.kill(name, false)
+    cluster.simulation.watch(({ from, message }) => {
+      if (message.kind === 'ask-guard' && from?.endsWith('.eraser')) cluster.network.cut('h1', 'h2')
+    })
+    for (const { name } of cluster.machines) cluster.start(name)
+    wait(cluster, 30_000)
+    t.equal(sumOf(cluster, 'expired_erased_total'), 0)
+    cluster.simulation.watch(undefined)
+    cluster.network.heal()
+    t.ok(cluster.simulation.runUntil(() => sumOf(cluster, 'expired_erased_total') === keys.length, 60_000, 500))
+    calm(t, cluster)
+  }
+)

@@ -1,5 +1,6 @@
 import { floorKeysOf } from '../../../actors/ring/floor-codec.ts'
 import { allBuckets } from '../../../actors/ring/key-classes.ts'
+import { limits } from '../../../model/limits.ts'
 import { hintKeyOf, standInIdOf } from '../../../model/repair/hint.ts'
 import { owedTagOf } from '../../../model/repair/owed.ts'
 import { key } from '../coordinator/coordinator-rig.ts'
@@ -18,6 +19,7 @@ import {
   restart,
   send,
   silent,
+  type Step,
   stored,
   table,
   target,
@@ -103,6 +105,10 @@ table('floor, admit', {
 const sweep = send({ kind: 'sweep', n: 3 })
 const deleted = replicate(tombstone(5))
 const swept = (purged: number, left: number, kept: readonly number[]) => ({ replies: [{ kind: 'swept', purged, left }], kept })
+const overloadedSweep: Step = rig => {
+  rig.store.write(1, key, new Uint8Array(limits.memoryTableBytesMax), 'flushed', { settled() {} })
+  sweep(rig)
+}
 table('floor, sweep', {
   'a covered tombstone → purged': [[deleted, ...raised, sweep], swept(1, 0, [])],
   'a tombstone from before a restart → purged': [[deleted, ...raised, restart, sweep], swept(1, 0, [])],
@@ -113,6 +119,8 @@ table('floor, sweep', {
     [deleted, replicate(value(1, idB)), prepare, raise([idA, 5, idB, 1]), sweep],
     swept(0, 0, [5, 1])
   ],
+  'the store refuses the note of the purge → it stays': [[deleted, ...raised, overloadedSweep], swept(0, 0, [5])],
+  'the store accepts writes again → purged': [[deleted, ...raised, overloadedSweep, sweep], swept(1, 0, [])],
   'the deleted value returns after the purge → obsolete': [[deleted, ...raised, sweep, replicate(value(4))], obsolete],
   'a restart after the purge → what was purged is known': [
     [deleted, prepare, raise([idA, 9]), sweep, restart, send({ kind: 'read-purges', key })],
