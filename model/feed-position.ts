@@ -3,11 +3,10 @@ import { type Fault, fault } from './fault.ts'
 import { hash32 } from './hash.ts'
 import { type Key, positionOf } from './key.ts'
 import { limits } from './limits.ts'
-import { vnodeIdOf } from './versions/version-vector.ts'
 
 /** A consumer's position in the changes of a bucket. Each data thread has a list of them, so one mark for each is enough. */
 export interface FeedPosition {
-  /** Flat list of marks, sorted by id. */
+  /** Three numbers for each mark, sorted by id. Read them through `FeedMarks`. */
   readonly marks: readonly number[]
   /** Set during a fresh start: where the snapshot continues. */
   readonly snapshot: SnapshotPlace | undefined
@@ -17,13 +16,6 @@ export interface FeedPosition {
    */
   readonly recent?: readonly number[] | undefined
 }
-
-/**
- * With the id of a list: the consumer has all changes of the list's partitions up to `from`, and continues after `to`. The two
- * differ if the list lacks changes. With a vnode id: the consumer may have its versions up to the counter `to`. Earlier releases
- * number a list with the counter of its thread, so their marks have both meanings.
- */
-export type Mark = readonly [id: number, from: number, to: number]
 
 export interface SnapshotPlace {
   readonly partition: number
@@ -36,11 +28,6 @@ const formatVersionMax = 2
 const recentMax = 8
 /** A fingerprint has 16 bits of its key, and this many values of its state. */
 const stateValues = 2 ** 36
-/** Above the ids of all lists and vnodes. */
-const loneIdMin = 2 ** 52
-/** Above the ids of all stored lists. Releases before `wireOfStoredLists` name a list by a vnode id, which may be higher. */
-const storedListIdEnd = 2 ** 42
-const leadIdMin = loneIdMin + storedListIdEnd
 const placeBytes = 4
 const checksumBytes = 4
 const checksumSeed = 0x0fee_d001
@@ -101,11 +88,11 @@ function read(cursor: Cursor): FeedPosition {
   const count = readVarint(cursor)
   const marks: number[] = []
   for (let mark = 0; mark < count; mark++) {
-    const vnode = readVarint(cursor)
+    const id = readVarint(cursor)
     const from = readVarint(cursor)
     const to = from + readVarint(cursor)
     if (!Number.isSafeInteger(to)) throw new MalformedBytes('a mark is out of range', cursor.at)
-    marks.push(vnode, from, to)
+    marks.push(id, from, to)
   }
   const rest = bytes[0] === 1 ? { marks } : { marks, recent: readRecent(cursor) }
   if (bytes[cursor.at++] !== 1) return { snapshot: undefined, ...rest }
@@ -119,57 +106,6 @@ function readRecent(cursor: Cursor): number[] {
   const count = readVarint(cursor)
   if (count > recentMax) throw new MalformedBytes('there are too many fingerprints', cursor.at)
   return Array.from({ length: count }, () => readVarint(cursor))
-}
-
-/** A mark with this id says that the host was away when the feed began. What its lists had by then is older than the feed. */
-export function awayIdOf(uid: number): number {
-  return vnodeIdOf(uid, 2 ** 20 - 1)
-}
-
-/**
- * A mark with this id names a change that the consumer got from the list, and that `from` more lists have yet to show. `to − from`
- * is the hash of its key. Hosts of 0.4.0 ignore such a mark.
- */
-export function loneIdOf(list: number): number {
-  return loneIdMin + list
-}
-
-/**
- * A mark with this id says that the consumer may have changes of the list up to `to`, although the list's own mark is lower. Its
- * `from` is 0. Hosts of 0.4.0 ignore such a mark.
- */
-export function leadIdOf(list: number): number {
-  return leadIdMin + list
-}
-
-export function isLoneMark([id, from]: Mark): boolean {
-  return id >= loneIdMin && from > 0
-}
-
-/** Adds or replaces a mark. That of a lone change or a lead is removed if its `to` is 0. */
-export function setMark(marks: Map<number, Mark>, mark: Mark): void {
-  if (mark[0] >= loneIdMin && mark[2] === 0) marks.delete(mark[0])
-  else marks.set(mark[0], mark)
-}
-
-/** The lead that says that the consumer may have changes of a list up to a number; undefined if the marks say so already. */
-export function raisedLead(marks: ReadonlyMap<number, Mark>, list: number, to: number): Mark | undefined {
-  const isNeeded = list < storedListIdEnd && [list, leadIdOf(list)].every(id => to > (marks.get(id)?.[2] ?? 0))
-  return isNeeded ? [leadIdOf(list), 0, to] : undefined
-}
-
-/** Lets the marks say that the consumer may have what a later mark shows, without moving the places at which it resumes. */
-export function setMarkAhead(marks: Map<number, Mark>, later: Mark): void {
-  const [id, , to] = later
-  const isLone = isLoneMark(later) || (id >= loneIdMin && id < leadIdMin)
-  const mark = isLone ? later : raisedLead(marks, id < leadIdMin ? id : id - leadIdMin, to)
-  if (mark !== undefined) setMark(marks, mark)
-}
-
-export function marksByList(marks: readonly number[]): Map<number, Mark> {
-  const byList = new Map<number, Mark>()
-  for (let at = 0; at < marks.length; at += 3) byList.set(marks[at]!, [marks[at]!, marks[at + 1]!, marks[at + 2]!])
-  return byList
 }
 
 /** @param state a digest of what the key holds */

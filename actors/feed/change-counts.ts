@@ -1,4 +1,5 @@
-import { fingerprintOf, marksByList } from '../../model/feed-position.ts'
+import { marksOf } from '../../model/feed-marks.ts'
+import { fingerprintOf } from '../../model/feed-position.ts'
 import { bucketOf, type Key, partitionOf, positionOf } from '../../model/key.ts'
 import type { ChangeList } from '../vnode/changes/change-list.ts'
 import type { Lack } from '../vnode/changes/list-head.ts'
@@ -37,7 +38,7 @@ export class ChangeCounts {
     const prefix = request.prefix as Key
     const list = context.resources.shared.changes.find(bucketOf(prefix), context)
     if (list === undefined) return context.send(request.replyTo, broken)
-    const marks = marksByList(request.marks)
+    const marks = marksOf(request.marks)
     const { after, lack } = placeFor(list, marks, context)
     if (lack?.isAll === true && lack.partitions.length === 0) return context.send(request.replyTo, broken)
     if (this.#counts.length >= countsMax) return

@@ -1,4 +1,4 @@
-import { type Mark, marksByList } from '../../model/feed-position.ts'
+import { FeedMarks, marksOf, placeAt, type ReadonlyMarks } from '../../model/feed-marks.ts'
 import { bucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Behaviour, TimerId } from '../../runtime/actor.ts'
@@ -46,7 +46,7 @@ export type ChangeListerMessage =
 interface Asked extends Wanted {
   readonly request: ListNotes | ListChanges
   readonly bucket: string
-  readonly marks: Map<number, Mark>
+  readonly marks: FeedMarks
   /** Whether the feed begins now. It gets no notes, and waits until it is stored that the bucket is followed. */
   readonly isNew: boolean
 }
@@ -160,8 +160,8 @@ function handleRequest(state: State, request: ListNotes | ListChanges, context: 
   const bucket = bucketOf(prefix)
   const list = context.resources.shared.changes.follow(bucket, 0, context)
   startPeriodic(state, context)
-  const given = request.kind === 'list-changes' ? marksIn(request) : request.marks && marksByList(request.marks)
-  const marks = given ?? marksByList([list.id, list.end, list.end])
+  const given = request.kind === 'list-changes' ? marksIn(request) : request.marks && marksOf(request.marks)
+  const marks = given ?? new FeedMarks([placeAt(list.id, list.end)])
   const { after } = placeFor(list, marks, context)
   if (waitsForNotes(list, after, limits.feedChangesMax, request, context)) return
   const asked = { request, bucket, prefix, marks, isNew: given === undefined, recordsAfterMs: context.now() - rememberedMs }
@@ -182,10 +182,10 @@ function answer(asked: Asked, list: ChangeList, isDue: boolean, context: ListerC
     return true
   }
   const { notes, from, to, lack, isMore } = page
-  const isAsExpected = marks.get(list.id)?.[2] === from
+  const isAsExpected = marks.placeIn(list.id)?.after === from
   if (!isNew && !isDue && notes.length === 0 && !isMore && isAsExpected) {
     // Notes of other prefixes are not looked at again.
-    if (lack === undefined) marks.set(list.id, [list.id, to, to])
+    if (lack === undefined) marks.set(placeAt(list.id, to))
     return false
   }
   const wallMs = context.wallMs()
@@ -212,8 +212,8 @@ function describe({ bucket, replyTo }: DescribeList, context: ListerContext): vo
   context.send(replyTo, { kind: 'list-described', head: { id, from, runs, ...(formers && { formers }) }, end: list.end })
 }
 
-function firstPageOf({ id, end }: ChangeList, marks: ReadonlyMap<number, Mark>): ListedPage {
-  const at = marks.get(id)?.[2] ?? end
+function firstPageOf({ id, end }: ChangeList, marks: ReadonlyMarks): ListedPage {
+  const at = marks.placeIn(id)?.after ?? end
   return { notes: [], from: at, to: at, lack: undefined, isMore: false }
 }
 

@@ -1,7 +1,8 @@
 import { type CausalContext, covers, descends } from '../../model/causal-context.ts'
 import { stampsId } from '../../model/consistent/shown-value.ts'
 import { isErased, lastExpiryOf, withoutVersions } from '../../model/deletes/erasure.ts'
-import { type FeedPosition, fingerprintOf, marksByList, withoutKey } from '../../model/feed-position.ts'
+import { marksOf, type ReadonlyMarks } from '../../model/feed-marks.ts'
+import { type FeedPosition, fingerprintOf, withoutKey } from '../../model/feed-position.ts'
 import type { Key } from '../../model/key.ts'
 import { expiredVersions, hasValue } from '../../model/mergeable/folded.ts'
 import { emptySiblings, type Siblings } from '../../model/versions/siblings.ts'
@@ -70,7 +71,7 @@ export class DeliveredChanges {
   readonly #terms: DeliveryTerms
   readonly #startedMs: number
   /** The marks of the position at which the feed resumed; undefined if it is new. */
-  readonly #marks: ReturnType<typeof marksByList> | undefined
+  readonly #marks: ReadonlyMarks | undefined
   /** See `FeedPosition.recent`: those of that position whose keys have not been delivered since. */
   #recent: readonly number[]
   #newer: Half
@@ -84,7 +85,7 @@ export class DeliveredChanges {
   constructor(from: FeedPosition | undefined, terms: DeliveryTerms) {
     this.#terms = terms
     this.#startedMs = terms.now()
-    this.#marks = from && marksByList(from.marks)
+    this.#marks = from && marksOf(from.marks)
     this.#recent = from?.recent ?? []
     this.#older = this.#newer = this.#newHalf()
   }
@@ -185,8 +186,8 @@ export class DeliveredChanges {
   /** Whether a version may have been delivered before the feed resumed. A position has marks only for ids that still mint. */
   #mayPrecede(vnode: number, counter: number, changedMs: number): boolean {
     if (this.#marks === undefined) return false
-    const mark = this.#marks.get(vnode)
-    if (mark !== undefined) return counter <= mark[2]
+    const highest = this.#marks.counterOf(vnode)
+    if (highest !== undefined) return counter <= highest
     if (vnode === stampsId || this.#terms.isForeign(vnode)) return changedMs <= this.#startedMs
     return !this.#terms.isPresent(vnode, counter)
   }

@@ -1,4 +1,4 @@
-import { type Mark, marksByList } from '../../model/feed-position.ts'
+import { FeedMarks, marksOf, placeAt } from '../../model/feed-marks.ts'
 import type { Key } from '../../model/key.ts'
 import type { ChangeList } from '../vnode/changes/change-list.ts'
 import { noOrigins, notedOfKey, noteOf } from '../vnode/changes/change-note.ts'
@@ -10,10 +10,9 @@ import type { ListedPage, SentNote } from './listed-changes.ts'
  */
 
 /** The marks that an earlier feed means; undefined if it begins now. */
-export function marksIn({ vnode, minted, merged, known }: ListChanges): Map<number, Mark> | undefined {
+export function marksIn({ vnode, minted, merged, known }: ListChanges): FeedMarks | undefined {
   if (vnode === 0) return undefined
-  const place = Math.min(minted, merged)
-  return marksByList(vnode === resumed ? known : [vnode, place, place])
+  return vnode === resumed ? marksOf(known) : new FeedMarks([placeAt(vnode, Math.min(minted, merged))])
 }
 
 /** The reply to an earlier feed. It has no partitions, so a list that lacks any counts as broken up to now. */
@@ -23,7 +22,8 @@ export function earlierReplyOf(request: ListChanges, page: ListedPage, list: Cha
   const reply = { kind: 'changes-listed', vnode, from: head.from, brokenMs: undefined, isMore: true, wallMs, ...none } as const
   if (page.lack !== undefined) return { ...reply, minted: end, merged: end, brokenMs: 0 }
   const marks = marksIn(request)
-  const movedFrom = marks?.has(vnode) === false ? head.spans.findLast(span => marks.has(span.vnode))?.vnode : undefined
+  const isMarked = (id: number): boolean => marks?.placeIn(id) !== undefined
+  const movedFrom = isMarked(vnode) ? undefined : head.spans.findLast(span => isMarked(span.vnode))?.vnode
   if (movedFrom !== undefined) return { ...reply, minted: page.from, merged: page.from, movedFrom }
   const sent = page.notes.filter(({ record }) => record !== undefined)
   const others = new Map(page.notes.flatMap(each => (each.record === undefined ? [[each.note.key, each]] : [])))

@@ -1,5 +1,5 @@
 import { threadAddressOf } from '../../bus/bus.ts'
-import { leadIdOf, type Mark, raisedLead } from '../../model/feed-position.ts'
+import type { Mark, PlaceMark, ReadonlyMarks } from '../../model/feed-marks.ts'
 import { wireOfLeads, wireRangeOf } from '../../model/wire-version.ts'
 import { dataThreadOf, isReachable, ownersOf } from '../ring/ring-view.ts'
 import { hasLostMark } from '../vnode/changes/list-head.ts'
@@ -11,7 +11,7 @@ import type { ListDescribed } from './list-protocol.ts'
 /** The feed whose position has the leads. */
 export interface LeadHolder {
   readonly sources: ReadonlyMap<string, FeedSource>
-  readonly marks: ReadonlyMap<number, Mark>
+  readonly marks: ReadonlyMarks
   mark(mark: Mark): void
 }
 
@@ -57,14 +57,14 @@ export class FeedLeads {
   }
 
   /** Drops the lead in a list once its mark has reached it. */
-  moved([list, , to]: Mark): void {
-    const lead = this.#feed.marks.get(leadIdOf(list))
-    if (lead !== undefined && lead[2] <= to) this.#feed.mark([lead[0], 0, 0])
+  moved({ list, after }: PlaceMark): void {
+    const lead = this.#feed.marks.leadIn(list)
+    if (lead !== undefined && lead.upTo <= after) this.#feed.mark({ kind: 'lead', list, upTo: 0 })
   }
 
   /** A lost lead is evidence, so no later number may replace it. */
   #raise(source: FeedSource, list: number, number: number): void {
-    const lead = isUndone(source) ? undefined : raisedLead(this.#feed.marks, list, number)
+    const lead = isUndone(source) ? undefined : this.#feed.marks.raisedLead(list, number)
     if (lead !== undefined) this.#feed.mark(lead)
   }
 

@@ -1,12 +1,8 @@
+import { counterMarkOf, FeedMarks, idOf, type Mark, marksOf, numbersOf, type PlaceMark } from '../../model/feed-marks.ts'
 import {
   encodePosition,
   type FeedPosition,
   fingerprintOf,
-  isLoneMark,
-  type Mark,
-  marksByList,
-  setMark,
-  setMarkAhead,
   type SnapshotPlace,
   withFingerprint
 } from '../../model/feed-position.ts'
@@ -42,11 +38,6 @@ export interface PositionTerms {
 const changeOverheadBytes = 64
 /** Most characters of the positions in one reply. If they are long, only some changes get one. */
 const positionCharactersMax = 96 * 1024
-/**
- * The mark with this id has a hash of the changes so far. Marks alone may be equal before and after a change, and a host would
- * then mistake a consumer that lacks it for one that has it. No list has this id.
- */
-const hashId = 0
 
 /** Changes that are waiting for their consumer. The feed stops reading while the queue is full. */
 export class FeedQueue {
@@ -56,7 +47,7 @@ export class FeedQueue {
   /** Why the feed starts over; undefined once the consumer was told. */
   #gap: string | undefined
   /** The consumer's position after the last reply. */
-  readonly #marks: Map<number, Mark>
+  readonly #marks: FeedMarks
   #snapshot: SnapshotPlace | undefined
   #recent: readonly number[]
   #hash: number
@@ -67,9 +58,8 @@ export class FeedQueue {
     this.#gap = gap
     this.#snapshot = snapshot
     this.#recent = recent
-    this.#marks = marksByList(marks)
-    this.#hash = (this.#marks.get(hashId)?.[2] ?? 0) >>> 0
-    this.#marks.delete(hashId)
+    this.#marks = marksOf(marks)
+    this.#hash = this.#marks.hash >>> 0
   }
 
   get isEmpty(): boolean {
@@ -88,16 +78,17 @@ export class FeedQueue {
   /** Moves the position after the changes that were added so far. */
   mark(mark: Mark): void {
     const last = this.#steps.at(-1)
-    if (last === undefined) return setMark(this.#marks, mark)
-    const at = (last.marks ??= []).findIndex(([list]) => list === mark[0])
+    if (last === undefined) return this.#marks.set(mark)
+    const id = idOf(mark)
+    const at = (last.marks ??= []).findIndex(each => idOf(each) === id)
     last.marks[at < 0 ? last.marks.length : at] = mark
   }
 
   /** As `mark`: forgets the marks of all other ids. */
   retain(ids: ReadonlySet<number>): void {
     const last = this.#steps.at(-1)
-    if (last === undefined) this.#retain(ids)
-    else last.retained = new Set([...ids, ...(last.marks ?? []).map(([list]) => list)])
+    if (last === undefined) this.#marks.retain(ids)
+    else last.retained = new Set([...ids, ...(last.marks ?? []).map(idOf)])
   }
 
   /** As `mark`, for the place in the snapshot. @param place undefined: it is complete */
@@ -152,8 +143,8 @@ export class FeedQueue {
   }
 
   #apply({ change, state, marks, snapshot, retained }: Step): void {
-    if (retained !== undefined) this.#retain(retained)
-    for (const mark of marks ?? []) setMark(this.#marks, mark)
+    if (retained !== undefined) this.#marks.retain(retained)
+    for (const mark of marks ?? []) this.#marks.set(mark)
     this.#snapshot = snapshot
     if (change === undefined) return
     const fingerprint = fingerprintOf(change.key, state)
@@ -161,23 +152,24 @@ export class FeedQueue {
     this.#hash = mix32(this.#hash, mix32(fingerprint >>> 0, Math.floor(fingerprint / 2 ** 32)))
   }
 
-  #retain(ids: ReadonlySet<number>): void {
-    for (const id of this.#marks.keys()) if (!ids.has(id)) this.#marks.delete(id)
-  }
-
   /** @param sharers the next steps, if their changes get this position too: its consumer may then have them */
   #position({ highest, minters, hasRecent }: PositionTerms, sharers: readonly Step[] = []): string {
-    const byId = sharers.length === 0 ? this.#marks : new Map(this.#marks)
+    const marks = sharers.length === 0 ? this.#marks : new FeedMarks(this.#marks.all())
     // A lost lead is evidence, so no later number may replace it.
     for (const mark of sharers.flatMap(step => step.marks ?? []))
-      if (mark[1] !== undonePlace || isLoneMark(mark)) setMarkAhead(byId, mark)
-    const unmarked = minters.filter(vnode => !byId.has(vnode)).map((vnode): Mark => [vnode, 0, 0])
-    const marks = [...byId.values(), ...unmarked]
-      .sort(([a], [b]) => a - b)
-      .flatMap(([id, from, to]) => [id, from, Math.max(to, highest(id))])
+      if (mark.kind !== 'place' || mark.has !== undonePlace) marks.setAhead(mark)
+    marks.set({ kind: 'hash', hash: this.#hash })
+    const raised = marks.all().map(mark => (mark.kind === 'place' ? withCounter(mark, highest(mark.list)) : mark))
+    const added = minters.filter(vnode => marks.counterOf(vnode) === undefined).map(vnode => counterMarkOf(vnode, highest(vnode)))
+    const sorted = [...raised, ...added].sort((a, b) => idOf(a) - idOf(b))
     const recent = hasRecent ? this.#recent : undefined
-    return encodePosition({ marks: [hashId, 0, this.#hash, ...marks], snapshot: this.#snapshot, recent }, this.#place)
+    return encodePosition({ marks: numbersOf(sorted), snapshot: this.#snapshot, recent }, this.#place)
   }
+}
+
+/** See `counterMarkOf`. */
+function withCounter(mark: PlaceMark, counter: number): PlaceMark {
+  return counter > mark.after ? { ...mark, after: counter } : mark
 }
 
 function sizeOf({ key, siblings }: Change): number {

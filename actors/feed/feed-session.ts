@@ -1,17 +1,8 @@
 import { threadAddressOf } from '../../bus/bus.ts'
 import { stampsId } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import {
-  awayIdOf,
-  decodePosition,
-  type FeedPosition,
-  leadIdOf,
-  loneIdOf,
-  type Mark,
-  marksByList,
-  setMark,
-  type SnapshotPlace
-} from '../../model/feed-position.ts'
+import { awayMarkOf, type FeedMarks, leadIdOf, loneIdOf, type Mark, marksOf } from '../../model/feed-marks.ts'
+import { decodePosition, type FeedPosition, type SnapshotPlace } from '../../model/feed-position.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfStoredLists } from '../../model/wire-version.ts'
@@ -65,7 +56,7 @@ export function startOf(
 interface Run {
   readonly sources: Map<string, FeedSource>
   /** The consumer's marks after all changes in the queue. */
-  readonly marks: Map<number, Mark>
+  readonly marks: FeedMarks
   readonly queue: FeedQueue
   readonly lone: LoneChanges
   readonly leads: FeedLeads
@@ -209,7 +200,7 @@ export class FeedSession {
     const position = from ?? { marks: [], snapshot: place }
     const queue = new FeedQueue(this.#start.place, position, gap)
     const reads = new FeedReads(this.#start.prefix, this.#ports)
-    const [sources, marks] = [new Map<string, FeedSource>(), marksByList(position.marks)]
+    const [sources, marks] = [new Map<string, FeedSource>(), marksOf(position.marks)]
     const leads = new FeedLeads(this.#bucket, this.#ports, { sources, marks, mark: mark => this.#mark(mark) })
     const sink: KeySink & SnapshotSink = {
       deliver: (key, shown, isRepeated, changedMs) => this.#deliver(key, shown, isRepeated, changedMs),
@@ -228,7 +219,7 @@ export class FeedSession {
       this.#delivered,
       sink
     )
-    const lone = new LoneChanges(marks.values(), mark => queue.mark(mark))
+    const lone = new LoneChanges(marks.all(), mark => queue.mark(mark))
     const parts = { sources, marks, queue, lone, leads, reads, keys, snapshot }
     return { beginsNow: from === undefined, isReady: false, changedMs: undefined, ...parts }
   }
@@ -239,8 +230,7 @@ export class FeedSession {
     if (this.#hasEnded) return
     if (!run.isReady && run.sources.size > 0 && this.#sources.every(({ isTried }) => isTried)) {
       run.isReady = true
-      for (const { list, host } of run.beginsNow ? run.sources.values() : [])
-        if (list === 0) this.#mark([awayIdOf(host.uid), 0, 0])
+      for (const { list, host } of run.beginsNow ? run.sources.values() : []) if (list === 0) this.#mark(awayMarkOf(host.uid))
     }
     if (run.isReady && this.#hasGap()) return this.#startOver()
     this.#work()
@@ -334,7 +324,7 @@ export class FeedSession {
 
   #mark(mark: Mark | undefined): void {
     if (mark === undefined) return
-    setMark(this.#run.marks, mark)
+    this.#run.marks.set(mark)
     this.#run.queue.mark(mark)
   }
 
@@ -373,7 +363,7 @@ export class FeedSession {
       stampsId,
       ...this.#sources.flatMap(({ list, minter }) => [list, loneIdOf(list), leadIdOf(list), minter[0]])
     ])
-    for (const id of run.marks.keys()) if (!ids.has(id)) run.marks.delete(id)
+    run.marks.retain(ids)
     run.queue.retain(ids)
     run.lone.retain(ids)
     run.changedMs = undefined

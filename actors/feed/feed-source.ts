@@ -1,5 +1,5 @@
 import type { ThreadAddress } from '../../bus/bus.ts'
-import { leadIdOf, type Mark } from '../../model/feed-position.ts'
+import { idOf, numbersOf, type PlaceMark, type ReadonlyMarks } from '../../model/feed-marks.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { wireOfOwnMarks, wireOfStoredLists, wireRangeOf } from '../../model/wire-version.ts'
 import type { HostView } from '../ring/ring-view.ts'
@@ -49,7 +49,7 @@ export interface Hole {
 export interface Asking {
   readonly prefix: Key
   /** The marks of all lists; undefined while a feed that begins now takes its first. */
-  readonly marks: ReadonlyMap<number, Mark> | undefined
+  readonly marks: ReadonlyMarks | undefined
   readonly nowMs: number
   /** See `DeliveredChanges.sinceMs`. */
   readonly sinceMs: number
@@ -134,15 +134,18 @@ export class FeedSource {
     const wire = wireRangeOf(this.host.version).most
     const isSteady = this.silentMs === undefined && this.hole === undefined && !this.needsAllMarks
     if (own !== undefined && isSteady && wire >= wireOfOwnMarks) {
-      const lead = marks?.get(leadIdOf(this.list))
-      const both = lead !== undefined && lead[2] > this.#readTo ? [...own, ...lead] : own
-      return { kind: 'list-notes', prefix, marks: both, isPartial: true, rememberedMs, waitMs }
+      const lead = marks?.leadIn(this.list)
+      const both = lead !== undefined && lead.upTo > this.#readTo ? [own, lead] : [own]
+      return { kind: 'list-notes', prefix, marks: numbersOf(both), isPartial: true, rememberedMs, waitMs }
     }
-    const all = [...(marks?.values() ?? [])].filter(([list]) => list !== this.list).flat()
-    if (wire >= wireOfStoredLists)
-      return { kind: 'list-notes', prefix, marks: own === undefined ? marks && all : [...all, ...own], rememberedMs, waitMs }
+    const others = marks?.all().filter(mark => idOf(mark) !== this.list)
+    const all = own === undefined ? others : [...(others ?? []), own]
+    if (wire >= wireOfStoredLists) return { kind: 'list-notes', prefix, marks: all && numbersOf(all), rememberedMs, waitMs }
     const { minted, merged } = this.#earlier ?? { minted: this.#readTo, merged: this.#readTo }
-    const place = own === undefined ? { vnode: marks === undefined ? 0 : resumed, known: all } : { vnode: this.list, known: [] }
+    const place =
+      own === undefined
+        ? { vnode: marks === undefined ? 0 : resumed, known: numbersOf(others ?? []) }
+        : { vnode: this.list, known: [] }
     const terms = { isMerging: true, begunMs: rememberedMs, rememberedMs, waitMs, followsMoves: true }
     return { kind: 'list-changes', prefix, minted, merged, ...place, ...terms }
   }
@@ -161,7 +164,7 @@ export class FeedSource {
       this.#begun = Math.min(this.#begun, --this.#window.length)
     this.#window.push({ list, number: to, askedMs: isMore ? undefined : asked.nowMs, isDone: true })
     if (list !== this.list || to < this.#readTo) this.#filledTo = -1
-    const found = { seenMs: nowMs, isNewList: list !== this.list && asked.marks?.has(list) !== true }
+    const found = { seenMs: nowMs, isNewList: list !== this.list && asked.marks?.placeIn(list) === undefined }
     if (!isEarlier) this.#noteLack(reply.lack, list, found)
     // An earlier release reports a break only once.
     else if (reply.brokenMs !== undefined) this.hole = { lack: { isAll: true, partitions: [], has: 0, upTo: to }, ...found }
@@ -177,7 +180,7 @@ export class FeedSource {
   }
 
   /** Passes the notes that are done. @returns the consumer's mark, if it has moved */
-  advance(): Mark | undefined {
+  advance(): PlaceMark | undefined {
     const before = this.#done
     for (; this.#window[this.#first]?.isDone === true; this.#first++) {
       const each = this.#window[this.#first]!
@@ -193,7 +196,7 @@ export class FeedSource {
   }
 
   /** The other owners have supplied what the list lacks. @returns the consumer's mark */
-  filled(): Mark | undefined {
+  filled(): PlaceMark | undefined {
     this.#filledTo = this.hole!.lack.upTo
     this.hole = undefined
     return this.#done && this.#markAt(...this.#done)
@@ -208,7 +211,7 @@ export class FeedSource {
   }
 
   /** A mark claims nothing beyond a hole, so a feed that resumes there finds the hole again. */
-  #markAt(list: number, number: number): Mark {
-    return [list, Math.min(number, this.hole?.lack.has ?? number), number]
+  #markAt(list: number, number: number): PlaceMark {
+    return { kind: 'place', list, has: Math.min(number, this.hole?.lack.has ?? number), after: number }
   }
 }

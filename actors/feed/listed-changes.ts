@@ -1,5 +1,5 @@
 import { Reader, Writer } from '../../bus/codec.ts'
-import { awayIdOf, type Mark } from '../../model/feed-position.ts'
+import type { ReadonlyMarks } from '../../model/feed-marks.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
@@ -20,7 +20,7 @@ export interface SentNote {
 /** What a feed asks of a list. */
 export interface Wanted {
   readonly prefix: Key
-  readonly marks: ReadonlyMap<number, Mark>
+  readonly marks: ReadonlyMarks
   /** Records that were minted before this time, on the thread's clock, are of no use to the feed. */
   readonly recordsAfterMs: number
 }
@@ -39,7 +39,7 @@ const scratch = new Writer()
 
 /** Where a feed continues in a list of this thread. */
 export function placeFor({ head, end }: ChangeList, marks: Wanted['marks'], { resources }: ListerContext): ListPlace {
-  const wasAway = marks.has(awayIdOf(uidOf(resources.shared.changes.minter()[0])))
+  const wasAway = marks.wasAway(uidOf(resources.shared.changes.minter()[0]))
   // Its older notes must not be delivered, which is the same as if they were gone.
   return placeIn(wasAway ? { ...head, isTrimmed: true } : head, marks, end)
 }

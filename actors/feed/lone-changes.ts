@@ -1,4 +1,4 @@
-import { isLoneMark, loneIdOf, type Mark } from '../../model/feed-position.ts'
+import { loneIdOf, type Mark } from '../../model/feed-marks.ts'
 import { type Key, positionOf } from '../../model/key.ts'
 import { isUndone, type OpenNote } from './feed-source.ts'
 
@@ -6,7 +6,7 @@ interface LoneChange {
   readonly keyHash: number
   /** How many more lists have to show the change. Above 0. */
   missing: number
-  /** The lists that have shown it, by `loneIdOf`. */
+  /** The lists that have shown it. */
   readonly shownBy: number[]
 }
 
@@ -16,7 +16,7 @@ interface LoneChange {
  * @see docs/decisions/0032-change-feeds.md
  */
 export class LoneChanges {
-  /** By `loneIdOf` the list that showed it first. */
+  /** By the list that showed it first. */
   readonly #changes = new Map<number, LoneChange>()
   readonly #onMark: (mark: Mark) => void
   /** The key of the last delivery, until the next note is done. */
@@ -26,12 +26,13 @@ export class LoneChanges {
   /** @param marks of the position at which the feed resumes */
   constructor(marks: Iterable<Mark>, onMark: (mark: Mark) => void) {
     this.#onMark = onMark
-    for (const [id, missing, to] of [...marks].filter(isLoneMark))
-      this.#changes.set(id, { keyHash: to - missing, missing, shownBy: [id] })
+    for (const mark of marks)
+      if (mark.kind === 'lone')
+        this.#changes.set(mark.list, { keyHash: mark.keyHash, missing: mark.missing, shownBy: [mark.list] })
   }
 
   has(list: number): boolean {
-    return this.#changes.has(loneIdOf(list))
+    return this.#changes.has(list)
   }
 
   delivered(key: Key, owners: number): void {
@@ -45,24 +46,24 @@ export class LoneChanges {
     const isFirst = key === this.#delivered && this.#owners > 1 && !isUndone(source)
     this.#delivered = undefined
     if (!isFirst && this.#changes.size === 0) return
-    const [own, keyHash] = [loneIdOf(list), positionOf(key) >>> 0]
-    for (const [id, change] of this.#changes) {
-      if (change.keyHash !== keyHash || change.shownBy.includes(own)) continue
-      change.shownBy.push(own)
+    const keyHash = positionOf(key) >>> 0
+    for (const [first, change] of this.#changes) {
+      if (change.keyHash !== keyHash || change.shownBy.includes(list)) continue
+      change.shownBy.push(list)
       change.missing--
-      this.#set(id, change)
+      this.#set(first, change)
     }
-    if (isFirst) this.#set(own, { keyHash, missing: Math.floor(this.#owners / 2), shownBy: [own] })
+    if (isFirst) this.#set(list, { keyHash, missing: Math.floor(this.#owners / 2), shownBy: [list] })
   }
 
   /** Forgets the changes whose marks have other ids. */
   retain(ids: ReadonlySet<number>): void {
-    for (const id of this.#changes.keys()) if (!ids.has(id)) this.#changes.delete(id)
+    for (const list of this.#changes.keys()) if (!ids.has(loneIdOf(list))) this.#changes.delete(list)
   }
 
-  #set(id: number, change: LoneChange): void {
-    if (change.missing === 0) this.#changes.delete(id)
-    else this.#changes.set(id, change)
-    this.#onMark([id, change.missing, change.missing === 0 ? 0 : change.missing + change.keyHash])
+  #set(list: number, change: LoneChange): void {
+    if (change.missing === 0) this.#changes.delete(list)
+    else this.#changes.set(list, change)
+    this.#onMark({ kind: 'lone', list, missing: change.missing, keyHash: change.keyHash })
   }
 }

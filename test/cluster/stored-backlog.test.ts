@@ -3,7 +3,8 @@ import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { openStore, type Store } from '../../index.ts'
-import { decodePosition, type FeedPosition, leadIdOf, marksByList } from '../../model/feed-position.ts'
+import { marksOf } from '../../model/feed-marks.ts'
+import { decodePosition, type FeedPosition } from '../../model/feed-position.ts'
 import { limits } from '../../model/limits.ts'
 import { backlogOf, pausedPosition } from './backlog.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
@@ -149,9 +150,9 @@ await t.test(
       break
     }
     const { id } = clusterFileIn(data).load()!.cluster
-    const marks = marksByList((decodePosition(since, `${id} b`) as FeedPosition).marks)
+    const marks = marksOf((decodePosition(since, `${id} b`) as FeedPosition).marks)
     t.ok(
-      [...marks.keys()].some(list => marks.has(leadIdOf(list))),
+      marks.all().some(mark => mark.kind === 'place' && marks.leadIn(mark.list) !== undefined),
       'it has a lead'
     )
     await earlier.close()

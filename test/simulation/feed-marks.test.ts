@@ -4,7 +4,7 @@ import { versionWithRange, wireOfOwnMarks } from '../../model/wire-version.ts'
 import { FeedSource } from '../../actors/feed/feed-source.ts'
 import { gossipAgentOf } from '../../actors/membership/gossip-protocol.ts'
 import { type Message, threadAddressOf } from '../../bus/bus.ts'
-import { leadIdOf, marksByList } from '../../model/feed-position.ts'
+import { leadIdOf, marksOf } from '../../model/feed-marks.ts'
 import type { Key } from '../../model/key.ts'
 import { hostViewOf } from '../actors/host-views.ts'
 import { FollowedCluster, startAsking } from './feed-rig.ts'
@@ -33,7 +33,7 @@ t.test(
 )
 
 t.test('marks: the list is on a host of 0.4.0 → it gets all of them', async t => {
-  const asking = { prefix: 'b\0' as Key, marks: marksByList([5, 9, 9, 6, 0, 0]), nowMs: 0, sinceMs: 0, waitMs: 0 }
+  const asking = { prefix: 'b\0' as Key, marks: marksOf([5, 9, 9, 6, 0, 0]), nowMs: 0, sinceMs: 0, waitMs: 0 }
   const marksFor = (most: number): unknown => {
     const host = { ...hostViewOf('a', 1), version: versionWithRange('0', { least: 3, most }) }
     const source = Object.assign(new FeedSource(threadAddressOf('a', 'data-0'), host, 0), { list: 6, silentMs: undefined })
@@ -49,7 +49,7 @@ t.test('marks: the list is on a host of 0.4.0 → it gets all of them', async t 
 })
 
 t.test('marks: the consumer has leads → a list also gets its own, so that a running feed learns of its loss', async t => {
-  const marks = marksByList([leadIdOf(5), 0, 9, leadIdOf(6), 0, 8])
+  const marks = marksOf([leadIdOf(5), 0, 9, leadIdOf(6), 0, 8])
   const host = hostViewOf('a', 1, { version: versionWithRange('0') })
   const source = Object.assign(new FeedSource(threadAddressOf('a', 'data-0'), host, 0), { list: 6, silentMs: undefined })
   const request = source.request({ prefix: 'b\0' as Key, marks, nowMs: 0, sinceMs: 0, waitMs: 0 }) as ListNotes

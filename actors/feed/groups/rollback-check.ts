@@ -1,6 +1,7 @@
 import { type ThreadAddress, threadAddressOf } from '../../../bus/bus.ts'
 import { isFault } from '../../../model/fault.ts'
-import { decodePosition, loneIdOf, type Mark, marksByList } from '../../../model/feed-position.ts'
+import { marksOf, type ReadonlyMarks } from '../../../model/feed-marks.ts'
+import { decodePosition } from '../../../model/feed-position.ts'
 import { dataThreadOf, ownersOf } from '../../ring/ring-view.ts'
 import { hasLostMark, lostFormersOf } from '../../vnode/changes/list-head.ts'
 import type { FeedPorts } from '../feed-ports.ts'
@@ -9,7 +10,7 @@ import type { ListDescribed } from '../list-protocol.ts'
 
 /** A position without a verdict. */
 interface Unchecked {
-  readonly marks: ReadonlyMap<number, Mark>
+  readonly marks: ReadonlyMarks
   readonly untilMs: number
   /** Cleared while all lists that answer have its changes. */
   isSuspect: boolean
@@ -55,7 +56,7 @@ export class RollbackCheck {
     if (this.#state === 'ended' || this.#positions.has(position) || this.#positions.size >= positionsMax) return
     const decoded = decodePosition(position, this.#ports.placeOf(this.#bucket))
     if (isFault(decoded)) return
-    this.#positions.set(position, { marks: marksByList(decoded.marks), untilMs: this.#ports.now() + patienceMs, isSuspect: true })
+    this.#positions.set(position, { marks: marksOf(decoded.marks), untilMs: this.#ports.now() + patienceMs, isSuspect: true })
     if (this.#state === 'resting') this.#ask()
   }
 
@@ -100,7 +101,7 @@ export class RollbackCheck {
       const lost = [...lists].flatMap(([thread, list]) => (list?.head && hasLostMark(list.head, unchecked.marks) ? thread : []))
       const hasLostLone = lost.some(thread => {
         const head = lists.get(thread)!.head!
-        return [head.id, ...lostFormersOf(head, unchecked.marks)].some(id => unchecked.marks.has(loneIdOf(id)))
+        return [head.id, ...lostFormersOf(head, unchecked.marks)].some(id => unchecked.marks.hasLoneChangeFrom(id))
       })
       if (hasLostLone || areMost(new Set(lost))) {
         this.#state = 'found'

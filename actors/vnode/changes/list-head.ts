@@ -1,4 +1,4 @@
-import { leadIdOf, type Mark } from '../../../model/feed-position.ts'
+import type { ReadonlyMarks } from '../../../model/feed-marks.ts'
 
 /**
  * What is stored about a list besides its notes, as JSON. This is a stored format. Notes have rising numbers, and a consumer's
@@ -101,7 +101,7 @@ export function isLacking({ isAll, partitions }: Lack, partition: number): boole
  * that they came from. In any other list it continues at the end. The other owners have to supply what this list lacks.
  * @param end the number of the last note that is stored
  */
-export function placeIn(head: Lineage, marks: ReadonlyMap<number, Mark>, end: number): ListPlace {
+export function placeIn(head: Lineage, marks: ReadonlyMarks, end: number): ListPlace {
   const [has, after] = ownMark(head, marks) ?? [0, undefined]
   const ahead = head.intakes.filter(({ number }) => number > has)
   if (has >= head.from && ahead.length === 0) return { after: after!, lack: undefined }
@@ -131,25 +131,26 @@ export function placeIn(head: Lineage, marks: ReadonlyMap<number, Mark>, end: nu
 }
 
 /** Whether the consumer has all that a list had up to a number. */
-export function hasPlaceIn(marks: ReadonlyMap<number, Mark>, id: number, number: number): boolean {
-  return (marks.get(id)?.[1] ?? 0) >= number
+export function hasPlaceIn(marks: ReadonlyMarks, id: number, number: number): boolean {
+  return (marks.placeIn(id)?.has ?? 0) >= number
 }
 
 /** What shows which numbers a list has given out. */
 export type ListRuns = Pick<ListHead, 'id' | 'from' | 'runs' | 'formers'>
 
 /** Whether the consumer has notes of this list that the directory has lost. */
-export function hasLostMark(list: ListRuns, marks: ReadonlyMap<number, Mark>): boolean {
-  if (isLost(list, marks.get(list.id)) || isLost(list, marks.get(leadIdOf(list.id)))) return true
-  return !marks.has(list.id) && list.formers?.some(former => hasLostMark(former, marks)) === true
+export function hasLostMark(list: ListRuns, marks: ReadonlyMarks): boolean {
+  const place = marks.placeIn(list.id)
+  if (isLost(list, place?.after) || isLost(list, marks.leadIn(list.id)?.upTo)) return true
+  return place === undefined && list.formers?.some(former => hasLostMark(former, marks)) === true
 }
 
-function isLost({ from, runs }: ListRuns, mark: Mark | undefined): boolean {
-  return mark !== undefined && mark[2] > from && !isInRuns(runs, mark[2])
+function isLost({ from, runs }: ListRuns, number: number | undefined): boolean {
+  return number !== undefined && number > from && !isInRuns(runs, number)
 }
 
 /** The ids of the host's former lists that have lost the consumer's marks. Its lone changes still go by these ids. */
-export function lostFormersOf({ formers = [] }: ListRuns, marks: ReadonlyMap<number, Mark>): number[] {
+export function lostFormersOf({ formers = [] }: ListRuns, marks: ReadonlyMarks): number[] {
   return formers.filter(former => hasLostMark(former, marks)).map(({ id }) => id)
 }
 
@@ -158,17 +159,17 @@ function isInRuns(runs: ListHead['runs'], number: number): boolean {
 }
 
 /** Numbers that the list never gave out are from a run that the directory has lost. */
-function ownMark(head: Lineage, marks: ReadonlyMap<number, Mark>): readonly [number, number] | undefined {
+function ownMark(head: Lineage, marks: ReadonlyMarks): readonly [number, number] | undefined {
   const { id, from, runs, spans } = head
-  const mark = marks.get(id)
+  const mark = marks.placeIn(id)
   if (mark !== undefined) {
-    const [, has, after] = mark
+    const { has, after } = mark
     // A mark with `undonePlace` was made after the loss of its lead had shown.
-    if (has !== undonePlace && isLost(head, marks.get(leadIdOf(id)))) return undefined
+    if (has !== undonePlace && isLost(head, marks.leadIn(id)?.upTo)) return undefined
     return after >= from && isInRuns(runs, after) ? [has, after] : undefined
   }
   const numbers = spans.flatMap(span => {
-    const has = marks.get(span.vnode)?.[1] ?? -1
+    const has = marks.placeIn(span.vnode)?.has ?? -1
     return span.from <= has && has <= span.to ? has + span.shift : []
   })
   const latest = Math.max(-1, ...numbers)

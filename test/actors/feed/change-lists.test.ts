@@ -6,7 +6,7 @@ import type { ChangeList } from '../../../actors/vnode/changes/change-list.ts'
 import { ChangeLists, type SavedChanges } from '../../../actors/vnode/changes/change-lists.ts'
 import { notedOfKey } from '../../../actors/vnode/changes/change-note.ts'
 import { coverageOf, placeIn } from '../../../actors/vnode/changes/list-head.ts'
-import { marksByList } from '../../../model/feed-position.ts'
+import { marksOf } from '../../../model/feed-marks.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { MetricRegistry } from '../../../runtime/metrics/metrics.ts'
@@ -114,7 +114,7 @@ t.test('lists: the power fails → every number that a feed has seen is still a 
   const { end, bytes } = before
   note(before, 'lost')
   const list = start().held('b')!
-  t.same([placeIn(list.head, marksByList([list.id, end, end]), list.end), list.bytes], [{ after: end, lack: undefined }, bytes])
+  t.same([placeIn(list.head, marksOf([list.id, end, end]), list.end), list.bytes], [{ after: end, lack: undefined }, bytes])
   note(list, 'f')
   clock.advance(10)
   t.same(namesAfter(list, from), 'abcdef'.split(''))
@@ -156,7 +156,7 @@ t.test('lists: an earlier release has saved its list → its marks hold for ever
   clock.advance(10)
   const resumed = ['a', 'b', 'c', 'd'].map(bucket => {
     const list = lists.follow(bucket, 0, context)
-    const { after, lack } = placeIn(list.head, marksByList([5, 11, 11]), list.end)
+    const { after, lack } = placeIn(list.head, marksOf([5, 11, 11]), list.end)
     return lack ?? namesAfter(list, after)
   })
   t.same(resumed, [['new'], ['new'], ['later'], []])

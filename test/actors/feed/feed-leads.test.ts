@@ -4,7 +4,7 @@ import { FeedSource, type OpenNote } from '../../../actors/feed/feed-source.ts'
 import type { ListDescribed } from '../../../actors/feed/list-protocol.ts'
 import { undonePlace } from '../../../actors/vnode/changes/list-head.ts'
 import { threadAddressOf } from '../../../bus/bus.ts'
-import { leadIdOf, marksByList, setMark } from '../../../model/feed-position.ts'
+import { marksOf, placeAt } from '../../../model/feed-marks.ts'
 import { versionWithRange } from '../../../model/wire-version.ts'
 import { ringOfHosts, withHostChanges } from '../host-views.ts'
 
@@ -15,7 +15,7 @@ function feedOn(view = ring) {
   const sources = view.hosts.map(host =>
     Object.assign(new FeedSource(threadAddressOf(host.name, 'data-0'), host, 0), { list: host.uid, silentMs: undefined })
   ) as FeedSource[]
-  const marks = marksByList(sources.flatMap(({ list }) => [list, 20, 20]))
+  const marks = marksOf(sources.flatMap(({ list }) => [list, 20, 20]))
   const asked = new Map<number, (reply: ListDescribed | undefined) => void>()
   const clock = { ms: 5 }
   const ports = {
@@ -26,8 +26,8 @@ function feedOn(view = ring) {
       asked.set(sources.find(({ thread }) => to.startsWith(thread))!.list, answered)
   }
   const byThread = new Map(sources.map(source => [source.thread, source]))
-  const leads = new FeedLeads('b', ports as never, { sources: byThread, marks, mark: mark => setMark(marks, mark) })
-  const now = (): number[] => sources.map(({ list }) => marks.get(leadIdOf(list))?.[2] ?? 0)
+  const leads = new FeedLeads('b', ports as never, { sources: byThread, marks, mark: mark => marks.set(mark) })
+  const now = (): number[] => sources.map(({ list }) => marks.leadIn(list)?.upTo ?? 0)
   const atDeliveries: number[][] = []
   /** The lists have not given out the numbers from 41 to 49. @param ends by list; undefined for no answer */
   const answer = (...ends: (number | undefined)[]): void => {
@@ -96,9 +96,9 @@ t.test('leads: notes are done beyond the mark → the highest is the lead, until
   done(1, 23)
   done(1, 22)
   done(2, 20)
-  leads.moved([1, 22, 22])
+  leads.moved(placeAt(1, 22))
   t.strictSame(now(), [23, 0, 0, 0])
-  leads.moved([1, 23, 23])
+  leads.moved(placeAt(1, 23))
   t.strictSame(now(), [0, 0, 0, 0])
 })
 

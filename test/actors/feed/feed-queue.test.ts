@@ -1,7 +1,8 @@
 import t from 'tap'
 import { positionsOf } from '../../../actors/feed/feed-protocol.ts'
 import { FeedQueue } from '../../../actors/feed/feed-queue.ts'
-import { decodePosition, type FeedPosition, leadIdOf, loneIdOf, marksByList } from '../../../model/feed-position.ts'
+import { marksOf, placeAt } from '../../../model/feed-marks.ts'
+import { decodePosition, type FeedPosition } from '../../../model/feed-position.ts'
 import { keyOfText } from '../../../model/key.ts'
 
 const place = 'cluster/bucket'
@@ -19,7 +20,7 @@ function queueWith(count: number, marks: readonly number[], after: (queue: FeedQ
 }
 
 t.test('feed queue: marks move between changes → each change has the position after it', async t => {
-  const { positions = [], position } = queueWith(3, [5, 1, 1], (queue, at) => queue.mark([5, 10 + at, 10 + at])).take(terms)
+  const { positions = [], position } = queueWith(3, [5, 1, 1], (queue, at) => queue.mark(placeAt(5, 10 + at))).take(terms)
   t.same(
     [positions.map(marksIn), positions.at(-1)],
     [
@@ -55,18 +56,19 @@ t.test(
   async t => {
     const marks = Array.from({ length: 300 }, (_, at) => [at + 1, 9, 9]).flat()
     const queue = queueWith(1_000, marks, (queue, at) => {
-      queue.mark([5, 10 + at, 10 + at])
-      queue.mark([leadIdOf(6), 0, 20 + at])
-      queue.mark([loneIdOf(5), 1, 30 + at])
+      queue.mark(placeAt(5, 10 + at))
+      queue.mark({ kind: 'lead', list: 6, upTo: 20 + at })
+      queue.mark({ kind: 'lone', list: 5, missing: 1, keyHash: 30 + at })
     })
     const positions = positionsOf(queue.take(terms))
     const last = positions.lastIndexOf(positions[0]!)
-    const shared = marksByList(marksIn(positions[0]!))
+    const shared = marksOf(marksIn(positions[0]!))
+    const lone = shared.all().find(mark => mark.kind === 'lone')
     t.ok(last > 1)
     t.strictSame(
-      [5, leadIdOf(5), leadIdOf(6), loneIdOf(5)].map(id => shared.get(id)?.[2]),
+      [shared.placeIn(5)?.after, shared.leadIn(5)?.upTo, shared.leadIn(6)?.upTo, lone?.keyHash],
       [10, 10 + last, 20 + last, 30 + last]
     )
-    t.equal(marksByList(marksIn(positions.at(-1)!)).has(leadIdOf(5)), false)
+    t.equal(marksOf(marksIn(positions.at(-1)!)).leadIn(5), undefined)
   }
 )

@@ -6,7 +6,7 @@ import { notedOfKey } from '../../../actors/vnode/changes/change-note.ts'
 import { ListDivision } from '../../../actors/vnode/changes/list-division.ts'
 import { isLacking, placeIn, undonePlace } from '../../../actors/vnode/changes/list-head.ts'
 import { threadAddressOf } from '../../../bus/bus.ts'
-import { type Mark, marksByList } from '../../../model/feed-position.ts'
+import { marksOf, numbersOf, type ReadonlyMarks } from '../../../model/feed-marks.ts'
 import { keyOfText, keyText, partitionOf, positionOf } from '../../../model/key.ts'
 import { SeededRandom } from '../../../runtime/random.ts'
 import { CountingDotClock } from '../../../storage/dot-clock.ts'
@@ -48,7 +48,7 @@ function hostWith(threads: number) {
   return {
     context,
     lists: () => lists,
-    marks: () => marksByList(lists.flatMap(({ id, end }) => [id, end, end])),
+    marks: () => marksOf(lists.flatMap(({ id, end }) => [id, end, end])),
     write(length: number): string[] {
       return Array.from({ length }, () => {
         const key = keyOfText('b', String(++wallMs))
@@ -70,7 +70,7 @@ function hostWith(threads: number) {
       lists = open()
     },
     /** The keys that a consumer gets from each list in turn, and the partitions that it may miss. */
-    resume(marks: ReadonlyMap<number, Mark>) {
+    resume(marks: ReadonlyMarks) {
       const places = lists.map(list => placeIn(list.head, marks, list.end))
       const notes = lists.flatMap((list, thread) => list.after(places[thread]!.after, 10_000, context).notes)
       const keys = notes
@@ -115,14 +115,14 @@ t.test(
     const host = hostWith(1)
     host.write(5)
     const { id, end } = host.lists()[0]!
-    const marks = marksByList([id, end + 1, end + 1])
+    const marks = marksOf([id, end + 1, end + 1])
     for (const threads of [4, 2]) {
       host.restart(threads)
       t.same(host.resume(marks).lacking, partitions)
       const { head, end: last } = host.lists()[0]!
       // From its second request on, a feed also has a mark in the new list.
       for (const own of [[], [head.id, undonePlace, last]]) {
-        const { lack } = placeIn(head, new Map([...marks, ...marksByList(own)]), last)
+        const { lack } = placeIn(head, marksOf([...numbersOf(marks.all()), ...own]), last)
         t.same([lack?.has, lack?.lostFormers], [undonePlace, [id]])
       }
     }

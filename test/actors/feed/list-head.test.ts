@@ -9,7 +9,7 @@ import {
   withOrigin,
   withRun
 } from '../../../actors/vnode/changes/list-head.ts'
-import { leadIdOf, marksByList } from '../../../model/feed-position.ts'
+import { leadIdOf, marksOf } from '../../../model/feed-marks.ts'
 
 const [own, source, ancestor] = [70, 71, 72]
 const end = 350
@@ -19,7 +19,7 @@ const moved = { ...plain, intakes: [{ number: 310, partitions: [1, 2], lists: [[
 
 /** Where a consumer continues, and which of the partitions 0 to 2 the list lacks for it. */
 function placeOf(head: Parameters<typeof placeIn>[0], marks: readonly number[]): [number, number[]] {
-  const { after, lack } = placeIn(head, marksByList(marks), end)
+  const { after, lack } = placeIn(head, marksOf(marks), end)
   return [after, [0, 1, 2].filter(partition => lack !== undefined && isLacking(lack, partition))]
 }
 
@@ -34,7 +34,7 @@ t.test('list head: no mark, one behind the horizon, or one that no run gave out 
 
 t.test('list head: a lead → it counts like a lost mark if no run gave it out, until the mark records that', async t => {
   const placeWith = (has: number, lead: number): unknown => {
-    const { after, lack } = placeIn(plain, marksByList([own, has, 130, leadIdOf(own), 0, lead]), end)
+    const { after, lack } = placeIn(plain, marksOf([own, has, 130, leadIdOf(own), 0, lead]), end)
     return [after, lack?.has]
   }
   t.strictSame(placeWith(130, 320), [130, undefined])

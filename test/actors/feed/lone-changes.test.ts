@@ -2,16 +2,15 @@ import t from 'tap'
 import type { OpenNote } from '../../../actors/feed/feed-source.ts'
 import { LoneChanges } from '../../../actors/feed/lone-changes.ts'
 import { undonePlace } from '../../../actors/vnode/changes/list-head.ts'
-import { isLoneMark, leadIdOf, type Mark } from '../../../model/feed-position.ts'
+import { FeedMarks } from '../../../model/feed-marks.ts'
 import { keyOfText } from '../../../model/key.ts'
-import { vnodeIdOf } from '../../../model/versions/version-vector.ts'
 
 /** A note that is done, or a new feed at the position so far. `undone`: delivered from a list that has lost notes. */
 type Event = readonly [list: number, key: string, how?: 'delivered' | 'undone'] | 'resume'
 
 function listsWithLoneChanges(owners: number, events: readonly Event[]): number[] {
-  const marks = new Map<number, Mark>()
-  const resume = (): LoneChanges => new LoneChanges(marks.values(), mark => marks.set(mark[0], mark))
+  const marks = new FeedMarks()
+  const resume = (): LoneChanges => new LoneChanges(marks.all(), mark => marks.set(mark))
   let lone = resume()
   for (const event of events) {
     if (event === 'resume') {
@@ -40,8 +39,3 @@ const cases: Readonly<Record<string, readonly [owners: number, readonly Event[],
 
 for (const [name, [owners, events, lists]] of Object.entries(cases))
   t.test(`lone changes: ${name}`, async t => void t.strictSame(listsWithLoneChanges(owners, events), lists))
-
-t.test('lone changes: the mark of the highest vnode id, or of a lead → not taken for one', async t => {
-  t.notOk(isLoneMark([vnodeIdOf(2 ** 32 - 1, 2 ** 20 - 1), 1, 1]))
-  t.notOk(isLoneMark([leadIdOf(1), 0, 9]))
-})

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { RollbackCheck } from '../../../../actors/feed/groups/rollback-check.ts'
 import type { ListDescribed } from '../../../../actors/feed/list-protocol.ts'
-import { encodePosition, loneIdOf } from '../../../../model/feed-position.ts'
+import { loneIdOf } from '../../../../model/feed-marks.ts'
+import { encodePosition } from '../../../../model/feed-position.ts'
 import { ringOfHosts } from '../../host-views.ts'
 
 /** The lists 1 to 3 of the three owners all end at 20. */
