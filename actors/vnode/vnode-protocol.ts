@@ -14,7 +14,7 @@ import type { KeptFloor } from '../ring/floor-codec.ts'
 import type { BucketChoice } from '../ring/key-classes.ts'
 import type { RepairMessage, RepairReply } from './repair/damage-protocol.ts'
 import type { ExpiryMessage } from './deletes/expiry-protocol.ts'
-import type { FloorMessage, FloorReply, RestoreMessage } from './deletes/floor-protocol.ts'
+import type { FloorMessage, FloorReply, RestoreMessage, SweepMessage } from './deletes/floor-protocol.ts'
 import type { TreeMessage, TreeReply } from './repair/merkle-protocol.ts'
 import type { OwedMessage, OwedReply } from './repair/owed-protocol.ts'
 import type { PeekMessage } from './peek-protocol.ts'
@@ -35,6 +35,7 @@ export type VnodeMessage =
   | HintMessage
   | RepairMessage
   | FloorMessage
+  | SweepMessage
   | IntakeMessage
   | StrayMessage
   | PeekMessage

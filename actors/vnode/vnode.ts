@@ -13,7 +13,7 @@ import type { NoteRepair, RepairMessage } from './repair/damage-protocol.ts'
 import type { ExpiryMessage } from './deletes/expiry-protocol.ts'
 import { keepExpiries } from './deletes/vnode-expiries.ts'
 import { isBarred } from './barred-hosts.ts'
-import type { FloorMessage, RestoreMessage } from './deletes/floor-protocol.ts'
+import type { FloorMessage, RestoreMessage, SweepMessage } from './deletes/floor-protocol.ts'
 import { mergedBytes } from './writes/merged-bytes.ts'
 import type { TreeMessage } from './repair/merkle-protocol.ts'
 import type { OwedMessage } from './repair/owed-protocol.ts'
@@ -24,6 +24,7 @@ import type { VnodeContext, VnodeResources } from './shared/store-resources.ts'
 import type { StrayMessage } from './moves/stray-protocol.ts'
 import { updateFault } from './writes/value-update.ts'
 import { VnodeFloors } from './deletes/vnode-floor.ts'
+import { VnodeSweeper } from './deletes/vnode-sweeper.ts'
 import { VnodeHints } from './repair/vnode-hints.ts'
 import { VnodeIntake } from './moves/vnode-intake.ts'
 import { takeOffer } from './moves/vnode-offer.ts'
@@ -59,6 +60,7 @@ type Background =
   | TreeMessage
   | RepairMessage
   | FloorMessage
+  | SweepMessage
   | IntakeMessage
   | StrayMessage
   | RestoreMessage
@@ -69,6 +71,7 @@ interface VnodeState {
   readonly partition: number
   readonly repair: VnodeRepair
   readonly floors: VnodeFloors
+  readonly sweeper: VnodeSweeper
   readonly records: VnodeRecords
   readonly tree: VnodeTree
   readonly hints: VnodeHints
@@ -104,9 +107,10 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
     const tree = new VnodeTree(partition, context.resources.shared.recentKeys)
     const owed = new VnodeOwed(partition, context)
     const records = new VnodeRecords(partition, tree, (key, hasTombstone) =>
-      hasTombstone ? floors.noteTombstone(key) : floors.mayBeDeleted(key)
+      hasTombstone ? sweeper.noteTombstone(key) : sweeper.mayBeDeleted(key)
     )
-    const floors: VnodeFloors = new VnodeFloors(partition, records, context)
+    const floors = new VnodeFloors(partition, records, context)
+    const sweeper: VnodeSweeper = new VnodeSweeper(partition, records, floors, context)
     const repairNote = (key: Key): NoteRepair => {
       let outcome = floors.repair(key, context)
       if (outcome === 'no-note') outcome = owed.repair(key, context)
@@ -117,10 +121,11 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
       records,
       tree,
       floors,
+      sweeper,
       hints: new VnodeHints(partition, owed, context),
       repair: new VnodeRepair(partition, records, tree, repairNote, context),
       intake: new VnodeIntake(partition, records, floors),
-      strays: new VnodeStrays(partition, records, floors, owed, context),
+      strays: new VnodeStrays(partition, records, floors, sweeper, owed, context),
       voter: new VnodeVoter(partition, records, floors, owed),
       owed,
       reader: context.resources.shared.reader,
@@ -206,13 +211,14 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
       return state.repair.receive(message, context)
     case 'strip':
     case 'read-purges':
-    case 'want-floor':
     case 'guard-floor':
     case 'prepare-floor':
     case 'raise-floor':
+      return state.floors.receive(message, context)
+    case 'want-floor':
     case 'sweep':
     case 'sweep-slice':
-      return state.floors.receive(message, context)
+      return state.sweeper.receive(message, context)
     case 'pull-page':
     case 'pull-again':
     case 'page':

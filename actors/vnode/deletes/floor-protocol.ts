@@ -42,8 +42,6 @@ export type FloorMessage =
   | { readonly kind: 'strip'; readonly key: Key; readonly floor: VersionVector; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Sent by a restore to hosts of wire version 12. The reply is `purges`. */
   | { readonly kind: 'read-purges'; readonly key: Key; readonly replyTo: Ref<FloorReply | Settlement> }
-  /** Asks whether the partition has tombstones. The reply is `floor-wanted`. */
-  | { readonly kind: 'want-floor'; readonly classes: KeyClasses; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Asks whether this vnode keeps hints or records of `strays`, and under which ids it mints. The reply is `floor-guarded`. */
   | { readonly kind: 'guard-floor'; readonly strays?: BucketChoice | undefined; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Starts tracking changes, because a floor may follow. The reply is `floor-prepared`. */
@@ -62,6 +60,11 @@ export type FloorMessage =
       readonly purges?: Purges | undefined
       readonly replyTo: Ref<FloorReply | Settlement>
     }
+
+/** Messages about tombstones, handled by the vnode in `vnode-sweeper.ts`. */
+export type SweepMessage =
+  /** Asks whether the partition has tombstones. The reply is `floor-wanted`. */
+  | { readonly kind: 'want-floor'; readonly classes: KeyClasses; readonly replyTo: Ref<FloorReply | Settlement> }
   /**
    * Erases the tombstones that the floor of class `n` covers, because all owners keep it. Earlier releases name no class, and mean
    * all. The reply is `swept`, after the last one. A long sweep replies earlier, with its figures so far, and goes on.

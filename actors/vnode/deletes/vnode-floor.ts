@@ -1,37 +1,23 @@
 import type { Ref } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
-import { admitted, type Floor, isPurgeable, stripped } from '../../../model/deletes/floor.ts'
-import { KeyList } from '../../../model/deletes/key-list.ts'
+import { admitted, type Floor, stripped } from '../../../model/deletes/floor.ts'
 import { hintsStart, standInIdOf } from '../../../model/repair/hint.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../../model/key.ts'
-import { limits } from '../../../model/limits.ts'
-import { holdsLog } from '../../../model/mergeable/entry.ts'
-import { deletedLogKeptMs } from '../../../model/mergeable/mutation-log.ts'
 import { owedEnd } from '../../../model/repair/owed.ts'
-import { joinPurges, purgedIn, purgeOf, type Purges, purgesUnder } from '../../../model/deletes/purges.ts'
+import { joinPurges, purgedIn, type Purges, purgesUnder } from '../../../model/deletes/purges.ts'
 import { emptySiblings, hasVersion, type Siblings } from '../../../model/versions/siblings.ts'
-import { contextOfBytes, decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { counterOf, covers, descends, join } from '../../../model/versions/version-vector.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
-import { type Completion, readIfSound, retiredMs, type RecordStore } from '../../../storage/record-store.ts'
+import { type Completion, retiredMs, type RecordStore } from '../../../storage/record-store.ts'
 import { decodeFloor, encodeFloor, floorKeysOf, floorsEnd, floorsStart, type KeptFloor } from '../../ring/floor-codec.ts'
-import {
-  allBuckets,
-  type BucketChoice,
-  ClassLookup,
-  classesHash,
-  classesIn,
-  classesWithout,
-  type KeyClasses
-} from '../../ring/key-classes.ts'
+import { allBuckets, type BucketChoice, classesHash, classesWithout } from '../../ring/key-classes.ts'
 import { acknowledge, refuse, SettledWrites } from '../writes/acknowledgement.ts'
-import { bucketsWith, firstChosen } from '../scans/chosen-keys.ts'
+import { firstChosen } from '../scans/chosen-keys.ts'
 import type { NoteRepair } from '../repair/damage-protocol.ts'
 import type { FloorMessage, FloorReply, Settlement } from './floor-protocol.ts'
 import { FloorIntake, type LookedUpFloor, vectorIn, withLookup } from './kept-floors.ts'
-import { summaryOf } from '../scans/recounter.ts'
-import { scanSlice } from '../scans/sliced-scan.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { VnodeRecords } from '../writes/vnode-records.ts'
 import { isRestoreOpen } from '../moves/vnode-restore.ts'
@@ -57,26 +43,7 @@ interface Prepared {
   readonly received: ReceivedVersions
 }
 
-interface Sweep {
-  /** The classes whose floors every owner keeps. Other tombstones are only counted: repair would bring them back. */
-  readonly agreed: Set<number>
-  /** Set once the summary has shown that the list lacks tombstones: the buckets that are scanned instead. */
-  buckets: BucketChoice | undefined
-  /** The last key that was checked, in the list or by the scan; undefined at the end. */
-  after: Key | undefined
-  purged: number
-  /** Number of tombstones that remain, by class. */
-  readonly left: Map<number, number>
-  /** The rounds that wait for a reply, oldest first. */
-  readonly waiting: { readonly replyTo: FloorRef; readonly untilMs: number }[]
-  /** Set if a round has asked during the sweep, which may have passed keys that can now be purged. Another sweep then follows. */
-  isOutdated?: true
-}
-
-const slicePairs = 128
 const floorsMax = 64
-/** How long a round waits for the end of a sweep. The sweep then goes on without it. */
-const sweepWaitMs = 20_000
 
 /**
  * The floors of one vnode. They determine which tombstones may be purged, and keep purged records from coming back. A vnode
@@ -87,7 +54,6 @@ export class VnodeFloors {
   readonly #partition: number
   readonly #records: VnodeRecords
   readonly #store: RecordStore
-  readonly #purged: Counter
   readonly #refused: Counter
   readonly #kept: LookedUpFloor[] = []
   /** Only grows. It is written with each floor, and before the tombstones that it covers are erased. */
@@ -97,30 +63,11 @@ export class VnodeFloors {
   #prepares = 0
   /** Number of floors being written. */
   #enforcing = 0
-  #tombstones = 0
-  /** Tombstones left by the last sweep, by class; undefined before the first one. */
-  #left: ReadonlyMap<number, number> | undefined
-  /** By class: the floor at `atMs`, and one from at least `deletedLogKeptMs` before that. */
-  readonly #earlier = new Map<number, { readonly atMs: number; readonly floor: Floor; readonly aged: Floor | undefined }>()
-  #tombstonesAtSweep = 0
-  #classes: KeyClasses | undefined
-  #sweep: Sweep | undefined
-  /** Keys that may have only tombstones. If the summary counts no others, a sweep need not scan. */
-  #deleted = new KeyList()
-  /** Those of this thread, which share `#budgetBytes` for their lists. */
-  readonly #partitions: ReadonlySet<number>
-  readonly #budgetBytes: number
 
   constructor(partition: number, records: VnodeRecords, context: VnodeContext) {
     this.#partition = partition
     this.#records = records
     this.#store = context.resources.store
-    this.#partitions = context.resources.shared.partitions
-    this.#budgetBytes = context.resources.settings.keyListBytes ?? limits.keyListBudget.bytesMin
-    this.#purged = context.metrics.counter(
-      'tombstones_purged_total',
-      'Tombstones erased after every owner had proved to know them'
-    )
     this.#refused = context.metrics.counter('obsolete_records_total', 'Records refused because they had been purged here')
     this.#load(context)
   }
@@ -140,10 +87,6 @@ export class VnodeFloors {
   /** The floors kept here, for a host that takes the partition over. */
   get kept(): readonly KeptFloor[] {
     return this.#kept.map(({ n, vector, classes }) => ({ n, vector, classes, purges: this.#purges }))
-  }
-
-  get tombstones(): number {
-    return [...(this.#left?.values() ?? [])].reduce((sum, count) => sum + count, this.#tombstones - this.#tombstonesAtSweep)
   }
 
   /** The floor that holds here for the key's class; undefined if there is none. */
@@ -209,20 +152,21 @@ export class VnodeFloors {
     this.#kept.length = 0
     this.#prepared = undefined
     this.#intake = undefined
-    // Counted again when the floor agent next asks.
-    this.#left = undefined
-    this.#deleted = new KeyList()
   }
 
-  /** A tombstone has been written here. */
-  noteTombstone(key: Key): void {
-    this.#tombstones++
-    this.mayBeDeleted(key)
+  /** The floor that is kept for the key, if only the floors of these classes count. */
+  keptFor(key: Key, classes: ReadonlySet<number>): Floor | undefined {
+    const counted = this.#kept.filter(({ n }) => classes.has(n))
+    return vectorIn(counted, key)
   }
 
-  /** The next sweep has to check this key. */
-  mayBeDeleted(key: Key): void {
-    if (this.#deleted.bytes < this.#budgetBytes / this.#partitions.size) this.#deleted.add(this.#partition, key)
+  /** Writes down what some tombstones cover, before they are erased. @returns false if the store refuses that */
+  notePurges(purges: Purges): boolean {
+    const [floor] = this.#kept
+    assert(floor !== undefined, 'a tombstone is purged only under a floor')
+    this.#learn(purges)
+    const note = encodeFloor({ ...floor, purges: this.#purges })
+    return floorKeysOf(floor.n).every(key => this.#store.write(this.#partition, key, note, 'committed', ignored))
   }
 
   /**
@@ -257,18 +201,12 @@ export class VnodeFloors {
         const purged = purgedIn(this.#purges, bucketOf(message.key))
         return context.send(message.replyTo, { kind: 'purges', floor: this.vectorFor(message.key) ?? [], purged })
       }
-      case 'want-floor':
-        return this.#want(message.classes, message.replyTo, context)
       case 'guard-floor':
         return context.send(message.replyTo, this.#guard(message.strays, context))
       case 'prepare-floor':
         return this.#prepare(message.n, message.replyTo, context)
       case 'raise-floor':
         return this.#raise(message, context)
-      case 'sweep':
-        return this.#startSweep(message.n === undefined ? this.#kept.map(({ n }) => n) : [message.n], message.replyTo, context)
-      case 'sweep-slice':
-        return this.#slice(message, context)
     }
   }
 
@@ -302,26 +240,6 @@ export class VnodeFloors {
     const at = this.#kept.findIndex(({ n }) => n === floor.n)
     if (at < 0) this.#kept.push(withLookup(floor))
     else this.#kept[at] = withLookup(floor)
-  }
-
-  #want(classes: KeyClasses, replyTo: FloorRef, context: VnodeContext): void {
-    // Tombstones are counted by class.
-    if (this.#classes !== undefined && classesHash(this.#classes) !== classesHash(classes)) this.#left = undefined
-    this.#classes = classes
-    if (this.#left === undefined && this.#sweep === undefined) this.#startSweep([], undefined, context)
-    const wanted = new Set<number>()
-    for (const [n, count] of this.#left ?? []) if (count > 0) wanted.add(n)
-    if (this.#left !== undefined && this.#tombstones > this.#tombstonesAtSweep) for (const n of classesIn(classes)) wanted.add(n)
-    context.send(replyTo, {
-      kind: 'floor-wanted',
-      partition: this.#partition,
-      // The owners differ while their sweeps purge, so a round would fail.
-      classes:
-        this.#sweep !== undefined && (this.#sweep.buckets !== undefined || this.#sweep.purged > 0)
-          ? []
-          : [...wanted].sort((a, b) => a - b),
-      tombstones: this.#tombstones
-    })
   }
 
   #guard(strays: BucketChoice | undefined, context: VnodeContext): FloorReply {
@@ -399,109 +317,6 @@ export class VnodeFloors {
     this.#keep(floor)
     this.#store.write(this.#partition, first, record, 'flushed', ignored)
     this.#store.write(this.#partition, second, record, 'flushed', new SettledWrites(this.#partition, context, settled))
-  }
-
-  #startSweep(classes: readonly number[], replyTo: FloorRef | undefined, context: VnodeContext): void {
-    const running = this.#sweep
-    // A sweep in progress does not start over, or it might never end.
-    if (running === undefined) {
-      context.background('floors', { kind: 'sweep-slice' })
-      this.#sweep = { agreed: new Set(), buckets: undefined, after: systemKeysEnd, purged: 0, left: new Map(), waiting: [] }
-      this.#tombstonesAtSweep = this.#tombstones
-    } else if (running.after !== systemKeysEnd) running.isOutdated = true
-    for (const n of classes) this.#sweep!.agreed.add(n)
-    if (replyTo !== undefined) this.#sweep!.waiting.push({ replyTo, untilMs: context.now() + sweepWaitMs })
-  }
-
-  #slice(message: FloorMessage, context: VnodeContext): void {
-    const sweep = this.#sweep
-    if (sweep === undefined) return
-    const lookup = new ClassLookup(this.#classes ?? { replicas: context.resources.settings.defaults.n, others: [] })
-    const covered = new Map<Key, Uint8Array>()
-    if (sweep.buckets !== undefined) {
-      const slice = { partition: this.#partition, after: sweep.after, pairsMax: slicePairs, buckets: sweep.buckets }
-      const page = scanSlice(slice, 'floors', message, context)
-      if (page === undefined) return
-      for (const { key, record } of page.pairs) if (this.#consider(sweep, key, record, lookup, context)) covered.set(key, record)
-      this.#purge(sweep, covered, context)
-      sweep.after = page.next
-    } else {
-      const listed = this.#deleted.page(slicePairs, sweep.after)
-      for (const [key] of listed) {
-        sweep.after = key
-        const record = readIfSound(this.#store, this.#partition, key)
-        this.#deleted.delete(this.#partition, key)
-        if (record !== undefined && this.#consider(sweep, key, record, lookup, context)) covered.set(key, record)
-      }
-      this.#purge(sweep, covered, context)
-      if (listed.length < slicePairs) this.#scanUnlessListed(sweep, lookup, context)
-    }
-    if (sweep.after === undefined || sweep.waiting.some(({ untilMs }) => untilMs <= context.now())) {
-      const left = [...sweep.left.values()].reduce((sum, count) => sum + count, 0)
-      for (const { replyTo } of sweep.waiting.splice(0))
-        context.send(replyTo, { kind: 'swept', partition: this.#partition, purged: sweep.purged, left })
-    }
-    if (sweep.after !== undefined) return void context.background('floors', { kind: 'sweep-slice' })
-    this.#sweep = undefined
-    this.#left = sweep.left
-    if (sweep.isOutdated) this.#startSweep([...sweep.agreed], undefined, context)
-  }
-
-  /** The list lacks tombstones from before the start, and those over its limit. If none can be purged, the summary counts them. */
-  #scanUnlessListed(sweep: Sweep, lookup: ClassLookup, context: VnodeContext): void {
-    const summary = summaryOf(this.#partition, context)
-    sweep.after = undefined
-    if (summary !== undefined && summary.total('tombstones') <= this.#deleted.size) return
-    sweep.left.clear()
-    if (summary === undefined || sweep.agreed.size > 0) {
-      sweep.buckets = bucketsWith('tombstones', summary)
-      sweep.after = systemKeysEnd
-      return
-    }
-    for (const [bucket, { tombstones }] of summary.buckets) {
-      const n = lookup.nOf(`${bucket}\0` as Key)
-      sweep.left.set(n, (sweep.left.get(n) ?? 0) + tombstones)
-    }
-  }
-
-  /** Counts a tombstone that has to stay. @returns whether the record can be purged */
-  #consider(sweep: Sweep, key: Key, record: Uint8Array, lookup: ClassLookup, context: VnodeContext): boolean {
-    const siblings = decodeSiblings(record)
-    // A tombstone or an intent beside a value stays until the next write replaces it.
-    if (!siblings.versions.every(({ tombstone }) => tombstone)) return false
-    const n = lookup.nOf(key)
-    const agreed = this.#kept.filter(kept => sweep.agreed.has(kept.n))
-    const floor = vectorIn(agreed, key)
-    const isCovered = floor !== undefined && isPurgeable(floor, siblings)
-    if (isCovered && (!siblings.versions.some(holdsLog) || this.#hasAged(siblings, n, floor, context.now()))) return true
-    this.mayBeDeleted(key)
-    sweep.left.set(n, (sweep.left.get(n) ?? 0) + 1)
-    return false
-  }
-
-  /** Writes down what the tombstones cover, and then erases them. The log keeps that order. */
-  #purge(sweep: Sweep, covered: ReadonlyMap<Key, Uint8Array>, context: VnodeContext): void {
-    if (covered.size === 0) return
-    const [floor] = this.#kept
-    assert(floor !== undefined, 'a tombstone is purged only under a floor')
-    this.#learn([...covered].map(([key, record]) => purgeOf(bucketOf(key), contextOfBytes(record))))
-    const note = encodeFloor({ ...floor, purges: this.#purges })
-    const isNoted = floorKeysOf(floor.n).every(key => this.#store.write(this.#partition, key, note, 'committed', ignored))
-    if (!isNoted) return covered.forEach((_, key) => this.noteTombstone(key))
-    for (const [key, record] of covered) {
-      const settled = (why: Fault | undefined): void => (why === undefined ? undefined : this.noteTombstone(key))
-      this.#records.erase(key, record, new SettledWrites(this.#partition, context, settled), context)
-      this.#purged.add()
-      sweep.purged++
-    }
-  }
-
-  /** Whether a tombstone has kept its ids for long enough. An earlier floor says so without trusting any wall clock. */
-  #hasAged(siblings: Siblings, n: number, floor: Floor, nowMs: number): boolean {
-    let earlier = this.#earlier.get(n)
-    if (earlier === undefined || nowMs - earlier.atMs >= deletedLogKeptMs)
-      this.#earlier.set(n, (earlier = { atMs: nowMs, floor, aged: earlier?.floor }))
-    return earlier.aged !== undefined && isPurgeable(earlier.aged, siblings)
   }
 
   #strip(key: Key, others: Floor, replyTo: FloorRef, context: VnodeContext): void {

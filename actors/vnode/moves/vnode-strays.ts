@@ -13,6 +13,7 @@ import type { Settlement } from '../deletes/floor-protocol.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { Stray, StrayMessage, StrayReply } from './stray-protocol.ts'
 import type { VnodeFloors } from '../deletes/vnode-floor.ts'
+import type { VnodeSweeper } from '../deletes/vnode-sweeper.ts'
 import type { VnodeOwed } from '../repair/vnode-owed.ts'
 import type { VnodeMessage } from '../vnode-protocol.ts'
 import type { VnodeRecords } from '../writes/vnode-records.ts'
@@ -46,6 +47,7 @@ export class VnodeStrays {
   readonly #partition: number
   readonly #records: VnodeRecords
   readonly #floors: VnodeFloors
+  readonly #sweeper: VnodeSweeper
   readonly #owed: VnodeOwed
   readonly #evicted: Counter
   #begun = 0
@@ -56,11 +58,19 @@ export class VnodeStrays {
   /** Revision of the thread's ring when the token was issued; only set if some buckets stay. */
   #revision: string | undefined
 
-  constructor(partition: number, records: VnodeRecords, floors: VnodeFloors, owed: VnodeOwed, { metrics }: VnodeContext) {
+  constructor(
+    partition: number,
+    records: VnodeRecords,
+    floors: VnodeFloors,
+    sweeper: VnodeSweeper,
+    owed: VnodeOwed,
+    { metrics }: VnodeContext
+  ) {
     this.#owed = owed
     this.#partition = partition
     this.#records = records
     this.#floors = floors
+    this.#sweeper = sweeper
     this.#evicted = metrics.counter(
       'strays_cleared_total',
       'Records that this host no longer owns, forgotten because all owners hold them'
@@ -102,6 +112,7 @@ export class VnodeStrays {
     }
     if (!isAll) return this.#floors.narrow(buckets, onSettled, context)
     this.#floors.letGo()
+    this.#sweeper.letGo()
     this.#eraseFloors(onSettled, context)
   }
 
