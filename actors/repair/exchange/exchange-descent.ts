@@ -77,8 +77,7 @@ export class ExchangeDescent {
     for (const portion of portions) {
       const [ours, theirs] = sides.map(side => side.get(nameOf(portion.tree))?.[2])
       if (ours !== undefined && theirs !== undefined) answered.push([portion, ours, theirs])
-      // A failed merge outdates its window. The failure has to count, or the pass would try that window forever.
-      else if (portion.tree.state !== 'failed') portion.tree.state = 'unanswered'
+      else portion.tree.note('answer-missing')
     }
     return answered
   }

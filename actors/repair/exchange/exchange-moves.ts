@@ -93,12 +93,12 @@ export class ExchangeMoves {
       queue.set(tree, queue.get(tree)!.slice(taken))
       // The first tree has the whole message to itself, so it was refused.
       if (at === 0 && taken === 0) {
-        tree.state = 'unanswered'
+        tree.note('fetch-refused')
         queue.delete(tree)
       }
       // A listed record was purged or damaged since, or the host has forgotten its key.
       const sent = hashesIn(reply.records, tree)
-      if (!hashes.slice(0, taken).every(hash => sent.has(hash))) tree.fail()
+      if (!hashes.slice(0, taken).every(hash => sent.has(hash))) tree.note('move-failed')
     }
     return reply.records
   }
@@ -116,7 +116,7 @@ export class ExchangeMoves {
     this.#figures[side === 'self' ? 'pulled' : 'pushed'] += reply.stored
     this.#figures.failed += reply.failed
     this.#figures.purged += reply.obsolete.length
-    if (reply.failed > 0) for (const tree of trees) if (hashesIn(records, tree).size > 0) tree.fail()
+    if (reply.failed > 0) for (const tree of trees) if (hashesIn(records, tree).size > 0) tree.note('move-failed')
     // That side has purged these keys, so the other drops whatever its floor covers.
     const host = this.#messenger.hosts[otherOf(side)]
     yield* this.#messenger.askVnodes(

@@ -64,7 +64,7 @@ function* compareWindows(trees: readonly OpenTree[], window: number, terms: Pass
   const windows = trees.flatMap(tree => {
     const [ours, theirs] = sides.map(side => side.get(nameOf(tree)))
     if (ours === undefined || theirs === undefined) {
-      tree.state = 'unanswered'
+      tree.note('answer-missing')
       return []
     }
     const [, , keys, last] = theirs[3] === undefined || (ours[3] !== undefined && ours[3] <= theirs[3]) ? ours : theirs
@@ -98,7 +98,7 @@ function advance(tree: OpenTree, { last, keys }: Stretch, { messenger, figures }
       messenger.context.log.warn(facts, 'an exchange could not repair some records: the next pass tries them again')
     figures.abandoned++
     pass = { ...pass, hasGap: true }
-    tree.state = 'open'
+    tree.note('window-skipped')
   }
   if (last === undefined) return tree.endPass(pass)
   assert(last > pass.after, 'the cursor of a pass moves forward')

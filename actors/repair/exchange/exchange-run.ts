@@ -134,8 +134,7 @@ export class ExchangeRun {
   *steps(): Steps {
     yield* this.#compareRoots(this.#trees)
     this.figures.differing = this.#trees.filter(isOpen).length
-    // The check of a small partition is over in a moment.
-    for (const tree of this.#trees) if (tree.state === 'doubted') tree.state = 'open'
+    for (const tree of this.#trees) tree.note('first-roots-compared')
     yield* this.#settle(this.#trees)
     yield* this.#ruleOutWritesInFlight(this.#trees)
     const untried = this.#trees.filter(tree => tree.isLarge && tree.source === undefined && tree.progress.pass === undefined)
@@ -166,7 +165,7 @@ export class ExchangeRun {
     const doubted = new Set(reply.doubted && decodeWords(reply.doubted))
     for (const tree of trees) {
       const [root, other] = [own.get(nameOf(tree)), theirs.get(nameOf(tree))]
-      if (root === undefined || other === undefined) tree.state = 'unanswered'
+      if (root === undefined || other === undefined) tree.note('answer-missing')
       else tree.takeRoots(root, other, root.isDoubted || doubted.has(tree.partition))
     }
   }
@@ -214,7 +213,7 @@ export class ExchangeRun {
     )
     for (const [{ tree }, ours, theirs] of copies) if (isOpen(tree)) tree.narrow(differingChildren([0], ours, theirs).children)
     yield* this.#close(window, trees)
-    reopen(trees)
+    for (const tree of trees) tree.note('shortcut-ended')
   }
 
   /** What a host has missed during a short absence is among the keys that the other wrote last. */
@@ -224,7 +223,7 @@ export class ExchangeRun {
     for (const left = trees.map(suspectsOf); left.length > 0; )
       yield* this.#descent.repair(left.splice(0, batchTreesMax), window === undefined ? {} : { window }, { recent })
     yield* this.#close(window, trees)
-    reopen(trees)
+    for (const tree of trees) tree.note('shortcut-ended')
     yield* this.#check(trees)
   }
 
@@ -270,11 +269,6 @@ function byName<T extends Share>(roots: readonly T[]): ReadonlyMap<string, T> {
 
 function suspectsOf(tree: OpenTree): Portion {
   return { tree, nodes: tree.suspects ?? [0] }
-}
-
-/** If a shortcut fails, the tree is left to the next step. */
-function reopen(trees: readonly OpenTree[]): void {
-  for (const tree of trees) if (tree.state === 'failed' || tree.state === 'unanswered') tree.state = 'open'
 }
 
 function takeBatch(waiting: OpenTree[]): readonly OpenTree[] {

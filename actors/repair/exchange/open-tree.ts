@@ -17,12 +17,32 @@ const smallKeysMax = 1_024
  */
 type TreeState = 'open' | 'compared' | 'doubted' | 'unanswered' | 'failed'
 
+/** For each event, the state to which it leads from each state. In any other state, the event changes nothing. */
+const transitions = {
+  'found-equal': { open: 'compared' },
+  'found-equal-in-doubt': { open: 'doubted' },
+  'pass-completed': { open: 'compared' },
+  'pass-left-gap': { open: 'failed' },
+  /** A window that was not compared in full stays `unanswered`. */
+  'move-failed': { open: 'failed' },
+  /** A failed merge outdates its window. The failure has to count, or the pass would try that window forever. */
+  'answer-missing': { open: 'unanswered' },
+  'fetch-refused': { open: 'unanswered', failed: 'unanswered' },
+  /** The check of a small partition is over in a moment, so the run looks again. */
+  'first-roots-compared': { doubted: 'open' },
+  /** If a shortcut fails, the tree is left to the next step. */
+  'shortcut-ended': { failed: 'open', unanswered: 'open' },
+  'window-skipped': { failed: 'open' }
+} as const satisfies Record<string, Transition>
+
+type Transition = Partial<Record<TreeState, TreeState>>
+export type TreeEvent = keyof typeof transitions
+
 /** A shared tree during one run of an exchange. */
 export class OpenTree {
   readonly partition: number
   readonly n: number
   progress: TreeProgress
-  state: TreeState = 'open'
   /** About how many keys the fuller side has. */
   keys = 0
   /** Number of levels that both hosts would give the whole tree. */
@@ -37,6 +57,7 @@ export class OpenTree {
    */
   suspects: readonly number[] | undefined
   readonly #runMs: number
+  #state: TreeState = 'open'
   #roots: string | undefined
   #isDoubted = false
 
@@ -45,6 +66,16 @@ export class OpenTree {
     this.n = progress.n
     this.progress = progress
     this.#runMs = runMs
+  }
+
+  get state(): TreeState {
+    return this.#state
+  }
+
+  /** The only way to change `state`. */
+  note(event: TreeEvent): void {
+    const transition: Transition = transitions[event]
+    this.#state = transition[this.#state] ?? this.#state
   }
 
   get isLarge(): boolean {
@@ -79,11 +110,6 @@ export class OpenTree {
     if (this.suspects.length === 0) this.#foundEqual()
   }
 
-  /** A window that was not compared in full stays `unanswered`. */
-  fail(): void {
-    if (this.state === 'open') this.state = 'failed'
-  }
-
   setPass(pass: Pass | 'wanted'): void {
     this.progress = { ...this.progress, pass }
   }
@@ -92,13 +118,13 @@ export class OpenTree {
     assert(begunMs <= this.#runMs, 'a pass counts from its first start')
     const counted = !hasGap && { comparedMs: begunMs, isCurrent: true, passes: this.progress.passes + 1 }
     this.progress = { ...this.progress, pass: undefined, ...counted }
-    this.state = hasGap ? 'failed' : 'compared'
+    this.note(hasGap ? 'pass-left-gap' : 'pass-completed')
   }
 
   #foundEqual(): void {
     const counted = !this.#isDoubted && { comparedMs: this.#runMs, isCurrent: true }
     this.progress = { ...this.progress, pass: undefined, passes: 0, ...counted }
-    this.state = this.#isDoubted ? 'doubted' : 'compared'
+    this.note(this.#isDoubted ? 'found-equal-in-doubt' : 'found-equal')
   }
 }
 

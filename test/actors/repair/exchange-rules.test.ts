@@ -2,8 +2,8 @@ import t from 'tap'
 import { ExchangeMessenger } from '../../../actors/repair/exchange/exchange-messenger.ts'
 import { ExchangeMoves } from '../../../actors/repair/exchange/exchange-moves.ts'
 import type { ExchangeMessage, ExchangeReply } from '../../../actors/repair/exchange/exchange-protocol.ts'
-import { OpenTree } from '../../../actors/repair/exchange/open-tree.ts'
-import { type Key, keyOfText } from '../../../model/key.ts'
+import { OpenTree, type TreeEvent } from '../../../actors/repair/exchange/open-tree.ts'
+import { type Key, keyOfText, systemKeysEnd } from '../../../model/key.ts'
 import { treeHashOf } from '../../../model/repair/merkle-tree.ts'
 import { silentMetrics } from '../../../runtime/metrics/metrics.ts'
 import { ringOfHosts } from '../host-views.ts'
@@ -66,3 +66,40 @@ const moves: Readonly<Record<string, readonly [Move, State]>> = {
 }
 for (const [name, [move, state]] of Object.entries(moves))
   t.test(`exchange, move: ${name} → ${state}`, async t => void t.equal(stateAfterMove(move), state))
+
+type Step = TreeEvent | ((tree: OpenTree) => void)
+
+function roots(how: 'equal' | 'differing', isDoubted = false): Step {
+  const ours = { depth: 1, keys: 2, high: 1, low: 2, isDoubted, ...share }
+  return tree => tree.takeRoots(ours, how === 'equal' ? ours : { ...ours, low: 3 }, isDoubted)
+}
+
+function passEnds(hasGap: boolean): Step {
+  return tree => tree.endPass({ begunMs: 0, after: systemKeysEnd, source: undefined, keysDone: 2, keys: 2, failures: 0, hasGap })
+}
+
+const histories: Readonly<Record<string, readonly [readonly Step[], State]>> = {
+  'the roots differ': [[roots('differing')], 'open'],
+  'the first roots are equal': [[roots('equal'), 'first-roots-compared'], 'compared'],
+  'the first roots are equal, but in doubt': [[roots('equal', true), 'first-roots-compared'], 'open'],
+  'the doubt lasts': [[roots('equal', true), 'first-roots-compared', roots('equal', true)], 'doubted'],
+  'a first root is missing': [['answer-missing', 'first-roots-compared'], 'unanswered'],
+  'a move fails, and then an answer is missing': [['move-failed', 'answer-missing'], 'failed'],
+  'an answer is missing, and then a move fails': [['answer-missing', 'move-failed'], 'unanswered'],
+  'a move fails, and the next fetch is refused': [['move-failed', 'fetch-refused'], 'unanswered'],
+  'a move of a shortcut fails': [['move-failed', 'shortcut-ended'], 'open'],
+  'a shortcut lacks an answer': [['answer-missing', 'shortcut-ended'], 'open'],
+  'a shortcut finds it equal': [['found-equal', 'shortcut-ended'], 'compared'],
+  'its pass ends': [[passEnds(false)], 'compared'],
+  'its pass skips a window': [['move-failed', 'window-skipped'], 'open'],
+  'its pass ends with a gap': [['move-failed', 'window-skipped', passEnds(true)], 'failed']
+}
+for (const [name, [steps, state]] of Object.entries(histories))
+  t.test(`exchange, tree: ${name} → ${state}`, async t => {
+    const tree = newTree()
+    for (const step of steps) {
+      if (typeof step === 'string') tree.note(step)
+      else step(tree)
+    }
+    t.equal(tree.state, state)
+  })
