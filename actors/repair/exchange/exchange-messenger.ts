@@ -14,6 +14,7 @@ import {
   VnodeRequests,
   type VnodeReplies
 } from '../../vnode/vnode-requests.ts'
+import type { Steps } from '../steps.ts'
 import { type ExchangeMessage, type ExchangeReply, exchangeResponderName } from './exchange-protocol.ts'
 import { sizeOfMessage } from './exchange-records.ts'
 
@@ -21,9 +22,6 @@ import { sizeOfMessage } from './exchange-records.ts'
 export type MessengerMessage = VnodeReply | ExchangeReply | MessengerTimer
 
 type MessengerTimer = VnodeRequestTimeout | { readonly kind: 'ask-again'; readonly question: number } | { readonly kind: 'go-on' }
-
-/** Work that waits for replies and timers. Call it with `yield*`. It runs only within `receive`, so its actor stays synchronous. */
-export type Steps<T = void> = Generator<undefined, T, undefined>
 
 type WithoutReplyTo<M> = M extends unknown ? Omit<M, 'replyTo'> : never
 export type ExchangeRequest = WithoutReplyTo<ExchangeMessage>

@@ -1,0 +1,197 @@
+import { addressOf, type Ref, refTo, threadAddressOf } from '../../../bus/bus.ts'
+import { agreedTimeOf } from '../../../model/membership/clock-offset.ts'
+import { nextExpiryOf } from '../../../model/deletes/erasure.ts'
+import { type Key, systemKeysEnd } from '../../../model/key.ts'
+import { decodeSiblings, outlineOf } from '../../../model/versions/siblings-codec.ts'
+import { wireOfAll, wireOfErasure } from '../../../model/wire-version.ts'
+import type { StorePage } from '../../../storage/record-store.ts'
+import { epochOfAll, isStable } from '../../ring/floor-owners.ts'
+import type { BucketChoice } from '../../ring/key-classes.ts'
+import type { RingNews } from '../../ring/ring-news.ts'
+import { participantsOf } from '../../ring/participants.ts'
+import { hostsOfAll, vnodeNameOf } from '../../ring/ring-view.ts'
+import type { ExpiryUpdate } from '../../vnode/deletes/expiry-protocol.ts'
+import type { ExpiringKey } from '../../vnode/shared/expiries.ts'
+import type { VnodeMessage } from '../../vnode/vnode-protocol.ts'
+import { type FloorAgentMessage, floorAgentName } from '../floors/floor-agent-protocol.ts'
+import type { Steps } from '../steps.ts'
+import type { EraserContext, EraserMessenger, EraserReply } from './eraser-messenger.ts'
+import { type Agreement, eraseKey, type ErasureTerms } from './key-erasure.ts'
+
+/** How long a value stays after it has expired. Feeds report the expiry meanwhile, and writes in flight arrive. */
+const graceMs = 5_000
+const keysInFlightMax = 128
+const scannedMax = 256
+/** The shortest time between two scans of a partition that has more expiring keys than its list holds. */
+const rescanMs = 30_000
+
+/**
+ * The eraser's work on one partition. Each step reads one page, asks all hosts, or erases one batch. The pass ends early if the
+ * ring changes, or if a host does not agree.
+ */
+export class ErasurePass {
+  readonly #terms: ErasureTerms
+  readonly #messenger: EraserMessenger
+  readonly #context: EraserContext
+  /** Undefined until a key is due, and all hosts have answered. */
+  #agreed: Agreement | undefined
+  #isPostponed = false
+  /** Number of `update-expiries` that the vnode was sent. */
+  #updates = 0
+
+  constructor(terms: ErasureTerms) {
+    this.#terms = terms
+    this.#messenger = terms.messenger
+    this.#context = terms.messenger.context
+  }
+
+  /** @param lists number of lists that share the thread's budget */
+  *steps(lists: number): Steps<'agreed' | 'postponed' | 'idle'> {
+    const source = yield* this.#chooseSource(lists)
+    if (source === 'list') yield* this.#eraseListed()
+    else if (source !== undefined) yield* this.#eraseScanned(source)
+    if (this.#isPostponed) return 'postponed'
+    return this.#agreed === undefined ? 'idle' : 'agreed'
+  }
+
+  /**
+   * Due keys come from the partition's list, or from a scan of some buckets. Before a scan, the vnode has to begin a new list, which
+   * gets the writes meanwhile.
+   * @returns undefined if the vnode has not done that
+   */
+  *#chooseSource(lists: number): Steps<'list' | BucketChoice | undefined> {
+    const { partition } = this.#terms
+    let source: 'list' | BucketChoice | undefined
+    const begin = { kind: 'begin-expiries', byMs: this.#byMs, lists } as const
+    const onReply = (reply: EraserReply): void => {
+      if (reply.kind === 'expiries-begun') source = reply.buckets ?? 'list'
+    }
+    if (!needsScan(partition, this.#context)) source = 'list'
+    else this.#messenger.ask(ownVnode(partition, this.#context), replyTo => ({ ...begin, replyTo }), onReply)
+    yield* this.#messenger.endStep()
+    return source
+  }
+
+  /** Keys that cannot be erased stay listed, and the pass moves on. */
+  *#eraseListed(): Steps {
+    let last: ExpiringKey | undefined
+    while (this.#mayGoOn()) {
+      const due = this.#context.resources.shared.erasable.due(this.#terms.partition, this.#byMs, keysInFlightMax, last)
+      if (due.length === 0) return
+      if (this.#agreed === undefined) yield* this.#askAllHosts()
+      else {
+        yield* this.#erase(due, this.#agreed)
+        last = due.at(-1)
+      }
+    }
+  }
+
+  *#eraseScanned(buckets: BucketChoice): Steps {
+    const { partition } = this.#terms
+    let after: Key | undefined = systemKeysEnd
+    let due: ExpiringKey[] = []
+    while (after !== undefined) {
+      // The list stays incomplete, so the partition is scanned again.
+      if (!this.#mayGoOn()) return
+      const page: StorePage | undefined = yield* this.#messenger.scan({ partition, after, pairsMax: scannedMax, buckets })
+      if (page === undefined) continue
+      due = this.#sortOut(page)
+      after = page.next
+      yield* this.#messenger.endStep()
+      while (due.length > 0 && this.#mayGoOn()) {
+        if (this.#agreed === undefined) yield* this.#askAllHosts()
+        else yield* this.#erase(due.splice(0, keysInFlightMax), this.#agreed)
+      }
+    }
+    if (due.length > 0) this.#update({ checked: due })
+    this.#context.send(ownVnode(partition, this.#context), { kind: 'complete-expiries', updates: this.#updates })
+  }
+
+  /** Has the keys listed that expire later. @returns those that are due */
+  #sortOut({ pairs }: StorePage): ExpiringKey[] {
+    const { partition } = this.#terms
+    const byMs = this.#byMs
+    const due: ExpiringKey[] = []
+    const found: ExpiringKey[] = []
+    for (const { key, record } of pairs) {
+      if (outlineOf(record).expiresMs === 0) continue
+      const expiresMs = nextExpiryOf(decodeSiblings(record))
+      if (expiresMs <= byMs) due.push([key, partition, expiresMs])
+      else if (expiresMs !== Number.POSITIVE_INFINITY) found.push([key, partition, expiresMs])
+    }
+    if (found.length > 0) this.#update({ found })
+    return due
+  }
+
+  /** Asks every host for its time, and whether it keeps hints of the partition. */
+  *#askAllHosts(): Steps {
+    const { partition, ring } = this.#terms
+    const hosts = participantsOf(ring.view)
+    const answers: { wallMs: number; steadyMs: number; hints: boolean }[] = []
+    const onReply = (reply: EraserReply): void => {
+      if (reply.kind === 'floor-guarded' && reply.clock !== undefined) answers.push({ ...reply.clock, hints: reply.hints })
+    }
+    const question = { kind: 'ask-guard', epoch: epochOfAll(ring.view), partition } as const
+    for (const { name } of hosts) {
+      const agent = refTo<FloorAgentMessage>(addressOf(threadAddressOf(name, 'system'), floorAgentName))
+      this.#messenger.ask(agent, replyTo => ({ ...question, replyTo }), onReply)
+    }
+    yield* this.#messenger.endStep()
+    if (answers.length === hosts.length)
+      this.#agreed = { byMs: agreedTimeOf(answers) - graceMs, hasHints: answers.some(({ hints }) => hints) }
+    else if (this.#isSameRing()) this.#isPostponed = true
+  }
+
+  *#erase(batch: readonly ExpiringKey[], agreed: Agreement): Steps {
+    // A key that was renewed is listed once for each of its times.
+    for (const key of new Set(batch.map(([each]) => each))) eraseKey(key, agreed, this.#terms)
+    yield* this.#messenger.endStep()
+    this.#update({ checked: batch })
+  }
+
+  #update(keys: ExpiryUpdate): void {
+    this.#updates++
+    this.#context.send(ownVnode(this.#terms.partition, this.#context), { kind: 'update-expiries', ...keys })
+  }
+
+  get #byMs(): number {
+    return this.#agreed?.byMs ?? dueByMs(this.#context)
+  }
+
+  #mayGoOn(): boolean {
+    return !this.#isPostponed && this.#isSameRing()
+  }
+
+  #isSameRing(): boolean {
+    const ring = usableRing(this.#context)
+    return ring !== undefined && epochOfAll(ring.view) === epochOfAll(this.#terms.ring.view)
+  }
+}
+
+/** The ring, if all hosts are up, none is joining or leaving, and all of them know the tombstones of expired values. */
+export function usableRing({ resources }: EraserContext): RingNews | undefined {
+  const { news } = resources.shared.ring
+  if (news === undefined || !isStable(news.view)) return undefined
+  return wireOfAll(hostsOfAll(news.view)) >= wireOfErasure ? news : undefined
+}
+
+export function ownVnode(partition: number, { thread }: EraserContext): Ref<VnodeMessage> {
+  return refTo(addressOf(thread, vnodeNameOf(partition)))
+}
+
+export function hasWork(partition: number, context: EraserContext): boolean {
+  const { erasable } = context.resources.shared
+  return needsScan(partition, context) || erasable.due(partition, dueByMs(context), 1).length > 0
+}
+
+/** Values that expired by this time are due, if the other hosts' clocks agree. */
+function dueByMs(context: EraserContext): number {
+  return context.wallMs() - graceMs
+}
+
+/** Whether the partition may have expired values that its list lacks. */
+function needsScan(partition: number, context: EraserContext): boolean {
+  const list = context.resources.shared.erasable.listOf(partition)
+  if (list?.scannedMs === undefined) return true
+  return list.horizonMs <= dueByMs(context) && context.now() >= list.scannedMs + rescanMs
+}
