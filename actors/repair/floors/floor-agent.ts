@@ -1,12 +1,11 @@
 import { refTo, type Ref } from '../../../bus/bus.ts'
 import { fault } from '../../../model/fault.ts'
-import { limits } from '../../../model/limits.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { type BucketTable, keyClassesOf } from '../../ring/bucket-table.ts'
 import { EpochCheck } from './epoch-check.ts'
 import type { FloorAgentMessage, FloorAgentReply } from './floor-agent-protocol.ts'
-import { FloorRound, phases } from './floor-round.ts'
+import { FloorRound } from './floor-round.ts'
 import { bucketsOfClasses, classesHash, type KeyClasses } from '../../ring/key-classes.ts'
 import { followRing, type RenewRing } from '../../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../../ring/ring-news.ts'
@@ -54,15 +53,12 @@ interface AgentState {
   /** Partitions that wait for a round, in the order of their turns, with the classes that have tombstones. */
   readonly waiting: Map<number, readonly number[]>
   nextRound: number
+  nextCorrelation: number
   readonly check: EpochCheck
   readonly proved: Counter
 }
 
-const slots = limits.hostsMax
-/** Each phase has its own correlation ids, so that a late duplicate is not taken for a reply to another phase. */
-const correlations = slots * phases.length
 const wantedCorrelation = 1
-const firstRound = 2
 const roundsMax = 4
 const checkAgainMs = 500
 const phaseMs = 15_000
@@ -89,7 +85,8 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
       led: new Map(),
       rounds: new Map(),
       waiting: new Map(),
-      nextRound: firstRound,
+      nextRound: 1,
+      nextCorrelation: wantedCorrelation + 1,
       proved,
       check: new EpochCheck(context.resources.epochs)
     }
@@ -121,10 +118,11 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
   },
 
   undelivered(state, reason, context) {
-    const round = state.rounds.get(Math.floor(context.correlation / correlations))
-    if (round === undefined) return
+    const found = roundThatAsked(state, context)
+    if (found === undefined) return
+    const [id, round] = found
     round.abandon(`not reached (${reason})`)
-    settle(state, Math.floor(context.correlation / correlations), round, context)
+    settle(state, id, round, context)
   },
 
   summary: state => ({
@@ -215,7 +213,7 @@ function startRounds(state: AgentState, context: AgentContext): void {
     const led = state.led.get(partition)
     if (
       led === undefined ||
-      [...state.rounds.values()].some(round => round.partition === partition && round.checked === undefined)
+      [...state.rounds.values()].some(({ task }) => task.partition === partition && task.checked === undefined)
     )
       continue
     led.attempt = { classes: classes.slice(1), purged: 0, why: '' }
@@ -246,16 +244,10 @@ function startRound(
   checked?: readonly number[]
 ): void {
   const id = state.nextRound++
-  const round = new FloorRound(
-    partition,
-    n,
-    view,
-    classesOf(state, view),
-    (phase, slot) => context.replyRef(id * correlations + phases.indexOf(phase) * slots + slot),
-    checked
-  )
+  const task = { partition, n, view, classes: classesOf(state, view), checked }
+  const round = new FloorRound(task, () => context.replyRef(state.nextCorrelation++), context)
   state.rounds.set(id, round)
-  round.start(context)
+  round.start()
   watch(id, round, context)
 }
 
@@ -270,13 +262,16 @@ function late(state: AgentState, message: Extract<AgentMessage, { kind: 'late' }
   settle(state, message.round, round, context)
 }
 
+function roundThatAsked(state: AgentState, { correlation }: AgentContext): [id: number, FloorRound] | undefined {
+  return [...state.rounds].find(([, round]) => round.hasAsked(correlation))
+}
+
 function replied(state: AgentState, reply: VnodeReply, context: AgentContext): void {
-  const id = Math.floor(context.correlation / correlations)
-  const round = state.rounds.get(id)
-  if (round === undefined) return
+  const found = roundThatAsked(state, context)
+  if (found === undefined) return
+  const [id, round] = found
   const { phase } = round
-  if (Math.floor((context.correlation % correlations) / slots) !== phases.indexOf(phase)) return
-  round.replied(context.correlation % slots, reply, context)
+  round.replied(context.correlation, reply)
   if (round.end !== undefined) settle(state, id, round, context)
   else if (round.phase !== phase) watch(id, round, context)
 }
@@ -285,23 +280,23 @@ function settle(state: AgentState, id: number, round: FloorRound, context: Agent
   if (round.end === undefined) return
   state.rounds.delete(id)
   const { view } = state
-  const { partition } = round
+  const { partition, n, checked } = round.task
   const { why, purged } = round.end
-  if (round.checked !== undefined) {
-    if (why !== '') context.log.debug({ partition, n: round.n, why }, 'earlier epochs cannot be used again yet')
+  if (checked !== undefined) {
+    if (why !== '') context.log.debug({ partition, n, why }, 'earlier epochs cannot be used again yet')
     state.check.end(id, why === '')
     if (state.check.takeEarlyRetry()) context.after(checkAgainMs, { kind: 'check-again' })
     return startRounds(state, context)
   }
   if (why === '') state.proved.add()
-  else context.log.debug({ partition, n: round.n, why }, 'the tombstones of the partition cannot be purged yet')
+  else context.log.debug({ partition, n, why }, 'the tombstones of the partition cannot be purged yet')
   const led = state.led.get(partition)
   if (led?.attempt !== undefined) {
     const { attempt } = led
     attempt.purged += purged
     attempt.why ||= why
-    const n = attempt.classes.shift()
-    if (n !== undefined && view !== undefined && isStable(view)) return startRound(state, view, partition, n, context)
+    const next = attempt.classes.shift()
+    if (next !== undefined && view !== undefined && isStable(view)) return startRound(state, view, partition, next, context)
     const { pauseMsMax, roundMs } = context.resources.floors ?? floorDefaults
     led.attempt = undefined
     led.why = attempt.why

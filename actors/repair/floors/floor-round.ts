@@ -15,13 +15,23 @@ import { epochOfAll, ownersOfAll } from '../../ring/floor-owners.ts'
 import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import type { SystemResources } from '../../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import { HostRequests, type Steps } from '../steps.ts'
 import { workKeeperOf, type WorkReply } from '../work/work-protocol.ts'
 import type { TreeRoot } from '../../vnode/repair/merkle-protocol.ts'
 
-export const phases = ['before', 'guard', 'prepare', 'roots', 'snapshot', 'compare', 'raise', 'sweep', 'flush'] as const
-type Phase = (typeof phases)[number]
-type ReplyToOf = (phase: Phase, slot: number) => Ref<VnodeReply>
+type Phase = 'before' | 'guard' | 'prepare' | 'roots' | 'snapshot' | 'compare' | 'raise' | 'sweep' | 'flush'
+type Prepared = Extract<VnodeReply, { kind: 'floor-prepared' }>
 type RoundContext = Context<never, SystemResources>
+
+/** What a round is about, with the ring and the classes as they are when it starts. */
+export interface RoundTask {
+  readonly partition: number
+  readonly n: number
+  readonly view: RingView
+  readonly classes: KeyClasses
+  /** The vnode ids of a check; undefined in a round for a floor. */
+  readonly checked: readonly number[] | undefined
+}
 
 /** The outcome of a round. */
 export interface RoundEnd {
@@ -30,7 +40,15 @@ export interface RoundEnd {
   readonly purged: number
 }
 
+/** Shows that the owners are equal, except for writes in flight. */
+interface EqualOwners {
+  readonly roots: readonly TreeRoot[]
+  /** The ids of those writes, each followed by a counter: see `unsettledIn`. */
+  readonly unsettled: readonly number[]
+}
+
 const askMs = 10_000
+const sweepAskMs = 6 * askMs
 /** The log keeps its order, so a flushed write of a probe makes all earlier writes of its thread durable. */
 const flushedProbe = {
   kind: 'write',
@@ -67,48 +85,23 @@ const differ = 'the owners differ until an exchange or a write in flight complet
  * @see docs/decisions/0009-tombstones-by-floors.md
  */
 export class FloorRound {
-  readonly partition: number
-  readonly n: number
-  /** The vnode ids of a check; undefined in a round for a floor. */
-  readonly checked: readonly number[] | undefined
-  /** The id under which this host minted at the guard, and whether it still had no gaps at the flush. */
-  #ownId = 0
-  #hasNoGaps = false
-  readonly #view: RingView
-  readonly #classes: KeyClasses
+  readonly task: RoundTask
+  readonly #context: RoundContext
   readonly #owners: readonly HostView[]
-  readonly #replyToOf: ReplyToOf
+  readonly #requests: HostRequests
+  readonly #steps: Steps<RoundEnd>
   #phase: Phase = 'before'
-  /** The hosts that this phase asks, and their replies. */
-  #asked: readonly HostView[] = []
-  #replies: (VnodeReply | undefined)[] = []
-  #seenBefore: VersionVector[] = []
-  #minting: number[] = []
-  #tokens: string[] = []
-  #floors: VersionVector[] = []
-  #purges: Purges = []
-  /** Whether an owner's floor was proved for other buckets, and so may not cover all of this class. */
-  #hasOtherClasses = false
-  /** Keys whose writes may have been in flight during the snapshots. */
-  #changed: readonly Key[] = []
+  /** The context of the probe that a check writes. It lacks an id that has lost a write. */
+  #seenByProbe: VersionVector = []
   #end: RoundEnd | undefined
 
-  /** @param replyToOf returns the reference to which the host in `slot` replies */
-  constructor(
-    partition: number,
-    n: number,
-    view: RingView,
-    classes: KeyClasses,
-    replyToOf: ReplyToOf,
-    checked?: readonly number[]
-  ) {
-    this.checked = checked
-    this.partition = partition
-    this.n = n
-    this.#view = view
-    this.#classes = classes
-    this.#owners = ownersOfAll(view, partition, n)
-    this.#replyToOf = replyToOf
+  /** @param newReplyTo see `HostRequests` */
+  constructor(task: RoundTask, newReplyTo: () => Ref<VnodeReply>, context: RoundContext) {
+    this.task = task
+    this.#context = context
+    this.#owners = ownersOfAll(task.view, task.partition, task.n)
+    this.#requests = new HostRequests(newReplyTo)
+    this.#steps = task.checked === undefined ? this.#stepsOfFloor() : this.#stepsOfCheck(task.checked)
   }
 
   get end(): RoundEnd | undefined {
@@ -119,221 +112,195 @@ export class FloorRound {
     return this.#phase
   }
 
-  start(context: RoundContext): void {
-    if (this.checked === undefined) this.#enter('before', this.#owners, context)
-    else this.#enter('guard', hostsOfAll(this.#view), context)
+  start(): void {
+    this.#proceed()
   }
 
-  replied(slot: number, reply: VnodeReply, context: RoundContext): void {
-    const host = this.#asked[slot]
-    if (this.#end !== undefined || host === undefined || this.#replies[slot] !== undefined) return
-    if (reply.kind === 'failed') return this.#stop(`${host.name}: ${reply.fault.detail}`)
-    if (reply.kind === 'minted') {
-      this.#hasNoGaps = counterOf(reply.context.vector, this.#ownId) > 0
-      return
-    }
-    this.#replies[slot] = reply
-    for (let index = 0; index < this.#asked.length; index++) if (this.#replies[index] === undefined) return
-    this.#proceed(context)
+  hasAsked(correlation: number): boolean {
+    return this.#requests.has(correlation)
+  }
+
+  replied(correlation: number, reply: VnodeReply): void {
+    const request = this.#requests.awaited(correlation)
+    if (this.#end !== undefined || request === undefined) return
+    if (reply.kind === 'failed') return this.#fail(`${request.host}: ${reply.fault.detail}`)
+    if (reply.kind === 'minted') this.#seenByProbe = reply.context.vector
+    else request.reply = reply
+    this.#proceed()
   }
 
   /** Ends the round after a timeout, or because the ring has changed. */
   abandon(why: string): void {
-    const missing = this.#asked.filter((_, slot) => this.#replies[slot] === undefined).map(host => host.name)
-    this.#stop(missing.length === 0 ? why : `${why}: ${missing.join(', ')}`)
+    const { missing } = this.#requests
+    this.#fail(missing.length === 0 ? why : `${why}: ${missing.join(', ')}`)
   }
 
-  #stop(why: string): void {
-    this.#end ??= { why: `${this.#phase}: ${why}`, purged: 0 }
-  }
-
-  #enter(phase: Phase, hosts: readonly HostView[], context: RoundContext): void {
-    this.#phase = phase
-    this.#asked = hosts
-    this.#replies = new Array<VnodeReply | undefined>(hosts.length).fill(undefined)
-    for (const [slot, host] of hosts.entries()) this.#ask(slot, host, this.#replyToOf(phase, slot), context)
-  }
-
-  #ask(slot: number, host: HostView, replyTo: Ref<VnodeReply>, context: RoundContext): void {
-    const { partition, n } = this
-    if (this.#phase === 'guard') {
-      const agent = addressOf(threadAddressOf(host.name, 'system'), floorAgentName)
-      const to: Ref<FloorAgentMessage> = refTo(agent)
-      const purged = { n, classes: classesHash(this.#classes) }
-      return context.send(to, { kind: 'ask-guard', epoch: epochOfAll(this.#view), partition, purged, replyTo }, askMs)
-    }
-    const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(host, partition))
-    const classes = this.#classes
-    switch (this.#phase) {
-      case 'before':
-      case 'roots':
-        return context.send(to, { kind: 'roots', classes, replyTo }, askMs)
-      case 'prepare':
-        return context.send(to, { kind: 'prepare-floor', n, replyTo }, askMs)
-      case 'snapshot':
-        return context.send(to, { kind: 'snapshot', n, classes, replyTo }, askMs)
-      case 'compare':
-        return context.send(to, { kind: 'read-snapshot', n, keys: this.#changed, replyTo }, askMs)
-      case 'raise':
-        return context.send(
-          to,
-          { kind: 'raise-floor', n, classes, token: this.#tokens[slot]!, floor: this.#floors[0]!, purges: this.#purges, replyTo },
-          askMs
-        )
-      case 'sweep':
-        return context.send(to, { kind: 'sweep', n, replyTo }, askMs * 6)
-      case 'flush':
-        return context.send(to, { key: probeKeyOf('put', partition, this.#view.partitions), replyTo, ...flushedProbe }, askMs)
-    }
-  }
-
-  #proceed(context: RoundContext): void {
-    switch (this.#phase) {
-      case 'before': {
-        const roots = this.#roots()
-        if (roots === undefined) return
-        this.#seenBefore = roots.map(({ seen }) => seen)
-        return this.#enter('guard', hostsOfAll(this.#view), context)
-      }
-      case 'guard':
-        if (!this.#guarded(context)) return
-        return this.#enter(this.checked === undefined ? 'prepare' : 'roots', this.#owners, context)
-      case 'prepare':
-        for (const reply of this.#replies) {
-          if (reply?.kind !== 'floor-prepared') return this.#stop('unexpected reply')
-          this.#tokens.push(reply.token)
-          this.#floors.push(reply.floor)
-          this.#purges = joinPurges(this.#purges, purgesUnder(reply.floor, reply.purges))
-          this.#hasOtherClasses ||= reply.classes !== undefined && reply.classes !== classesHash(this.#classes)
-        }
-        return this.#enter('roots', this.#owners, context)
-      case 'roots': {
-        const roots = this.#roots()
-        if (roots === undefined) return
-        if (areEqual(roots)) return this.#agreed(roots, context)
-        const wire = wireOfAll(this.#owners)
-        return wire < wireOfErasure ? this.#stop(differ) : this.#enter('snapshot', this.#owners, context)
-      }
-      case 'snapshot':
-        this.#changed = [...new Set(this.#replies.flatMap(reply => (reply?.kind === 'changed' ? reply.keys : [])))]
-        return this.#enter('compare', this.#owners, context)
-      case 'compare':
-        return this.#compare(context)
-      case 'raise':
-        return this.#enter('sweep', this.#owners, context)
-      case 'flush':
-        if (!this.#hasNoGaps) return this.#stop('this host has lost a write meanwhile')
-        this.#end = { why: '', purged: 0 }
-        return
-      case 'sweep': {
-        let purged = 0
-        for (const reply of this.#replies) if (reply?.kind === 'swept') purged += reply.purged
-        this.#end = { why: '', purged }
-      }
-    }
-  }
-
-  /** The owners are equal, except for the writes in flight that `#minting` lists. */
-  #agreed(roots: readonly TreeRoot[], context: RoundContext): void {
-    const { checked } = this
-    if (checked === undefined) return this.#raise(roots, context)
-    if (this.#minting.some((id, at) => at % 2 === 0 && checked.includes(id))) return this.#stop(differ)
-    this.#enter(
-      'flush',
-      this.#view.hosts.filter(({ name }) => name === context.host),
-      context
+  *#stepsOfFloor(): Steps<RoundEnd> {
+    const before = yield* this.#readRoots('before')
+    const { minting } = yield* this.#guard()
+    const prepared = yield* this.#prepare()
+    const { roots, unsettled } = yield* this.#compareOwners()
+    const witnesses = prepared.map(
+      ({ floor }, at): FloorWitness => ({ floor, seen: roots[at]!.seen, seenBefore: before[at]!.seen })
     )
-  }
-
-  /** Raises the floor that the owners prove with these roots. */
-  #raise(roots: readonly TreeRoot[], context: RoundContext): void {
-    const witnesses = this.#floors.map(
-      (floor, slot): FloorWitness => ({ floor, seen: roots[slot]!.seen, seenBefore: this.#seenBefore[slot]! })
-    )
-    const floor = provenFloor(witnesses, this.#minting)
     assert(witnesses.length === this.#owners.length && areEqual(roots), 'a floor is proved by all owners, with equal roots')
-    assert(
-      this.#floors.every(kept => descends(floor, kept)),
-      'a new floor covers those of all owners'
-    )
-    const isKept = !this.#hasOtherClasses && this.#floors.every(kept => descends(kept, floor))
-    this.#floors = [floor]
-    this.#enter(isKept ? 'sweep' : 'raise', this.#owners, context)
+    yield* this.#raise(provenFloor(witnesses, [...minting, ...unsettled]), prepared)
+    return { why: '', purged: yield* this.#sweep() }
   }
 
-  /** Compares the snapshots without the changed keys. What is unsettled in those keys limits the floor. */
-  #compare(context: RoundContext): void {
-    const snapshots = this.#replies.filter(reply => reply?.kind === 'snapshot-read')
-    if (snapshots.length < this.#owners.length) return this.#stop('unexpected reply')
-    const roots = snapshots.map(({ root, records }) => rootWithout(root, this.#changed, records))
-    if (!areEqual(roots)) return this.#stopForRepair(context)
-    for (const at of this.#changed.keys())
-      this.#minting = this.#minting.concat(unsettledIn(snapshots.map(({ records }) => decodeSiblingsOrEmpty(records[at]!))))
-    this.#agreed(roots, context)
+  *#stepsOfCheck(checked: readonly number[]): Steps<RoundEnd> {
+    const { minting, ownId } = yield* this.#guard()
+    const { unsettled } = yield* this.#compareOwners()
+    if ([...minting, ...unsettled].some((id, at) => at % 2 === 0 && checked.includes(id))) return yield* this.#stop(differ)
+    yield* this.#flush()
+    if (counterOf(this.#seenByProbe, ownId) === 0) return yield* this.#stop('this host has lost a write meanwhile')
+    return { why: '', purged: 0 }
   }
 
-  /** A host in a crash loop may never live to its usual exchanges. Each of its checks would then find the same difference. */
-  #stopForRepair(context: RoundContext): void {
-    this.#stop(differ)
-    if (this.checked === undefined) return
-    for (const leader of this.#owners)
-      for (const { uid, dc, name } of this.#owners)
-        if (leader.uid < uid && leader.dc === dc) context.signal(workKeeperOf(leader.name), { kind: 'owners-differ', host: name })
-  }
-
-  #guarded(context: RoundContext): boolean {
-    for (const [slot, reply] of this.#replies.entries()) {
-      if (reply?.kind !== 'floor-guarded') {
-        this.#stop('unexpected reply')
-        return false
-      }
-      if (reply.restore === true) {
-        this.#stop(
-          `a restore is open on ${this.#asked[slot]?.name}: continue it with carillon restore DIR, or abandon it with --close`
-        )
-        return false
-      }
-      if (reply.hints) {
-        this.#stop(`${this.#asked[slot]?.name} has hints for the partition that are not delivered yet`)
-        return false
-      }
-      if (reply.hasStrays === true || (reply.records && this.#ownsNothing(this.#asked[slot]))) {
-        this.#stop(`${this.#asked[slot]?.name} still has records of the partition that it no longer owns`)
-        // A record that arrived late would otherwise stay until that host's next regular run.
-        const keeper = workKeeperOf(this.#asked[slot]!.name)
-        context.signal(keeper, { kind: 'run', kinds: ['clear'], replyTo: context.replyRef<WorkReply>(0) })
-        return false
-      }
-      this.#minting.push(...reply.ids)
-      if (this.#asked[slot]?.name === context.host) this.#ownId = reply.ids[0] ?? 0
-    }
-    return true
-  }
-
-  /** Whether the host owns no class of keys. It may then have records that no owner has. */
-  #ownsNothing(host: HostView | undefined): boolean {
-    const n = Math.max(...classesIn(this.#classes))
-    return !ownersOfAll(this.#view, this.partition, n).some(each => each.name === host?.name)
-  }
-
-  /** @returns undefined if the round has ended because an owner has no sound tree */
-  #roots(): TreeRoot[] | undefined {
-    const hash = classesHash(this.#classes)
+  *#readRoots(phase: 'before' | 'roots'): Steps<TreeRoot[]> {
+    const { n, classes } = this.task
+    const replies = yield* this.#ask(phase, this.#owners, replyTo => ({ kind: 'roots', classes, replyTo }))
+    const hash = classesHash(classes)
     const roots: TreeRoot[] = []
-    for (const [slot, reply] of this.#replies.entries()) {
-      const root = reply?.kind === 'roots' && reply.classes === hash ? reply.trees.find(tree => tree.n === this.n) : undefined
-      const name = this.#asked[slot]?.name
-      if (reply?.kind !== 'roots' || root === undefined) {
-        this.#stop(`${name} has no tree for these keys`)
-        return undefined
-      }
-      if (reply.corrupt > 0) {
-        this.#stop(`${name} has damaged records`)
-        return undefined
-      }
+    for (const [at, reply] of replies.entries()) {
+      const { name } = this.#owners[at]!
+      const root = reply.kind === 'roots' && reply.classes === hash ? reply.trees.find(tree => tree.n === n) : undefined
+      if (reply.kind !== 'roots' || root === undefined) return yield* this.#stop(`${name} has no tree for these keys`)
+      if (reply.corrupt > 0) return yield* this.#stop(`${name} has damaged records`)
       roots.push(root)
     }
     return roots
+  }
+
+  /** @returns the ids that mint, each followed by its counter, and the id of this host */
+  *#guard(): Steps<{ readonly minting: readonly number[]; readonly ownId: number }> {
+    const { partition, n, view, classes } = this.task
+    const context = this.#context
+    const hosts = hostsOfAll(view)
+    const purged = { n, classes: classesHash(classes) }
+    this.#phase = 'guard'
+    const replies = yield* this.#requests.askEach(hosts, ({ name }, replyTo) => {
+      const agent = refTo<FloorAgentMessage>(addressOf(threadAddressOf(name, 'system'), floorAgentName))
+      context.send(agent, { kind: 'ask-guard', epoch: epochOfAll(view), partition, purged, replyTo }, askMs)
+    })
+    const minting: number[] = []
+    let ownId = 0
+    for (const [at, reply] of replies.entries()) {
+      const { name } = hosts[at]!
+      if (reply.kind !== 'floor-guarded') return yield* this.#stop('unexpected reply')
+      if (reply.restore === true)
+        return yield* this.#stop(
+          `a restore is open on ${name}: continue it with carillon restore DIR, or abandon it with --close`
+        )
+      if (reply.hints) return yield* this.#stop(`${name} has hints for the partition that are not delivered yet`)
+      if (reply.hasStrays === true || (reply.records && this.#ownsNothing(name))) {
+        // A record that arrived late would otherwise stay until that host's next regular run.
+        context.signal(workKeeperOf(name), { kind: 'run', kinds: ['clear'], replyTo: context.replyRef<WorkReply>(0) })
+        return yield* this.#stop(`${name} still has records of the partition that it no longer owns`)
+      }
+      minting.push(...reply.ids)
+      if (name === context.host) ownId = reply.ids[0] ?? 0
+    }
+    return { minting, ownId }
+  }
+
+  /** Whether the host owns no class of keys. It may then have records that no owner has. */
+  #ownsNothing(host: string): boolean {
+    const { partition, view, classes } = this.task
+    return !ownersOfAll(view, partition, Math.max(...classesIn(classes))).some(({ name }) => name === host)
+  }
+
+  *#prepare(): Steps<readonly Prepared[]> {
+    const replies = yield* this.#ask('prepare', this.#owners, replyTo => ({ kind: 'prepare-floor', n: this.task.n, replyTo }))
+    return replies.every(reply => reply.kind === 'floor-prepared') ? replies : yield* this.#stop('unexpected reply')
+  }
+
+  *#compareOwners(): Steps<EqualOwners> {
+    const roots = yield* this.#readRoots('roots')
+    if (areEqual(roots)) return { roots, unsettled: [] }
+    if (wireOfAll(this.#owners) < wireOfErasure) return yield* this.#stop(differ)
+    return yield* this.#compareSnapshots()
+  }
+
+  /** Compares snapshots without the keys whose writes may have been in flight. What is unsettled in those keys limits the floor. */
+  *#compareSnapshots(): Steps<EqualOwners> {
+    const { n, classes, checked } = this.task
+    const changes = yield* this.#ask('snapshot', this.#owners, replyTo => ({ kind: 'snapshot', n, classes, replyTo }))
+    const keys = [...new Set(changes.flatMap(reply => (reply.kind === 'changed' ? reply.keys : [])))]
+    const snapshots = yield* this.#ask('compare', this.#owners, replyTo => ({ kind: 'read-snapshot', n, keys, replyTo }))
+    if (!snapshots.every(reply => reply.kind === 'snapshot-read')) return yield* this.#stop('unexpected reply')
+    const roots = snapshots.map(({ root, records }) => rootWithout(root, keys, records))
+    if (!areEqual(roots)) {
+      if (checked !== undefined) this.#askForExchanges()
+      return yield* this.#stop(differ)
+    }
+    const unsettled = keys.flatMap((_, at) => unsettledIn(snapshots.map(({ records }) => decodeSiblingsOrEmpty(records[at]!))))
+    return { roots, unsettled }
+  }
+
+  /** A host in a crash loop may never live to its usual exchanges. Each of its checks would then find the same difference. */
+  #askForExchanges(): void {
+    for (const leader of this.#owners)
+      for (const { uid, dc, name } of this.#owners)
+        if (leader.uid < uid && leader.dc === dc)
+          this.#context.signal(workKeeperOf(leader.name), { kind: 'owners-differ', host: name })
+  }
+
+  /** Has all owners keep the floor, unless they do already. */
+  *#raise(floor: VersionVector, prepared: readonly Prepared[]): Steps {
+    const { n, classes } = this.task
+    assert(
+      prepared.every(kept => descends(floor, kept.floor)),
+      'a new floor covers those of all owners'
+    )
+    // A floor that was proved for other buckets may not cover all of this class.
+    const hasOtherClasses = prepared.some(kept => kept.classes !== undefined && kept.classes !== classesHash(classes))
+    if (!hasOtherClasses && prepared.every(kept => descends(kept.floor, floor))) return
+    const purges = prepared.reduce<Purges>((all, kept) => joinPurges(all, purgesUnder(kept.floor, kept.purges)), [])
+    yield* this.#ask('raise', this.#owners, (replyTo, at) => {
+      const { token } = prepared[at]!
+      return { kind: 'raise-floor', n, classes, token, floor, purges, replyTo }
+    })
+  }
+
+  /** @returns the number of tombstones that the owners have purged */
+  *#sweep(): Steps<number> {
+    const replies = yield* this.#ask('sweep', this.#owners, replyTo => ({ kind: 'sweep', n: this.task.n, replyTo }), sweepAskMs)
+    return replies.reduce((sum, reply) => sum + (reply.kind === 'swept' ? reply.purged : 0), 0)
+  }
+
+  *#flush(): Steps {
+    const { partition, view } = this.task
+    const self = view.hosts.filter(({ name }) => name === this.#context.host)
+    yield* this.#ask('flush', self, replyTo => ({ key: probeKeyOf('put', partition, view.partitions), replyTo, ...flushedProbe }))
+  }
+
+  /** Enters a phase, and asks the partition's vnode on each host. */
+  *#ask(
+    phase: Phase,
+    hosts: readonly HostView[],
+    message: (replyTo: Ref<VnodeReply>, at: number) => VnodeMessage,
+    budgetMs = askMs
+  ): Steps<VnodeReply[]> {
+    this.#phase = phase
+    return yield* this.#requests.askEach(hosts, (host, replyTo, at) =>
+      this.#context.send(refTo<VnodeMessage>(vnodeAddressOf(host, this.task.partition)), message(replyTo, at), budgetMs)
+    )
+  }
+
+  #proceed(): void {
+    const step = this.#steps.next()
+    if (step.done === true) this.#end = step.value
+  }
+
+  /** Ends the round from within a step. No later step is taken. */
+  *#stop(why: string): Steps<never> {
+    this.#fail(why)
+    for (;;) yield
+  }
+
+  #fail(why: string): void {
+    this.#end ??= { why: `${this.#phase}: ${why}`, purged: 0 }
   }
 }
 

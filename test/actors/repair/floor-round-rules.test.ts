@@ -21,6 +21,8 @@ type Given = { readonly [P in Phase]?: Readonly<Record<string, object | 'silent'
   readonly checked?: readonly number[]
   /** Whether the leader has lost a write by the end of a check. */
   readonly hasGaps?: true
+  /** Whether each reply arrives again as a refusal. */
+  readonly repeats?: true
 }
 
 /** What a case leaves out must not happen. */
@@ -51,18 +53,20 @@ const usual: Readonly<Record<Phase, VnodeReply>> = {
 
 function outcomeOf(given: Given): Outcome {
   const view = ringOfHosts(['h1', 'h2', 'h3', 'h4'], 4)
-  const round = new FloorRound(0, 3, view, classes, (_, slot) => ({ correlation: slot }) as Ref<VnodeReply>, given.checked)
   const sent: { host: string; phase: Phase; message: VnodeMessage & { replyTo: Ref } }[] = []
   const send = (to: Ref, message: never): void => void sent.push({ host: hostOf(to.address), phase: round.phase, message })
   const context = { host: 'h1', send, signal() {}, replyRef() {} } as never
-  round.start(context)
+  const task = { partition: 0, n: 3, view, classes, checked: given.checked }
+  const round = new FloorRound(task, () => ({ correlation: sent.length }) as Ref<VnodeReply>, context)
+  round.start()
   for (const { host, phase, message } of sent) {
-    const reply = (each: VnodeReply): void => round.replied(message.replyTo.correlation, each, context)
+    const reply = (each: VnodeReply): void => round.replied(message.replyTo.correlation, each)
     const dot = [ownId, 2]
     const seen = given.hasGaps ? { vector: [], cloud: dot } : { vector: dot, cloud: [] }
     if (message.kind === 'write') reply({ kind: 'minted', siblings: recordOf(ownId, 2), context: seen })
     const change = given[phase]?.[host]
     if (change !== 'silent') reply({ ...usual[phase], ...change })
+    if (given.repeats) reply(failed)
   }
   const raise = sent.map(({ message }) => message).find(message => message.kind === 'raise-floor')
   return {
@@ -78,11 +82,12 @@ function table(subject: string, cases: Readonly<Record<string, readonly [Given, 
 }
 
 const purgesTo = (counter: number): Outcome => ({ raised: [id, counter], sweeps: true })
-const failed = { kind: 'failed', fault: fault('unavailable', 'refused') }
+const failed = { kind: 'failed', fault: fault('unavailable', 'refused') } as const
 const tree = (change: Partial<TreeRoot>) => ({ trees: [{ ...root, ...change }] })
 
 table('guard', {
   'no obstacle → a floor over all that the owners have seen': [{}, purgesTo(9)],
+  'each request gets a second reply → only the first counts': [{ repeats: true }, purgesTo(9)],
   'an owner has hints → no floor': [{ guard: { h2: { hints: true } } }, { stopsIn: 'guard' }],
   'another host has hints → no floor': [{ guard: { h4: { hints: true } } }, { stopsIn: 'guard' }],
   'a restore is open → no floor': [{ guard: { h2: { restore: true } } }, { stopsIn: 'guard' }],
