@@ -1,18 +1,19 @@
-import { refTo, addressOf, type Ref, type UndeliveredReason } from '../../../bus/bus.ts'
+import { refTo, addressOf, type Ref } from '../../../bus/bus.ts'
 import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import { hintsEnd, hintsStart, keyOfHint, targetOfHint } from '../../../model/repair/hint.ts'
-import { bucketOf, type Key } from '../../../model/key.ts'
+import { bucketOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
-import { emptySiblings, keptBy, merge, type Siblings } from '../../../model/versions/siblings.ts'
+import { emptySiblings, keptBy, merge } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
 import { type BucketTable, defaultsIn, propertiesOf } from '../../ring/bucket-table.ts'
 import type { RepairWanted } from './record-repairer-protocol.ts'
 import { ringLeaseMs, subscribeToRing } from '../../membership/ring-keeper-protocol.ts'
 import { isOutdated, type RingNews } from '../../ring/ring-news.ts'
-import { isReachable, ownersOf, type RingView, vnodeAddressOf, vnodeNameOf } from '../../ring/ring-view.ts'
+import { type HostView, isReachable, ownersOf, type RingView, vnodeAddressOf, vnodeNameOf } from '../../ring/ring-view.ts'
 import type { StoreResources } from '../../vnode/shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import { HostRequests, type Steps } from '../steps.ts'
 
 type RepairerMessage =
   | RepairWanted
@@ -25,14 +26,10 @@ type RepairerContext = Context<RepairerMessage, StoreResources>
 /** The repair of one key. */
 interface Attempt {
   readonly id: number
-  readonly partition: number
-  readonly key: Key
-  readonly properties: BucketProperties
-  /** Slots of the owners that have not replied. */
-  readonly missing: Set<number>
-  known: Siblings
-  /** Whether all owners have replied and the vnode has been told to repair the record. */
-  isMending: boolean
+  /** Its name in `wanted`. */
+  readonly name: string
+  readonly requests: HostRequests
+  readonly steps: Steps
 }
 
 interface RepairerState {
@@ -40,6 +37,7 @@ interface RepairerState {
   table: BucketTable
   isSubscribed: boolean
   nextAttempt: number
+  nextCorrelation: number
   /** Keys to repair, by partition and key, in order of arrival. */
   readonly wanted: Map<string, RepairWanted>
   readonly attempts: Map<number, Attempt>
@@ -47,8 +45,7 @@ interface RepairerState {
 
 const attemptsMax = 8
 const attemptMs = 5_000
-const slots = 64
-const writeSlot = slots - 1
+const nothing = new Uint8Array(0)
 
 /**
  * Repairs damaged records. It asks all other owners for the key, merges their replies, and sends the result to the vnode. There
@@ -61,7 +58,15 @@ export const recordRepairer: Behaviour<RepairerState, RepairerMessage, undefined
   kind: 'record-repairer',
 
   start() {
-    return { view: undefined, table: {}, isSubscribed: false, nextAttempt: 1, wanted: new Map(), attempts: new Map() }
+    return {
+      view: undefined,
+      table: {},
+      isSubscribed: false,
+      nextAttempt: 1,
+      nextCorrelation: 1,
+      wanted: new Map(),
+      attempts: new Map()
+    }
   },
 
   receive(state, message, context) {
@@ -76,17 +81,13 @@ export const recordRepairer: Behaviour<RepairerState, RepairerMessage, undefined
       case 'renew':
         return subscribe(state, context)
       case 'over':
-        state.attempts.delete(message.attempt)
-        return proceed(state, context)
+        return end(state, message.attempt, context)
       default:
         return replied(state, message, context)
     }
   },
 
-  undelivered(state, _reason: UndeliveredReason, context) {
-    const id = Math.floor(context.correlation / slots)
-    if (id > 0 && state.attempts.delete(id)) proceed(state, context)
-  },
+  undelivered: (state, _reason, context) => replied(state, undefined, context),
 
   summary: state => ({ wanted: state.wanted.size, attempts: state.attempts.size })
 }
@@ -113,70 +114,72 @@ function subscribe(state: RepairerState, context: RepairerContext): void {
 function proceed(state: RepairerState, context: RepairerContext): void {
   const { view } = state
   if (view === undefined) return
-  const open = new Set([...state.attempts.values()].map(attempt => `${attempt.partition}/${attempt.key}`))
+  const open = new Set([...state.attempts.values()].map(({ name }) => name))
   for (const [name, wanted] of state.wanted) {
     if (state.attempts.size >= attemptsMax) return
     if (open.has(name)) continue
     state.wanted.delete(name)
-    begin(state, view, wanted, context)
+    begin(state, view, name, wanted, context)
   }
 }
 
-function begin(state: RepairerState, view: RingView, { partition, key }: RepairWanted, context: RepairerContext): void {
+function begin(state: RepairerState, view: RingView, name: string, wanted: RepairWanted, context: RepairerContext): void {
+  const requests = new HostRequests(() => context.replyRef(state.nextCorrelation++))
+  const steps = stepsOfRepair(wanted, view, state.table, requests, context)
+  if (steps.next().done === true) return
+  const id = state.nextAttempt++
+  state.attempts.set(id, { id, name, requests, steps })
+  context.after(attemptMs, { kind: 'over', attempt: id })
+}
+
+function* stepsOfRepair(
+  { partition, key }: RepairWanted,
+  view: RingView,
+  table: BucketTable,
+  requests: HostRequests,
+  context: RepairerContext
+): Steps {
   const isHint = key > hintsStart && key < hintsEnd
   const about = isHint ? keyOfHint(key) : key
-  const properties = propertiesOf(state.table, bucketOf(about), defaultsIn(view.replicas, context.resources.settings.defaults))
+  const properties = propertiesOf(table, bucketOf(about), defaultsIn(view.replicas, context.resources.settings.defaults))
   const owners = ownersOf(view, partition, properties.n)
   const target = isHint ? targetOfHint(key) : undefined
   const others = owners.filter(host => host.name !== context.host && host.uid !== target)
   // Try again later if an owner is away: it may be the only one that knows the key. A ring without owners is not ready yet.
   if (owners.length === 0 || !others.every(isReachable)) return
-  const id = state.nextAttempt++
-  const missing = new Set(others.keys())
-  const isAlone = others.length === 0
-  const attempt = { id, partition, key, properties, missing, known: emptySiblings, isMending: isAlone }
-  state.attempts.set(id, attempt)
-  for (const [slot, host] of others.entries()) {
-    const replyTo = context.replyRef<VnodeReply>(id * slots + slot)
-    const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(host, partition))
-    context.send(to, { kind: 'read', key: about, replyTo }, attemptMs)
-  }
-  context.after(attemptMs, { kind: 'over', attempt: id })
-  // There is no other copy. Dropping the record makes the key writable again, and joining hosts need not wait for a record that
-  // cannot be copied.
-  if (isAlone) writeRepaired(attempt, context)
-}
-
-function replied(state: RepairerState, reply: VnodeReply, context: RepairerContext): void {
-  const attempt = state.attempts.get(Math.floor(context.correlation / slots))
-  if (attempt === undefined) return
-  const slot = context.correlation % slots
-  if (slot === writeSlot) {
-    state.attempts.delete(attempt.id)
-    return proceed(state, context)
-  }
-  if (reply.kind !== 'record') {
-    // The record is damaged there too, or the host is overloaded: the vnode reports the key again later.
-    state.attempts.delete(attempt.id)
-    return proceed(state, context)
-  }
-  if (!attempt.missing.delete(slot) || attempt.isMending) return
-  if (reply.siblings.length > 0) attempt.known = merge(attempt.known, decodeSiblings(reply.siblings))
-  if (attempt.missing.size > 0) return
-  attempt.isMending = true
-  writeRepaired(attempt, context)
-}
-
-function writeRepaired(attempt: Attempt, context: RepairerContext): void {
-  const { id, key, partition, known, properties } = attempt
-  const resolved = keptBy(properties.resolver, known)
-  const vnode: Ref<VnodeMessage> = refTo(addressOf(context.thread, vnodeNameOf(partition)))
-  const siblings = known === emptySiblings ? nothing : encodeSiblings(resolved)
-  context.send(
-    vnode,
-    { kind: 'repair-record', key, siblings, replyTo: context.replyRef<VnodeReply>(id * slots + writeSlot) },
-    attemptMs
+  const read = (host: HostView, replyTo: Ref<VnodeReply>): void =>
+    context.send(refTo<VnodeMessage>(vnodeAddressOf(host, partition)), { kind: 'read', key: about, replyTo }, attemptMs)
+  // If there is no other copy, the record is dropped. That makes the key writable again, and joining hosts need not wait for a
+  // record that cannot be copied.
+  const replies = others.length === 0 ? [] : yield* requests.askEach(others, read)
+  const siblings = mergedRecordOf(replies, properties)
+  const vnode = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
+  yield* requests.askEach([{ name: context.host }], (_, replyTo) =>
+    context.send(vnode, { kind: 'repair-record', key, siblings, replyTo }, attemptMs)
   )
 }
 
-const nothing = new Uint8Array(0)
+function mergedRecordOf(replies: readonly VnodeReply[], { resolver }: BucketProperties): Uint8Array {
+  let known = emptySiblings
+  for (const reply of replies)
+    if (reply.kind === 'record' && reply.siblings.length > 0) known = merge(known, decodeSiblings(reply.siblings))
+  return known === emptySiblings ? nothing : encodeSiblings(keptBy(resolver, known))
+}
+
+/** @param reply undefined if the request was not delivered */
+function replied(state: RepairerState, reply: VnodeReply | undefined, context: RepairerContext): void {
+  const attempt = [...state.attempts.values()].find(({ requests }) => requests.has(context.correlation))
+  if (attempt === undefined) return
+  // Either the vnode has answered the repair, or another owner cannot read the record. If the key is still damaged, the vnode
+  // reports it again later.
+  if (reply?.kind !== 'record') return end(state, attempt.id, context)
+  const request = attempt.requests.awaited(context.correlation)
+  if (request === undefined) return
+  request.reply = reply
+  attempt.steps.next()
+}
+
+function end(state: RepairerState, attempt: number, context: RepairerContext): void {
+  state.attempts.delete(attempt)
+  proceed(state, context)
+}
