@@ -2,6 +2,7 @@ import { threadAddressOf } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { bucketFault, bucketOf, type Key, keyFault, keyLengthOf, partitionOf, positionOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isInternalKey, isProbeKey } from '../../model/probe-key.ts'
 import { isDeflated } from '../../model/versions/value-coding.ts'
@@ -141,28 +142,32 @@ function placeOf(state: CoordinatorState, request: StoreRequest, route: Route, c
   const isConsistent = properties.type === 'consistent'
   const isDecidedByFirst = (isConsistent || isConditional(request)) && request.hops < hopsMax
   const self = set.replicas[set.selfSlot]
-  const passesWrite = self !== undefined && isBackedUp(self.host) && request.kind !== 'get' && request.hops < hopsMax
+  const passesWrite =
+    self !== undefined && isSpared(self.host, request, route) && request.kind !== 'get' && request.hops < hopsMax
   if (self?.isPresent === true && !isDecidedByFirst && !passesWrite) return self
-  const owner = firstOwnerOf(state, route, context)
+  const owner = firstOwnerOf(state, request, route, context)
   if (owner !== undefined || isConsistent || request.options.sloppy === false || !set.mayFallBack) return owner
   return (isDecidedByFirst ? undefined : set.fallbacks.find(replica => replica.isSelf)) ?? set.fallbacks[0]
 }
 
-/** Whether the host's store may refuse a new version, so that other owners should mint it. */
-function isBackedUp({ isBypassed, degraded }: HostView): boolean {
-  return isBypassed === true && degraded?.isFull === true
+/**
+ * Whether other owners should coordinate in place of a degraded host. Votes wait for its disk, and a counter's total that it
+ * continued would outlast a clear, which leaves it out. Other writes stay while it has room, since each change of their first
+ * owner can let two conditions succeed.
+ */
+function isSpared({ isBypassed, degraded }: HostView, request: StoreRequest, { properties: { type } }: Route): boolean {
+  if (isBypassed !== true) return false
+  return type === 'consistent' || degraded?.isFull === true || (isMergeable(type) && !isConditional(request))
 }
 
-/**
- * The first owner that can be reached, as far as the ring and the bus know. Hosts that start or stop come last. So does a degraded
- * host for votes, which wait for its disk. Plain writes do not, and each change of their first owner can let two conditions
- * succeed, so they stay while it has room.
- */
+/** The first owner that can be reached, as far as the ring and the bus know. Hosts that start, stop or are spared come last. */
 function firstOwnerOf(
   state: CoordinatorState,
-  { set, partition, properties }: Route,
+  request: StoreRequest,
+  route: Route,
   context: CoordinatorContext
 ): Replica | undefined {
+  const { set, partition } = route
   let aside: Replica | undefined
   let silent: Replica | undefined
   for (const replica of set.replicas) {
@@ -171,7 +176,7 @@ function firstOwnerOf(
     const maybeSilent = !isSelf && state.silent.isAny
     if (maybeSilent && state.silent.has(threadAddressOf(host.name, dataThreadOf(host, partition)), context.now()))
       silent ??= replica
-    else if (properties.type === 'consistent' ? host.isAside === true : startsOrStops(host) || isBackedUp(host)) aside ??= replica
+    else if (startsOrStops(host) || isSpared(host, request, route)) aside ??= replica
     else return replica
   }
   return aside ?? silent
@@ -179,13 +184,13 @@ function firstOwnerOf(
 
 /** Whether this host is the first reachable owner of the key, or has to act as if it were. */
 export function isLedHere(state: CoordinatorState, request: StoreRequest, route: Route, context: CoordinatorContext): boolean {
-  return request.hops >= hopsMax || (firstOwnerOf(state, route, context)?.isSelf ?? true)
+  return request.hops >= hopsMax || (firstOwnerOf(state, request, route, context)?.isSelf ?? true)
 }
 
 /** Forwards a write for which `isLedHere` is false. */
 export function passToFirst(routed: RoutedRequest, state: CoordinatorState, context: CoordinatorContext): void {
   const { request, route, deadlineMs } = routed
-  const first = firstOwnerOf(state, route, context)
+  const first = firstOwnerOf(state, request, route, context)
   const why =
     first === undefined
       ? fault('unavailable', 'no owner of the key can be reached: try again', { outcome: 'refused' })

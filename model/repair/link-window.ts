@@ -22,6 +22,10 @@ const recentTripsMax = 8
 const recentMs = 1_000
 /** A longer delay counts at once, since such a queue would soon make gossip time out. */
 const pauseMsMax = 400
+/** The round trip that urgent messages may cause. Lower: a burst of them needs more round trips. Higher: gossip times out. */
+const urgentTripMs = 1_000
+/** Limit on their growth in one round trip, since other senders may grow at the same time. */
+const urgentFactorMax = 3
 
 /**
  * How many bytes one sender may have in flight on a link that it shares with an unknown number of others. The window follows the
@@ -31,6 +35,8 @@ const pauseMsMax = 400
 export class LinkWindow {
   #bytes = firstWindowBytes
   #tripMs = 0
+  /** What the link carries within `urgentTripMs` at least, by the latest reply. */
+  #provenBytes = 0
   #period = Number.NEGATIVE_INFINITY
   #shortestMs = emptyTripMsMax
   #shortestBeforeMs = emptyTripMsMax
@@ -39,6 +45,11 @@ export class LinkWindow {
 
   get bytes(): number {
     return this.#bytes
+  }
+
+  /** The window for messages that clients wait for. The other one grows too slowly over a distance to take a burst in time. */
+  get urgentBytes(): number {
+    return Math.max(firstWindowBytes, this.#bytes, Math.min(windowBytesMax, this.#provenBytes))
   }
 
   /** The latest round trip; 0 before the first. */
@@ -66,7 +77,10 @@ export class LinkWindow {
   /** @param flightBytes including this message */
   sent(bytes: number, flightBytes: number, nowMs: number, wallMs: number): Departure {
     // Others may have taken the link while this sender was idle.
-    if (Math.floor(wallMs / periodMs) > this.#period + 2) this.#bytes = Math.min(this.#bytes, firstWindowBytes)
+    if (Math.floor(wallMs / periodMs) > this.#period + 2) {
+      this.#bytes = Math.min(this.#bytes, firstWindowBytes)
+      this.#provenBytes = 0
+    }
     const trips = bytes / this.allowedAt(wallMs)
     if (trips > 1) this.#restsUntilMs = nowMs + Math.min(restMsMax, trips * this.#tripMs)
     return { bytes, sentMs: nowMs, windowBytes: this.#bytes, flightBytes }
@@ -80,6 +94,7 @@ export class LinkWindow {
     this.#measure(Math.max(1, tripMs), wallMs)
     const targetMs = this.#emptyTripMs + queueMs + busyMs
     const factor = Math.min(2, targetMs / this.#tripMs)
+    this.#provenBytes = flightBytes * Math.min(urgentFactorMax, urgentTripMs / this.#tripMs)
     // Only the part of a window that was used has been tested.
     if (factor >= 1) this.#bytes = Math.max(this.#bytes, scaled(Math.min(flightBytes, windowBytes), factor))
     else {
@@ -92,6 +107,7 @@ export class LinkWindow {
   /** A message timed out, or its receiver is overloaded. Messages that were sent together halve the window once. */
   missed({ windowBytes }: Departure): void {
     this.#bytes = Math.max(windowBytesMin, Math.min(this.#bytes, windowBytes / 2))
+    this.#provenBytes = 0
   }
 
   #measure(tripMs: number, wallMs: number): void {

@@ -14,6 +14,7 @@ import type { SimulatedCluster } from '../../simulation/cluster/simulated-cluste
 import { MemoryStore } from '../../storage/simulated/memory-store.ts'
 import { fits } from '../patterns.ts'
 import { areEqual } from './exchange-cluster.ts'
+import { JobRig } from './operated-jobs-rig.ts'
 import { servingCluster, type SimulatedClient } from './serving-cluster.ts'
 
 const partitions = 8
@@ -215,4 +216,44 @@ t.test('I34: orders that miss the prefix, or reach beyond it → the simulator r
     })
     fits(t, violations[0], { invariant: 'I34', text: report })
   }
+})
+
+for (const properties of [{ n: 1 }, { w: 1 }])
+  t.test(
+    `clear: a degraded host may have the only copy at ${JSON.stringify(properties)} → it takes part, unless its disk hangs`,
+    async t => {
+      const rig = await new JobRig(8).setUp(properties)
+      const orders = rig.store.bucket('orders')
+      const keys = Array.from({ length: 24 }, (_, at) => `k${at}`)
+      const degrade = async (slowMs: number): Promise<void> => {
+        rig.cluster.machine('h3').disk.slowMs = slowMs
+        for (let turn = 0; turn < 30; turn++, rig.wait(200)) await rig.during(rig.store.bucket('load').set('k', turn))
+        t.ok((await rig.describe('h1')).view.hosts[2]!.isBypassed)
+      }
+      rig.wait(20_000)
+      await rig.during(Promise.all(keys.map(key => orders.set(key, 1))))
+      await degrade(500)
+      t.same(await rig.during(orders.clear()), { deleted: keys.length })
+      t.same((await rig.during(Promise.all(keys.map(key => orders.get(key, { consistency: 'all' }))))).filter(Boolean), [])
+      await degrade(Number.POSITIVE_INFINITY)
+      await t.rejects(rig.during(orders.clear()), /whose disk hangs \(h3\): try again/)
+    }
+  )
+
+t.test('I34: a clear leaves a bypassed host out, and an increment still arrives there → the old total is gone', async t => {
+  const { cluster, client } = servingCluster({ seed: 9, hosts: 3, threads: 1, partitions })
+  const [key, terms] = [keyOfText('counts', 'a:busy'), { contentType: mutationType }]
+  client.setBucket('counts', { type: 'counter' })
+  client.put('h3', key, '{"increment":7000}', undefined, all, terms)
+  cluster.machine('h3').disk.slowMs = Number.POSITIVE_INFINITY
+  client.put('h1', keyOfText('load', 'k'), 'v')
+  wait(cluster, 5_000)
+  // A total that h3 continued would reach the others only after their last pass.
+  for (const to of ['h1', 'h2']) cluster.network.setLinkWeather('h3', to, { delayMinMs: 150, delayMaxMs: 150 })
+  const replies = client.startPut('h3', key, '{"increment":1}', 0, terms)
+  wait(cluster, 170)
+  t.type(clear(cluster, 'counts'), 'number')
+  wait(cluster, 1_000)
+  t.equal(replies[0]?.kind, 'written')
+  t.notMatch(shown(client, key), /\d{4}/)
 })

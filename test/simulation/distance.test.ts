@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import { healthOf } from '../../console/model/attention.ts'
 import { keyOfText } from '../../model/key.ts'
@@ -124,4 +125,10 @@ t.test('a key is always written again before its last write is confirmed → the
     rig.wait(200)
   }
   t.same(await rig.reasons(), [])
+})
+
+t.test('a burst of writes at each_quorum finds a wide link idle, at 300 ms → all succeed in time', async t => {
+  const rig = await new DistantRig(1, 300).setUp({ ttl: 900 })
+  const write = (at: number) => rig.store.bucket('b').set(`k${at}`, randomBytes(8_000), { consistency: 'each_quorum' })
+  await t.resolves(rig.during(Promise.all(Array.from({ length: 120 }, (_, at) => write(at)))))
 })

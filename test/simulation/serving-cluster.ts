@@ -76,8 +76,18 @@ export class SimulatedClient {
   }
 
   /** Sends a put without waiting for its reply. @returns the list that receives the reply */
-  startPut(host: string, key: Key, value: string | Uint8Array, ttlSeconds = 0): readonly Message[] {
-    const message = (replyTo: Ref<any>): PutRequest => ({ ...plainPut({ key, value: Buffer.from(value), replyTo }), ttlSeconds })
+  startPut(
+    host: string,
+    key: Key,
+    value: string | Uint8Array,
+    ttlSeconds = 0,
+    terms: Partial<PutRequest> = {}
+  ): readonly Message[] {
+    const message = (replyTo: Ref<any>): PutRequest => ({
+      ...plainPut({ key, value: Buffer.from(value), replyTo }),
+      ttlSeconds,
+      ...terms
+    })
     const request: PendingRequest = { to: this.#coordinatorOf(host, key), message, replies: [] }
     this.#outbox.requests.push(request)
     return request.replies

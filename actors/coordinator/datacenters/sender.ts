@@ -245,7 +245,7 @@ export class Sender {
     let taken = 0
     for (const { record, watcher } of this.#awaited) {
       if (watcher.deadlineMs <= nowMs) this.#notes.release(record)
-      else if (this.#flying.awaited >= Math.max(this.window.bytes, firstWindowBytes)) break
+      else if (this.#flying.awaited >= this.window.urgentBytes) break
       else this.#send('awaited', [record], watcher, context)
       taken++
     }

@@ -7,7 +7,7 @@ import type { RingKeeperReply } from '../../membership/ring-keeper-protocol.ts'
 import { propertiesOf, type ServedProperties, versionOf } from '../../ring/bucket-table.ts'
 import { epochOfAll } from '../../ring/floor-owners.ts'
 import { awayOf } from '../../ring/participants.ts'
-import { type HostView, hostsOfAll, storesPromptly, type RingView } from '../../ring/ring-view.ts'
+import { type HostView, hostsOfAll, isReachableDirectly, storesPromptly, type RingView } from '../../ring/ring-view.ts'
 import { clearerName, type ClearOrder, clearPasses, type ClearReply } from './clearer-protocol.ts'
 import { homelessFault } from '../../ring/handover.ts'
 
@@ -76,7 +76,7 @@ export function clearStep(
   const { type = 'plain', n, home } = properties
   const version = versionOf(table, bucketOf(keys))
   const rings = [view, ...(view.others ?? [])].filter(({ hosts }) => home === undefined || hosts[0]?.dc === home)
-  const away = rings.flatMap(({ hosts }) => hosts).flatMap(host => (storesPromptly(host) ? [] : host.uid))
+  const away = rings.flatMap(ring => leftOutOf(ring, properties))
   const terms = `${epochOfAll(view)} ${type} ${n} ${version}`
   const holds = terms === before.terms && away.every(uid => before.away.includes(uid))
   const needsAll = before.needsAll || (isDrop && type === 'consistent')
@@ -90,12 +90,18 @@ export function clearStep(
   // If this step is late and the name is in use again, the terms have changed.
   if (progress.pass >= clearPasses.length)
     return { removesProperties: true, orders: [], after: () => ({ ...progress, pass: 0, terms: '', version: 0 }) }
-  const order = { keys, type, version, epoch: epochOfAll(view), isShortOfHosts: progress.away.length > 0 }
-  return stepOfPass(
-    progress,
-    order,
-    rings.flatMap(({ hosts }) => hosts)
-  )
+  const hosts = rings.flatMap(ring => ring.hosts)
+  const slowHosts = hosts.flatMap(({ uid, isBypassed }) => (isBypassed === true && !progress.away.includes(uid) ? uid : []))
+  const order = { keys, type, version, epoch: epochOfAll(view), isShortOfHosts: progress.away.length > 0, slowHosts }
+  return stepOfPass(progress, order, hosts)
+}
+
+/** Uids of the hosts that take no part. One whose disk is only slow does take part if it may have the only copy of a key. */
+function leftOutOf(ring: Pick<RingView, 'hosts' | 'owners'>, properties: ServedProperties): number[] {
+  const late = ring.hosts.filter(host => !storesPromptly(host))
+  const uids = late.map(({ uid }) => uid)
+  if (shortage(ring, uids, properties) === undefined) return uids
+  return late.flatMap(host => (isReachableDirectly(host) && host.degraded?.cause === 'disk_slow' ? [] : host.uid))
 }
 
 function stepOfPass(
@@ -162,9 +168,12 @@ function shortage(
 ): Fault | undefined {
   if (away.length === 0) return undefined
   const owning = [...new Set(owners.flat())].map(index => hosts[index]!)
-  const missing = owning.filter(({ uid }) => away.includes(uid)).map(({ name }) => name)
+  const missing = owning.filter(({ uid }) => away.includes(uid))
   const copies = Math.min(...[properties, ...smaller].map(({ n, w }) => Math.min(w || n, quorumOf(Math.min(n, owning.length)))))
   if (missing.length === 0 || missing.length < copies) return undefined
-  const detail = `some keys may be stored only on hosts that are away (${missing.join(', ')}): start or remove them, and try again`
+  const names = missing.map(({ name }) => name).join(', ')
+  const detail = missing.some(isReachableDirectly)
+    ? `some keys may be stored only on hosts that are away or whose disk hangs (${names}): try again when they have recovered`
+    : `some keys may be stored only on hosts that are away (${names}): start or remove them, and try again`
   return fault('quorum_unavailable', detail, { needed: owning.length - copies + 1, answered: owning.length - missing.length })
 }

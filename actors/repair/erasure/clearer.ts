@@ -316,8 +316,10 @@ function outcomeOf({ list }: Asked, reply: Reply | undefined, context: ClearerCo
 
 type Terms = Pick<Job, 'order' | 'view' | 'properties'>
 
-function reachableOwners({ view, properties }: Terms, partition: number, self: string): readonly HostView[] {
-  return ownersOf(view, partition, properties.n).filter(host => host.name === self || storesPromptly(host))
+function reachableOwners({ order, view, properties }: Terms, partition: number, self: string): readonly HostView[] {
+  return ownersOf(view, partition, properties.n).filter(
+    host => host.name === self || storesPromptly(host) || order.slowHosts?.includes(host.uid) === true
+  )
 }
 
 /** The other owners, if a `TombstoneList` can do all that a coordinator would. */
