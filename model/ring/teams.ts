@@ -1,4 +1,4 @@
-import { isGone, type Member } from '../membership/membership.ts'
+import { type Member, ringMembers } from '../membership/membership.ts'
 import type { PlacementHost } from './fair-share.ts'
 import { firstFreeRows, freeSeat, markOfSeat, rowsFor, rowsOfSeat, type SeatMark, type SeatRows, seatOf } from './seat.ts'
 
@@ -42,9 +42,7 @@ export function rowsUnder(mark: SeatMark, seat: number): SeatRows {
  */
 export function seated<M extends Member>(members: readonly Member[], newcomers: readonly M[], rules: SeatingRules): M[] {
   const hasTeams = rules.placement === 'teams'
-  const owners = members.filter(
-    ({ dc, state, standing }) => dc === newcomers[0]?.dc && !isGone(state) && (standing === 'up' || standing === 'leaving')
-  )
+  const owners = ringMembers(members.filter(({ dc }) => dc === newcomers[0]?.dc))
   const earlier = [...(hasTeams ? owners : members)]
   return newcomers.map(newcomer => {
     const mark = hasTeams ? markFor(newcomer.zone, owners, newcomers, rules.replicas) : 'none'

@@ -1,3 +1,4 @@
+// test: seconds 600
 import t from 'tap'
 import { ringMembers } from '../../model/membership/membership.ts'
 import { planIn } from '../../model/moves/plan.ts'
