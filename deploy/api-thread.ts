@@ -27,6 +27,7 @@ import { doorConnection } from './threads/door-connection.ts'
 import { httpLoadOf } from '../ops/busiest/thread-load.ts'
 import { breakThread, type Fault } from './threads/fault-injection.ts'
 import { requestPrefixOf } from './nats/host-gateway.ts'
+import { observeUtilization } from './scale/utilization.ts'
 import { certificateSecretOf } from './security/host-secrets.ts'
 import { followRing } from '../ops/local-store.ts'
 import { httpSettings, renewDoor } from './threads/http-port.ts'
@@ -63,6 +64,7 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   const readiness = () => withStall(readinessOf(core.view, host.name, probe), stall)
   metrics.observe('host_ready', 'Whether this host is ready, as /readyz says: 1 or 0', () => Number(readiness().ready))
   observeRing(metrics, () => core.view)
+  observeUtilization(metrics, systemClock, 'api', () => ({ turns: core.turns, items: core.figures().requests, upkeepMs: 0 }))
   probe.start()
   const clients = new LoadCounts(limits.clientsCountedMax)
   const operations = operationRoutes(admin, { feed, readiness })

@@ -38,6 +38,7 @@ import { ThreadEncryption } from './disk/thread-encryption.ts'
 import { GuestDoor, type GuestDoorParts } from './embedded/guest-door.ts'
 import { ThreadOperations } from './inspection/thread-operations.ts'
 import { requestPrefixOf } from './nats/host-gateway.ts'
+import { dataActivity, observeUtilization } from './scale/utilization.ts'
 import { ThreadUsers } from './security/thread-users.ts'
 import { closeFlushed, doorConnection, logDeniedReplies } from './threads/door-connection.ts'
 import type { EmbeddedBus } from './threads/embedded-bus.ts'
@@ -126,6 +127,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   })
   const operations = new ThreadOperations(system)
   observeThread(metrics, { store, opened, bus, clients, endpoint })
+  observeUtilization(metrics, systemClock, 'data', () => dataActivity(system, resources.shared.reader.requests))
   await bus.ready()
   system.start(doors?.tree ?? dataTree(undefined, eventRelaySpec))
   door?.open(system)

@@ -207,6 +207,11 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     this.tell(undefined, to, message, 'control', 0, undefined)
   }
 
+  /** The time spent on each kind of background work so far, and the number of all other turns and of their messages. */
+  activity(): { turns: number; messages: number; backgroundMs: ReadonlyMap<string, number> } {
+    return { backgroundMs: this.#budget.spentMs(), ...this.#queue.foreground }
+  }
+
   /** Runs a slice of background work from outside the actors, when the budget allows. Never settles if the system stops first. */
   background<T>(work: string, slice: () => T): Promise<T> {
     return new Promise((resolve, reject) => {

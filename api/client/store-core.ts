@@ -313,6 +313,11 @@ export class StoreCore implements Receiver {
     this.#listeners.delete(ref.correlation)
   }
 
+  /** See `Attempts.turns`. */
+  get turns(): number {
+    return this.#attempts.turns
+  }
+
   figures(): StoreCoreFigures {
     const { inFlight, figures, correlation } = this.#attempts
     return { waiting: inFlight.size, requests: correlation, counted: 0, recalls: 0, shared: 0, ...figures }

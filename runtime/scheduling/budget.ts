@@ -1,5 +1,5 @@
 import type { Cancellable, Clock } from '../time/clock.ts'
-import type { Counter, Metrics } from '../metrics/metrics.ts'
+import type { Metrics } from '../metrics/metrics.ts'
 import type { RunQueue } from './run-queue.ts'
 import type { Timer } from './timers.ts'
 
@@ -45,7 +45,8 @@ interface Work {
   readonly waiting: Timer[]
   /** Time used, for fairness. A kind that had nothing to do does not save up. */
   usedMs: number
-  readonly seconds: Counter
+  /** Time that its slices really took. */
+  spentMs: number
 }
 
 /**
@@ -89,6 +90,11 @@ export class Budget {
     this.#clock.defer(this.#step)
   }
 
+  /** Time spent so far, by kind of work. */
+  spentMs(): Map<string, number> {
+    return new Map([...this.#works].map(([name, work]) => [name, work.spentMs]))
+  }
+
   /** Stops using the clock. */
   close(): void {
     this.#state = 'closed'
@@ -97,8 +103,9 @@ export class Budget {
 
   #begin(name: string): Work {
     const labels = { work: name }
-    const seconds = this.#metrics.counter('background_seconds_total', 'Time spent on background work, by kind', labels)
-    const work: Work = { waiting: [], usedMs: 0, seconds }
+    const work: Work = { waiting: [], usedMs: 0, spentMs: 0 }
+    const seconds = (): number => work.spentMs / 1_000
+    this.#metrics.observe('background_seconds_total', 'Time spent on background work, by kind', seconds, labels)
     this.#metrics.observe('background_waiting', 'Slices that wait for the budget', () => work.waiting.length, labels)
     this.#works.set(name, work)
     return work
@@ -130,7 +137,7 @@ export class Budget {
     })
     const tookMs = usedMs()
     work.usedMs += Math.min(tookMs, sliceMsMax)
-    work.seconds.add(tookMs / 1_000)
+    work.spentMs += tookMs
     this.#window.usedMs += tookMs
     this.#creditMs -= Math.min(tookMs, sliceMsMax)
     this.#clock.defer(this.#step)

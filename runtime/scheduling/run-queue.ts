@@ -43,6 +43,8 @@ export class RunQueue {
   running: ActorCell | undefined = undefined
   /** The latest reading of the clock. */
   turnNow = 0
+  /** Turns so far, and their messages. Those of background work are left out. */
+  readonly foreground = { turns: 0, messages: 0 }
   readonly #clock: Clock
   readonly #turnEnded: () => void
   readonly #turnMsMax: number
@@ -169,6 +171,10 @@ export class RunQueue {
       this.running = undefined
       this.#inTurn = false
       const handled = this.#handled - handledBefore
+      if (feed === undefined) {
+        this.foreground.turns += 1
+        this.foreground.messages += handled
+      }
       const isWorkLeft = this.hasWork
       if (isWorkLeft || handled >= this.#hurryBelow) this.#turnsToQuiet = quietTurnsMin
       else if (this.#turnsToQuiet > 0) this.#turnsToQuiet -= 1

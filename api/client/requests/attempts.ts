@@ -123,6 +123,8 @@ export class Attempts {
   readonly #directReads: DirectReads | undefined
   /** Buckets that replies have shown to be consistent. There the first owner of a key decides, so requests go directly to it. */
   readonly #voted = new Set<string>()
+  /** Turns of the event loop in which something was sent. */
+  turns = 0
   /** Number of the next flush. */
   #flush = 1
   #isFlushDue = false
@@ -636,6 +638,7 @@ export class Attempts {
   }
 
   readonly #endTurn = (): void => {
+    this.turns++
     const isAdmitted = this.#admit(this.reads) && this.#admit(this.writes)
     this.#flushNow()
     this.#isFlushDue = false
