@@ -2,6 +2,7 @@ import { createRequire } from 'node:module'
 import type * as Lz4 from 'lz4-napi'
 import type { Key } from '../../model/key.ts'
 import { CorruptRecord } from '../record-store.ts'
+import { decodeBlock } from './lz4-block.ts'
 
 /*
  * What a packed record holds in place of its payload:
@@ -14,6 +15,8 @@ const [sizeAt, blockAt] = [4, 8]
 
 /** Larger payloads gain little from a dictionary. Readers refuse them, so this is a part of the format. */
 export const packedBytesMax = 8 * 1024
+/** From this size on, the library's speed makes up for the cost of calling it. */
+const libraryBytesMin = 1_024
 
 export interface Dictionary {
   readonly id: number
@@ -34,26 +37,38 @@ export function pack(payload: Uint8Array, { id, stretches }: Dictionary): Buffer
 
 /**
  * @param stretchesOf finds a dictionary by its id
- * @returns memory of the library, which is costly to keep: copy it
+ * @param allocate allocates the result
  * @throws {CorruptRecord} if the bytes are malformed, or their dictionary is lost
  */
-export function unpack(bytes: Uint8Array, key: Key, stretchesOf: (id: number) => Buffer | undefined): Buffer {
+export function unpack(
+  bytes: Uint8Array,
+  key: Key,
+  stretchesOf: (id: number) => Buffer | undefined,
+  allocate: (bytes: number) => Buffer = Buffer.allocUnsafe
+): Buffer {
   const packed = asBuffer(bytes)
   if (packed.length <= blockAt) throw new CorruptRecord(key, `it is packed into only ${packed.length} bytes`)
   const size = packed.readUInt32LE(sizeAt)
   if (size > packedBytesMax) throw new CorruptRecord(key, `it claims ${size} bytes, over the limit of ${packedBytesMax}`)
   const stretches = stretchesOf(packed.readUInt32LE(0))
   if (stretches === undefined) throw new CorruptRecord(key, 'both copies of its dictionary are damaged')
+  const payload = allocate(size)
+  const isWhole = size < libraryBytesMin ? decodeBlock(packed, blockAt, stretches, payload) : decodeLarge(packed, stretches, payload)
+  if (!isWhole) throw new CorruptRecord(key, `it cannot be unpacked to ${size} bytes`)
+  return payload
+}
+
+/** As `decodeBlock`. The library's result is copied, since its memory is costly to keep. */
+function decodeLarge(packed: Buffer, stretches: Buffer, target: Buffer): boolean {
   // A library that fails to load must not pass for a damaged record.
   const { uncompressSync } = lz4()
-  let payload: Buffer
   try {
-    payload = uncompressSync(packed.subarray(sizeAt), stretches)
-  } catch (error) {
-    throw new CorruptRecord(key, `it cannot be unpacked: ${(error as Error).message}`)
+    const payload = uncompressSync(packed.subarray(sizeAt), stretches)
+    target.set(payload)
+    return payload.length === target.length
+  } catch {
+    return false
   }
-  if (payload.length !== size) throw new CorruptRecord(key, `it has ${payload.length} bytes but claims ${size}`)
-  return payload
 }
 
 function asBuffer(bytes: Uint8Array): Buffer {

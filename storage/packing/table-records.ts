@@ -35,10 +35,7 @@ export class TableRecords {
   ): Uint8Array {
     if (!hasPackedFlag(framed)) return this.format.read(framed, framed.length, partition, key, allocate)
     const packed = this.format.read(framed, framed.length, partition, key, inScratch, true)
-    const unpacked = unpack(packed, key, id => this.#stretches.get(id) ?? this.#load(table, id, key, view))
-    const payload = allocate(unpacked.length)
-    payload.set(unpacked)
-    return payload
+    return unpack(packed, key, id => this.#stretches.get(id) ?? this.#load(table, id, key, view), allocate)
   }
 
   /** @returns undefined if the record cannot be read; a plain record is not copied, and is valid only as long as `framed` */
