@@ -53,6 +53,7 @@ function scaleSettingsOf(host: HostSettings): ScaleSettings | undefined {
     hostsMin: host.autoscaleHostsMin,
     hostsMax: host.autoscaleHostsMax,
     targets: {
+      utilization: host.autoscaleUtilization,
       cpu: host.autoscaleCpu,
       requestsPerSecond: host.autoscaleRequests,
       p99Ms: host.autoscaleP99Ms,

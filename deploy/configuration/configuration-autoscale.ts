@@ -29,13 +29,23 @@ export const autoscaleSettings = {
     onChange: applies(),
     description: 'Most hosts that the autoscaler asks for.'
   }),
-  autoscaleCpu: Type.Number({
-    key: 'autoscale.cpu',
+  autoscaleUtilization: Type.Number({
+    key: 'autoscale.utilization',
     default: 0.6,
     minimum: 0,
     maximum: 1,
     onChange: applies(),
-    description: 'Target CPU use of a host as a share of its cores, averaged over all hosts. 0: no target.'
+    description:
+      'Target load of a host as a share of what it could serve, averaged over all hosts. Higher: less room for spikes. Lower: more hosts. 0: no target. If you set `autoscale.cpu`, even to 0, the default is 0.'
+  }),
+  autoscaleCpu: Type.Number({
+    key: 'autoscale.cpu',
+    default: 0,
+    minimum: 0,
+    maximum: 1,
+    onChange: applies(),
+    description:
+      'Target CPU use of a host as a share of its cores, averaged over all hosts. A quiet host uses much of its CPU too, so the cluster seldom shrinks. 0: no target.'
   }),
   autoscaleRequests: Type.Integer({
     key: 'autoscale.requestsPerSecond',

@@ -133,6 +133,7 @@ export function readConfiguration(from: ConfigurationSources): Configuration {
   gatherGiven(gathered, from.given ?? {})
   expandAll(gathered, from)
   chooseTraceReceiver(gathered)
+  chooseAutoscaleTarget(gathered)
   if (gathered.sources.name === 'default') takeStoredName(gathered, from.workingDirectory)
   const { name } = gathered.values
   // A name that is not a string is reported by `problemsOf`.
@@ -193,6 +194,11 @@ function chooseTraceReceiver({ values, sources }: Gathered): void {
   if (!isStandard(unused)) return
   values[unused] = ''
   sources[unused] = 'default'
+}
+
+/** A target for the CPU replaces the default target, so that a configuration of 0.5.0 keeps its meaning. */
+function chooseAutoscaleTarget({ values, sources }: Gathered): void {
+  if (sources.autoscaleCpu !== 'default' && sources.autoscaleUtilization === 'default') values.autoscaleUtilization = 0
 }
 
 function gatherFile(gathered: Gathered, file: ConfigurationFile): void {

@@ -2,6 +2,7 @@ import { type StatsFs, statfsSync } from 'node:fs'
 import { usableCores } from '../../bus/server/usable-cores.ts'
 import type { LoadSample } from '../../model/autoscale/load.ts'
 import { durationBounds, type MetricSnapshot } from '../../runtime/metrics/metrics.ts'
+import { utilizationMetric } from './utilization.ts'
 
 /** Metrics that count requests refused because of overload. */
 const refusals: readonly string[] = ['actor_messages_refused_total']
@@ -40,9 +41,17 @@ export function loadSampleOf(threads: readonly (readonly MetricSnapshot[])[], da
     took,
     cpuSeconds: (user + system) / 1e6,
     cores: usableCores(),
+    utilized: utilizedOf(threads.flat()),
     diskBytes: disk.bytes,
     diskUsedBytes: disk.used
   }
+}
+
+function utilizedOf(metrics: readonly MetricSnapshot[]): Required<LoadSample>['utilized'] {
+  const all = metrics.flatMap(({ name, series }) => (name === utilizationMetric ? series : []))
+  const seriesOf = (thread: string) => all.filter(({ labels }) => labels['thread'] === thread)
+  const secondsOf = (thread: string): number => seriesOf(thread).reduce((sum, { value }) => sum + value, 0)
+  return { dataSeconds: secondsOf('data'), dataThreads: Math.max(1, seriesOf('data').length), apiSeconds: secondsOf('api') }
 }
 
 /** Counts like `df`: blocks reserved for root are neither used nor available. */

@@ -14,6 +14,8 @@ export interface LoadSample {
   readonly took: readonly number[]
   readonly cpuSeconds: number
   readonly cores: number
+  /** Time that requests have needed of all data threads, and of the api thread. Releases up to 0.5.0 leave it out. */
+  readonly utilized?: { readonly dataSeconds: number; readonly dataThreads: number; readonly apiSeconds: number }
   readonly diskBytes: number
   readonly diskUsedBytes: number
   /** The host's own files. Releases up to 0.5.0 leave it out: all that is on their disks counts as data. */
@@ -26,6 +28,8 @@ export interface HostLoad {
   readonly refusedPerSecond: number
   /** Share of the cores in use, 0 to 1; measurement error may push it slightly above. */
   readonly cpu: number
+  /** Estimated share of what the host could serve. If the host does not report it, this is `cpu`. */
+  readonly utilization: number
   /** 0 if there were no requests. */
   readonly p99Ms: number
   /** Share of the disk in use, without the free pages inside the host's files. */
@@ -41,13 +45,27 @@ export function loadBetween(before: LoadSample, after: LoadSample): HostLoad | u
     seconds > 0 && after.requests >= before.requests && after.refused >= before.refused && after.cpuSeconds >= before.cpuSeconds
   if (!isConsecutive || after.took.length < before.took.length) return undefined
   const took = after.took.map((count, at) => Math.max(0, count - (before.took[at] ?? 0)))
+  const cpu = after.cores > 0 ? (after.cpuSeconds - before.cpuSeconds) / seconds / after.cores : 0
   return {
     requestsPerSecond: (after.requests - before.requests) / seconds,
     refusedPerSecond: (after.refused - before.refused) / seconds,
-    cpu: after.cores > 0 ? (after.cpuSeconds - before.cpuSeconds) / seconds / after.cores : 0,
+    cpu,
+    utilization: utilizationBetween(before, after, seconds) ?? cpu,
     p99Ms: 1_000 * quantile(after.bounds, took, 0.99),
     ...diskSharesOf(after)
   }
+}
+
+/** The data threads, the api thread or their cores may run out first. Data threads are averaged: no host relieves a hot key. */
+function utilizationBetween(
+  { utilized: from }: LoadSample,
+  { utilized: to, cores }: LoadSample,
+  seconds: number
+): number | undefined {
+  if (from === undefined || to === undefined) return undefined
+  const [data, api] = [to.dataSeconds - from.dataSeconds, to.apiSeconds - from.apiSeconds]
+  // Threads that wait for a core count the same time twice.
+  return Math.min(1, Math.max(data / to.dataThreads, api, (data + api) / cores) / seconds)
 }
 
 function diskSharesOf({ diskBytes, diskUsedBytes, files }: LoadSample): Pick<HostLoad, 'disk' | 'diskData'> {

@@ -4,6 +4,8 @@ import type { HostLoad } from './load.ts'
 
 /** Highest intended load of a host. 0: no target. */
 export interface AutoscaleTargets {
+  /** Share of what a host could serve. */
+  readonly utilization: number
   /** Share of the cores in use. */
   readonly cpu: number
   readonly requestsPerSecond: number
@@ -60,16 +62,17 @@ export function effectOf(before: Layout, after: Layout): Effect {
 }
 
 /**
- * The use of each resource, now or after a change. CPU and request rate are averaged over the hosts. For p99 the worst host
- * counts, and each disk counts by itself. Refused messages count as above any target.
+ * The use of each resource, now or after a change. Utilization, CPU and request rate are averaged over the hosts. For p99 the
+ * worst host counts, and each disk counts by itself. Refused messages count as above any target.
  */
 export function usesOf(targets: AutoscaleTargets, hosts: readonly LoadedHost[], effect = noEffect): readonly Use[] {
   const { spread, work, skew } = effect
   const loads = hosts.map(({ load }) => load)
-  const mean = (figure: 'cpu' | 'requestsPerSecond' | 'refusedPerSecond'): number =>
+  const mean = (figure: 'utilization' | 'cpu' | 'requestsPerSecond' | 'refusedPerSecond'): number =>
     loads.reduce((sum, load) => sum + load[figure], 0) / loads.length
   const averaged = (resource: string, pressure: number): Use => ({ resource, pressure, peak: pressure * skew })
   return [
+    averaged('utilization', share(mean('utilization'), targets.utilization) * work),
     averaged('CPU', share(mean('cpu'), targets.cpu) * work),
     averaged('request rate', share(mean('requestsPerSecond'), targets.requestsPerSecond) * spread),
     // Clients wait for the slowest host.

@@ -53,7 +53,8 @@ export function unpack(
   const stretches = stretchesOf(packed.readUInt32LE(0))
   if (stretches === undefined) throw new CorruptRecord(key, 'both copies of its dictionary are damaged')
   const payload = allocate(size)
-  const isWhole = size < libraryBytesMin ? decodeBlock(packed, blockAt, stretches, payload) : decodeLarge(packed, stretches, payload)
+  const isWhole =
+    size < libraryBytesMin ? decodeBlock(packed, blockAt, stretches, payload) : decodeLarge(packed, stretches, payload)
   if (!isWhole) throw new CorruptRecord(key, `it cannot be unpacked to ${size} bytes`)
   return payload
 }

@@ -26,6 +26,17 @@ function problemsOf(from: Partial<ConfigurationSources>): string[] {
   return []
 }
 
+t.test('configuration: autoscale.cpu is set → it replaces the default target, but not one that is set', async t => {
+  const targets = (text: string) => {
+    const host = read({ file: file(`autoscale: { by: event, ${text} }`) }).settings
+    return [host.autoscaleUtilization, host.autoscaleCpu]
+  }
+  t.same(targets('disk: 0'), [0.6, 0])
+  t.same(targets('cpu: 0.8'), [0, 0.8])
+  t.same(targets('cpu: 0'), [0, 0])
+  t.same(targets('cpu: 0.8, utilization: 0.5'), [0.5, 0.8])
+})
+
 t.test('configuration: no settings → every setting has its default for a single host, frozen', async t => {
   const { settings: host, sources } = read()
   fits(t, host, {

@@ -8,7 +8,7 @@ import { SimulatedCluster, type SimulationOptions } from '../../simulation/clust
 export const settings: ScaleSettings = {
   hostsMin: 3,
   hostsMax: 5,
-  targets: { cpu: 0.6, requestsPerSecond: 0, p99Ms: 0, disk: 0 },
+  targets: { utilization: 0, cpu: 0.6, requestsPerSecond: 0, p99Ms: 0, disk: 0 },
   shrinkBelow: 0.7,
   growLooks: 3,
   shrinkLooks: 5,

@@ -32,11 +32,11 @@ function decide(given: AutoscaleSettings, memory: AutoscaleMemory, seen: Observa
   )
 }
 
-const idle: HostLoad = { requestsPerSecond: 0, refusedPerSecond: 0, cpu: 0, p99Ms: 0, disk: 0, diskData: 0 }
+const idle: HostLoad = { requestsPerSecond: 0, refusedPerSecond: 0, cpu: 0, utilization: 0, p99Ms: 0, disk: 0, diskData: 0 }
 const settings: AutoscaleSettings = {
   hostsMin: 3,
   hostsMax: 9,
-  targets: { cpu: 0.6, requestsPerSecond: 0, p99Ms: 50, disk: 0.7 },
+  targets: { utilization: 0.6, cpu: 0.6, requestsPerSecond: 0, p99Ms: 50, disk: 0.7 },
   shrinkBelow: 0.7,
   growLooks: 3,
   shrinkLooks: 10,
@@ -57,6 +57,7 @@ const anySettings: fc.Arbitrary<AutoscaleSettings> = fc.record({
   hostsMin: fc.integer({ min: 1, max: 6 }),
   hostsMax: fc.integer({ min: 1, max: 20 }),
   targets: fc.record({
+    utilization: fc.double({ min: 0.1, max: 1, noNaN: true }),
     cpu: fc.double({ min: 0.1, max: 1, noNaN: true }),
     requestsPerSecond: fc.constantFrom(0, 100, 5_000),
     p99Ms: fc.constantFrom(0, 20, 200),
@@ -72,6 +73,7 @@ const anySettings: fc.Arbitrary<AutoscaleSettings> = fc.record({
 const anyLoad: fc.Arbitrary<HostLoad> = fc.record({
   requestsPerSecond: fc.integer({ min: 0, max: 20_000 }),
   refusedPerSecond: fc.constantFrom(0, 0, 0, 5),
+  utilization: fc.double({ min: 0, max: 1, noNaN: true }),
   cpu: fc.double({ min: 0, max: 1.2, noNaN: true }),
   p99Ms: fc.integer({ min: 0, max: 500 }),
   disk: fc.double({ min: 0.2, max: 1, noNaN: true }),
@@ -196,6 +198,7 @@ t.test(
 
 t.test('autoscaler: a single resource above its target → it grows and names the resource', async t => {
   const cases: [Partial<HostLoad>, RegExp][] = [
+    [{ utilization: 0.9 }, /utilization at 150 %/],
     [{ cpu: 0.7 }, /CPU at 117 %/],
     [{ p99Ms: 80 }, /p99 at 160 %/],
     [{ disk: 0.8, diskData: 0.8 }, /disk at 114 %/],
@@ -300,6 +303,7 @@ t.test('load: two samples → the load between them; undefined after a restart, 
     requestsPerSecond: 100,
     refusedPerSecond: 1,
     cpu: 0.5,
+    utilization: 0.5,
     p99Ms: 10,
     disk: 0.4,
     diskData: 0.4

@@ -13,7 +13,7 @@ import { newHost } from '../members.ts'
 const settings: AutoscaleSettings = {
   hostsMin: 3,
   hostsMax: 12,
-  targets: { cpu: 0.6, requestsPerSecond: 0, p99Ms: 0, disk: 0.7 },
+  targets: { utilization: 0, cpu: 0.6, requestsPerSecond: 0, p99Ms: 0, disk: 0.7 },
   shrinkBelow: 0.7,
   growLooks: 1,
   shrinkLooks: 1,
