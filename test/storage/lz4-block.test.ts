@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
+import type { Key } from '../../model/key.ts'
 import { decodeBlock } from '../../storage/packing/lz4-block.ts'
-import { lz4 } from '../../storage/packing/packed-payload.ts'
+import { lz4, pack, packedBytesMax, unpack } from '../../storage/packing/packed-payload.ts'
+import { CorruptRecord } from '../../storage/record-store.ts'
 import fc from '../properties.ts'
 
 function decoded(block: Uint8Array, dictionary: Buffer, size: number): Buffer | undefined {
@@ -42,4 +44,18 @@ t.test('LZ4: a changed byte → refused, or decoded as the library does; a block
 t.test('LZ4: a match → may run from the dictionary into its own output, but not begin outside both', async t => {
   const at = (distance: number) => decoded(Buffer.of(0x14, 0x78, distance, 0, 0x10, 0x79), Buffer.from('ab'), 10)?.toString()
   t.strictSame([0, 1, 2, 3, 4].map(at), [undefined, 'xxxxxxxxxy', 'xbxbxbxbxy', 'xabxabxaby', undefined])
+})
+
+t.test('a small or a large packed payload → the same bytes; with a wrong size → damaged', async t => {
+  const stretches = Buffer.from('a quick brown fox')
+  for (const size of [100, 1_023, 1_024, 2_000, packedBytesMax]) {
+    const payload = Buffer.alloc(size, stretches)
+    const packed = pack(payload, { id: 7, stretches })!
+    const unpacked = () => unpack(packed, 'b\0k' as Key, () => stretches)
+    t.ok(unpacked().equals(payload))
+    for (const wrong of [size - 1, size + 1]) {
+      packed.writeUInt32LE(wrong, 4)
+      assert.throws(unpacked, CorruptRecord)
+    }
+  }
 })

@@ -84,7 +84,7 @@ export const recordParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<Buffer>({
     name: 'packed record',
-    covers: ['storage/packing/packed-payload.ts'],
+    covers: ['storage/packing/packed-payload.ts', 'storage/packing/lz4-block.ts'],
     make(draw) {
       const parts = draw.list(16, () => (draw.chance(0.5) ? draw.bytes(64) : stretches.subarray(draw.below(stretches.length))))
       const payload = Buffer.concat([stretches, ...parts])
