@@ -57,15 +57,13 @@ export function loadBetween(before: LoadSample, after: LoadSample): HostLoad | u
 }
 
 /** The data threads, the api thread or their cores may run out first. Data threads are averaged: no host relieves a hot key. */
-function utilizationBetween(
-  { utilized: from }: LoadSample,
-  { utilized: to, cores }: LoadSample,
-  seconds: number
-): number | undefined {
+function utilizationBetween(before: LoadSample, after: LoadSample, seconds: number): number | undefined {
+  const [from, to] = [before.utilized, after.utilized]
   if (from === undefined || to === undefined) return undefined
   const [data, api] = [to.dataSeconds - from.dataSeconds, to.apiSeconds - from.apiSeconds]
   // Threads that wait for a core count the same time twice.
-  return Math.min(1, Math.max(data / to.dataThreads, api, (data + api) / cores) / seconds)
+  const together = Math.min(data + api, after.cpuSeconds - before.cpuSeconds)
+  return Math.max(data / to.dataThreads, api, together / after.cores) / seconds
 }
 
 function diskSharesOf({ diskBytes, diskUsedBytes, files }: LoadSample): Pick<HostLoad, 'disk' | 'diskData'> {

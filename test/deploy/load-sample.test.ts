@@ -25,7 +25,7 @@ t.test('utilization of a host → that of its data threads, its api thread or it
   const utilization = (data: number[], api: number, cores: number) => {
     const at = (n: number) => {
       const threads = [metricsOf('api', n * api), ...data.map(seconds => metricsOf('data', n * seconds))]
-      return { ...loadSampleOf(threads, '.', n * 10_000), cores }
+      return { ...loadSampleOf(threads, '.', n * 10_000), cores, cpuSeconds: n * 16 }
     }
     return loadBetween(at(1), at(2))?.utilization
   }
@@ -33,5 +33,5 @@ t.test('utilization of a host → that of its data threads, its api thread or it
   t.equal(utilization([9, 1, 1, 1], 0, 16), 0.3, 'a hot key')
   t.equal(utilization([1, 1], 8, 16), 0.8)
   t.equal(utilization([3, 3, 3, 3], 2, 2), 0.7)
-  t.equal(utilization([9, 9, 9, 9], 9, 2), 1)
+  t.equal(utilization([5, 5, 5, 5], 5, 2), 0.8, 'no more than the CPU in use')
 })
