@@ -1,4 +1,4 @@
-// npm run chaos: runs hosts as real processes under faults, each with its own network and disk. See docs/testing.md.
+// npm run chaos: runs hosts as real processes under faults, each with its own network and disk. See docs/internals/testing.md.
 import { spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

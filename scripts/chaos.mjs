@@ -1,4 +1,4 @@
-// npm run chaos: sets up what is missing, then runs hosts as real processes and injects faults. See docs/testing.md.
+// npm run chaos: sets up what is missing, then runs hosts as real processes and injects faults. See docs/internals/testing.md.
 // CHAOS_BUILD=DIR runs the build in that folder, without set-up.
 import './node-version.mjs'
 import { join, resolve } from 'node:path'

@@ -1,4 +1,4 @@
-// npm run fuzz: builds what has changed, then tries the parsers with hostile inputs. See docs/testing.md.
+// npm run fuzz: builds what has changed, then tries the parsers with hostile inputs. See docs/internals/testing.md.
 import './node-version.mjs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'

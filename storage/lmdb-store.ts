@@ -108,7 +108,7 @@ const logToMemoryMax = 4
  * 4. The view of the table. It may be stale, but only for keys of the memory table: it is renewed before a section is dropped.
  *
  * Scans and summaries use neither cache.
- * @see docs/storage.md
+ * @see docs/internals/storage.md
  */
 export class LmdbStore implements RecordStore, CommitLogOwner {
   readonly prefetcher: TablePrefetcher

@@ -34,13 +34,13 @@ export const capacityConstants = Object.freeze({
     0.91,
     '',
     'fill of a leaf if keys arrive in order but several writes are in flight',
-    'docs/storage.md, Measured: 187 B a pair of 169'
+    'docs/internals/storage.md, Measured: 187 B a pair of 169'
   ),
   splitFill: constant(
     0.95,
     '',
     'fill of a leaf relative to random inserts, since each batch is sorted',
-    'docs/storage.md, Measured: 263 B a pair of 169'
+    'docs/internals/storage.md, Measured: 263 B a pair of 169'
   ),
   recordBytes: constant(
     39,
@@ -54,17 +54,17 @@ export const capacityConstants = Object.freeze({
     'each further replica that has created a version of the key',
     'model/versions/dot-codec.ts; counted by the same test'
   ),
-  fencePages: constant(1, 'page', 'padding after each partition', 'docs/storage.md, The files'),
+  fencePages: constant(1, 'page', 'padding after each partition', 'docs/internals/storage.md, Formats'),
   copiesOfTouched: constant(2, '', 'batches whose freed pages cannot be reused yet', 'LMDB: pages are free two commits later'),
   segmentBytes: constant(16 * 1024 * 1024, 'B', 'a segment of the commit log', 'model/limits.ts: logSegmentBytes'),
-  segmentSeconds: constant(5, 's', 'longest time until a segment is sealed', 'docs/storage.md, The way of a write'),
+  segmentSeconds: constant(5, 's', 'longest time until a segment is sealed', 'docs/internals/storage.md, The way of a write'),
   segmentsOnDisk: constant(
     5,
     '',
     'log files of a data thread: one open, one sealed, three spare',
-    'docs/storage.md: The log keeps up to three'
+    'docs/internals/storage.md: The log keeps up to three'
   ),
-  logEntryBytes: constant(9, 'B', 'overhead of an entry in the log', 'docs/storage.md, Log segment'),
+  logEntryBytes: constant(9, 'B', 'overhead of an entry in the log', 'docs/internals/storage.md, Formats'),
   flushesMax: constant(
     1_400,
     '/s',
@@ -144,7 +144,7 @@ export const capacityConstants = Object.freeze({
     0.01,
     'µs/B',
     'CPU of a byte of value beyond 100 on each replica, puts',
-    'docs/storage.md, Measured: 13 and 22 µs at 256 in flight'
+    'docs/internals/storage.md, Measured: 13 and 22 µs at 256 in flight'
   ),
   getByteUs: constant(
     0.0026,
@@ -164,7 +164,7 @@ export const capacityConstants = Object.freeze({
     1e6,
     '',
     'pairs that a partition should hold at most',
-    'chosen: a scan takes seconds, by docs/storage.md, Measured'
+    'chosen: a scan takes seconds, by docs/internals/storage.md, Measured'
   ),
   threadPartitionsMax: constant(
     1_024,

@@ -90,7 +90,7 @@ export class BucketSummary {
 /**
  * The counts and the top of the Merkle tree of one partition's users' keys. It is kept by bucket, so that it stays valid when the
  * n of a bucket changes.
- * @see docs/storage.md#summaries
+ * @see docs/internals/storage.md#summaries
  */
 export class Summary {
   /** A bucket without records is absent. */

@@ -3,7 +3,7 @@ import type { ConsumerScenario } from './consumer-scenario.ts'
 
 export const followedBucket = 'followed'
 
-/** The promises to consumers, by their numbers in docs/testing.md. */
+/** The promises to consumers, by their numbers in docs/internals/testing.md. */
 export const promised = Object.freeze({ copy: 'I40', gap: 'I41', order: 'I42', repetition: 'I43', delay: 'I44', behind: 'I45' })
 
 /** Time after the cluster has settled until all consumers have found their host again. */

@@ -5,7 +5,7 @@ import type { ClientProcess } from '../programs/client-process.ts'
 import type { ProgramWorld } from '../programs/program-world.ts'
 import type { JobScenario } from './job-scenario.ts'
 
-/** The promises of jobs, by their numbers in docs/testing.md. */
+/** The promises of jobs, by their numbers in docs/internals/testing.md. */
 export const promised = Object.freeze({
   write: 'I47',
   end: 'I48',

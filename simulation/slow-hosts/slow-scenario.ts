@@ -2,7 +2,7 @@ import { SeededRandom } from '../../runtime/random.ts'
 import { pick } from '../operator/act.ts'
 import type { Placement } from '../../model/ring/teams.ts'
 
-/** The promises that these runs check, by their numbers in docs/testing.md. */
+/** The promises that these runs check, by their numbers in docs/internals/testing.md. */
 export const promised = Object.freeze({
   kept: 'I5',
   equal: 'I9',

@@ -58,7 +58,7 @@ const sweepPauseMs = 8
 /**
  * Reads pages of the table on Node's thread pool, so that the data thread then finds them in the page cache. Node cannot ask the
  * kernel whether a page is cached. So reads are direct until they hold the thread up, and then they are prefetched for a while.
- * @see docs/storage.md#cold-pages
+ * @see docs/internals/storage.md#cold-pages
  */
 export class TablePrefetcher implements Prefetcher {
   readonly #parts: PrefetcherParts

@@ -14,7 +14,7 @@ const sources = ['actors', 'api', 'ops', 'deploy', 'runtime']
   .flatMap(room => readdirSync(join(root, room), { recursive: true, encoding: 'utf8' }).map(file => join(root, room, file)))
   .filter(file => file.endsWith('.ts'))
   .map(file => readFileSync(file, 'utf8'))
-const documents = readdirSync(join(root, 'docs'), { encoding: 'utf8' }).filter(file => file.endsWith('.md'))
+const documents = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.md'))
 
 /** All metrics in the source, found by the calls that create them. */
 function metricsNamed(): readonly { readonly type: string; readonly name: string }[] {

@@ -1,4 +1,4 @@
-// npm run fuzz: tries the parsers of outside input with damaged and hostile inputs. See docs/testing.md.
+// npm run fuzz: tries the parsers of outside input with damaged and hostile inputs. See docs/internals/testing.md.
 import { parseArgs } from 'node:util'
 import { Worker } from 'node:worker_threads'
 import { terminateThread } from '../../runtime/threads/exit-guard.ts'

@@ -40,7 +40,7 @@ t.test('capacity: each constant equals the value in the code that it describes',
   t.equal(known.youngHeapBytes.value, (limits.youngHeapMbMax * 2 ** 20 * 2) / 3)
 })
 
-t.test('capacity: pairs of 100 bytes → within 15 % of the leaf pages measured in docs/storage.md', async t => {
+t.test('capacity: pairs of 100 bytes → within 15 % of the leaf pages measured in docs/internals/storage.md', async t => {
   const perPair = (order: 'any' | 'ascending'): number =>
     (tablePages(1e6, 24, 139, order, 0, 0).used * known.pageBytes.value) / 1e6
   for (const [order, measured] of [
