@@ -11,7 +11,7 @@ export interface KeptSettings {
 
 /** How an operator gets what the setting was meant to do. */
 const ways: Readonly<Record<keyof KeptSettings, (host: string, wanted: string | number) => string>> = {
-  zone: () => 'let the host leave and join again, as in docs/growing.md#give-a-cluster-zones',
+  zone: () => 'let the host leave and join again, as in docs/zones.md#give-a-cluster-zones',
   weight: (host, weight) => `run carillon weight ${host} ${weight} and carillon commit`,
   partitions: () => 'restore a backup into a new cluster',
   placement: () => 'restore a backup into a new cluster',

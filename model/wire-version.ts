@@ -11,7 +11,7 @@ export interface WireRange {
 }
 
 /**
- * Versions that this build supports; docs/deployment.md#releases has those of each release. 3: the first release. 4: a joining
+ * Versions that this build supports; docs/upgrade.md#releases has those of each release. 3: the first release. 4: a joining
  * host that was suspected starts its join over. 5: buckets have types. 6: owners vote on the keys of consistent buckets. 7: there
  * are users. 8: listings over NATS are in key order. 9: a bucket's n changes in steps, expired values are erased, operations
  * take any id, and requests travel in lists. 10: set, touch, clear and locks. 11: partitions move as they are stored.

@@ -18,7 +18,7 @@ function manual(page, words, ...changes) {
   return changes.reduce((text, [pattern, replacement]) => text.replace(pattern, replacement), block)
 }
 
-const asAdmin = manual('deployment', 'cat cluster/client.env', [/^carillon status$/m, ''])
+const asAdmin = manual('systemd', 'cat cluster/client.env', [/^carillon status$/m, ''])
 const dockerfile = read('deploy/compose/Dockerfile')
 const lastStage = dockerfile.slice(dockerfile.lastIndexOf('\nFROM '))
 const baseImage = /FROM (\S+)/.exec(lastStage)[1]
@@ -42,12 +42,12 @@ export const steps = [
   {
     name: 'install',
     script: `systemctl --version | sed -n 1p; node --version; podman --version
-      ${manual('deployment', 'ln -s /opt/carillon-package', [/^npm install --prefix \/opt\/carillon-package .*/, ''])}`
+      ${manual('systemd', 'ln -s /opt/carillon-package', [/^npm install --prefix \/opt\/carillon-package .*/, ''])}`
   },
   {
     name: 'init',
     script: manual(
-      'deployment',
+      'systemd',
       'carillon init cluster',
       [/,b\.example.*/, ' --zones rack-1 > /dev/null'],
       [/a b c; do scp (.*) root@\S+:/, 'a; do cp $1 ']
@@ -55,9 +55,9 @@ export const steps = [
   },
   {
     name: 'start',
-    script: `${manual('deployment', 'systemctl enable --now carillon')}
+    script: `${manual('systemd', 'systemctl enable --now carillon')}
       ready
-      ${manual('deployment', 'cat cluster/client.env')}
+      ${manual('systemd', 'cat cluster/client.env')}
       same "$(unit carillon NRestarts)" 0`
   },
   {

@@ -96,7 +96,7 @@ The admin's token is in ${join(directory, adminTokenFile)}. Next:
 
   1. Copy each folder to its host, and delete it here:
 ${folders}
-  2. On each host, the first one first: install the folder for systemd, as docs/deployment.md describes, or run in it
+  2. On each host, the first one first: install the folder for systemd, as docs/systemd.md describes, or run in it
      carillon host${founder}
   3. Move ${authority} to a safe place. Anyone who has its key can make certificates for hosts.
   4. Here:

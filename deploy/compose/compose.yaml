@@ -1,4 +1,4 @@
-# Three hosts on one machine. docs/deployment.md explains how to create the files in ./secrets and how to found the cluster.
+# Three hosts on one machine. docs/compose.md explains how to create the files in ./secrets and how to found the cluster.
 name: carillon
 
 x-host: &host

@@ -184,7 +184,7 @@ export const hostSettingsSchema = Type.Object(
     zone: Type.String({
       default: defaultZone,
       onChange: stays(
-        'It also stays if the host has lost its disk. A waiting spare takes a new zone if you empty its directory. See [Give a cluster zones](growing.md#give-a-cluster-zones).'
+        'It also stays if the host has lost its disk. A waiting spare takes a new zone if you empty its directory. See [Give a cluster zones](zones.md#give-a-cluster-zones).'
       ),
       ...placeName('Zone of the host, such as a rack or an availability zone. Replicas of a key are spread over zones.')
     }),
@@ -226,7 +226,7 @@ export const hostSettingsSchema = Type.Object(
       type: 'string',
       enum: [...placements],
       default: 'teams',
-      onChange: stays('A cluster that 0.5.0 or an earlier release has founded keeps `spread`. See [Teams](growing.md#teams).'),
+      onChange: stays('A cluster that 0.5.0 or an earlier release has founded keeps `spread`. See [Teams](zones.md#teams).'),
       description:
         'Which hosts share partitions. `teams`: groups of N hosts, so requests cost less CPU, and fewer combinations of failures do harm. `spread`: nearly all, so all hosts share the load of a dead one. It is fixed when the cluster is founded.'
     }),

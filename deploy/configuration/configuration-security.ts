@@ -93,7 +93,7 @@ function beyondLoopback(checked: HostSettings, sources: Readonly<Partial<Record<
   if (missing.length === 0) return undefined
   return (
     `bind is ${JSON.stringify(bind)} (${sources.bind}): beyond loopback every port needs TLS and credentials, but this configuration lacks ` +
-    `${missing.join('; ')}. Add what is missing (see docs/deployment.md), or bind 127.0.0.1.`
+    `${missing.join('; ')}. Add what is missing (see docs/certificates.md), or bind 127.0.0.1.`
   )
 }
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Applies a kustomization, then replaces the outdated pods one by one, each only when the cluster can spare it.
-# After an interruption, run it again. It uses the current context of kubectl. See docs/deployment.md.
+# After an interruption, run it again. It uses the current context of kubectl. See docs/upgrade.md.
 set -eu
 namespace=${NAMESPACE:-carillon}
 # Most seconds to wait for each step.

@@ -1,4 +1,4 @@
-# A Prometheus for the three hosts of docs/deployment.md.
+# A Prometheus for the three hosts of docs/systemd.md.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

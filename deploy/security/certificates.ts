@@ -88,7 +88,7 @@ async function checkAuthority(path: string, { days, warn }: CertificateOrder): P
     throw new Error(`${path} contains no certificate: restore the file, or use a new folder`)
   }
   const end = new Date(endMs).toUTCString()
-  const advice = 'replace the authority, as docs/deployment.md describes'
+  const advice = 'replace the authority, as docs/certificates.md describes'
   if (endMs < Date.now()) throw new Error(`the authority in ${path} expired on ${end}: ${advice}`)
   if (endMs < Date.now() + days * dayMs)
     warn?.(`the authority in ${path} expires on ${end}, and the new certificates are not valid after that: ${advice}`)
@@ -179,7 +179,7 @@ function openssl(directory: string, words: readonly string[]): Promise<void> {
       reject(
         new Error(
           isMissing
-            ? 'openssl was not found: install it (Debian: apt install openssl; macOS: brew install openssl), or create the certificates elsewhere, as docs/deployment.md describes'
+            ? 'openssl was not found: install it (Debian: apt install openssl; macOS: brew install openssl), or create the certificates elsewhere, as docs/certificates.md describes'
             : `openssl ${words[0]} failed: ${detail === '' ? error.message : detail}`
         )
       )

@@ -143,7 +143,7 @@ export class TlsRenewal {
     if (days >= warningDays || days === this.#daysLeftAtWarning) return
     this.#daysLeftAtWarning = days
     if (this.#used.endsWithAuthority === true) {
-      const text = `the certificate’s authority ${days < 0 ? 'has expired' : 'expires soon'}: replace it, as docs/deployment.md describes`
+      const text = `the certificate’s authority ${days < 0 ? 'has expired' : 'expires soon'}: replace it, as docs/certificates.md describes`
       log[days < 0 ? 'error' : 'warn']({ days, file: host.tlsCa }, text)
     } else if (days < 0)
       log.error({ days, file: host.tlsCert }, 'the certificate has expired, and others refuse it: replace the file')

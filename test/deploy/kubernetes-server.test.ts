@@ -18,8 +18,8 @@ function documented(page: string, words: string): string {
   return block
 }
 
-const founding = documented('deployment', 'kubernetes/birth').replace(/^docker .*/, '')
-const update = documented('deployment', 'update.sh deploy/kubernetes/autoscale')
+const founding = documented('kubernetes', 'kubernetes/birth').replace(/^docker .*/, '')
+const update = documented('upgrade', 'update.sh deploy/kubernetes/autoscale')
 
 await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async t => {
   const { home, server, shell, untilSucceeds } = await startControlPlane(t)
@@ -137,7 +137,7 @@ await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async 
       t.strictSame(kept, before.slice(0, 1))
       t.equal(await shell('kubectl get pdb carillon --output jsonpath={.spec.maxUnavailable}'), '1')
 
-      await shell(documented('deployment', '--force').replaceAll('carillon-1', 'carillon-0'))
+      await shell(documented('kubernetes', '--force').replaceAll('carillon-1', 'carillon-0'))
       await until(
         'the manual’s commands have brought a new pod and a new claim',
         async () => (await uids()).filter(each => each.includes('carillon-0 ') && !before.includes(each)).length === 2,

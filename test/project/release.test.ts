@@ -8,7 +8,7 @@ import { read, root } from './checkout.ts'
 const { version } = JSON.parse(read('package.json')) as { version: string }
 const headings = [...read('CHANGELOG.md').matchAll(/^## (\S+)/gm)].map(([, name]) => name)
 const isReleased = headings[0] !== 'Unreleased'
-const releases = [...read('docs/deployment.md').matchAll(/^\| (\d+\.\d+\.\d+)[^|]*\| `?([^|`]+)`? \| (\d+) to (\d+) \|/gm)].map(
+const releases = [...read('docs/upgrade.md').matchAll(/^\| (\d+\.\d+\.\d+)[^|]*\| `?([^|`]+)`? \| (\d+) to (\d+) \|/gm)].map(
   ([, number, commit = '', least, most]) => ({ number, commit, wire: { least: Number(least), most: Number(most) } })
 )
 
@@ -36,7 +36,7 @@ t.test('release: the lockfile, the changelog and the table of releases → begin
   t.equal(
     releases.findLastIndex(({ number }) => number === version),
     0,
-    'docs/deployment.md, and no other row has it'
+    'docs/upgrade.md, and no other row has it'
   )
   t.equal(releases[0]?.commit, isReleased ? 'this one' : lastRelease)
   if (isReleased) t.strictSame(releases[0]?.wire, wireRange)
