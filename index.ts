@@ -16,7 +16,7 @@ const loadHost = lazily(() => import('./deploy/host.ts'), 'manyModules', cannotL
 const loadEmbedded = lazily(() => import('./deploy/embedded/open-store.ts'), 'manyModules', cannotLoad)
 
 /**
- * Run a host in this process: see docs/typescript.md. The host's modules are loaded on the first call, so that a program that is
+ * Run a host in this process: see docs/start-host.md. The host's modules are loaded on the first call, so that a program that is
  * only a client never loads them.
  * @throws {ConfigurationError} a setting is wrong
  * @throws {HostStartError} the data directory is in use, a port is taken, nats-server is missing, etc.: see its `code`

@@ -88,7 +88,7 @@ function quorumText(program: Command, flag: string, more: string): string {
 
 function embeddedText(): string {
   const names = allCommands.filter(({ takesData, group }) => takesData && group !== 'Data').map(({ name }) => `\`${name}\``)
-  const text = `The commands for data take \`--data DIR\` in place of the options above, and so do ${names.join(', ')}. They do not read \`CARILLON_DATA\`, and \`--timeout\` defaults to at least ${limits.sharedTimeoutMsDefault}. See [embedding.md](embedding.md#commands-and-the-console).`
+  const text = `The commands for data take \`--data DIR\` in place of the options above, and so do ${names.join(', ')}. They do not read \`CARILLON_DATA\`, and \`--timeout\` defaults to at least ${limits.sharedTimeoutMsDefault}. See [Operate an embedded store](operate-embedded.md#commands-and-the-console).`
   return wrapped(text, 130).join('\n')
 }
 

@@ -106,7 +106,7 @@ export const bucketSchema = {
     default: 86_400,
     isOptional: true,
     about: 'How long a consumer of changes may be away or behind without a gap',
-    more: 'The names of deleted keys stay that long in a followed bucket: see [changes](changes.md#how-long-a-consumer-may-be-away).'
+    more: 'The names of deleted keys stay that long in a followed bucket: see [changes](operate-feeds.md#retention).'
   },
   backlog: {
     type: { kind: 'whole', max: 2 ** 40, unit: 'bytes for each host' },
@@ -127,7 +127,7 @@ export const bucketSchema = {
     isOptional: true,
     about:
       'What the values are; it can be changed while the bucket is empty, but a consistent bucket stays so until it is dropped',
-    more: 'See [consistent buckets](http.md#consistent-buckets) and [values that merge](http.md#counters-sets-maps).'
+    more: 'See [consistent buckets](consistency.md#consistent-buckets) and [values that merge](data-types.md).'
   },
   jobs: {
     type: oneOf('off', 'on'),

@@ -20,6 +20,9 @@ interface Overtaking {
 /**
  * Keeps jobs that follow each other without a pause from holding their key for ever. No worker knows whether another handles the
  * key's older job. So the key is left free once in each period of that job's wait, on which all workers agree.
+ *
+ * For example, one worker runs a key's `sync` again and again, while its `mail` waits for another worker. The first pauses so that
+ * the second can take the key. That delays `sync` even if no worker handles `mail`.
  */
 export class OvertakenJobs {
   /** By the overtaken pointer and the name that overtakes it, least recent first. */

@@ -124,7 +124,7 @@ export const capacityConstants = Object.freeze({
     1.7,
     'B/B',
     'key index for a byte of a random key; similar keys need far less',
-    'docs/http.md: 60 B for a UUID'
+    'docs/buckets.md: 60 B for a UUID'
   ),
   listEntryBytes: constant(
     17,

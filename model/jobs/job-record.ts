@@ -39,7 +39,10 @@ export interface JobRecord {
   readonly value: string | undefined
   readonly jobs: readonly StoredJob[]
   readonly lease: Lease | undefined
-  /** Further members that a program has written into the envelope, as JSON by name. Never empty. Only a delete drops them. */
+  /**
+   * Further members that a program has written into the envelope, as JSON by name. Never empty. Only plain reads show them.
+   * Workers and `withJobs` keep them; a delete drops them, and so does a plain write that replaces the envelope.
+   */
   readonly foreign?: ReadonlyMap<string, string> | undefined
 }
 

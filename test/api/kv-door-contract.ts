@@ -237,7 +237,7 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
   })
 }
 
-/** What docs/nats.md promises about events, for clients of a nats-server. */
+/** What docs/events.md promises about events, for clients of a nats-server. */
 export async function eventContract(t: Test, client: RawNatsClient, bucket: string, cluster = 'carillon'): Promise<void> {
   const ask = (what: string, request: Parameters<RawNatsClient['request']>[1] = {}) =>
     client.request(`${cluster}.kv.${what}`, request)

@@ -16,7 +16,8 @@ import { examplesOf, ofThisBuild, patternOf, run } from './document-examples.ts'
 /** Other programs may use the default ports. */
 const anyPorts = 'httpPort: 0, natsPort: 0, routePort: 0, monitorPort: 0, threads: 1'
 
-const examples = ['typescript.md', 'embedding.md'].flatMap(page => examplesOf(readFileSync(join(root, 'docs', page), 'utf8')))
+const pages = ['test-store.md', 'start-host.md', 'embedding.md']
+const examples = pages.flatMap(page => examplesOf(readFileSync(join(root, 'docs', page), 'utf8')))
 const codeOf = (mark: string) => {
   const example = examples.find(({ code }) => code.includes(mark))
   if (example === undefined) throw new Error(`the manual has no example with ${mark}`)
@@ -30,14 +31,14 @@ t.test('docs/embedding.md: a store inside a program → it prints the documented
   fits(t, (await run(process.execPath, [file])).trim(), patternOf(printed))
 })
 
-t.test('docs/typescript.md: a store for tests → it prints the documented output and exits', async t => {
+t.test('docs/test-store.md: a store for tests → it prints the documented output and exits', async t => {
   const { code, printed } = codeOf('testStore()')
   const file = join(t.testdir(), 'test-store.mjs')
   writeFileSync(file, code.replace('carillon/testing', new URL('../../deploy/testing/test-store.js', import.meta.url).href))
   fits(t, (await run(process.execPath, [file])).trim(), patternOf(printed))
 })
 
-t.test('docs/typescript.md: the first program → it prints the documented output and exits', async t => {
+t.test('docs/start-host.md: the first program → it prints the documented output and exits', async t => {
   const { code, printed } = codeOf('host.store()')
   const file = join(t.testdir(), 'first.mjs')
   const data = join(t.testdirName, 'a')
@@ -46,7 +47,7 @@ t.test('docs/typescript.md: the first program → it prints the documented outpu
 })
 
 t.test(
-  'docs/typescript.md: a logger → it receives the lines; SIGTERM → status 0; a directory in use → its code, status 1',
+  'docs/start-host.md: a logger → it receives the lines; SIGTERM → status 0; a directory in use → its code, status 1',
   async t => {
     const file = join(t.testdir(), 'second.mjs')
     const data = join(t.testdirName, 'a')

@@ -16,8 +16,8 @@ function outputOf(t: Test, code: string): Promise<string> {
   return run(process.execPath, [file], waitMs)
 }
 
-t.test('docs/modelling.md: each recipe → prints what the page shows', async t => {
-  const [start, ...recipes] = examplesOf(read('docs/modelling.md').replaceAll('127.0.0.1:4222', await startJetStream(t)))
+t.test('docs/recipes.md: each recipe → prints what the page shows', async t => {
+  const [start, ...recipes] = examplesOf(read('docs/recipes.md').replaceAll('127.0.0.1:4222', await startJetStream(t)))
   const blocks = recipes.flatMap(({ code }) => [...(code.match(imports) ?? []), `{\n${code.replace(imports, '')}\n}`])
   t.equal(recipes.length, 9)
   t.equal(await outputOf(t, [start!.code, ...blocks].join('\n')), recipes.map(({ printed }) => `${printed}\n`).join(''))
