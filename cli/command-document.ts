@@ -13,6 +13,8 @@ const introduction = `# The command line
 
 <!-- Generated: change the commands or cli/command-document.ts, build, and run node build/cli/command-document.js -->
 
+This is the operator's reference of all commands.
+
 \`carillon\` runs hosts and manages clusters; in a checkout, write \`npx carillon\`. \`carillon COMMAND --help\` has a command's
 options, limits and formats, and the role that it needs.
 

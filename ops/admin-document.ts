@@ -7,6 +7,8 @@ const introduction = `# Admin operations
 
 <!-- Generated from ops/operations.ts by: node build/ops/admin-document.js -->
 
+This is the reference of all admin requests, for operators who manage a cluster from a program.
+
 \`\`\`sh
 nats request carillon.admin.explain '{"bucket":"users","key":"alice"}'   # or store.admin('explain', {…}) in TypeScript
 curl http://HOST:PORT/api/v1/explain/users/alice

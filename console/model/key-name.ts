@@ -64,7 +64,7 @@ export function keyParameters(encoded: string): Readonly<Record<string, string>>
 
 /**
  * The keys that a link may mean, in base64url. Links of earlier releases give the key in base64url without saying so. If a link
- * may be one of those, that key comes first, and the key with the link's text second.
+ * may be one of those, that key comes first, and the key with the link's text second. A `+` in a link is a space, as in any query.
  */
 export function linkedKeys(query: URLSearchParams): readonly string[] {
   const [key, encoding] = [query.get('key') ?? '', query.get('encoding')]

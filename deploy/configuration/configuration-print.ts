@@ -27,6 +27,8 @@ export function configurationDocument(): string {
 
 <!-- Written by deploy/configuration/configuration-document.ts from deploy/configuration/configuration-schema.ts; a test keeps the two equal. Change the schema. -->
 
+This is the operator's reference of all settings and bucket properties.
+
 A host reads its settings from four places. Later ones override earlier ones:
 
 1. the defaults below

@@ -54,6 +54,7 @@ interface Rhythm {
   readonly backMs: number
 }
 
+/** When each kind of work runs. docs/failure-modes.md#times lists these times for operators. */
 export const rhythms: Readonly<Record<WorkKind, Rhythm>> = {
   handoff: { yieldMs: 0, periodMs: 60_000, againMs: 1_000, firstMs: 1_000, backMs: 200 },
   exchange: { yieldMs: 30_000, periodMs: 20_000, againMs: 2_000, firstMs: 10_000, backMs: 4_000 },
