@@ -88,7 +88,9 @@ export class RunQueue {
     return this.#inTurn ? this.turnNow : this.#clock.now()
   }
 
+  /** The running actor is queued only when it has finished, so all the actors that it has woken run before it does again. */
   push(cell: ActorCell): void {
+    if (cell === this.running) return
     cell.queued = true
     if (this.#last === undefined) this.#first = cell
     else this.#last.nextReady = cell

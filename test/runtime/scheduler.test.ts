@@ -42,6 +42,28 @@ t.test('scheduler: two actors with 128 messages each → they take turns of 64, 
   t.end()
 })
 
+t.test('scheduler: an actor sends to itself between two requests → both are handled before it takes a reply', t => {
+  const history: string[] = []
+  const r = rig()
+  r.system.start(root(['a', 'b', 'c'].map(name => actor(name, { history: [] }))))
+  const ask = (name: string, context: Context<ProbeMessage, undefined>): void => {
+    const work = (asked: Context<ProbeMessage, undefined>): void => {
+      history.push(name)
+      asked.send(refOf(r, 'a'), { kind: 'do', work: () => void history.push(`reply of ${name}`) })
+    }
+    context.send(refOf(r, name), { kind: 'do', work })
+  }
+  const work = (context: Context<ProbeMessage, undefined>): void => {
+    ask('b', context)
+    context.send(context.self, { kind: 'do', work: () => void history.push('own') })
+    ask('c', context)
+  }
+  r.system.send(refOf(r, 'a'), { kind: 'do', work })
+  r.clock.advance(0)
+  t.same(history, ['own', 'b', 'c', 'reply of b', 'reply of c'])
+  t.end()
+})
+
 /** A system that gathers messages after turns with four or more, and the number of messages in each flush that had some. */
 function gathering() {
   let queued = 0

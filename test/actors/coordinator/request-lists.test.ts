@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Got } from '../../../actors/coordinator/coordinator-protocol.ts'
 import type { VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
-import { type Key, keyOfText } from '../../../model/key.ts'
+import { type Key, keyOfText, partitionOf, positionOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { mutationType } from '../../../model/mergeable/mutation.ts'
 import { decodeSiblings, digestOf } from '../../../model/versions/siblings-codec.ts'
@@ -29,6 +29,21 @@ t.test('lists: gets of one turn → one message to one other owner for each full
   t.same(outcomesOf(rig), ['got', 'got'])
   rig.answer('h3', same)
   t.equal(rig.replies.length, limits.listRequestsMax + 2)
+  isIdle(rig)
+})
+
+t.test('lists: a get between the puts of two partitions, in one turn → both puts stay in their list', async t => {
+  const rig = new CoordinatorRig()
+  const keys = Array.from({ length: 64 }, (_, index) => keyOfText('b', `k${index}`))
+  const resume = rig.suspend('coordinator')
+  rig.put()
+  rig.get({ replicas: 1 })
+  rig.put({}, { key: keys.find(each => partitionOf(positionOf(each), 4) === 2)! })
+  resume()
+  rig.run()
+  t.same(listsOf(rig), ['h2 2', 'h3 2'])
+  rig.answerAll(stored)
+  t.same(outcomesOf(rig), ['got', 'written', 'written'])
   isIdle(rig)
 })
 
