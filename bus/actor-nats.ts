@@ -2,13 +2,13 @@ import { everyHost, hostOf, type NatsOptions, type ReadyBus, type ThreadAddress 
 
 /**
  * Connects a thread of an application's own actors to NATS. The client library is loaded at the first call.
- * @param warn called when the connection is lost or restored, or a message cannot be read
+ * @param warn called when the connection is lost or restored, or a message cannot be read or sent as it is
  * @throws {Error} if no server answers, or it refuses the credentials
  */
 export async function connectNats(thread: ThreadAddress, options: NatsOptions, warn?: (text: string) => void): Promise<ReadyBus> {
-  const [{ NatsBus }, { codecRegistry }, { clientHost, subjectScheme }] = await Promise.all([
+  const [{ NatsBus }, { applicationCodec }, { clientHost, subjectScheme }] = await Promise.all([
     import('./nats/nats-bus.ts'),
-    import('./codec.ts'),
+    import('./application-codec.ts'),
     import('./subjects/subject.ts')
   ])
   const host = hostOf(thread)
@@ -18,7 +18,7 @@ export async function connectNats(thread: ThreadAddress, options: NatsOptions, w
     ...connection,
     thread,
     scheme: subjectScheme(cluster),
-    codec: codecRegistry(),
+    codec: applicationCodec(warn),
     onStatus: ({ type, detail }) => warn?.(`${type}: ${detail}`),
     onMalformed: error => warn?.(`a message was dropped: ${error.message}`)
   })

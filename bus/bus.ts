@@ -49,6 +49,9 @@ export interface Envelope {
 
 export type UndeliveredReason = 'no-such-actor' | 'stale-incarnation' | 'overloaded' | 'expired'
 
+/** Why a bus dropped messages that it had accepted. */
+export type LossReason = 'overloaded' | 'unreachable'
+
 /** A thread's end of the bus. */
 export interface Receiver {
   /** Called for each message of a batch, in order. The message may alias the bytes of the batch, which the receiver may keep. */
@@ -66,6 +69,8 @@ export interface Receiver {
    * `replyTo`. If a receiver does not implement this, `send` refuses such messages at once.
    */
   refused?(replyTo: Ref): void
+  /** A message or a batch that `send` accepted is known to be lost. For the log only. */
+  lost?(reason: LossReason, to?: ThreadAddress): void
   /** That thread is about to end. It still answers, but new requests should go to another one if possible. */
   endsSoon?(thread: ThreadAddress): void
 }

@@ -1,7 +1,7 @@
 import type { Address, Bus, Envelope, Lane, Message, Receiver, Ref, ThreadAddress, UndeliveredReason } from '../bus/bus.ts'
 import { refTo, actorOf, addressOf, everyHost, hostOf, isToken, threadAddressOf, threadOf } from '../bus/bus.ts'
 import { limits } from '../model/limits.ts'
-import type { ActorDescription, Behaviour, ChildSpec, SupervisorSpec } from './actor.ts'
+import type { ActorDescription, ActorSpec, Behaviour, ChildSpec, SupervisorSpec } from './actor.ts'
 import type { ActorCell } from './scheduling/actor-cell.ts'
 import { type Asker, Asks, askTimeoutMsDefault, type Question, type Reply } from './ask.ts'
 import { Budget, type Demand } from './scheduling/budget.ts'
@@ -299,7 +299,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
       cell === undefined
         ? 'no-such-actor'
         : cell.accept(undefined, to.incarnation, message, lane, to.correlation, deadlineMs, envelope.traceparent)
-    if (refused !== undefined) this.refuse(message, refused)
+    if (refused !== undefined) this.refuse(to.address, message, refused)
   }
 
   delivered(): void {
@@ -332,13 +332,13 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     if (cell !== undefined) {
       const deadlineMs = budgetMs > 0 ? this.recently() + budgetMs : Number.POSITIVE_INFINITY
       const refused = cell.accept(from, to.incarnation, message, lane, to.correlation, deadlineMs, traceparent)
-      if (refused !== undefined) this.refuse(message, refused)
+      if (refused !== undefined) this.refuse(to.address, message, refused)
       return
     }
     if (!to.address.startsWith(this.#ownPrefix)) {
-      if (!this.#sendOut({ to, lane, budgetMs, traceparent, message })) this.refuse(message, 'overloaded')
+      if (!this.#sendOut({ to, lane, budgetMs, traceparent, message })) this.refuse(to.address, message, 'overloaded')
     } else if (to.address === this.#asks.address) this.#asks.receive(to, message)
-    else this.refuse(message, 'no-such-actor')
+    else this.refuse(to.address, message, 'no-such-actor')
   }
 
   askFor(
@@ -469,7 +469,14 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     return hostOf(address) === everyHost ? this.#cells.get(addressOf(this.thread, actorOf(address))) : undefined
   }
 
-  refuse(message: Message, reason: UndeliveredReason): void {
+  logOf({ behaviour }: ActorSpec): Log {
+    return this.log.forActors?.(behaviour.kind) ?? this.log
+  }
+
+  deadLetter(_to: Address, _message: Message, _reason: UndeliveredReason): void {}
+
+  refuse(to: Address, message: Message, reason: UndeliveredReason): void {
+    this.deadLetter(to, message, reason)
     if (message.replyTo === undefined) this.#undelivered[reason].add()
     else this.undelivered(message.replyTo, reason)
   }

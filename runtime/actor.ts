@@ -19,7 +19,7 @@ export interface Context<M extends Message = Message, R = unknown> {
   readonly name: string
   readonly incarnation: number
   readonly resources: R
-  /** Lines that are written while a traced request is handled name its trace as `request`. */
+  /** Lines of an application's actor name it as `actor`. Those of a traced request name its trace as `request`. */
   readonly log: Log
   readonly metrics: Metrics
 

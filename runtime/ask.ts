@@ -50,6 +50,12 @@ const askTimeoutMsMax = 0x7fff_ffff
 /** Replies go to this name on the thread that asked. It has no mailbox, so they reach an actor that is waiting for them. */
 export const askerName = '__ask'
 
+/** Whether an item of a mailbox is a message whose reply goes to an `ask`. */
+export function isAsk(item: unknown): item is Required<Message> {
+  const address = (item as Message | undefined)?.replyTo?.address
+  return typeof address === 'string' && actorOf(address) === askerName
+}
+
 interface Crashed extends Message {
   readonly kind: '~crashed'
   readonly error: string
@@ -63,8 +69,8 @@ export function crashReplyTo(
   error: Error,
   from: ThreadAddress
 ): { readonly to: Ref; readonly message: Crashed } | undefined {
-  const to = (item as Message | undefined)?.replyTo
-  if (typeof to?.address !== 'string' || actorOf(to.address) !== askerName) return undefined
+  if (!isAsk(item)) return undefined
+  const to = item.replyTo
   const cause = threadOf(to.address) === from ? error : copyOfError(error)
   return { to, message: { kind: '~crashed', error: errorText(error), cause } }
 }

@@ -1,8 +1,13 @@
 /// <reference types="node" preserve="true" />
 /** The actor runtime as a library of its own: what `carillon/runtime` exports. */
 import { connectNats } from '../bus/actor-nats.ts'
-import type { ActorSystem } from './actor-system.ts'
+import type { ActorSystem as BaseSystem } from './actor-system.ts'
+import { ApplicationSystem } from './application-system.ts'
 import { runWorkerThread, startMainThread, type SystemOptions, type WholeSystem } from './whole-system.ts'
+
+/** Runs the actors of one thread: names, routing, turns, timers and the supervision tree. */
+export const ActorSystem: typeof BaseSystem = ApplicationSystem
+export type ActorSystem<R = unknown> = BaseSystem<R>
 
 /**
  * Starts a system on the main thread, and its worker threads.
@@ -58,7 +63,7 @@ export { ActorControl } from './inspection/actor-control.ts'
 export { AskError, type AskFailure, type Question, type Reply } from './ask.ts'
 export type { LogLevel } from '../model/log/log-level.ts'
 export { SharedLogLevel } from './threads/shared-log-level.ts'
-export { ActorSystem, type ActorSystemOptions, type Gateway } from './actor-system.ts'
+export type { ActorSystemOptions, Gateway } from './actor-system.ts'
 export { Shutdown } from './supervision/child.ts'
 export type { Cancellable, Clock } from './time/clock.ts'
 export type { CrashReport } from './supervision/crash.ts'
@@ -77,7 +82,8 @@ export {
   type SeriesSnapshot,
   silentMetrics
 } from './metrics/metrics.ts'
-export { PortBus, PortExchange } from './threads/port-bus.ts'
+export { CopyingPortBus as PortBus } from './threads/copying-port-bus.ts'
+export { PortExchange } from './threads/port-bus.ts'
 export { prometheusContentType, prometheusText } from './metrics/prometheus.ts'
 export { type Random, SeededRandom, systemRandom } from './random.ts'
 export { undeliveredKind, type UndeliveredMessage } from './scheduling/signal.ts'

@@ -1,9 +1,12 @@
 import type { MessagePort } from 'node:worker_threads'
 import { type Bus, type NatsOptions, type ReadyBus, type ThreadAddress, threadAddressOf } from '../bus/bus.ts'
-import { ActorSystem, type ActorSystemOptions } from './actor-system.ts'
+import type { ActorSystem, ActorSystemOptions } from './actor-system.ts'
+import { ApplicationSystem } from './application-system.ts'
 import { consoleLog, type Log } from './log.ts'
 import { MetricRegistry } from './metrics/metrics.ts'
-import { PortBus, PortExchange } from './threads/port-bus.ts'
+import { CopyingPortBus } from './threads/copying-port-bus.ts'
+import { PortExchange } from './threads/port-bus.ts'
+import type { CrashReport } from './supervision/crash.ts'
 import { supervisionDefault } from './supervision/supervision.ts'
 import { systemClock } from './time/system-clock.ts'
 import { incarnationsFrom, ThreadGroup } from './threads/thread-group.ts'
@@ -41,7 +44,7 @@ interface Joining {
 const mainThread = 'main'
 
 /** The actors of the main thread, with the worker threads and the bus that end with them. */
-export class WholeSystem extends ActorSystem {
+export class WholeSystem extends ApplicationSystem {
   readonly threads: ThreadGroup
   readonly #close: () => Promise<void>
   #stopping: Promise<void> | undefined = undefined
@@ -50,6 +53,12 @@ export class WholeSystem extends ActorSystem {
     super(options)
     this.threads = threads
     this.#close = close
+  }
+
+  /** The latest crashes of actors on each thread of this system, newest last. */
+  override crashes(): readonly CrashReport[] {
+    const ofWorkers = this.threads.threads().flatMap(thread => thread.crashes())
+    return [...ofWorkers, ...super.crashes()].sort((one, other) => Date.parse(one.at) - Date.parse(other.at))
   }
 
   /** Drains this thread's actors, then the worker threads in reverse order of start, and closes the bus. */
@@ -104,7 +113,7 @@ export function runWorkerThread<A>(connect: Connect, begin: (system: ActorSystem
     const { name, log, incarnationBase } = seat
     const bus = (await busOf(connect, name, joining, log))!
     const metrics = new MetricRegistry()
-    const system = new ActorSystem({ bus, log, metrics, incarnationBase, onCrash: seat.crashed, onGiveUp: seat.gaveUp })
+    const system = new ApplicationSystem({ bus, log, metrics, incarnationBase, onCrash: seat.crashed, onGiveUp: seat.gaveUp })
     await begin(system, joining.args as A)
     await bus.ready?.()
     return {
@@ -124,7 +133,7 @@ async function busOf(
 ): Promise<(Bus & Partial<ReadyBus>) | undefined> {
   const thread = threadAddressOf(host, name)
   const uncopied = (kind: string): void => log.error({ kind }, 'a message to another thread was dropped: send only plain values')
-  if (nats === undefined) return port && new PortBus(thread, port, uncopied)
+  if (nats === undefined) return port && new CopyingPortBus(thread, port, uncopied)
   return connect(thread, nats, detail => log.warn({ detail }, 'the bus reported a change or a fault'))
 }
 

@@ -1,4 +1,5 @@
-import { type Codec, codecRegistry } from '../bus/codec.ts'
+import { applicationCodec } from '../bus/application-codec.ts'
+import type { Codec } from '../bus/codec.ts'
 import { type LinkWeather, MemoryNetwork } from '../bus/memory/memory-bus.ts'
 import type { CrashReport } from '../runtime/supervision/crash.ts'
 import { SeededRandom } from '../runtime/random.ts'
@@ -13,7 +14,7 @@ export interface WorldOptions {
   readonly seed: number
   /** Initial behaviour of links between threads; default: no delays or faults. */
   readonly weather?: Partial<LinkWeather>
-  /** Encoding of messages; default: any plain value. */
+  /** Encoding of messages; default: that of `startSystem` with `nats`. */
   readonly codec?: Codec
   /**
    * Whether messages between threads are encoded and decoded, as on the wire; default true. Without it, runs are a third faster,
@@ -55,7 +56,7 @@ export class Simulation {
       schedule: (delayMs, fn) => this.clock.schedule(delayMs, links, fn),
       now: () => this.clock.now(),
       random: () => chance.next(),
-      codec: options.codec ?? codecRegistry(),
+      codec: options.codec ?? applicationCodec(),
       encode: options.encode !== false,
       ...(options.weather === undefined ? {} : { weather: options.weather })
     })

@@ -117,6 +117,7 @@ export class NatsBus implements Bus {
       refused: replyTo => {
         this.#refused++
         if (replyTo !== undefined) this.#receiver?.refused?.(replyTo)
+        else this.#receiver?.lost?.(this.connected ? 'overloaded' : 'unreachable')
       },
       tooLarge: (to, bytes) =>
         options.onStatus?.({
@@ -338,7 +339,10 @@ export class NatsBus implements Bus {
     try {
       const { data } = message
       const undelivered = data.length === 0 ? undeliveredBatch(message.subject) : undefined
-      if (undelivered !== undefined) return receiver.unreachable(undelivered.to, undelivered.flush)
+      if (undelivered !== undefined) {
+        receiver.lost?.('unreachable', undelivered.to)
+        return receiver.unreachable(undelivered.to, undelivered.flush)
+      }
       this.#takeFrame(data, exceptOwn, this.#options.scheme.door === 'c' ? senderOf(message.subject) : undefined)
     } catch (thrown) {
       // This is an error in our own code, not in the data. Thrown from here, it would look like a lost connection.

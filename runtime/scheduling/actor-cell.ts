@@ -4,7 +4,7 @@ import { limits } from '../../model/limits.ts'
 import { ActorContext, type ContextOwner } from './actor-context.ts'
 import type { HostOfCells } from './cell-host.ts'
 import type { ActorDescription, ActorSpec, AnyBehaviour } from '../actor.ts'
-import { crashReplyTo } from '../ask.ts'
+import { crashReplyTo, isAsk } from '../ask.ts'
 import { type Child, type EndReason, type Parent, Shutdown } from '../supervision/child.ts'
 import type { Cancellable } from '../time/clock.ts'
 import { type CrashReport, errorOf, errorText } from '../supervision/crash.ts'
@@ -55,6 +55,8 @@ export class ActorCell implements Child, ContextOwner {
   #awaited: 'start' | 'receive' | 'stop' | undefined = undefined
   /** The message of that handler. */
   #awaitedItem: unknown = undefined
+  /** Number of asks that wait for a restart. */
+  #earlyAsks = 0
 
   constructor(host: CellHost, parent: Parent, spec: ActorSpec) {
     this.#host = host
@@ -118,7 +120,8 @@ export class ActorCell implements Child, ContextOwner {
     traceparent: string | undefined
   ): UndeliveredReason | undefined {
     if (this.state !== 'running' && this.state !== 'starting') {
-      if (this.state !== 'draining') return incarnation === 0 ? 'no-such-actor' : 'stale-incarnation'
+      if (this.state !== 'draining')
+        return incarnation === 0 ? this.#acceptLater(item, correlation, deadlineMs, traceparent) : 'stale-incarnation'
       // While draining, the actor accepts messages that belong to work in progress, but no new work.
       if (incarnation === 0 && lane === 'data' && from !== this) return 'no-such-actor'
     }
@@ -141,6 +144,26 @@ export class ActorCell implements Child, ContextOwner {
     return undefined
   }
 
+  /** An ask waits for a restart that is due before its timeout. All else is refused, so that its sender can turn to another actor. */
+  #acceptLater(
+    item: unknown,
+    correlation: number,
+    deadlineMs: number,
+    traceparent: string | undefined
+  ): UndeliveredReason | undefined {
+    if (!isAsk(item)) return 'no-such-actor'
+    const restart = this.#parent.restartOf?.(this)
+    if (restart === undefined || restart.atMs >= deadlineMs) return 'no-such-actor'
+    if (this.#earlyAsks >= this.mailbox.data.limit) return 'overloaded'
+    this.#earlyAsks++
+    restart.retries.push(() => {
+      this.#earlyAsks--
+      const refused = this.accept(undefined, 0, item, 'data', correlation, deadlineMs, traceparent)
+      if (refused !== undefined) this.#drop(item, refused)
+    })
+    return undefined
+  }
+
   due(timer: Timer): void {
     if (!this.mailbox.control.put(timer, 0, Number.POSITIVE_INFINITY, undefined)) {
       this.exit(
@@ -157,8 +180,14 @@ export class ActorCell implements Child, ContextOwner {
     return () => {
       this.#held--
       const refused = this.accept(this, incarnation, message, 'control', correlation, deadlineMs, traceparent)
-      if (refused !== undefined && message.replyTo !== undefined) this.#host.undelivered(message.replyTo, refused)
+      if (refused !== undefined) this.#drop(message, refused)
     }
+  }
+
+  /** Gives up a message that had been accepted. */
+  #drop(message: Message, reason: UndeliveredReason): void {
+    this.#host.deadLetter(this.address, message, reason)
+    if (message.replyTo !== undefined) this.#host.undelivered(message.replyTo, reason)
   }
 
   get listensToUnreachable(): boolean {
@@ -455,9 +484,11 @@ export class ActorCell implements Child, ContextOwner {
     this.#shutdown = undefined
     this.#host.watchDrain(this, false)
     for (let timer = this.timers; timer !== undefined; timer = timer.behind)
-      if (postponedIn(timer) !== undefined) this.#host.refuse(timer.message, 'stale-incarnation')
+      if (postponedIn(timer) !== undefined) this.#host.refuse(this.address, timer.message, 'stale-incarnation')
     this.#host.timers.dropAll(this)
-    this.mailbox.drop(replyTo => this.#host.undelivered(replyTo, 'stale-incarnation'))
+    this.mailbox.drop(waiting => {
+      if (!(waiting instanceof Timer)) this.#drop(waiting as Message, 'stale-incarnation')
+    })
     this.resume()
   }
 

@@ -19,12 +19,14 @@ export interface ContextHost<O extends ContextOwner> {
   readonly resources: unknown
   readonly log: Log
   readonly metrics: Metrics
+  /** The log of one actor. */
+  logOf(spec: ActorSpec): Log
   /** The time of the current turn. */
   recently(): number
   tell(from: O | undefined, to: Ref, message: Message, lane: Lane, budgetMs: number, traceparent: string | undefined): void
   askFor(from: O, asker: Asker, to: Ref, question: Message, timeoutMs: number, traceparent: string | undefined): Promise<Message>
   /** Counts a message that is not handled, and tells its `replyTo`. */
-  refuse(message: Message, reason: UndeliveredReason): void
+  refuse(to: Address, message: Message, reason: UndeliveredReason): void
   startChild(supervisor: string, spec: ChildSpec): Ref | undefined
   stopChild(supervisor: string, name: string): void
 }
@@ -80,8 +82,7 @@ export class ActorContext<O extends ContextOwner> implements Context<Message, un
   }
 
   get log(): Log {
-    const { log } = this.#host
-    const own = log.forActors?.(this.#owner.spec.behaviour.kind) ?? log
+    const own = this.#host.logOf(this.#owner.spec)
     return this.traceparent === undefined ? own : withFields(own, { request: traceIdOf(this.traceparent) })
   }
 
@@ -145,7 +146,8 @@ export class ActorContext<O extends ContextOwner> implements Context<Message, un
   postpone(work: string, message: Message): boolean {
     if (message === this.granted) return false
     const { correlation, deadlineMs, traceparent } = this
-    if (this.alive && this.#owner.timersHeld >= limits.postponedPerActorMax) this.#host.refuse(message, 'overloaded')
+    if (this.alive && this.#owner.timersHeld >= limits.postponedPerActorMax)
+      this.#host.refuse(this.self.address, message, 'overloaded')
     else this.#addTimer(0, message, { work, sent: { correlation, deadlineMs, traceparent } })
     return true
   }

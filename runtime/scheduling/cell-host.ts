@@ -1,4 +1,4 @@
-import type { Ref, UndeliveredReason } from '../../bus/bus.ts'
+import type { Address, Message, Ref, UndeliveredReason } from '../../bus/bus.ts'
 import type { ContextHost, ContextOwner } from './actor-context.ts'
 import type { CrashReport } from '../supervision/crash.ts'
 import type { KindFigures } from '../metrics/kind-figures.ts'
@@ -18,6 +18,8 @@ export interface HostOfCells<C extends ContextOwner> extends ContextHost<C> {
   /** Starts or stops checking periodically whether the actor has drained. */
   watchDrain(cell: C, on: boolean): void
   undelivered(replyTo: Ref, reason: UndeliveredReason): void
+  /** A message will never be handled. `ApplicationSystem` logs that. */
+  deadLetter(to: Address, message: Message, reason: UndeliveredReason): void
   crashed(report: CrashReport): void
   /** Counts a handled message. @returns whether the thread's turn is over */
   tick(): boolean

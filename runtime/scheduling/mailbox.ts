@@ -1,4 +1,3 @@
-import type { Ref } from '../../bus/bus.ts'
 import { assert } from '../../model/assertion.ts'
 
 /** Initial number of slots in a queue. It doubles on demand, so that an idle actor uses no memory. */
@@ -119,12 +118,12 @@ export class Mailbox {
     return this.data.length > 0 ? this.data : undefined
   }
 
-  /** Empties all queues. @param each called with the `replyTo` of each dropped message */
-  drop(each: (replyTo: Ref) => void): void {
+  /** Empties all queues. @param each called with each dropped item */
+  drop(each: (item: unknown) => void): void {
     for (let lane = this.next; lane !== undefined; lane = this.next) {
-      const item = lane.item as { readonly replyTo?: Ref }
+      const { item } = lane
       lane.shift()
-      if (item.replyTo !== undefined) each(item.replyTo)
+      each(item)
     }
   }
 }

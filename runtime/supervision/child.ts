@@ -1,4 +1,5 @@
 import type { ActorDescription, ChildSpec } from '../actor.ts'
+import type { Cancellable } from '../time/clock.ts'
 
 /** Why a child has ended, as needed by its supervisor. */
 export type EndReason = 'normal' | 'drained' | Error
@@ -32,6 +33,16 @@ export interface Parent {
   childEnded(child: Child, reason: EndReason): void
   /** Name of the supervisor that would restart the child if it failed now; null if none on this thread would. */
   restarterOf?(child: Child): string | null
+  /** The pending restart of the child, or of a supervisor above it. */
+  restartOf?(child: Child): PendingRestart | undefined
+}
+
+export interface PendingRestart {
+  readonly atMs: number
+  /** Undefined if there is no backoff. */
+  readonly timer: Cancellable | undefined
+  /** Each is called once, after the restart has succeeded, failed or been cancelled. */
+  readonly retries: (() => void)[]
 }
 
 /**

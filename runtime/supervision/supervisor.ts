@@ -3,8 +3,7 @@ import { type RestartWindow, restartWindow } from '../../model/restart-window.ts
 import type { ActorDescription, ActorSpec, ChildSpec, SupervisorSpec } from '../actor.ts'
 import { ActorCell } from '../scheduling/actor-cell.ts'
 import type { HostOfCells } from '../scheduling/cell-host.ts'
-import { type Child, type EndReason, type Parent, Shutdown } from './child.ts'
-import type { Cancellable } from '../time/clock.ts'
+import { type Child, type EndReason, type Parent, type PendingRestart, Shutdown } from './child.ts'
 import { errorText } from './crash.ts'
 import { restartTypeOf, specsIn } from './supervision.ts'
 
@@ -39,7 +38,7 @@ export class Supervisor implements Child, Parent {
   /** Groups that are being restarted on request, keyed by the child that is draining now. */
   readonly #renewals = new Map<Child, readonly Child[]>()
   /** Pending restarts: of a single child for one-for-one, otherwise of the group. */
-  readonly #waits = new Map<Child | 'group', Cancellable | undefined>()
+  readonly #waits = new Map<Child | 'group', PendingRestart>()
   /** Children still to be drained; the last one is next. */
   #drainQueue: Child[] | undefined = undefined
   #lastCrash: { readonly at: string; readonly error: string; readonly message_kind: null } | null = null
@@ -120,8 +119,7 @@ export class Supervisor implements Child, Parent {
   stopChild(name: string): void {
     const child = this.#children.get(name)
     if (child === undefined || this.spec.strategy !== 'one-for-one') return
-    this.#waits.get(child)?.cancel()
-    this.#waits.delete(child)
+    this.#cancelWait(child)
     // A restart in progress would start the child again after its drain.
     this.#renewals.delete(child)
     if (child.drain()) this.#forget(child)
@@ -189,6 +187,11 @@ export class Supervisor implements Child, Parent {
     return givesUp ? (this.#parent.restarterOf?.(this) ?? null) : this.name
   }
 
+  restartOf(child: Child): PendingRestart | undefined {
+    if (this.state !== 'running') return this.#parent.restartOf?.(this)
+    return child.state === 'restarting' ? (this.#waits.get(child) ?? this.#waits.get('group')) : undefined
+  }
+
   describe(): ActorDescription {
     const children: ActorDescription[] = []
     for (const child of this.#children.values()) children.push(child.describe())
@@ -235,17 +238,12 @@ export class Supervisor implements Child, Parent {
     const alone = this.spec.strategy === 'one-for-one'
     if (!alone) this.#endGroup(child)
     const target = alone ? child : 'group'
-    this.#waits.get(target)?.cancel()
+    this.#cancelWait(target)
     const perform = (): void => this.#startWaiting(target)
-    if (delayMs > 0)
-      this.#waits.set(
-        target,
-        this.#host.clock.after(delayMs, () => this.#host.soon(perform))
-      )
-    else {
-      this.#waits.set(target, undefined)
-      this.#host.soon(perform)
-    }
+    const { clock } = this.#host
+    const timer = delayMs > 0 ? clock.after(delayMs, () => this.#host.soon(perform)) : undefined
+    this.#waits.set(target, { atMs: clock.now() + delayMs, timer, retries: [] })
+    if (timer === undefined) this.#host.soon(perform)
   }
 
   /**
@@ -272,16 +270,19 @@ export class Supervisor implements Child, Parent {
   }
 
   #startWaiting(target: Child | 'group'): void {
+    const wait = this.#waits.get(target)
     // The restart is obsolete: the supervisor gave up or was stopped, or the child was stopped individually.
-    if (this.state !== 'running' || !this.#waits.delete(target)) return
+    if (this.state !== 'running' || wait === undefined) return
+    this.#waits.delete(target)
     for (const child of target === 'group' ? this.#children.values() : [target]) {
       // A child that had already ended normally stays stopped.
       if (child.state !== 'restarting') continue
       const error = child.start()
       if (error === undefined) continue
       this.#restart(child, error)
-      return
+      break
     }
+    for (const retry of wait.retries) retry()
   }
 
   #giveUp(cause: Error): void {
@@ -313,8 +314,15 @@ export class Supervisor implements Child, Parent {
 
   #cancelWaits(): void {
     this.#renewals.clear()
-    for (const wait of this.#waits.values()) wait?.cancel()
-    this.#waits.clear()
+    for (const target of this.#waits.keys()) this.#cancelWait(target)
+  }
+
+  #cancelWait(target: Child | 'group'): void {
+    const wait = this.#waits.get(target)
+    if (wait === undefined) return
+    this.#waits.delete(target)
+    wait.timer?.cancel()
+    for (const retry of wait.retries) this.#host.soon(retry)
   }
 
   /** @returns true if all have drained */

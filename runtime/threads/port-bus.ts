@@ -100,7 +100,10 @@ class Peer {
   }
 }
 
-/** The bus between threads of one process. It sends structured clones over ports, one batch for each receiver and turn. */
+/**
+ * The bus between threads of one process. It sends structured clones over ports, one batch for each receiver and turn. A message is
+ * cloned only with its batch, so it must not change after `send`. Applications get `CopyingPortBus`, which allows that.
+ */
 export class PortBus implements Bus {
   readonly thread: ThreadAddress
   readonly #exchange: MessagePort
@@ -193,6 +196,12 @@ export class PortBus implements Bus {
     return Promise.resolve()
   }
 
+  /** Reports a message that is dropped because it cannot be cloned. */
+  protected uncopied({ kind }: Message): void {
+    this.#figures.malformed += 1
+    this.#onUncopied?.(kind)
+  }
+
   #refuse(): false {
     this.#figures.refused += 1
     return false
@@ -235,6 +244,7 @@ export class PortBus implements Bus {
     const peer = this.#peers.get(thread)
     if (peer === undefined || this.#closed) return
     this.#peers.delete(thread)
+    if (peer.waiting.length > 0) this.#receiver?.lost?.('unreachable', thread)
     peer.waiting = []
     this.#receiver?.unreachable(thread)
     this.#receiver?.delivered()
@@ -251,8 +261,7 @@ export class PortBus implements Bus {
           peer.port?.postMessage(batch.slice(i, i + fieldsPerMessage))
         } catch {
           peer.unconfirmed -= 1
-          this.#figures.malformed += 1
-          this.#onUncopied?.((batch[i + fieldsPerMessage - 1] as Message).kind)
+          this.uncopied(batch[i + fieldsPerMessage - 1] as Message)
         }
       }
     }

@@ -61,14 +61,14 @@ t.test('mailbox: a full data lane beside a lane for replies → replies are stil
   t.end()
 })
 
-t.test('mailbox: drop() → it reports where each request expects its reply, and empties the mailbox', t => {
+t.test('mailbox: drop() → it reports each message, and empties the mailbox', t => {
   const mailbox = new Mailbox(8, 8)
   const replyTo = { address: 'h.t.a', correlation: 3, incarnation: 1 } as never
   mailbox.data.put({ kind: 'ask', replyTo }, 0, 0, undefined)
   mailbox.data.put({ kind: 'tell' }, 0, 0, undefined)
-  const replyRefs: unknown[] = []
-  mailbox.drop(ref => replyRefs.push(ref))
-  t.same(replyRefs, [replyTo])
+  const dropped: unknown[] = []
+  mailbox.drop(item => dropped.push(item))
+  t.same(dropped, [{ kind: 'ask', replyTo }, { kind: 'tell' }])
   t.equal(mailbox.length, 0)
   t.end()
 })

@@ -9,6 +9,7 @@ import {
   type ThreadAddress,
   threadAddressOf
 } from '../../bus/bus.ts'
+import { PortBus as ExportedBus } from '../../runtime/index.ts'
 import { PortBus, PortExchange, portUnconfirmedMax } from '../../runtime/threads/port-bus.ts'
 import { fits } from '../patterns.ts'
 
@@ -36,9 +37,9 @@ function envelope(to: ThreadAddress, message: Message, rest: Partial<Envelope> =
 }
 
 /** Both ends are in one thread, which makes no difference to ports. */
-function pair(t: Test): { exchange: PortExchange; busA: PortBus; busB: PortBus; atA: Recorder; atB: Recorder } {
+function pair(t: Test, Sender = PortBus): { exchange: PortExchange; busA: PortBus; busB: PortBus; atA: Recorder; atB: Recorder } {
   const exchange = new PortExchange()
-  const [busA, busB] = [new PortBus(a, exchange.attach(a)), new PortBus(b, exchange.attach(b))]
+  const [busA, busB] = [new Sender(a, exchange.attach(a)), new PortBus(b, exchange.attach(b))]
   const [atA, atB] = [new Recorder(), new Recorder()]
   busA.listen(atA)
   busB.listen(atB)
@@ -120,6 +121,50 @@ t.test('port bus: a message that cannot be cloned → dropped and counted; the r
   )
   t.equal(busA.figures().malformed, 1)
   t.ok(busB.connected)
+})
+
+/** What arrives of a value, if `change` runs between its send and the flush. */
+async function arrived<T>(t: Test, value: T, change: (value: T) => unknown): Promise<T> {
+  const { busA, atB } = pair(t, ExportedBus)
+  const message = { kind: 'value', value }
+  busA.send(envelope(b, message))
+  change(value)
+  busA.flush()
+  await until('the message', () => atB.envelopes.length > 0)
+  return (atB.envelopes[0]!.message as typeof message).value
+}
+
+t.test('port bus of applications: a value changes after its send → it arrives as it was', async t => {
+  const check = async <T>(value: T, change: (value: T) => unknown) => {
+    const before = structuredClone(value)
+    t.strictSame(await arrived(t, value, change), before)
+  }
+  class Basket {
+    items = [1]
+  }
+  await check({ lists: [[1]] }, ({ lists }) => lists[0]!.pop())
+  await check(new Map([['a', [1]]]), map => map.get('a')!.pop())
+  await check(new Set([[1]]), set => [...set][0]!.pop())
+  await check(new Date(0), date => date.setTime(1))
+  await check(Buffer.from('abc'), bytes => bytes.fill(0))
+  await check(new Float64Array([1.5]), numbers => numbers.fill(0))
+  await check(new Basket(), ({ items }) => items.pop())
+  t.equal((await arrived(t, /b/.exec('ab')!, match => match.index++)).index, 1)
+})
+
+t.test('port bus of applications: a cycle and shared memory → kept; a view → only its own bytes are sent', async t => {
+  const cycle: unknown[] = []
+  cycle.push(cycle)
+  const sent = { cycle, shared: new Int32Array(new SharedArrayBuffer(4)), chunk: Buffer.alloc(100_000).subarray(10, 20) }
+  const copy = await arrived(t, sent, () => {})
+  sent.shared[0] = 7
+  t.strictSame([copy.cycle[0] === copy.cycle, copy.shared[0], copy.chunk.buffer.byteLength], [true, 7, 10])
+})
+
+t.test('port bus of applications: a value that cannot be copied → counted, and send does not throw', async t => {
+  const { busA } = pair(t, ExportedBus)
+  busA.send(envelope(b, { kind: 'bad', value: new WeakMap() } as Message))
+  fits(t, busA.figures(), { malformed: 1, messagesOut: 0 })
 })
 
 t.test('I24: port bus: a receiver confirms nothing → sends over the limit are refused until it does', async t => {

@@ -1,9 +1,11 @@
+import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { silentLog as log, startSystem, type SystemOptions } from '../../runtime/index.ts'
+import { builtInValues } from '../bus/built-in-values.ts'
 import { natsServerFor } from '../bus/nats-fixture.ts'
 import { fits, rejectsWith } from '../patterns.ts'
-import type { Order } from './fixtures/system-thread.ts'
+import type { Echo, Order } from './fixtures/system-thread.ts'
 
 const module = new URL('./fixtures/system-thread.js', import.meta.url)
 const timeoutMs = 60_000
@@ -42,6 +44,52 @@ t.test('startSystem over NATS: a crash, no actor, no host, a value that cannot b
   await Promise.all([a.stop(), b.stop()])
   t.same(crashes, ['worker'])
 })
+
+for (const bus of ['ports', 'NATS']) {
+  t.test(`startSystem with a worker thread, over ${bus}`, async t => {
+    const server = bus === 'NATS' ? await natsServerFor(t) : undefined
+    const lines: unknown[] = []
+    const note = (fields: unknown): void => void lines.push(fields)
+    const system = await startSystem({
+      host: 'a',
+      log: { ...log, info: note, warn: note },
+      threads: { other: module },
+      ...(server && { nats: { servers: server.url, ...server.internal } })
+    })
+    t.teardown(() => system.stop())
+    const nextLine = () => until('a line is logged', () => lines.length > 0, timeoutMs).then(() => lines.shift())
+
+    await t.test('built-in types, in a list that both ends empty after sending → as sent; the log names the actor', async t => {
+      const values = [...builtInValues]
+      const reply = system.ask(system.ref<Echo>('other.mirror'), { kind: 'echo', values }, timeoutMs)
+      values.length = 0
+      t.ok(isDeepStrictEqual((await reply).values, builtInValues))
+      t.strictSame(await nextLine(), { thread: 'other', actor: 'mirror' })
+    })
+
+    await t.test('a send to no actor, or to no thread → logged', async t => {
+      system.send(system.ref('other.nobody'), { kind: 'note' })
+      t.strictSame(await nextLine(), { thread: 'other', to: 'a.other.nobody', kind: 'note', reason: 'no-such-actor', count: 1 })
+      system.send(system.ref('gone.nobody'), { kind: 'note' })
+      t.strictSame(await nextLine(), { to: 'a.gone', reason: 'unreachable', count: 1 })
+    })
+
+    await t.test('an actor of each thread crashes → crashes() has both', async t => {
+      await t.rejects(system.ask(system.ref<Order>('other.worker'), { kind: 'throw' }, timeoutMs))
+      await until('the crash is known', () => system.crashes().length > 0, timeoutMs)
+      const own = system.spawn<null, Order>('own', {
+        kind: 'own',
+        start: () => null,
+        receive: () => Promise.reject(new Error('x'))
+      })
+      await t.rejects(system.ask(own, { kind: 'throw' }, timeoutMs))
+      fits(t, system.crashes(), [
+        { thread: 'a.other', actor: 'worker' },
+        { thread: 'a.main', actor: 'own' }
+      ])
+    })
+  })
+}
 
 t.test('startSystem: the root supervisor gives up → the threads stop, then onGiveUp is called', async t => {
   const errors: Error[] = []

@@ -5,6 +5,7 @@ import { notedOfKey, noteOf } from '../../../actors/vnode/changes/change-note.ts
 import { wireCodecs } from '../../../actors/wire.ts'
 import { clientRequestOf } from '../../../api/nats/client-request.ts'
 import { sampleEnvelopes } from '../sample-messages.ts'
+import { applicationCodec } from '../../../bus/application-codec.ts'
 import { addressOf, type Envelope, type Message, threadAddressOf, type ThreadAddress } from '../../../bus/bus.ts'
 import { type Codec, codecRegistry, MalformedFrame, Reader, Writer } from '../../../bus/codec.ts'
 import { CreditLedger, reserveNote, writeNote } from '../../../bus/delivery/credit.ts'
@@ -19,6 +20,7 @@ import { PacketReader, packetBytes } from '../../../deploy/embedded/packets.ts'
 import { isFault } from '../../../model/fault.ts'
 import { keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
+import { builtInValues } from '../../bus/built-in-values.ts'
 import type { Draw } from '../draw.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
 import { hostileJson, jsonLike } from '../hostile-json.ts'
@@ -117,6 +119,18 @@ export const frameParsers: readonly FuzzedParser[] = [
       return Buffer.from(writer.view())
     },
     call: bytes => ({ value: readPlain(new Reader().open(bytes)) }),
+    refusals: [MalformedFrame]
+  }),
+  fuzzed<Buffer>({
+    name: 'message of an application',
+    covers: ['bus/application-codec.ts', 'bus/encoding/value-forms.ts'],
+    make(draw) {
+      const writer = new Writer()
+      const message = { kind: 'values', values: [draw.pick(builtInValues), draw.pick(builtInValues)] }
+      applicationCodec().write(message, writer)
+      return Buffer.from(writer.view())
+    },
+    call: bytes => ({ message: applicationCodec().read(new Reader().open(bytes)) }),
     refusals: [MalformedFrame]
   }),
   fuzzed<string>({
