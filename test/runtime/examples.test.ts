@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -32,11 +33,23 @@ t.test(
 
     const { url, internal } = await natsServerFor(t)
     const env = { NATS_URL: url, NATS_USER: internal.user, NATS_PASSWORD: internal.password }
-    const programs = Object.entries(files).filter(([, code]) => code.includes('// → '))
-    t.ok(programs.length >= 7)
-    for (const [name, code] of programs) {
-      const { stdout } = await run(process.execPath, [name.replace(/ts$/, 'js')], { cwd, env, timeout: 60_000 })
-      t.equal(stdout, [...code.matchAll(/\/\/ → (.*\n)/g)].map(([, line]) => line).join(''), name)
+    const programs = Object.keys(files).filter(name => files[name]!.includes('// → '))
+    const isUsed = (name: string): boolean => blocks.some(code => code.includes(`'./${name.replace(/ts$/, 'js')}'`))
+    t.same(
+      Object.keys(files).filter(name => !programs.includes(name) && !isUsed(name)),
+      [],
+      'each file runs'
+    )
+    const start = (name: string) => run(process.execPath, [name.replace(/ts$/, 'js')], { cwd, env, timeout: 100_000 })
+    const shownIn = (name: string): string => [...files[name]!.matchAll(/\/\/ → (.*\n)/g)].map(([, line]) => line).join('')
+
+    const server = start('warehouse.ts')
+    try {
+      await Promise.race([once(server.child.stdout!, 'data'), server])
+      for (const name of programs) if (name !== 'warehouse.ts') t.equal((await start(name)).stdout, shownIn(name), name)
+    } finally {
+      server.child.kill('SIGINT')
     }
+    t.equal((await server).stdout, shownIn('warehouse.ts'))
   }
 )
