@@ -67,7 +67,7 @@ export async function clearCompaction(directory: string): Promise<void> {
  * key order. Only the last round holds the writer up.
  *
  * Until one rename replaces the table, the copy counts for nothing, and a start deletes it.
- * @see docs/storage.md#compaction
+ * @see docs/internals/storage.md#compaction
  */
 export class Compaction {
   readonly #source: CompactedTable

@@ -6,6 +6,7 @@ import { wholeProgram } from '../../cli/command-line.ts'
 import { allCommands } from '../../cli/commands.ts'
 import type { Terminal } from '../../cli/terminal.ts'
 import { faultStatus } from '../../model/fault.ts'
+import { examplesOf } from '../cluster/document-examples.ts'
 import { read, root } from './checkout.ts'
 
 t.test('docs/errors.md: exactly one heading for each code of model/fault.ts, each with its three parts', async t => {
@@ -66,6 +67,25 @@ t.test('documents: each carillon command shown → exists, with its options', as
       const options = ['--help', ...(command?.options.map(({ long }) => long) ?? [])]
       for (const [option] of line.matchAll(/--[a-z][a-z-]+/g))
         t.ok(options.includes(option), `${name}: ${option} of carillon ${line}`)
+    }
+  }
+})
+
+t.test('docs/concepts.md: each technique → names its code, and has commands that the command line accepts', async t => {
+  const sections = read('docs/concepts.md').split(/^## /m).slice(1)
+  t.ok(sections.length > 10, `${sections.length} techniques`)
+  for (const section of sections) {
+    const [technique] = section.split('\n')
+    // readme.test.ts checks that the paths exist.
+    t.match(section, /^Code: `\w+\//m, `${technique}: code`)
+    const lines = examplesOf(section).flatMap(({ code }) => code.split('\n'))
+    t.ok(lines.length > 0, `${technique}: commands`)
+    for (const line of lines) {
+      const program = (await wholeProgram(allCommands, {} as Terminal)).exitOverride()
+      for (const command of program.commands) command.exitOverride()
+      for (const [, command] of leafCommands(program)) command.exitOverride().action(() => {})
+      const words = line.replace(/^npx carillon | +#.*|'/g, '').split(' ')
+      await t.resolves(program.parseAsync(words, { from: 'user' }), line)
     }
   }
 })

@@ -150,7 +150,7 @@ t.test('npm pack: a checkout with an outdated build and secrets → a new build 
   const pages = paths.filter(path => path.endsWith('.md'))
   const named = pages
     .flatMap(page => readFileSync(join(source, page), 'utf8').match(/(?<![\w-]|build\/|test\/)deploy\/[\w./-]*\w/g) ?? [])
-    // CONTRIBUTING.md names tests by a part of their path.
+    // docs/internals/libraries.md names tests by a part of their path.
     .filter(path => !existsSync(join(source, 'test', `${path}.test.ts`)) || existsSync(join(source, path)))
     .flatMap(deployFilesAt)
   t.ok(named.includes('deploy/systemd/carillon.service'), 'the manual names files of deploy/')
