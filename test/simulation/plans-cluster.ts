@@ -8,6 +8,7 @@ import { isGone, type Member } from '../../model/membership/membership.ts'
 import { type KeptPlan, planIn } from '../../model/moves/plan.ts'
 import { atTurn } from '../../model/moves/ring-change.ts'
 import { type Ring, ringOf } from '../../model/ring/ring.ts'
+import type { Placement } from '../../model/ring/teams.ts'
 import { type MovesShown, movesShown } from '../../ops/plans/moves.ts'
 import type { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../../simulation/cluster/watched-system.ts'
@@ -26,8 +27,9 @@ export class PlansRig {
   readonly watchers: ((seen: SeenMessage) => void)[] = []
   readonly #operator: Operator
 
-  constructor(seed: number, hosts: number) {
-    const { cluster, client } = servingCluster({ seed, hosts, partitions, workBehaviours: { handoff: handoffAgent } })
+  constructor(seed: number, hosts: number, placement: Placement = 'spread') {
+    const workBehaviours = { handoff: handoffAgent }
+    const { cluster, client } = servingCluster({ seed, hosts, partitions, placement, workBehaviours })
     this.cluster = cluster
     this.client = client
     this.#operator = new Operator(cluster, seen => {
@@ -110,7 +112,7 @@ export class PlansRig {
     return ringOf(atTurn(this.cluster.machine(host).saved?.members ?? [], undefined), {
       partitions,
       replicas: 3,
-      placement: 'spread'
+      placement: this.cluster.machine(host).saved?.cluster.placement
     })
   }
 

@@ -6,7 +6,7 @@ import { bySeatingTurn, hasOwnName, isListed, needsSeat } from '../joint-join.ts
 import { isToBeRefilled, isUnfounded } from '../readiness.ts'
 import { changesOf, deputyOf, hasPromised, promisedChange } from '../ring-change.ts'
 import type { Draft } from './draft.ts'
-import { begin, namesakesOf, regroup, removedRow, without } from './transitions.ts'
+import { begin, namesakesOf, regroup, removedRow, renewed, without } from './transitions.ts'
 
 /** How long a leader that has its own data still takes newcomers in. Each of them makes the group wait for another copy. */
 const lateJoinersMs = 30_000
@@ -57,7 +57,9 @@ function takeTeamSeat(draft: Draft, rules: SeatingRules): void {
     each => needsSeat(each, members) && each.isWaiting !== true && laterSelfOf(each, members) === undefined
   )
   const { seat } = seated(members, joiners.sort(bySeatingTurn), rules).find(({ uid }) => uid === self.uid) ?? self
-  if (seat !== self.seat) draft.write(seat === undefined ? without(self, 'seat') : { ...self, seat })
+  if (seat === self.seat) return
+  // Each seat is a new attempt. Otherwise an earlier seat would bring its epoch back, with a copy that lacks the writes since.
+  draft.write({ ...renewed(without(self, 'seat')), arrived: '', ...(seat !== undefined && { seat }) })
 }
 
 /**
