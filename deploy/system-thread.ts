@@ -65,7 +65,7 @@ function scaleSettingsOf(host: HostSettings): ScaleSettings | undefined {
     cooldownMs: host.autoscaleCooldownMs,
     waitMs,
     vetoMs,
-    stopsLastOnly: host.autoscale === 'kubernetes',
+    stopsLastOnly: host.autoscaleRemoves === 'highest',
     periodMs: host.autoscalePeriodMs
   }
 }

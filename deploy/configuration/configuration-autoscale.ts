@@ -29,6 +29,15 @@ export const autoscaleSettings = {
     onChange: applies(),
     description: 'Most hosts that the autoscaler asks for.'
   }),
+  autoscaleRemoves: Type.Unsafe<'highest' | 'any'>({
+    key: 'autoscale.removes',
+    type: 'string',
+    enum: ['highest', 'any'],
+    default: 'highest',
+    onChange: applies(),
+    description:
+      'Which host may leave. `highest`: only the one with the highest number. `any`: the one that suits the zones and teams best. Only `autoscale.by: event` supports `any`, and your program must then stop the host that the event names.'
+  }),
   autoscaleUtilization: Type.Number({
     key: 'autoscale.utilization',
     default: 0.6,

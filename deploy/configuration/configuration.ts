@@ -324,6 +324,8 @@ function problemsOf({ values, sources, unexpanded }: Gathered): ConfigurationPro
   const seeds = checked.busServers.length > 0 ? checked.join.filter(seed => seed !== 'bus') : checked.join
   if (seeds.some(seed => !isPort(seed.slice(seed.lastIndexOf(':') + 1)))) refuse('join')
   if (checked.tracesUrl !== '' && checked.tracesEndpoint !== '') refuse('tracesUrl', 'empty if `traces.endpoint` is set')
+  if (checked.autoscaleRemoves === 'any' && checked.autoscale !== 'event' && checked.autoscale !== 'off')
+    refuse('autoscaleRemoves', `highest if \`autoscale.by\` is ${checked.autoscale}`)
   refuseGateways(checked, refuse)
   refuseSharedPorts(checked, refuse)
   problems.push(...securityProblems(checked, sources))

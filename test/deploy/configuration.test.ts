@@ -37,6 +37,14 @@ t.test('configuration: autoscale.cpu is set → it replaces the default target, 
   t.same(targets('cpu: 0.8, utilization: 0.5'), [0.5, 0.8])
 })
 
+t.test('configuration: autoscale.removes → only the highest host, unless a program that gets the events allows any', async t => {
+  const given = (text: string) => ({ file: file(`autoscale: { ${text} }`) })
+  t.equal(read(given('by: event')).settings.autoscaleRemoves, 'highest')
+  t.equal(read(given('by: event, removes: any')).settings.autoscaleRemoves, 'any')
+  for (const by of ['kubernetes', 'local'])
+    fits(t, problemsOf(given(`by: ${by}, removes: any`)), [/autoscale\.removes.*highest if/])
+})
+
 t.test('configuration: no settings → every setting has its default for a single host, frozen', async t => {
   const { settings: host, sources } = read()
   fits(t, host, {

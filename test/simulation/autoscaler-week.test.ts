@@ -15,7 +15,14 @@ import { pull, shown } from './feed-rig.ts'
 import { SimulatedClient } from './serving-cluster.ts'
 
 const partitions = 16
-const autoscale = { ...settings, hostsMax: 9, cooldownMs: 4_000, shrinkLooks: 3, targets: { ...settings.targets, disk: 0.7 } }
+const autoscale = {
+  ...settings,
+  hostsMax: 9,
+  cooldownMs: 4_000,
+  shrinkLooks: 3,
+  stopsLastOnly: true,
+  targets: { ...settings.targets, disk: 0.7 }
+}
 
 /** The CPU and the data of each host follow its part of the ring. Its files never shrink. */
 class ZonedRig extends AutoscalerRig {

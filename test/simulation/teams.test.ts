@@ -68,33 +68,36 @@ t.test('teams: a plan lets five of seven spares join four hosts → whole teams,
   t.strictSame(rig.violations, [])
 })
 
-t.test('teams: after its copy, a newcomer takes another seat and then its first again → it gets the writes in between', async t => {
-  const rig = new PlansRig(1, 3, 'teams')
-  const { cluster, client } = rig
-  cluster.start(cluster.add({}).name)
-  t.ok(cluster.simulation.runUntil(() => Boolean(rig.row('h4')?.arrived), 60_000, 0.1))
-  // The join now lacks only the promise of this host.
-  cluster.kill('h2')
-  const { seat } = rig.row('h4')!
-  cluster.add({ asksFirst: true }).settings = { zone: 'mistyped' }
-  cluster.start('h5')
-  rig.run(5_000)
-  t.strictSame([rig.stage('h1', { kind: 'join', host: 'h5' }), rig.order('h1', { what: 'commit' })], ['', ''])
-  t.ok(rig.until(() => rig.row('h4')!.seat !== seat))
-  rig.run(3_000)
-  const later = Array.from({ length: 40 }, (_, at) => keyOfText('b', `later-${at}`))
-  t.ok(later.every(key => client.put('h1', key, key)?.kind === 'written'))
-  t.equal(rig.order('h1', { what: 'abort' }), '')
-  t.ok(rig.until(() => rig.row('h4')!.seat === seat))
-  cluster.start('h2')
-  t.ok(rig.until(() => rig.standing('h4') === 'up'))
-  const { owners } = rig.ring('h4')
-  const lacking = later.filter(key => {
-    const partition = partitionOf(positionOf(key), owners.length)
-    return owners[partition]!.includes('h4') && cluster.machine('h4').disk.pairs(partition)?.has(key) !== true
-  })
-  t.strictSame(lacking, [])
-})
+t.test(
+  'teams: after its copy, a newcomer takes another seat and then its first again → it gets the writes in between',
+  async t => {
+    const rig = new PlansRig(1, 3, 'teams')
+    const { cluster, client } = rig
+    cluster.start(cluster.add({}).name)
+    t.ok(cluster.simulation.runUntil(() => Boolean(rig.row('h4')?.arrived), 60_000, 0.1))
+    // The join now lacks only the promise of this host.
+    cluster.kill('h2', false)
+    const { seat } = rig.row('h4')!
+    cluster.add({ asksFirst: true }).settings = { zone: 'mistyped' }
+    cluster.start('h5')
+    rig.run(5_000)
+    t.strictSame([rig.stage('h1', { kind: 'join', host: 'h5' }), rig.order('h1', { what: 'commit' })], ['', ''])
+    t.ok(rig.until(() => rig.row('h4')!.seat !== seat))
+    rig.run(3_000)
+    const later = Array.from({ length: 40 }, (_, at) => keyOfText('b', `later-${at}`))
+    t.ok(later.every(key => client.put('h1', key, key)?.kind === 'written'))
+    t.equal(rig.order('h1', { what: 'abort' }), '')
+    t.ok(rig.until(() => rig.row('h4')!.seat === seat))
+    cluster.start('h2')
+    t.ok(rig.until(() => rig.standing('h4') === 'up'))
+    const { owners } = rig.ring('h4')
+    const lacking = later.filter(key => {
+      const partition = partitionOf(positionOf(key), owners.length)
+      return owners[partition]!.includes('h4') && cluster.machine('h4').disk.pairs(partition)?.has(key) !== true
+    })
+    t.strictSame(lacking, [])
+  }
+)
 
 for (const [title, options] of [
   ['three hosts become six, and three again', { hosts: 3, course: 'team', features: ['feeds', 'locks'] }],
