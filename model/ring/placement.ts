@@ -14,6 +14,12 @@ const usualTries = 2
 const teamSeed = 1
 
 /**
+ * With teams in fewer than N zones, mates would tie for a partition's further replicas, and a host without a mate would win too
+ * many. So along each row the zones give way in turn: their score is multiplied by this. See docs/decisions/0062-teams.md.
+ */
+const giveWayFactor = 5 / 3
+
+/**
  * Which hosts hold each partition. A pure function of the set of hosts. Loads stay within `loadFactorMax` of the fair shares, and
  * few partitions move when a host joins or leaves.
  *
@@ -83,13 +89,19 @@ function scoresOf(
   const count = hosts.length
   const scores = new Float64Array(partitions * count)
   const rows = rowsOf(hosts, partitions, depth, hasTeams)
+  const { zoneOf, members } = zonesOf(hosts)
+  const zoneCount = members.length
+  /** Replicas of a partition that remain when each zone has equally many. At each step of a row, so many zones do not give way. */
+  const remainder = hasTeams && zoneCount < depth ? depth % zoneCount : 0
   rows.forEach((row, host) => {
+    const takesTurns = remainder > 0 && markIn(hosts, hosts[host]!.zone) !== 'spread'
     // Equal shares in different zones may differ in their last bits, and mates have to tie.
     const chance = (hasTeams ? Math.fround(shares[host]!) : shares[host]!) / partitions
     const odds = chance < 1 ? (1 - chance) / chance : 0
     for (let partition = 0; partition < partitions; partition++) {
       const draw = row[partition]!
-      scores[partition * count + host] = (draw / (1 - draw)) * odds
+      const givesWay = takesTurns && (Math.floor(draw * partitions) + zoneOf[host]!) % zoneCount >= remainder
+      scores[partition * count + host] = (draw / (1 - draw)) * odds * (givesWay ? giveWayFactor : 1)
     }
   })
   return scores

@@ -1,7 +1,7 @@
 import type { Test } from 'tap'
 import { ringMembers, type Member } from '../../model/membership/membership.ts'
 import { atTurn, changesOf } from '../../model/moves/ring-change.ts'
-import { type Placement, placements } from '../../model/ring/teams.ts'
+import type { Placement } from '../../model/ring/teams.ts'
 import {
   randomHost,
   type Dice,
@@ -31,7 +31,9 @@ export interface MoveTerms {
  * compared with the least possible.
  */
 export function checkMoves(t: Test, kind: ChangeKind, terms: MoveTerms): void {
-  for (const placement of placements) checkMovesWith(placement, t, kind, terms)
+  checkMovesWith('teams', t, kind, terms)
+  // The rings of `spread` never change, see teams.test.ts, so fewer clusters suffice.
+  checkMovesWith('spread', t, kind, { ...terms, clusters: terms.clusters / 5 })
 }
 
 function checkMovesWith(placement: Placement, t: Test, kind: ChangeKind, terms: MoveTerms): void {

@@ -114,11 +114,7 @@ for (const [weighted, zones, seed, clusters] of [
           )
           t.ok(median <= 1.1, `the median change moves at most 1.10 × the least possible: ${median}`)
           // With weights in fewer zones than replicas, a few changes move more, see docs/decisions/0002-placement.md.
-          // So they do with teams in two zones, see docs/decisions/0062-teams.md.
-          t.ok(
-            most <= (placement === 'teams' && !weighted && zones === 2 ? 1.55 : weighted && zones < 3 ? 1.5 : 1.25),
-            `no change moves much more: ${most}`
-          )
+          t.ok(most <= (weighted && zones < 3 ? 1.5 : 1.25), `no change moves much more: ${most}`)
         }
       }
     )
@@ -212,10 +208,13 @@ t.test(
         fc.integer({ min: 1, max: 6 }),
         fc.constantFrom(8, 64),
         fc.constantFrom(...placements),
-        (hosts, n, partitions, placement) => {
+        fc.boolean(),
+        (hosts, n, partitions, placement, haveSeats) => {
           const members: Member[] = []
-          for (const [at, each] of hosts.entries())
-            members.push(...seated(members, [member(`h${at}`, { ...each, uid: at })], { replicas: n, placement }))
+          for (const [at, each] of hosts.entries()) {
+            const newcomers = [member(`h${at}`, { ...each, uid: at })]
+            members.push(...(haveSeats ? seated(members, newcomers, { replicas: n, placement }) : newcomers))
+          }
           const zoneOf = new Map(members.map(({ name, zone }) => [name, zone]))
           const ring = ringOf(members, { partitions, replicas: n, placement })
           const distinct = Math.min(n, members.length)

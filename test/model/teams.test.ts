@@ -45,6 +45,18 @@ t.test('teams: 5 to 24 equal hosts, without zones or in three → at most six ma
   }
 })
 
+t.test('teams: 4 to 24 equal hosts in two zones, and one joins there or in a third → balanced, few moves', async t => {
+  for (let count = 4; count <= 24; count++) {
+    for (const last of [count % 2, 2]) {
+      const hosts = oneByOne(hostsOf(count + 1, at => inTurn(at < count ? at % 2 : last)))
+      const [ring, fewer] = [ringOf(hosts, shape), hosts.slice(0, -1)]
+      const moves = moved(ringOf(fewer, shape), ring) / leastMoved(fewer, hosts, shape.partitions)
+      t.ok(moves <= 1.25, `${count} hosts and one in zone ${last}: ${moves.toFixed(2)} × the least moves`)
+      t.strictSame(flawsOf(ring, hosts), [])
+    }
+  }
+})
+
 t.test('teams: three teams lose a host each → newcomers fill the holes, whatever spares and other datacenters have', async t => {
   const hosts = oneByOne(hostsOf(12))
   const [gone, rest] = [hosts.filter((_, at) => at % 4 === 1), hosts.filter((_, at) => at % 4 !== 1)]
@@ -94,4 +106,8 @@ t.test('placement: the rings of stored clusters never change; without a placemen
   const digestOf = (placement: Placement | undefined): number =>
     crc32(JSON.stringify(clusters.map(hosts => ringOf(oneByOne(hosts, placement ?? 'spread'), { ...shape, placement }))))
   t.strictSame([digestOf(undefined), digestOf('spread'), digestOf('teams')], [4244668347, 4244668347, 3485725673])
+  const inFewerZones = [3, 4, 5].map(replicas =>
+    [2, 3].map(zones => ringOf(oneByOne(hostsOf(11, at => inTurn(at % zones))), { ...shape, replicas }))
+  )
+  t.equal(crc32(JSON.stringify(inFewerZones)), 2655808578)
 })
