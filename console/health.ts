@@ -1,24 +1,22 @@
 import { createContext } from 'preact'
+import { useEffect, useRef } from 'preact/hooks'
 import type { ClusterShown } from '../ops/cluster/cluster.ts'
+import { awayNames } from '../ops/cluster/host-states.ts'
 import type { Finding } from '../ops/findings/finding.ts'
 import type { HostHistoryShown } from '../ops/history/history.ts'
 import type { ReachOfHosts } from '../ops/reach/reach.ts'
-import { useHostAnswers } from './host-answers.ts'
+import { useHistories } from './histories.ts'
 import { useHostChanges } from './host-events.ts'
-import { findingConcerns, type Health, healthOf } from './model/attention.ts'
+import { type Health, healthOf } from './model/attention.ts'
 import { diskConcerns, limitConcerns } from './model/host-figures.ts'
 import { reachConcerns } from './model/reach-table.ts'
 import { reachableHosts } from './model/ring-layout.ts'
 import { reachPath, reachPolling } from './parts/reach-view.tsx'
 import { findingsPath } from './paths.ts'
-import { usePoll } from './polling.ts'
+import { refresh, usePoll } from './polling.ts'
 
-/** Hosts record their figures at this interval. */
-const figuresRoundMs = 10_000
-
+const figuresMinutes = 5
 const findingsPolling = { everyMs: 15_000, timeoutMs: 15_000 }
-
-const figuresPath = (host: string): string => `api/v1/history?samples=30&host=${encodeURIComponent(host)}`
 
 /** What every page knows about the state of the cluster. */
 export interface Watched {
@@ -33,15 +31,16 @@ export const WatchedCluster = createContext<Watched | undefined>(undefined)
 export function useWatched(cluster: ClusterShown | undefined): Watched | undefined {
   const changes = useHostChanges()
   const names = cluster === undefined ? [] : [...reachableHosts(cluster)]
-  const figures = useHostAnswers<HostHistoryShown>(names, figuresPath, figuresRoundMs).flatMap(({ value }) => value ?? [])
+  const figures = useHistories(names, figuresMinutes).flatMap(({ value }) => value ?? [])
   const reach = usePoll<ReachOfHosts>(reachPath, reachPolling)
   const findings = usePoll<{ readonly findings: readonly Finding[] }>(findingsPath, findingsPolling).value?.findings ?? []
+  const away = awayNames(cluster?.hosts ?? []).join()
+  const awayBefore = useRef(away)
+  useEffect(() => {
+    if (away !== awayBefore.current) refresh(findingsPath)
+    awayBefore.current = away
+  }, [away])
   if (cluster === undefined) return undefined
-  const others = [
-    ...diskConcerns(figures),
-    ...limitConcerns(figures),
-    ...reachConcerns(reach.value),
-    ...findingConcerns(findings)
-  ]
-  return { health: healthOf(cluster, changes, others), figures }
+  const others = [...diskConcerns(figures), ...limitConcerns(figures), ...reachConcerns(reach.value)]
+  return { health: healthOf(cluster, changes, others, findings), figures }
 }

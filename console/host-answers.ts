@@ -24,11 +24,13 @@ const timeoutMs = 4_000
  * Polls the hosts in rounds, one host at a time, while the page is visible.
  * @param pathOf returns the request path for a host; must be the same function on every render
  * @param roundMs pause between two rounds
+ * @param onAnswer gets each answer before it is shown; must be the same function on every render
  */
 export function useHostAnswers<T>(
   hosts: readonly string[],
   pathOf: (host: string) => string,
-  roundMs: number
+  roundMs: number,
+  onAnswer?: (value: T) => void
 ): readonly HostAnswer<T>[] {
   const [answers, show] = useState<ReadonlyMap<string, HostAnswer<T>>>(new Map())
   const names = hosts.join('\n')
@@ -38,6 +40,7 @@ export function useHostAnswers<T>(
     const askOne = async (host: string): Promise<void> => {
       try {
         const value = await ask<T>(pathOf(host), { signal, timeoutMs })
+        onAnswer?.(value)
         show(before => new Map(before).set(host, { host, value, failure: undefined }))
       } catch (error) {
         // An aborted request says nothing about the host.
@@ -59,6 +62,6 @@ export function useHostAnswers<T>(
     }
     void poll()
     return () => rounds.abort()
-  }, [names, pathOf, roundMs])
+  }, [names, pathOf, roundMs, onAnswer])
   return hosts.flatMap(host => answers.get(host) ?? [])
 }

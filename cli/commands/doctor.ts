@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
 import { printable, counted } from '../../api/wording.ts'
-import { type Finding, findingLine } from '../../ops/findings/finding.ts'
 import { doctorFacts, type DoctorFlags } from '../doctor/doctor-facts.ts'
 import { type DoctorFacts, findingsOf } from '../doctor/findings.ts'
+import { type ReportEntry, reportOf } from '../doctor/report.ts'
 import { addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type TextSink, type Terminal } from '../terminal.ts'
 import { widthOf, wrapped } from '../text/wrapping.ts'
@@ -13,7 +13,7 @@ interface Flags extends DoctorFlags {
 
 export const notes = `
 It changes nothing. A warning alone leaves the exit status at 0. If no host of the cluster runs on this machine, it also checks
-whether one could.
+whether one could. Hosts that are away count as one problem, with their effects listed under it.
 
   CHECKED       PROBLEM                                        WARNING
   partitions    no quorum, or none if one more host fails      the same, although all hosts are up
@@ -33,7 +33,8 @@ whether one could.
   groups        a key has been failing for 2 minutes           a key fails; 5 minutes behind; starts over
 
 --json prints {ok, findings: [{severity, code, hosts, detail, remedy}]}. hosts is empty if the finding concerns the whole
-cluster or this machine. Later releases may add codes.`
+cluster or this machine. Each effect is a finding too, and has caused_by: the names of the hosts that are away. Later releases
+may add codes.`
 
 /** Changes nothing. Exits with status 1 if there are problems; warnings alone leave it at 0. */
 export function define(command: Command, terminal: Terminal): void {
@@ -45,16 +46,16 @@ export function define(command: Command, terminal: Terminal): void {
   addAdminOptions(command).action(async (flags: Flags) => {
     const facts = await doctorFacts(terminal, flags)
     const findings = findingsOf(facts)
-    const problems = findings.filter(({ severity }) => severity === 'problem').length
+    const report = reportOf(findings, 'about' in facts.cluster ? facts.cluster.about : undefined)
+    const problems = report.filter(({ severity }) => severity === 'problem').length
     await terminal.output.write(
       flags.json === true
         ? `${JSON.stringify({ ok: problems === 0, findings, ...(facts.silent.length === 0 ? {} : { silent: facts.silent }) })}\n`
         : findings.length === 0
           ? `${painted(terminal.output, 'green', 'nothing found')}: ${checkedText(facts)}\n`
-          : findings.map(finding => findingText(terminal.output, finding)).join('\n')
+          : report.map(entry => entryText(terminal.output, entry)).join('\n')
     )
-    if (problems > 0)
-      throw new CommandFailure(`${counted(problems, 'problem')}, ${counted(findings.length - problems, 'warning')}`)
+    if (problems > 0) throw new CommandFailure(`${counted(problems, 'problem')}, ${counted(report.length - problems, 'warning')}`)
   })
 }
 
@@ -65,11 +66,13 @@ function checkedText({ cluster, local }: DoctorFacts): string {
 
 const indent = ' '.repeat(9)
 
-function findingText(sink: TextSink, finding: Finding): string {
-  const { severity, remedy } = finding
+function entryText(sink: TextSink, { severity, lines, effects }: ReportEntry): string {
   const width = widthOf(sink) - indent.length
-  const what = wrapped(printable(findingLine(finding)), width)
-  const lines = [...what, ...wrapped(printable(`→ ${remedy}`), width)]
+  const rows = [
+    ...lines.flatMap(line => wrapped(printable(line), width)),
+    ...(effects.length === 0 ? [] : ['as a result:']),
+    ...effects.flatMap(effect => wrapped(printable(effect), width - 2).map((row, at) => `${at === 0 ? '-' : ' '} ${row}`))
+  ]
   const head = painted(sink, severity === 'problem' ? 'red' : 'yellow', severity.padEnd(indent.length))
-  return `${head}${lines.join(`\n${indent}`)}\n`
+  return `${head}${rows.join(`\n${indent}`)}\n`
 }

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { releaseOf, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
+import { stateWord } from '../../ops/cluster/host-states.ts'
 import { describeCluster, paintedState } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
@@ -12,9 +13,10 @@ export const notes = '--json prints {wire, hosts}. wire is the version of the wi
 export function define(command: Command, terminal: Terminal): void {
   addAdminOptions(command).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
-      const { hosts, wire } = withWire(await describeCluster(cluster, flags.timeout))
+      const about = await describeCluster(cluster, flags.timeout)
+      const { hosts, wire } = withWire(about)
       await terminal.output.write(
-        flags.json === true ? jsonLine(cluster, { wire, hosts }) : `${await hostTable(terminal, hosts)}${wireText(wire)}`
+        flags.json === true ? jsonLine(cluster, { wire, hosts }) : `${await hostTable(terminal, about)}${wireText(wire)}`
       )
     })
   )
@@ -45,11 +47,11 @@ function rangeText({ least, most }: HostShown['wire']): string {
   return least === most ? `${least}` : `${least} to ${most}`
 }
 
-export type Column = readonly [heading: string, cell: (host: HostShown) => string | number]
+export type Column = readonly [heading: string, cell: (host: HostShown, about: ClusterShown) => string | number]
 
 const allColumns: readonly Column[] = [
   ['HOST', host => host.name],
-  ['STATE', host => host.state],
+  ['STATE', stateWord],
   ['DC', host => host.dc],
   ['ZONE', host => host.zone],
   ['WEIGHT', host => host.weight],
@@ -61,12 +63,8 @@ const allColumns: readonly Column[] = [
   ['NATS', host => host.nats]
 ]
 
-export function hostTable(
-  { output }: Terminal,
-  hosts: readonly HostShown[],
-  columns: readonly Column[] = allColumns
-): Promise<string> {
-  const rows = withWire({ hosts }).hosts.map(host => columns.map(([, cell]) => cell(host)))
+export function hostTable({ output }: Terminal, about: ClusterShown, columns: readonly Column[] = allColumns): Promise<string> {
+  const rows = withWire(about).hosts.map(host => columns.map(([, cell]) => cell(host, about)))
   return tableOf(
     output,
     columns.map(([heading]) => heading),

@@ -4,6 +4,7 @@ import { type Background, causeText } from '../../model/history/host-totals.ts'
 import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
+import { stateWord } from '../../ops/cluster/host-states.ts'
 import { clusterFindings } from '../../ops/findings/cluster-findings.ts'
 import { type Finding, findingLine } from '../../ops/findings/finding.ts'
 import { asUnread, unreadFinding } from '../../ops/findings/program-findings.ts'
@@ -42,7 +43,7 @@ N is a part of one thread's time, 1 for all of it. CAUSE is requests, cpu or dis
 const sizeCell = (bytes: number | undefined): string => (bytes === undefined ? '-' : bytesText(bytes))
 const statusColumns: readonly Column[] = [
   ['HOST', host => host.name],
-  ['STATE', host => host.state],
+  ['STATE', stateWord],
   ['UPTIME', ({ uptime_seconds: seconds }) => (seconds === undefined ? '-' : joined(durationText(seconds)))],
   ['DATA', host => sizeCell(host.data_bytes)],
   ['RECLAIMABLE', host => sizeCell(host.data_free_bytes)],
@@ -91,8 +92,14 @@ export function define(command: Command, terminal: Terminal): void {
         await terminal.output.write(jsonLine(cluster, shown))
       } else {
         const repair = work === undefined ? [] : [labelled(terminal.output, 'repair      ', repairText(repairOf(work)))]
+        // The lines about copies and reasons say these already.
+        const said = [
+          'quorum_at_risk',
+          ...(margin.belowQuorum === ring.partitions ? ['bucket_unmet'] : []),
+          ...reasons.map(({ code }) => code)
+        ]
         const lines = [
-          ...headlines(terminal, about, ring, margin, { healthy, reasons }),
+          ...headlines(terminal, about, ring, margin, { healthy, reasons }, findings),
           ...dataLines(terminal, about.hosts),
           ...clockLines(terminal, about.hosts),
           ...repair,
@@ -105,11 +112,10 @@ export function define(command: Command, terminal: Terminal): void {
           ),
           ...findingLines(
             terminal,
-            // The lines about copies and reasons have said these already.
-            findings.filter(({ code }) => code !== 'quorum_at_risk' && !reasons.some(reason => reason.code === code))
+            findings.filter(({ code }) => !said.includes(code))
           )
         ]
-        await terminal.output.write(`${lines.join('\n')}\n\n${await hostTable(terminal, about.hosts, statusColumns)}`)
+        await terminal.output.write(`${lines.join('\n')}\n\n${await hostTable(terminal, about, statusColumns)}`)
       }
       if (margin.belowQuorum > 0)
         throw new CommandFailure(`${margin.belowQuorum} of ${ring.partitions} partitions have no quorum: run carillon doctor`)
@@ -134,11 +140,13 @@ function headlines(
   { cluster, hosts, datacenters }: ClusterShown,
   ring: RingShown,
   margin: Margin,
-  { healthy, reasons }: ClusterHealth
+  { healthy, reasons }: ClusterHealth,
+  findings: readonly Finding[]
 ): string[] {
   // The ring counts an unready or degraded host as an owner, although its requests may fail.
   const mayFail = reasons.some(({ code }) => code === 'host_unready' || code === 'host_degraded')
-  const assurance = mayFail ? '' : ', but every key can be read and written'
+  const assurance =
+    mayFail || findings.some(({ code }) => code === 'bucket_unmet') ? '' : ', but every key can be read and written'
   const up = hosts.filter(host => host.state === 'up').length
   const present = hosts.filter(host => host.state !== 'removed' && host.state !== 'left').length
   const health =

@@ -1,4 +1,5 @@
 import { printable, counted, truncated } from '../../api/wording.ts'
+import { stateWord } from '../../ops/cluster/host-states.ts'
 import { paintedState } from '../connection/cluster-shapes.ts'
 import type { ClusterNow, HostFigures, HostNow } from '../connection/cluster-watch.ts'
 import { painted, type TextSink } from '../terminal.ts'
@@ -13,7 +14,7 @@ const blockedMsMin = 1_000
 const columnsMin = 80
 const hostWidthMin = 12
 /** Total width of the figures, including the gaps between them. */
-const figuresWidth = 66
+const figuresWidth = 67
 const headings = ['HOST', 'STATE', 'GET/s', 'PUT/s', 'GET ms', 'PUT ms', 'ERR/s', ' CPU', ' DISK', 'HINTS']
 
 /** What an operator should look at, as sentences; the most serious first. */
@@ -67,7 +68,7 @@ export async function topLines(sink: TextSink, now: ClusterNow, { columns, rows 
         columns,
         rows: room + 1 - Math.min(Math.max(1, attention.length), Math.floor(room / 3))
       })
-    : await hostLines(sink, hosts, columns)
+    : await hostLines(sink, now, columns)
   const attentionRows = Math.max(1, Math.min(attention.length, Math.max(room - lines.length, Math.floor(room / 3))))
   const attentionLines = attention
     .slice(0, attentionRows)
@@ -87,7 +88,8 @@ export async function topLines(sink: TextSink, now: ClusterNow, { columns, rows 
   ]
 }
 
-async function hostLines(sink: TextSink, hosts: readonly HostNow[], columns: number): Promise<readonly string[]> {
+async function hostLines(sink: TextSink, now: ClusterNow, columns: number): Promise<readonly string[]> {
+  const hosts = now.hosts.map(host => ({ ...host, about: { ...host.about, state: stateWord(host.about, now.about) } }))
   const widest = Math.max(hostWidthMin, Math.max(columns, columnsMin) - figuresWidth)
   const table = await tableOf(
     sink,

@@ -2,6 +2,7 @@ import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
 import { degradedRemedy, mayRemove, slowNetworkRemedy } from '../../ops/cluster/host-remedies.ts'
+import { awayNames, causesOf } from '../../ops/cluster/host-states.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
 import { healingWords } from './plan-words.ts'
@@ -20,6 +21,10 @@ export interface Concern {
   readonly isMinor?: boolean
   /** Link to a page that helps: its URL hash and the link text. */
   readonly link?: readonly [hash: string, text: string]
+  /** What follows from it, and ends with it. */
+  readonly effects?: readonly Concern[]
+  /** If it stands for several hosts: the concern of each. */
+  readonly parts?: readonly Concern[]
 }
 
 export interface Health {
@@ -41,20 +46,45 @@ export function isEmbedded(cluster: Pick<ClusterShown, 'hosts'>): boolean {
 }
 
 /** @param others concerns from other sources, such as full disks */
-export function healthOf(cluster: ClusterShown, changes: readonly HostChange[], others: readonly Concern[] = []): Health {
-  const reasons = withJoinsOnce(cluster)
-  const away = reasons.filter(({ code }) => code === 'host_away')
-  const isOutage = away.length > awayNamedMax
-  const single = isOutage ? reasons.filter(({ code }) => code !== 'host_away') : reasons
-  const concerns = [
-    ...(isOutage ? [outageConcern(away, cluster, changes)] : []),
-    ...single.map(reason => concernOf(reason, cluster, changes)),
-    ...healingConcerns(cluster),
+export function healthOf(
+  cluster: ClusterShown,
+  changes: readonly HostChange[],
+  others: readonly Concern[] = [],
+  findings: readonly Finding[] = []
+): Health {
+  const away = awayNames(cluster.hosts)
+  // Findings are polled less often than the cluster, so an effect may have outlived its cause.
+  const current = findings.filter(({ caused_by: causes = [] }) => causes.every(name => away.includes(name)))
+  const reasons = withJoinsOnce(cluster).filter(({ code }) => code !== 'host_away')
+  const isEffect = (reason: HealthReason): boolean => causesOf(reason, cluster.hosts).length > 0
+  // Healing that will happen stays in sight, since the operator may want to postpone it.
+  const cannotHeal = cluster.healing?.state === 'blocked'
+  const effects = worstFirst([
+    ...reasons.filter(isEffect).map(reason => concernOf(reason, cluster, changes)),
+    ...(cannotHeal ? healingConcerns(cluster) : []),
+    ...findingConcerns(current.filter(finding => finding.caused_by !== undefined))
+  ])
+  const separate = [
+    ...reasons.filter(reason => !isEffect(reason)).map(reason => concernOf(reason, cluster, changes)),
+    ...(cannotHeal ? [] : healingConcerns(cluster)),
     ...planConcerns(cluster),
-    ...others
+    ...others,
+    ...findingConcerns(current.filter(finding => finding.caused_by === undefined))
   ]
-  const level = (['bad', 'warn'] as const).find(level => concerns.some(concern => concern.level === level)) ?? 'good'
-  return { level, sentence: sentenceOf(cluster, concerns.length), concerns: concerns.toSorted((a, b) => rank(a) - rank(b)) }
+  const [outage, ...formers] = awayConcerns(cluster, changes)
+  const folded = outage === undefined ? effects : [{ ...outage, level: worstLevel([outage, ...effects]), effects }]
+  const concerns = worstFirst([...folded, ...formers, ...separate])
+  return { level: worstLevel(concerns), sentence: sentenceOf(cluster, concerns.length, current), concerns }
+}
+
+/** The concerns that name a host, including those that the overview folds into another. */
+export function concernsAbout(host: string, concerns: readonly Concern[]): Concern[] {
+  const namesHost = ({ title }: Concern): boolean => title.split(/[ ,:]/).includes(host)
+  return concerns.flatMap(concern => {
+    const { parts = [concern], effects = [] } = concern
+    const own = parts.find(namesHost)
+    return own === undefined ? effects.filter(namesHost) : [own]
+  })
 }
 
 /** Findings that the console shows from its own, more frequent polls, with their times and links. */
@@ -84,12 +114,12 @@ const findingLinks: Readonly<Record<string, Concern['link']>> = {
   group: ['#/groups', 'Show the groups']
 }
 
-export function findingConcerns(findings: readonly Finding[]): Concern[] {
+function findingConcerns(findings: readonly Finding[]): Concern[] {
   return findings
     .filter(({ code }) => !shownLive.has(code))
     .map(({ severity, code, hosts, detail, remedy }) => {
-      // A colon in a finding about a group belongs to its prefix.
-      const [what = '', ...why] = code.startsWith('group_') ? [detail] : detail.split(': ')
+      // A colon in a finding about a group belongs to its prefix. In one about a bucket, only the name stands before it.
+      const [what = '', ...why] = /^(?:group|bucket)_/.test(code) ? [detail] : detail.split(': ')
       const link = findingLinks[code.split('_', 1)[0]!]
       return {
         level: severity === 'problem' ? 'bad' : 'warn',
@@ -114,35 +144,57 @@ function withJoinsOnce({ health }: ClusterShown): readonly HealthReason[] {
   return [...reasons.filter(reason => !joins.includes(reason)), { ...joins[0]!, detail }]
 }
 
-/** If more hosts than this are away, they are reported as one concern, since there may be a common cause. */
+/** If more hosts than this are away, a title only counts them. */
 const awayNamedMax = 4
 const namesShown = 8
 
+/** Hosts that are away are one concern. Former identities follow it, since they cannot be started again. */
+function awayConcerns(cluster: ClusterShown, changes: readonly HostChange[]): Concern[] {
+  const away = cluster.health.reasons.filter(({ code }) => code === 'host_away')
+  const formers = away.filter(({ host }) => cluster.hosts.some(({ name, successor }) => name === host && successor !== undefined))
+  const missing = away.filter(reason => !formers.includes(reason))
+  const single = (reason: HealthReason): Concern => concernOf(reason, cluster, changes)
+  return [...(missing.length > 1 ? [outageConcern(missing, cluster, changes)] : missing.map(single)), ...formers.map(single)]
+}
+
 function outageConcern(reasons: readonly HealthReason[], cluster: ClusterShown, changes: readonly HostChange[]): Concern {
   const names = reasons.flatMap(({ host }) => host ?? [])
-  const hosts = cluster.hosts.filter(({ name }) => names.includes(name))
+  const hosts = presentHosts(cluster).filter(({ name }) => names.includes(name))
   const [zone, ...zones] = new Set(hosts.map(({ zone }) => zone))
   const isZone = zones.length === 0 && new Set(cluster.hosts.map(({ zone }) => zone)).size > 1
   const times = names.flatMap(name => awaySince(changes, name) ?? []).sort((one, other) => one.atMs - other.atMs)
-  return {
-    level: 'bad',
-    title: `${names.length} hosts ${isZone ? `of zone ${zone} ` : ''}do not answer`,
+  const parts = reasons.map(reason => concernOf(reason, cluster, changes))
+  const down = hosts.filter(({ state }) => state === 'down').length
+  const isMany = names.length > awayNamedMax
+  const about = {
+    level: worstLevel(parts),
+    title: `${isMany ? `${names.length} hosts` : listed(names)} ${isZone ? `of zone ${zone} ` : ''}${down === hosts.length ? 'are down' : 'do not answer'}`,
     since: times[0],
-    cause: `The other hosts get no answer from ${listed(names, namesShown)}.`,
-    next: `Look for what they have in common${isZone ? ', since all of them are in one zone' : ''}. Then start them again: they catch up by themselves.`
+    cause: `There is no answer from ${isMany ? listed(names, namesShown) : 'them'}: their processes have ended or hang, or the network is cut.`,
+    parts
+  }
+  if (down === 0) return { ...about, next: 'Wait a few seconds: they will be up again, or considered down.' }
+  return {
+    ...about,
+    next: `Look for what they have in common${isZone ? ', since all of them are in one zone' : ''}. Then start them again: they catch up by themselves.`,
+    link: ['#/moves', 'If they will never return']
   }
 }
 
-function rank({ level }: Concern): number {
-  return ['bad', 'warn', 'good'].indexOf(level)
+function worstFirst(concerns: readonly Concern[]): Concern[] {
+  return ['bad', 'warn', 'good'].flatMap(level => concerns.filter(concern => concern.level === level))
 }
 
-function sentenceOf(cluster: ClusterShown, concerns: number): string {
+function worstLevel(concerns: readonly Concern[]): Level {
+  return worstFirst(concerns)[0]?.level ?? 'good'
+}
+
+function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly Finding[]): string {
   const { reasons } = cluster.health
   const present = presentHosts(cluster)
   const hostsWith = (code: string): string[] => reasons.flatMap(reason => (reason.code === code ? (reason.host ?? []) : []))
   const quorum = reasons.find(({ code }) => code === 'no_quorum')
-  if (quorum !== undefined) return `${quorum.detail}: requests for their keys are refused.`
+  if (quorum !== undefined) return `${quorum.detail}: their keys cannot be read or written.`
   const founding = reasons.find(({ code }) => code === 'founding')
   if (founding !== undefined) return `The cluster is being founded: ${founding.detail}.`
   const away = hostsWith('host_away')
@@ -154,7 +206,10 @@ function sentenceOf(cluster: ClusterShown, concerns: number): string {
   if (away.length > 0) {
     const areDown = away.every(name => present.some(host => host.name === name && host.state === 'down'))
     const state = areDown ? 'down' : 'not answering'
-    return `${listed(away)} ${away.length === 1 ? 'is' : 'are'} ${state}, but every key can still be read and written.`
+    const effect = findings.some(({ code }) => code === 'bucket_unmet')
+      ? 'and some buckets need more replicas than are up'
+      : 'but every key can still be read and written'
+    return `${listed(away)} ${away.length === 1 ? 'is' : 'are'} ${state}, ${effect}.`
   }
   const unready = hostsWith('host_unready')
   if (unready.length > 0)

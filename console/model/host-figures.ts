@@ -1,4 +1,4 @@
-import { bytesText } from '../../api/wording.ts'
+import { bytesText, listed } from '../../api/wording.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { Concern, Level } from './attention.ts'
@@ -250,13 +250,20 @@ export function jointValue(
   return (read, part = all) => joinedFigure(part, times, read, 'sum')[0] ?? null
 }
 
-/** How many requests the hosts serve now, and how many of them fail. */
+/** How many requests the hosts serve now, and how many of them fail or are refused. */
 export function loadSentence(histories: readonly HostHistoryShown[]): string {
   const now = jointValue(histories)
   const [requests, failed] = [now(measures.requests.read), now(figure('failed_per_second')) ?? 0]
   if (requests === null) return 'The first figures arrive within ten seconds.'
   const who = histories.length === 1 ? `${oneLine(histories[0]!.host, 64)} serves` : `${histories.length} hosts serve`
-  return `${who} ${shortText(requests)} requests a second, and ${failed === 0 ? 'none fails' : `${shortText(failed)} a second fail`}.`
+  const refused = now(figure('refused_per_second')) ?? 0
+  const errors = [
+    ...(failed === 0 ? [] : [`${shortText(failed)} a second fail`]),
+    ...(refused === 0 ? [] : [`${shortText(refused)} a second are refused`])
+  ]
+  // Without requests, "none fails" would read as good news even in an outage.
+  if (errors.length === 0 && requests === 0) return `${who} no requests.`
+  return `${who} ${shortText(requests)} requests a second, and ${listed(errors) || 'none fails'}.`
 }
 
 /** The lines with the highest peaks, in their given order. */
@@ -270,8 +277,8 @@ export function highestLines<T extends { readonly values: readonly (number | nul
 const rangeTimesMin = 7
 
 /** The last `countMax` of the joint times. A shorter history fills the chart. */
-export function rangeTimes(histories: readonly HostHistoryShown[], countMax: number): number[] {
-  const times = jointTimes(histories)
+export function rangeTimes(histories: readonly HostHistoryShown[], countMax: number, current = histories): number[] {
+  const times = jointTimes(histories, current)
   const [end, interval = 0] = [times.at(-1), histories[0]?.interval_seconds]
   const count = Math.min(countMax, Math.max(rangeTimesMin, times.length))
   return end === undefined ? [] : Array.from({ length: count }, (_, index) => end - (count - 1 - index) * interval)
@@ -308,14 +315,15 @@ const intervalsBehindMax = 6
 /**
  * Common times at which to compare the hosts' figures, since each host ends its intervals at different moments. The times stop
  * as soon as one host runs out of figures; otherwise the latest sum would be missing some hosts.
+ * @param current the answers of the hosts that still send figures; the others do not hold up the times
  */
-export function jointTimes(histories: readonly HostHistoryShown[]): number[] {
+export function jointTimes(histories: readonly HostHistoryShown[], current = histories): number[] {
   const known = histories.filter(({ times }) => times.length > 0)
   const [first] = known
   if (first === undefined) return []
   const interval = first.interval_seconds
   const begin = Math.min(...known.map(({ times, seconds }) => times[0]! - seconds[0]!))
-  const ends = known.map(({ times }) => times.at(-1)!)
+  const ends = (current.some(({ times }) => times.length > 0) ? current : known).flatMap(({ times }) => times.at(-1) ?? [])
   const newest = Math.max(...ends)
   const end = Math.min(...ends.filter(each => each > newest - intervalsBehindMax * interval))
   const count = Math.floor(end / interval) - Math.floor(begin / interval)

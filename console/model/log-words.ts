@@ -26,8 +26,9 @@ export function logSentence(lines: readonly LogLineShown[], nowMs: number): stri
   for (const [level, noun] of nouns) {
     const latest = lines.find(line => line.level === level)
     if (latest === undefined) continue
-    const where = `on ${oneLine(latest.host, 64)} at ${timeText(Date.parse(latest.at), nowMs)}`
-    return `The latest ${noun} was ${where}: ${oneLine(lineText(latest), 160)}`
+    // The host that logs a line is often only a witness.
+    const source = `reported by ${oneLine(latest.host, 64)} at ${timeText(Date.parse(latest.at), nowMs)}`
+    return `The latest ${noun}, ${source}: ${oneLine(lineText(latest), 160)}`
   }
   return 'There are no errors or warnings among these lines.'
 }

@@ -173,6 +173,15 @@ function ListHeading() {
   )
 }
 
+function NoBuckets() {
+  const lacksGrants = useRights()?.reads.length === 0
+  return (
+    <Empty title="There are no buckets yet.">
+      {lacksGrants ? 'Ask an admin for a grant.' : <a href={hashOf('data', { bucket: 'default' })}>Store a first key</a>}
+    </Empty>
+  )
+}
+
 /** @param known the buckets without their figures, which take longer */
 export function Buckets({ known = [] }: { readonly known?: readonly ListedBucket[] }) {
   const isEmbedded = useContext(IsEmbedded)
@@ -213,17 +222,11 @@ export function Buckets({ known = [] }: { readonly known?: readonly ListedBucket
           first={25}
         />
       ) : text !== '' ? (
-        <Empty title="No bucket has this in its name.">Press Enter to open it anyway: a bucket begins with its first key.</Empty>
+        <Empty source={figures} title="No bucket has this in its name.">
+          Press Enter to open it anyway: a bucket begins with its first key.
+        </Empty>
       ) : (
-        figures.value !== undefined && (
-          <Empty title="There are no buckets yet.">
-            {rights?.reads.length === 0 ? (
-              'Ask an admin for a grant.'
-            ) : (
-              <a href={hashOf('data', { bucket: 'default' })}>Store a first key</a>
-            )}
-          </Empty>
-        )
+        figures.value !== undefined && figures.failure === undefined && coverage === 1 && <NoBuckets />
       )}
       <div class="footnote">
         <PollNote poll={figures} what="keys and sizes" />

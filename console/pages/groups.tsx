@@ -116,7 +116,9 @@ export function Groups() {
       <Card title="Consumer groups">
         <PollNote poll={poll} what="the groups" />
         {groups?.length === 0 ? (
-          <Empty title="There are no groups to show.">A group appears when its first consumer asks for changes.</Empty>
+          <Empty source={poll} title="There are no groups to show.">
+            A group appears when its first consumer asks for changes.
+          </Empty>
         ) : (
           groups && <SortedTable columns={columns} rows={groups} keyOf={groupText} noun="group" first={25} />
         )}
@@ -252,7 +254,9 @@ function Locks() {
     <Card title="Held locks" actions={search}>
       <PollNote poll={poll} what="the locks" />
       {locks?.length === 0 ? (
-        <Empty title="There are no locks to show.">A lock appears here while a client holds it.</Empty>
+        <Empty source={poll} title="There are no locks to show.">
+          A lock appears here while a client holds it.
+        </Empty>
       ) : (
         locks && <SortedTable columns={lockColumns} rows={locks} keyOf={({ name }) => name} noun="lock" first={25} />
       )}

@@ -5,18 +5,20 @@ import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { IsEmbedded } from '../embedded.ts'
 import { WatchedCluster } from '../health.ts'
+import { useHistories } from '../histories.ts'
 import { useLogLines } from '../log-lines.ts'
-import { presentHosts } from '../model/attention.ts'
+import { concernsAbout, presentHosts } from '../model/attention.ts'
 import { diskOf, measures } from '../model/host-figures.ts'
 import { mayOperate } from '../model/rights.ts'
 import { counted, durationText, grouped, oneLine } from '../model/text.ts'
 import { backgroundSentence, figureWords, waitWords, type WorkRow, workWords } from '../model/work-words.ts'
 import { Card, Empty, Tile } from '../parts/card.tsx'
+import { Concerns } from '../parts/concerns.tsx'
 import { DiskCard } from '../parts/disk-card.tsx'
-import { HostCharts, minutesOf, RangeChoice, useHistories } from '../parts/host-charts.tsx'
+import { HostCharts, minutesOf, RangeChoice } from '../parts/host-charts.tsx'
 import { useHostColour } from '../parts/host-name.tsx'
-import { stateOf } from '../parts/host-table.tsx'
-import { Badge, Failure, PollNote } from '../parts/notes.tsx'
+import { HostState } from '../parts/host-table.tsx'
+import { Failure, PollNote } from '../parts/notes.tsx'
 import { type SortedColumn, SortedTable } from '../parts/table.tsx'
 import { MeasureTile } from '../parts/trends.tsx'
 import { clusterPath, livePath, workPath } from '../paths.ts'
@@ -24,7 +26,6 @@ import { usePoll } from '../polling.ts'
 import { useRights } from '../rights.ts'
 import { hashOf, type Route } from '../route.ts'
 import { LogList } from './log.tsx'
-import { ConcernItem } from './overview.tsx'
 
 const logLinesShown = 10
 
@@ -34,7 +35,7 @@ export function HostPage({ route }: { readonly route: Route }) {
   const name = route.query.get('name') ?? ''
   if (cluster.value === undefined) return <PollNote poll={cluster} what="the cluster" />
   const host = presentHosts(cluster.value).find(each => each.name === name)
-  if (host !== undefined) return <Host key={name} host={host} route={route} />
+  if (host !== undefined) return <Host key={name} host={host} cluster={cluster.value} route={route} />
   return (
     <Empty title={`The cluster has no host “${oneLine(name, 64)}”.`}>
       It may have left. <a href={hashOf('')}>Show all hosts</a>
@@ -42,34 +43,25 @@ export function HostPage({ route }: { readonly route: Route }) {
   )
 }
 
-function Host({ host, route }: { readonly host: HostShown; readonly route: Route }) {
+function Host({ host, cluster, route }: { readonly host: HostShown; readonly cluster: ClusterShown; readonly route: Route }) {
   const { name, uptime_seconds: uptime } = host
   const isOperator = mayOperate(useRights())
   const isDown = host.state === 'down'
   const minutes = minutesOf(route, 1)
   const [{ value, failure } = {}] = useHistories(isDown ? [] : [name], minutes)
-  const histories = value === undefined ? [] : [value]
-  const current = failure === undefined ? histories : []
-  const concerns = useContext(WatchedCluster)?.health.concerns.filter(({ title }) => title.split(/[ ,:]/).includes(name)) ?? []
+  const isSilent = isDown || failure !== undefined
+  const current = isSilent || value === undefined ? [] : [value]
+  const concerns = concernsAbout(name, useContext(WatchedCluster)?.health.concerns ?? [])
   const remark = useContext(IsEmbedded) ? 'of the whole program' : 'without the nats-server'
-  const [level, state] = stateOf(host)
   return (
     <div class="host-page" style={{ '--host': `var(${useHostColour()(name)})` }}>
       <div class="heading">
         <h1>
-          <span class="host">{oneLine(name, 64)}</span> <Badge level={level}>{state}</Badge>
+          <span class="host">{oneLine(name, 64)}</span> <HostState host={host} cluster={cluster} />
         </h1>
         {isOperator && <Actions host={host} />}
       </div>
-      {concerns.length > 0 && (
-        <section aria-label="Needs attention">
-          <ul class="concerns">
-            {concerns.map(concern => (
-              <ConcernItem key={concern.title} concern={concern} />
-            ))}
-          </ul>
-        </section>
-      )}
+      <Concerns concerns={concerns} />
       <Failure text={failure && `Can’t read its figures: ${failure}.`} />
       {!isDown && (
         <div class="tiles">
@@ -86,16 +78,12 @@ function Host({ host, route }: { readonly host: HostShown; readonly route: Route
         <Facts host={host} />
         {!isDown && <DiskCard host={host} disk={value && diskOf(value)} />}
       </div>
-      {!isDown && (
-        <>
-          <div class="heading">
-            <h2>Over time</h2>
-            <RangeChoice route={route} minutes={minutes} />
-          </div>
-          <HostCharts histories={histories} minutes={minutes} />
-          <Background name={name} />
-        </>
-      )}
+      <div class="heading">
+        <h2>Over time</h2>
+        <RangeChoice route={route} minutes={minutes} />
+      </div>
+      <HostCharts hosts={[name]} silent={isSilent ? [name] : []} current={current} minutes={minutes} />
+      {!isDown && <Background name={name} />}
       {isOperator && <LatestLog name={name} isDown={isDown} />}
     </div>
   )
@@ -181,7 +169,9 @@ function LatestLog({ name, isDown }: { readonly name: string; readonly isDown: b
     >
       <Failure text={failure && `Can’t read the log: ${failure}.`} />
       {!isDown && silent.length > 0 && <Failure text="It does not answer, so its latest lines are missing." />}
-      {lines?.length === 0 && <p class="muted">There are no lines.</p>}
+      {lines?.length === 0 && failure === undefined && (isDown || silent.length === 0) && (
+        <p class="muted">There are no lines.</p>
+      )}
       {lines !== undefined && <LogList lines={lines.slice(0, logLinesShown)} />}
     </Card>
   )

@@ -98,7 +98,9 @@ export function JobsPage({ route }: { readonly route: Route }) {
       <Card title="Buckets with jobs" actions={only !== null && <a href={hashOf('jobs')}>Show all buckets</a>}>
         <PollNote poll={poll} what="the jobs" />
         {shown?.buckets.length === 0 ? (
-          <Empty title="There are no jobs to show.">A bucket appears when a program first uses it with jobs.</Empty>
+          <Empty source={poll} title="There are no jobs to show.">
+            A bucket appears when a program first uses it with jobs.
+          </Empty>
         ) : (
           shown && <Counts shown={shown} actions={actions} />
         )}

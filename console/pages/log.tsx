@@ -104,7 +104,7 @@ function HostLog({ search }: { readonly search: Search }) {
   const { lines, hasMore, silent, failure } = useLogLines(parameters, since, limit, isLive && until === '')
   return (
     <>
-      <h1>{lines === undefined ? 'Reading the log …' : logSentence(lines, hostNow())}</h1>
+      <h1>{failure !== undefined ? 'Log' : lines === undefined ? 'Reading the log …' : logSentence(lines, hostNow())}</h1>
       <Views search={search} />
       <SearchForm search={search} />
       <Card
@@ -123,7 +123,7 @@ function HostLog({ search }: { readonly search: Search }) {
           />
         )}
         {lines?.length === 0 && (
-          <Empty title="Nothing was found.">
+          <Empty source={{ failure }} title="Nothing was found.">
             <a href={hashOf('log')}>Search without filters</a>. A host keeps only its latest lines, and none from before its
             start.
           </Empty>

@@ -8,7 +8,7 @@ import { counted, oneLine } from '../model/text.ts'
 import { Card, Empty } from '../parts/card.tsx'
 import { ConfirmButton } from '../parts/confirm-button.tsx'
 import { JoinPreview } from '../parts/join-preview.tsx'
-import { Failure, PollNote } from '../parts/notes.tsx'
+import { PollNote } from '../parts/notes.tsx'
 import { PlanView } from '../parts/plan-view.tsx'
 import { RepairView } from '../parts/repair-view.tsx'
 import { MoveProgress, useMoves } from '../parts/ring-view.tsx'
@@ -39,10 +39,10 @@ export function MovesPage({ route: { query } }: { readonly route: Route }) {
         </Card>
       )}
       <Card title="Planned changes">
-        <Failure text={plan.failure === undefined ? undefined : `Can’t read the plan: ${plan.failure}.`} />
+        {plan.failure !== undefined && <PollNote poll={plan} what="the plan" />}
         {shown !== null && <PlanView plan={shown} cluster={cluster.value} moves={moving.moves} />}
         {plan.value?.plan === null && (
-          <Empty title="No change is planned.">
+          <Empty source={plan} title="No change is planned.">
             {mayOperate(rights) ? 'Plan one below to see the ring before and after it.' : 'Operators can plan one.'}
           </Empty>
         )}

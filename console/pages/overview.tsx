@@ -5,15 +5,16 @@ import type { ReachOfHosts } from '../../ops/reach/reach.ts'
 import { IsEmbedded } from '../embedded.ts'
 import { WatchedCluster } from '../health.ts'
 import { useHostChanges } from '../host-events.ts'
-import { type Concern, presentHosts } from '../model/attention.ts'
+import { presentHosts } from '../model/attention.ts'
 import { diskOf, type DiskUse } from '../model/host-figures.ts'
 import type { HostChange } from '../model/host-changes.ts'
-import { oneLine, timeText, visible } from '../model/text.ts'
+import { timeText, visible } from '../model/text.ts'
 import { Card, Empty } from '../parts/card.tsx'
+import { Concerns } from '../parts/concerns.tsx'
 import { DiskCard } from '../parts/disk-card.tsx'
 import { HostName } from '../parts/host-name.tsx'
 import { HostTable } from '../parts/host-table.tsx'
-import { Badge, PollNote, SinceText, WithCode } from '../parts/notes.tsx'
+import { Badge, PollNote } from '../parts/notes.tsx'
 import { reachPath, reachPolling, ReachView } from '../parts/reach-view.tsx'
 import { RingView } from '../parts/ring-view.tsx'
 import { Trends } from '../parts/trends.tsx'
@@ -25,7 +26,6 @@ import { Buckets } from './data.tsx'
 import { Groups } from './groups.tsx'
 
 const changesShown = 12
-const concernsShown = 20
 
 export function OverviewPage({ route }: { readonly route: Route }) {
   const cluster = usePoll<ClusterShown>(clusterPath)
@@ -41,16 +41,7 @@ export function OverviewPage({ route }: { readonly route: Route }) {
       <h1 class={`health ${level}`} aria-live="polite">
         {visible(sentence)}
       </h1>
-      {concerns.length > 0 && (
-        <section aria-label="Needs attention">
-          <ul class="concerns">
-            {concerns.slice(0, concernsShown).map(concern => (
-              <ConcernItem key={concern.title} concern={concern} />
-            ))}
-          </ul>
-          {concerns.length > concernsShown && <p class="muted">And {concerns.length - concernsShown} more, less urgent.</p>}
-        </section>
-      )}
+      <Concerns concerns={concerns} />
       {isEmbedded ? (
         <StoreOverview host={presentHosts(cluster.value)[0]!} disk={disks[0]} />
       ) : (
@@ -92,26 +83,6 @@ function StoreOverview({ host, disk }: { readonly host: HostShown; readonly disk
         </Card>
       </div>
     </>
-  )
-}
-
-export function ConcernItem({ concern: { level, title, since, cause, next, link } }: { readonly concern: Concern }) {
-  return (
-    <li class={level}>
-      <h2>
-        <WithCode text={oneLine(title, 400)} />
-      </h2>
-      {since !== undefined && <SinceText since={since} />}
-      {cause !== '' && (
-        <p>
-          <WithCode text={visible(cause)} />
-        </p>
-      )}
-      <p>
-        <span class="muted">Next: </span>
-        <WithCode text={next} /> {link !== undefined && <a href={link[0]}>{link[1]}</a>}
-      </p>
-    </li>
   )
 }
 

@@ -46,7 +46,7 @@ export function UsersPage() {
   return (
     <>
       <div class="heading">
-        <h1>{users === undefined ? 'Users' : usersSentence(users, hostNow())}</h1>
+        <h1>{users === undefined || poll.failure !== undefined ? 'Users' : usersSentence(users, hostNow())}</h1>
         {!isOpen && <AddUser change={change} />}
       </div>
       <PollNote poll={poll} what="the users" />
@@ -72,7 +72,9 @@ export function UsersPage() {
                 Users need one: set <code>token</code> on all hosts, or create a secured cluster with <code>carillon init</code>.
               </Empty>
             ) : (
-              <Empty title="The cluster’s token allows everything.">Add a user for each application and person instead.</Empty>
+              <Empty source={poll} title="The cluster’s token allows everything.">
+                Add a user for each application and person instead.
+              </Empty>
             )}
           </Card>
         </>

@@ -22,7 +22,13 @@ export function AuditView({ search, children }: { readonly search: string; reado
   const silent = hosts.filter(({ reached }) => !reached).map(({ host }) => host)
   return (
     <>
-      <h1>{audit.value === undefined ? 'Reading the audit …' : auditSentence(entries, hostNow())}</h1>
+      <h1>
+        {audit.failure !== undefined
+          ? 'Audit'
+          : audit.value === undefined
+            ? 'Reading the audit …'
+            : auditSentence(entries, hostNow())}
+      </h1>
       {children}
       <Card title="Entries, newest first">
         {audit.failure !== undefined && <PollNote poll={audit} what="the audit" />}
@@ -32,7 +38,9 @@ export function AuditView({ search, children }: { readonly search: string; reado
           />
         )}
         {audit.value?.entries.length === 0 && (
-          <Empty title="Nothing was found.">Changes to the cluster and refused credentials appear here.</Empty>
+          <Empty source={audit} title="Nothing was found.">
+            Changes to the cluster and refused credentials appear here.
+          </Empty>
         )}
         <ol class="log">
           {entries.map(entry => (

@@ -40,15 +40,16 @@ export function Busiest({ host }: { readonly host: string }) {
   const path = `${busiestPath}${host === '' ? '' : `?host=${encodeURIComponent(host)}`}`
   const poll = usePoll<BusiestOfHosts>(path, { everyMs, timeoutMs: busiestTimeoutMs })
   const { clients = [], buckets = [], keys = [], silent = [] } = poll.value ?? {}
+  const isRead = poll.value !== undefined && poll.failure === undefined
   const sentence = useContext(IsEmbedded) ? 'An embedded store does not count requests by client.' : clientsSentence(clients)
   return (
     <>
       <Card title="Clients">
         <PollNote poll={poll} what="what causes the load" />
-        {poll.value !== undefined && <p>{sentence}</p>}
+        {isRead && <p>{sentence}</p>}
         {clients.length > 0 && <BusyTable<Row & BusyClient> kind="client" more={clientColumns} rows={clients.map(clientRow)} />}
       </Card>
-      {poll.value !== undefined && (
+      {isRead && (
         <div class="pair">
           <Card title="Buckets">
             <BusyTable kind="bucket" rows={buckets.map(bucketRow)} />

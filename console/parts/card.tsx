@@ -41,8 +41,17 @@ export function Tile({
   )
 }
 
-/** Stands in for a list without items. @param children what to do about it */
-export function Empty({ title, children }: { readonly title: string; readonly children?: ComponentChildren }) {
+interface EmptyProps {
+  readonly title: string
+  /** The read that found no items. While it fails, there may be some, so nothing is shown. */
+  readonly source?: { readonly failure: string | undefined }
+  /** What to do about it. */
+  readonly children?: ComponentChildren
+}
+
+/** Stands in for a list without items. */
+export function Empty({ title, source, children }: EmptyProps) {
+  if (source?.failure !== undefined) return null
   return (
     <div class="empty">
       <strong>{title}</strong>

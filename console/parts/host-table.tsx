@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks'
 import { bytesText } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
+import { stateWord } from '../../ops/cluster/host-states.ts'
 import type { Level } from '../model/attention.ts'
 import { diskLevel, type DiskUse } from '../model/host-figures.ts'
 import { durationText, grouped, oneLine } from '../model/text.ts'
@@ -17,34 +18,34 @@ export function HostTable({ cluster, disks }: { readonly cluster: ClusterShown; 
   const ill = new Set(cluster.health.reasons.flatMap(({ host }) => host ?? []))
   const wanted = filter.trim().toLowerCase()
   const hosts = cluster.hosts
-    .filter(({ name, zone, dc, state }) => [name, zone, dc, state].some(text => text.toLowerCase().includes(wanted)))
+    .filter(host => [host.name, host.zone, host.dc, stateWord(host, cluster)].some(text => text.toLowerCase().includes(wanted)))
     .toSorted((a, b) => Number(ill.has(b.name)) - Number(ill.has(a.name)))
   return (
     <>
-      {cluster.hosts.length > unfilteredMax && <p>{statesWords(cluster.hosts)}</p>}
+      {cluster.hosts.length > unfilteredMax && <p>{statesWords(cluster)}</p>}
       {cluster.hosts.length > unfilteredMax && (
         <label class="filter">
           Filter by name, state, zone or datacenter
           <input type="search" value={filter} onInput={event => setFilter(event.currentTarget.value)} />
         </label>
       )}
-      <SortedTable columns={columnsOf(disks)} rows={hosts} keyOf={({ uid }) => uid} noun="host" first={unfilteredMax} />
+      <SortedTable columns={columnsOf(cluster, disks)} rows={hosts} keyOf={({ uid }) => uid} noun="host" first={unfilteredMax} />
       {hosts.length === 0 && <p class="muted">No host matches.</p>}
     </>
   )
 }
 
 /** `97 up, 3 down`: the most frequent state first. */
-function statesWords(hosts: readonly HostShown[]): string {
+function statesWords(cluster: ClusterShown): string {
   const counts = new Map<string, number>()
-  for (const { state } of hosts) counts.set(state, (counts.get(state) ?? 0) + 1)
+  for (const state of cluster.hosts.map(host => stateWord(host, cluster))) counts.set(state, (counts.get(state) ?? 0) + 1)
   return [...counts]
     .sort(([, one], [, other]) => other - one)
     .map(([state, count]) => `${grouped(count)} ${state}`)
     .join(', ')
 }
 
-function columnsOf(disks: readonly DiskUse[]): SortedColumn<HostShown>[] {
+function columnsOf(cluster: ClusterShown, disks: readonly DiskUse[]): SortedColumn<HostShown>[] {
   const diskOf = ({ name }: HostShown) => disks.find(({ host }) => host === name)
   const text = (heading: string, by: (host: HostShown) => string): SortedColumn<HostShown> => ({
     heading,
@@ -54,7 +55,7 @@ function columnsOf(disks: readonly DiskUse[]): SortedColumn<HostShown>[] {
   })
   return [
     { heading: 'Host', by: ({ name }) => name, cell: ({ name }) => <HostName name={name} /> },
-    { heading: 'State', by: host => stateOf(host)[1], cell: host => <Badge level={stateOf(host)[0]}>{stateOf(host)[1]}</Badge> },
+    { heading: 'State', by: host => stateOf(host, cluster)[1], cell: host => <HostState host={host} cluster={cluster} /> },
     text('Zone', ({ dc, zone }) => `${dc} / ${zone}`),
     { heading: 'Replicas', kind: 'wide number', by: host => host.partitions, cell: host => grouped(host.partitions) },
     { heading: 'Weight', kind: 'wide number', by: host => host.weight, cell: host => host.weight },
@@ -70,8 +71,18 @@ function columnsOf(disks: readonly DiskUse[]): SortedColumn<HostShown>[] {
   ]
 }
 
-export function stateOf({ state, ready }: HostShown): readonly [Level | 'none', string] {
-  if (state === 'up') return ready === false ? ['bad', 'up, not ready'] : ['good', 'up']
+export function HostState({ host, cluster }: { readonly host: HostShown; readonly cluster: ClusterShown }) {
+  const [level, text] = stateOf(host, cluster)
+  return <Badge level={level}>{text}</Badge>
+}
+
+function stateOf(host: HostShown, cluster: ClusterShown): readonly [Level | 'none', string] {
+  const state = stateWord(host, cluster)
+  const has = (code: string): boolean => cluster.health.reasons.some(reason => reason.code === code && reason.host === host.name)
+  if (state === 'degraded') return [has('host_degraded') || has('host_unready') ? 'bad' : 'warn', state]
+  if (state === 'up' && host.ready === false)
+    return has('host_unready') ? ['bad', 'up, not ready'] : ['warn', 'up, waits for others']
+  if (state === 'up') return ['good', state]
   if (state === 'left' || state === 'removed') return ['none', state]
   return [state === 'down' ? 'bad' : 'warn', state]
 }

@@ -66,8 +66,11 @@ export function KeyList({ bucket, prefix, hasJobs }: KeyListProps) {
       {pairs.length > 0 && (
         <SortedTable columns={columnsOf(bucket, hasJobs)} rows={pairs} keyOf={({ key }) => key} noun="key" first={keysPerPage} />
       )}
-      {poll.value !== undefined && pairs.length === 0 && (
-        <Empty title={next === null && cursors.length === 0 ? `There are no keys${which}.` : 'This page has no keys.'}>
+      {poll.value !== undefined && pairs.length === 0 && coverage === 1 && (
+        <Empty
+          source={poll}
+          title={next === null && cursors.length === 0 ? `There are no keys${which}.` : 'This page has no keys.'}
+        >
           {mayWrite && 'To store one, type it above and choose Open this key.'}
         </Empty>
       )}

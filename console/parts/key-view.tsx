@@ -140,7 +140,10 @@ function useStoredKey(bucket: string, name: string) {
         setStored(read)
       },
       error => {
-        if (!request.signal.aborted) setFailure(messageOf(error))
+        if (request.signal.aborted) return
+        setFailure(messageOf(error))
+        // The key may have a value by now.
+        setStored(before => (before?.values.length === 0 ? undefined : before))
       }
     )
     refresh(explainPath(bucket, name))

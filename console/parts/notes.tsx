@@ -46,8 +46,9 @@ export function Failure({ text }: { readonly text: string | undefined }) {
   )
 }
 
-/** Shows a loading note until the first answer arrives, or the error if the latest request failed. */
+/** Shows a loading note until the first answer arrives, or the error and the age of the last answer if the latest request failed. */
 export function PollNote({ poll, what }: { readonly poll: Polled<unknown>; readonly what: string }) {
-  if (poll.failure !== undefined) return <Failure text={`Can’t read ${what}: ${poll.failure}. Trying again.`} />
-  return poll.value === undefined ? <p class="muted">Reading {what} …</p> : null
+  if (poll.failure === undefined) return poll.value === undefined ? <p class="muted">Reading {what} …</p> : null
+  const age = poll.value === undefined ? '' : ` Anything shown here is from ${timeText(poll.valueAtMs, Date.now())}.`
+  return <Failure text={`Can’t read ${what}: ${poll.failure}. Trying again.${age}`} />
 }

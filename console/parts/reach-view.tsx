@@ -32,7 +32,7 @@ export function ReachView({ poll, names, chosen }: ReachProps) {
   return (
     <Card title="Who reaches whom">
       <PollNote poll={poll} what="who reaches whom" />
-      {reach !== undefined && <p>{reachSentence(reach)}</p>}
+      {reach !== undefined && poll.failure === undefined && <p>{reachSentence(reach)}</p>}
       {reach !== undefined && names.length <= tableHostsMax && <ReachTable reach={reach} names={names} />}
       {reach !== undefined && names.length > tableHostsMax && (
         <ul>

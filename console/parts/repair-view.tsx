@@ -45,7 +45,7 @@ export function RepairView() {
   return (
     <Card title="Repair" actions={button}>
       <PollNote poll={work} what="the repair work" />
-      {value !== undefined && <p>{workSentence(value)}</p>}
+      {value !== undefined && work.failure === undefined && <p>{workSentence(value)}</p>}
       {progress !== undefined && <Progress progress={progress} />}
       {rows.length > 0 && (
         <SortedTable columns={columns} rows={rows.slice(0, rowsMax)} keyOf={row => `${row.host} ${row.item.job}`} noun="task" />

@@ -28,7 +28,9 @@ export function SlowRequests({ host }: { readonly host: string }) {
       <PollNote poll={poll} what="the slow requests" />
       {silent.length > 0 && <p class="failure">No answer from {listed(silent)}.</p>}
       {poll.value !== undefined && requests.length === 0 && (
-        <Empty title="No request was slow or failed.">One that does shows here, with the time of each step.</Empty>
+        <Empty source={poll} title={`No request was slow or failed${silent.length > 0 ? ' on the hosts that answer' : ''}.`}>
+          One that does shows here, with the time of each step.
+        </Empty>
       )}
       <ul class="slow">
         {requests.map(request => (

@@ -4,6 +4,7 @@ import type { BucketSizes } from '../../ops/buckets/bucket-sizes.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import { IsEmbedded } from '../embedded.ts'
 import { WatchedCluster } from '../health.ts'
+import { seenHistories } from '../histories.ts'
 import { shortText } from '../model/figure-text.ts'
 import { joinedFigure, jointTimes, type Measure, measures } from '../model/host-figures.ts'
 import { mayOperate } from '../model/rights.ts'
@@ -22,16 +23,22 @@ let keyCounts: readonly { readonly atMs: number; readonly keys: number }[] = []
 /** The cluster's main figures, each with its last minutes. `live` gives the size of the data until a host has recorded it. */
 export function Trends({ live }: { readonly live: HostHistoryShown | undefined }) {
   const histories = useContext(WatchedCluster)?.figures ?? []
+  const past = seenHistories.get()
   const isOperator = mayOperate(useRights())
   const sized = histories.filter(({ figures }) => 'data_bytes' in figures).length
   const files = useContext(IsEmbedded) ? 'all files of the store' : `all replicas on ${counted(sized, 'host')}`
   return (
     <div class="tiles">
-      <MeasureTile measure={measures.requests} histories={histories} />
-      <MeasureTile measure={measures.latency} histories={histories} />
-      <MeasureTile measure={measures.errors} histories={histories} />
+      <MeasureTile measure={measures.requests} histories={histories} past={past} />
+      <MeasureTile measure={measures.latency} histories={histories} past={past} />
+      <MeasureTile measure={measures.errors} histories={histories} past={past} />
       {isOperator && <KeysTile />}
-      <MeasureTile measure={measures.data} histories={live === undefined ? histories : [live]} remark={files} />
+      <MeasureTile
+        measure={measures.data}
+        histories={live === undefined ? histories : [live]}
+        past={live === undefined ? past : [live]}
+        remark={files}
+      />
     </div>
   )
 }
@@ -39,12 +46,19 @@ export function Trends({ live }: { readonly live: HostHistoryShown | undefined }
 interface TileProps {
   readonly measure: Measure
   readonly histories: readonly HostHistoryShown[]
+  /** What the trend is drawn from, if that includes hosts that no longer answer. */
+  readonly past?: readonly HostHistoryShown[]
   /** The default names the first two parts of the measure. */
   readonly remark?: string
 }
 
 /** A measure of one host, or of several together. */
-export function MeasureTile({ measure: { title, textOf, least, joining, parts, read }, histories, remark }: TileProps) {
+export function MeasureTile({
+  measure: { title, textOf, least, joining, parts, read },
+  histories,
+  past = histories,
+  remark
+}: TileProps) {
   const times = jointTimes(histories).slice(-pointsMax)
   const now = (reading: Measure['read']): string => {
     const [value] = joinedFigure(histories, times.slice(-1), reading, joining)
@@ -54,7 +68,7 @@ export function MeasureTile({ measure: { title, textOf, least, joining, parts, r
   return (
     <Tile title={title} value={now(read)}>
       <small>{remark ?? named.slice(0, 2).join(' · ')}</small>
-      <Spark values={joinedFigure(histories, times, read, joining)} least={least} />
+      <Spark values={joinedFigure(past, times, read, joining)} least={least} />
     </Tile>
   )
 }
@@ -67,9 +81,10 @@ function KeysTile() {
   if (coverage === 1 && keyCounts.at(-1)?.atMs !== atMs)
     keyCounts = [...keyCounts, { atMs, keys }].filter(count => count.atMs > atMs - pointsMax * keysPolling.everyMs)
   const count = `${coverage < 1 ? '≥ ' : ''}${keys < 1e6 ? grouped(keys) : shortText(keys)}`
+  const uncounted = value === undefined && failure === undefined ? 'not counted yet' : 'cannot be counted now'
   return (
     <Tile title="Keys" value={coverage === 0 ? '–' : count}>
-      <small>{coverage === 0 ? 'not counted yet' : `${bytesText(sum('bytes'))} in ${counted(sizes.length, 'bucket')}`}</small>
+      <small>{coverage === 0 ? uncounted : `${bytesText(sum('bytes'))} in ${counted(sizes.length, 'bucket')}`}</small>
       <Spark values={keyCounts.map(count => count.keys)} least={1} />
     </Tile>
   )

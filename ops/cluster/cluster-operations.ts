@@ -119,7 +119,8 @@ export const clusterOperations = {
         code: text(),
         hosts: texts(),
         detail: text(),
-        remedy: text()
+        remedy: text(),
+        caused_by: texts('Only for an effect of hosts being away: their names')
       })
     }),
     handle: async (admin, _, { sender }) => ({ findings: fittingRows(await admin.findings(sender)) })

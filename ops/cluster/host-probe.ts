@@ -52,12 +52,17 @@ interface Series {
   timer: Cancellable | undefined
   /** Time of the last success; undefined if there was none. */
   wellMs: number | undefined
+  /** Time of the last failure while too few owners were up. */
+  lackedOwnersMs: number
   failures: number
   fault: ProbeFault | undefined
   /** Key in the partition that is probed. */
   key: Key | undefined
   partition: number
 }
+
+/** Why probes fail: other hosts have not started yet, they have gone away, or neither. */
+type Cause = 'start' | 'outage' | 'own'
 
 const value = Buffer.from('probe')
 
@@ -76,8 +81,8 @@ export class HostProbe {
   readonly #startedMs: number
   #isClosed = false
   #hasStarted = false
-  /** When the log first reported failing requests, and whether it has logged an error; undefined if it has not. */
-  #logged: { readonly sinceMs: number; readonly isError: boolean } | undefined
+  /** When the log first reported failing requests, and the cause that it gave last; undefined if it has not. */
+  #logged: { readonly sinceMs: number; readonly cause: Cause } | undefined
   /** The last time that a probe which has never succeeded lacked other hosts, as when a cluster starts host by host. */
   #waitedMs = Number.NEGATIVE_INFINITY
 
@@ -107,6 +112,7 @@ export class HostProbe {
         operation,
         timer: undefined,
         wellMs: undefined,
+        lackedOwnersMs: Number.NEGATIVE_INFINITY,
         failures: 0,
         fault: undefined,
         key: undefined,
@@ -184,6 +190,7 @@ export class HostProbe {
     // An owner of an earlier release rejects probes as unknown, which is an answer.
     if (code === 'bad_request') return succeeded(series, nowMs)
     this.#figures[series.operation].failures.add()
+    if (!couldAnswer) series.lackedOwnersMs = nowMs
     if (!couldAnswer && series.wellMs === undefined) this.#waitedMs = nowMs
     const isOverloaded = code === 'overloaded' || code === 'rate_limited'
     if (isOverloaded && nowMs - (series.wellMs ?? this.#startedMs) < probeTerms.overloadedMsMax) return
@@ -193,7 +200,7 @@ export class HostProbe {
     series.fault = { thread: `data-${series.index}`, operation: series.operation, detail, isOwn }
   }
 
-  /** Logs once when failures begin and once when they end, however many threads are affected. */
+  /** Logs when failures begin, get another cause, and end, however many threads are affected. */
   #logChange(): void {
     const [first, ...others] = this.faults
     const nowMs = this.#clock.now()
@@ -203,14 +210,20 @@ export class HostProbe {
       this.#logged = undefined
       return
     }
-    if (this.#logged?.isError === true || nowMs - this.#startedMs < probeTerms.startMsMax) return
     // The hosts that were missing get their time to start, too.
-    const isError = nowMs - this.#waitedMs >= probeTerms.startMsMax
-    if (this.#logged !== undefined && !isError) return
-    this.#logged = { sinceMs: this.#logged?.sinceMs ?? nowMs, isError }
-    if (!isError) return this.#log.warn({}, 'waiting for other hosts: this host answers requests once enough of them run')
-    const { thread, operation, detail } = first
-    this.#log.error({ thread, operation, others: others.length, error: detail }, 'this host does not answer requests properly')
+    const isRecent = (atMs: number): boolean => nowMs - atMs < probeTerms.startMsMax
+    const own = this.#series.find(({ fault, lackedOwnersMs }) => fault !== undefined && !isRecent(lackedOwnersMs))?.fault
+    const cause = isRecent(this.#waitedMs) ? 'start' : own === undefined ? 'outage' : 'own'
+    if (isRecent(this.#startedMs) || cause === this.#logged?.cause) return
+    this.#logged = { sinceMs: this.#logged?.sinceMs ?? nowMs, cause }
+    if (cause === 'start')
+      return this.#log.warn({}, 'waiting for other hosts: this host answers requests once enough of them run')
+    const { thread, operation, detail } = own ?? first
+    const text =
+      cause === 'own'
+        ? 'this host does not answer requests properly'
+        : 'requests fail, because too many other hosts do not answer'
+    this.#log.error({ thread, operation, others: others.length, error: detail }, text)
   }
 }
 

@@ -3,13 +3,14 @@ import type { CheckupShown, HostCheckup } from '../cluster/checkup.ts'
 import { clockApartText } from '../cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../cluster/cluster.ts'
 import { costOfRemoval, degradedRemedy, slowNetworkRemedy } from '../cluster/host-remedies.ts'
+import { causesOf, isAway, isUp } from '../cluster/host-states.ts'
 import { healingText } from '../plans/healing-text.ts'
 import type { ReachOfHosts } from '../reach/reach.ts'
 import { reachTroubles } from '../reach/reach-words.ts'
-import { type Finding, ranked } from './finding.ts'
+import { causedBy, type Finding, ranked } from './finding.ts'
 import { machineFindings } from './machine-findings.ts'
 import { type ProgramFacts, programFindings } from './program-findings.ts'
-import { bucketFindings, isAway, isUp, lostFindings, riskFindings, zoneFindings } from './quorum-findings.ts'
+import { bucketFindings, lostFindings, riskFindings, zoneFindings } from './quorum-findings.ts'
 import { settingFindings } from './setting-findings.ts'
 
 /**
@@ -117,12 +118,14 @@ function awayFindings(about: ClusterShown, silent: readonly SilentHost[]): Findi
   ]
 }
 
-function awayRemedy(about: ClusterShown, host: HostShown): string {
+/** @param called what the commands call the host and its zone; with placeholders, several hosts can share one remedy */
+export function awayRemedy(about: ClusterShown, host: HostShown, called: Pick<HostShown, 'name' | 'zone'> = host): string {
   if (host.state === 'suspect') return 'it may only be slow: run carillon doctor again in a few seconds'
-  const { name, zone, successor } = host
+  const { name, zone } = called
+  const { successor } = host
   if (successor !== undefined)
     return `this is the former identity of ${successor}, which takes its place once all other hosts run or are being removed`
-  if (about.healing?.host === name && about.healing.state !== 'blocked')
+  if (about.healing?.host === host.name && about.healing.state !== 'blocked')
     return `start it again, or let the cluster heal: ${healingText(about.healing, durationText)}. carillon postpone TIME gives it longer`
   const replacing = `start a new host in zone ${zone} with --newcomers wait, then run carillon replace ${name} NEW and carillon commit${planCaveat(about)}`
   const cost = costOfRemoval(about, host)
@@ -174,7 +177,7 @@ function readyFindings(about: ClusterShown): Finding[] {
     if (code === 'datacenter_behind') {
       const remedy =
         'see with carillon replication whether it catches up; if not, check its hosts, and that the link carries what clients write'
-      return [{ severity: 'warning', code, hosts: [], detail, remedy }]
+      return [{ severity: 'warning', code, hosts: [], detail, remedy, ...causedBy(causesOf({ code, host, detail }, hosts)) }]
     }
     const isWaiting = code === 'host_moving' && hosts.some(({ name, state }) => name === host && state === 'joining')
     if (isWaiting && detail.includes('waiting'))
@@ -255,7 +258,8 @@ function hintFindings({ host, hints }: HostCheckup, hosts: readonly HostShown[])
         code: 'hints',
         hosts: [host],
         detail: `${counted(pending, 'write')} for ${target} ${pending === 1 ? 'waits' : 'wait'} to be delivered, the oldest for ${durationText(oldestMs / 1_000)}`,
-        remedy: isTargetAway ? `bring ${target} back` : 'run carillon repair --wait, and look for errors in the log of this host'
+        remedy: isTargetAway ? `bring ${target} back` : 'run carillon repair --wait, and look for errors in the log of this host',
+        ...causedBy(isTargetAway ? [target] : [])
       }
     ]
   })

@@ -10,6 +10,13 @@ export interface Finding {
   readonly detail: string
   /** What to do. A command in it touches only what `detail` names, and test/cluster/remedies.test.ts has to run it. */
   readonly remedy: string
+  /** If it is an effect of hosts being away: their names. Each of them has a finding `host_away`. */
+  readonly caused_by?: readonly string[]
+}
+
+/** Marks a finding as an effect of these hosts being away, if there are any. */
+export function causedBy(away: readonly string[]): Pick<Finding, 'caused_by'> {
+  return away.length === 0 ? {} : { caused_by: away }
 }
 
 /** Problems come first. Within a severity, the order stays. */

@@ -2,10 +2,8 @@ import { counted } from '../../api/wording.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { BucketNeeds, CheckupShown } from '../cluster/checkup.ts'
 import type { HostShown, RingShown } from '../cluster/cluster.ts'
-import type { Finding } from './finding.ts'
-
-export const isUp = ({ state }: Pick<HostShown, 'state'>): boolean => state === 'up' || state === 'leaving' || state === 'joining'
-export const isAway = ({ state }: Pick<HostShown, 'state'>): boolean => state === 'down' || state === 'suspect'
+import { awayNames, isUp } from '../cluster/host-states.ts'
+import { causedBy, type Finding } from './finding.ts'
 
 /**
  * Counts the matching partitions, and lists their owners that are away.
@@ -15,7 +13,7 @@ function partitionsWith({ owners }: RingShown, hosts: readonly HostShown[], fits
   const up = new Set(hosts.filter(isUp).map(({ name }) => name))
   const found = owners.filter(names => fits(names.filter(name => up.has(name)).length - quorumOf(Math.max(1, names.length))))
   const named = new Set(found.flat())
-  const away = hosts.filter(host => isAway(host) && named.has(host.name)).map(({ name }) => name)
+  const away = awayNames(hosts).filter(name => named.has(name))
   return { text: `${found.length} of ${counted(owners.length, 'partition')}`, isNone: found.length === 0, away }
 }
 
@@ -24,7 +22,9 @@ export function lostFindings(ring: RingShown, hosts: readonly HostShown[]): Find
   const { text, isNone, away } = partitionsWith(ring, hosts, spare => spare < 0)
   if (isNone) return []
   const detail = `${text} have no quorum: requests for their keys are refused`
-  return [{ severity: 'problem', code: 'no_quorum', hosts: [], detail, remedy: `bring ${away.join(', ')} back` }]
+  return [
+    { severity: 'problem', code: 'no_quorum', hosts: [], detail, remedy: `bring ${away.join(', ')} back`, ...causedBy(away) }
+  ]
 }
 
 /** Partitions that would lose their quorum if one more host failed. */
@@ -43,7 +43,8 @@ export function riskFindings(ring: RingShown, hosts: readonly HostShown[]): Find
       code: 'quorum_at_risk',
       hosts: [],
       detail: `${text} lose their quorum if one more host fails`,
-      remedy: areAllUp ? growing : `bring ${away.join(', ')} back`
+      remedy: areAllUp ? growing : `bring ${away.join(', ')} back`,
+      ...causedBy(away)
     }
   ]
 }
@@ -72,19 +73,29 @@ export function bucketFindings({ defaults, buckets }: CheckupShown, hosts: reado
   // Only this datacenter's hosts count: they are the ones that own partitions in its ring.
   const owners = new Set(ring.owners.flat())
   const up = hosts.filter(host => owners.has(host.name) && isUp(host)).length
+  const away = awayNames(hosts).filter(name => owners.has(name))
   return [
-    ...needsFindings(undefined, defaults, owners.size, up, defaults.n),
-    ...buckets.flatMap(each => needsFindings(each.bucket, each, owners.size, up, defaults.n)),
-    ...buckets.flatMap(resizeFindings)
+    ...needsFindings(undefined, defaults, owners.size, up, away, defaults.n),
+    ...buckets.flatMap(each => needsFindings(each.bucket, each, owners.size, up, away, defaults.n)),
+    ...buckets.flatMap(each => resizeFindings(each, awayNames(hosts)))
   ]
 }
 
-function resizeFindings({ bucket, n, resizing }: CheckupShown['buckets'][number]): Finding[] {
+function resizeFindings({ bucket, n, resizing }: CheckupShown['buckets'][number], away: readonly string[]): Finding[] {
   if (resizing === undefined) return []
   const { from, filled, hosts, waits_for: awaited } = resizing
   const detail = `bucket ${bucket}: n is changing from ${from.join(' and ')} to ${n}, and ${filled} of ${counted(hosts, 'host')} are done`
   const remedy = `wait for ${awaited.join(', ')}; a host that is down holds up the change`
-  return [{ severity: 'warning', code: 'bucket_resizing', hosts: [], detail, remedy }]
+  return [
+    {
+      severity: 'warning',
+      code: 'bucket_resizing',
+      hosts: [],
+      detail,
+      remedy,
+      ...causedBy(away.filter(name => awaited.includes(name)))
+    }
+  ]
 }
 
 /** @param bucket undefined for the cluster's defaults */
@@ -93,6 +104,7 @@ function needsFindings(
   { n, r, w }: BucketNeeds,
   hosts: number,
   up: number,
+  away: readonly string[],
   clusterN: number
 ): Finding[] {
   const what = bucket === undefined ? 'buckets without own properties' : `bucket ${bucket}`
@@ -111,7 +123,8 @@ function needsFindings(
         code: 'bucket_unmet',
         hosts: [],
         detail: `${what}: ${requests} need ${count} replicas, but only ${counted(up, 'host')} ${up === 1 ? 'is' : 'are'} up`,
-        remedy: `bring the other hosts back${mayLower ? `, or ask only for a majority: carillon bucket set ${bucket} ${letter}=0` : ''}`
+        remedy: `bring the other hosts back${mayLower ? `, or ask only for a majority: carillon bucket set ${bucket} ${letter}=0` : ''}`,
+        ...causedBy(away)
       })
   }
   // Consistent buckets and those of the store itself have the cluster's n, and refuse another. Neither r nor w may exceed n.

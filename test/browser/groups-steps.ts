@@ -22,6 +22,10 @@ export const groupsSteps: Steps = {
         await writer.getByText('billing of orders:eu-').waitFor()
         await writer.getByText('There are no locks to show.').waitFor()
         t.notMatch(await writer.getByRole('main').innerText(), /us&|Reset/)
+        await writer.route(/api\/v1\/locks/, route => route.abort())
+        await writer.getByText('Can’t read the locks').waitFor()
+        t.equal(await writer.getByText('There are no locks').count(), 0, 'a list that cannot be read is not called empty')
+        await writer.unrouteAll()
         await visit(writer, 'Overview')
 
         await visit(page, 'Groups and locks')

@@ -1,5 +1,5 @@
 import type { Page } from 'playwright-core'
-import { type Steps, token, visit } from './browser-rig.ts'
+import { logIn, type Steps, token, visit } from './browser-rig.ts'
 
 const tile = (page: Page, name: string) => page.getByRole('group', { name, exact: true }).locator('strong')
 const region = (page: Page, name: string) => page.getByRole('region', { name, exact: true })
@@ -101,13 +101,27 @@ export const hostSteps: Steps = {
     })
   },
 
-  async frozen(t, { page, url }) {
+  async frozen(t, { page, url, open }) {
     await t.test('the page of a frozen host → what to do, and what the others logged about it', async t => {
       await page.goto(`${url}/console#/host?name=host-3`)
       await page.getByRole('heading', { name: 'host-3 down', exact: true }).waitFor()
       await region(page, 'Needs attention').getByRole('heading', { name: 'host-3 is down' }).waitFor()
       await region(page, 'What the others logged about it').getByRole('listitem').first().waitFor()
       t.equal(await tile(page, 'Uptime').count(), 0)
+    })
+
+    await t.test('a host is down → the open page keeps its curves, and a new one says that they are missing', async () => {
+      await chart(page, 'Memory')
+        .getByText(/^resident [\d.]+ [MG]iB$/)
+        .waitFor()
+      await visit(page, 'Load')
+      await page.getByText('This page has kept the curves of host-3 (until').waitFor()
+      await chart(page, 'Memory')
+        .getByText(/^host-3/)
+        .waitFor()
+      const late = await logIn(await open(`${url}/console#/load`), token)
+      await late.getByText('The curves of host-3 are missing').waitFor()
+      await late.context().close()
     })
   },
 

@@ -101,6 +101,8 @@ export const ringSteps: Steps = {
         const item = page.getByRole('listitem').filter({ has: page.getByRole('heading', { name: 'host-3 is down' }) })
         await item.getByText(/since \d\d:\d\d:\d\d/).waitFor()
         await item.getByText(/Next: Start it again/).waitFor()
+        await item.getByText(/^\d+ effects?: /).click()
+        await item.getByRole('listitem').getByText('lose their quorum if one more host fails').waitFor()
       }
     )
 

@@ -31,7 +31,7 @@ export const usersSteps: Steps = {
       await page.waitForResponse(/api\/v1\/log\?since=/)
       await page.keyboard.type(' fault')
       await page.getByRole('searchbox', { name: 'Text' }).press('Enter')
-      await page.getByRole('heading', { name: /^The latest error was on host-2 at .*: an actor crashed/ }).waitFor()
+      await page.getByRole('heading', { name: /^The latest error, reported by host-2 at .*: an actor crashed/ }).waitFor()
       await page.getByLabel('Part').selectOption('membership')
       await page.getByRole('heading', { name: 'No lines match.' }).waitFor()
       t.match(page.url(), /#\/log\?text=an\+injected\+fault&part=membership$/)

@@ -342,6 +342,21 @@ t.test(
   }
 )
 
+t.test('status, hosts: a slow disk or network → the table says degraded, and the state in JSON stays up', async t => {
+  for (const [command, code] of [
+    ['status', 'host_degraded'],
+    ['hosts', 'network_slow']
+  ] as const) {
+    const reasons = ['a', 'b'].map(host => ({ code, host, detail: `${host} is slow` }))
+    const cluster = new TestCluster(oneHostDown({ health: { healthy: false, reasons } }))
+    const [text, json] = [new TestTerminal(cluster), new TestTerminal(cluster)]
+    await run(text, command)
+    t.match(text.out, /\na +degraded .*\nb +down /)
+    await run(json, command, '--json')
+    fits(t, JSON.parse(json.out), { hosts: [{ state: 'up' }, { state: 'down' }] })
+  }
+})
+
 t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t => {
   const cluster = new TestCluster({ ...oneHostDown(), ...busyRepair })
   const status = new TestTerminal(cluster)

@@ -5,6 +5,7 @@ import { fault } from '../../model/fault.ts'
 import { type DoctorFacts, findingsOf } from '../../cli/doctor/findings.ts'
 import type { LocalFacts } from '../../cli/doctor/local-findings.ts'
 import { localFacts } from '../../cli/doctor/local-machine.ts'
+import { reportOf } from '../../cli/doctor/report.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
 import type { HostShown } from '../../ops/cluster/cluster.ts'
@@ -320,4 +321,36 @@ t.test('doctor: a host is away, and the cluster will heal → it says when, and 
   const { remedy } = findingsOf({ nowMs, cluster, silent: [], local: undefined }).find(({ code }) => code === 'host_away')!
   t.match(remedy, /b will be removed in 10 minutes/)
   t.notMatch(remedy, /carillon remove/)
+})
+
+function reportWith(changes: Changes) {
+  const cluster = clusterWith({ owners: [['a', 'b', 'c']], bucket: { n: 3, r: 0, w: 3 }, ...changes })
+  const findings = findingsOf({ nowMs, cluster, silent: [], local: undefined })
+  return { findings, report: reportOf(findings, cluster.about) }
+}
+
+t.test('doctor: two of three owners are down, and a clock is wrong → two causes, and each effect stays a finding', async t => {
+  const { findings, report } = reportWith({
+    hosts: { a: { clock_offset_ms: 9_000 }, b: { state: 'down' }, c: { state: 'down' } }
+  })
+  fits(t, report, [
+    {
+      lines: ['b, c: down', /^→ for each host: start it again.* zone zone1 .*carillon replace HOST NEW/],
+      effects: [/no quorum/, /writes need 2/, /reads need 2/, /^2 more/]
+    },
+    { lines: [/^a: the wall clock/, /NTP/], effects: [] }
+  ])
+  t.same(
+    findings.flatMap(each => each.caused_by?.join() ?? []),
+    Array(5).fill('b,c')
+  )
+})
+
+t.test('doctor: hosts need different steps, and an effect has a command → no remedy is lost', async t => {
+  fits(t, reportWith({ hosts: { b: { state: 'down' }, d: { state: 'suspect' } } }).report, [
+    {
+      lines: ['b: down', /^d: does not answer/, /^→ for b: .*carillon replace b NEW/, /^→ for d: it may only be slow/],
+      effects: [/one more host fails$/, /carillon bucket set orders w=0$/]
+    }
+  ])
 })

@@ -1,7 +1,8 @@
 import t from 'tap'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
-import { healthOf } from '../../console/model/attention.ts'
+import type { Finding } from '../../ops/findings/finding.ts'
+import { concernsAbout, healthOf } from '../../console/model/attention.ts'
 import { fits } from '../patterns.ts'
 
 function clusterOf(states: readonly string[], reasons: readonly HealthReason[], plan: unknown = null): ClusterShown {
@@ -18,7 +19,7 @@ t.test('the first sentence: each state of a cluster → what it means for reques
     [
       clusterOf(['up', 'down'], [{ code: 'no_quorum', host: null, detail: '9 of 256 partitions have no quorum' }, away]),
       'bad',
-      '9 of 256 partitions have no quorum: requests for their keys are refused.'
+      '9 of 256 partitions have no quorum: their keys cannot be read or written.'
     ],
     [
       clusterOf(['up', 'up'], [{ code: 'host_unready', host: 'host-1', detail: 'host-1: gets fail' }]),
@@ -79,7 +80,7 @@ t.test('a zone is away → one concern, which names the zone and since when, ins
   const { concerns } = healthOf({ ...cluster, hosts }, changes)
   fits(t, concerns, [
     {
-      title: '10 hosts of zone a do not answer',
+      title: '10 hosts of zone a are down',
       since: { atMs: 5 },
       cause: /from host-1, .*host-7 and 3 others/,
       next: /one zone/
@@ -106,4 +107,47 @@ t.test('concerns: healing is under way → no advice to replace the host, which 
   const cluster = clusterOf(['up', 'down'], [{ code: 'host_away', host: 'host-2', detail: 'host-2 is down' }])
   const healing = { state: 'under way', host: 'host-2', seconds_left: 0, seconds_postponed: 0, detail: '' } as const
   t.notMatch(healthOf({ ...cluster, healing }, []).concerns[0]!.next, /replace/)
+})
+
+const downReason = (host: string): HealthReason => ({ code: 'host_away', host, detail: `${host} is down` })
+const unmet: Finding = {
+  severity: 'problem',
+  code: 'bucket_unmet',
+  hosts: [],
+  detail: 'bucket a: writes need 3 replicas',
+  remedy: 'wait',
+  caused_by: ['host-2']
+}
+
+t.test(
+  'two of three hosts are down → one concern with its effects, other causes apart, and advice on the page of each',
+  async t => {
+    const lost: HealthReason = { code: 'no_quorum', host: null, detail: 'no quorum' }
+    const memory: Finding = { severity: 'problem', code: 'memory', hosts: ['host-1'], detail: 'no memory', remedy: 'add some' }
+    const cluster = clusterOf(['up', 'down', 'down'], [lost, downReason('host-2'), downReason('host-3')])
+    const { concerns } = healthOf(cluster, [], [], [unmet, memory])
+    fits(t, concerns, [
+      { title: 'host-2 and host-3 are down', effects: [{ title: 'no quorum' }, { title: 'Bucket a: writes need 3 replicas' }] },
+      { title: 'host-1: no memory' }
+    ])
+    fits(t, concernsAbout('host-3', concerns), [{ title: 'host-3 is down', next: /^Start it again/ }])
+  }
+)
+
+t.test(
+  'a bucket needs the host that is down → the first sentence says so, and the effect goes when the host returns',
+  async t => {
+    const { sentence } = healthOf(clusterOf(['up', 'down', 'up'], [downReason('host-2')]), [], [], [unmet])
+    t.equal(sentence, 'host-2 is down, and some buckets need more replicas than are up.')
+    fits(t, healthOf(clusterOf(['up', 'up', 'up'], []), [], [], [unmet]), { level: 'good', concerns: [] })
+  }
+)
+
+t.test('a datacenter lags → an effect only if none of its hosts is up', async t => {
+  const behind: HealthReason = { code: 'datacenter_behind', host: null, detail: 'datacenter dc2 is 1 minute behind dc1' }
+  const cluster = clusterOf(['up', 'down', 'up'], [downReason('host-2'), behind])
+  const concernsIn = (...dcs: string[]) =>
+    healthOf({ ...cluster, hosts: cluster.hosts.map((host, at) => ({ ...host, dc: dcs[at]! })) }, []).concerns
+  fits(t, concernsIn('dc1', 'dc2', 'dc1'), [{ effects: [{ title: behind.detail }] }])
+  fits(t, concernsIn('dc1', 'dc2', 'dc2'), [{ effects: [] }, { title: behind.detail }])
 })

@@ -142,6 +142,9 @@ t.test(
     t.equal(loadSentence(histories), '2 hosts serve 42 requests a second, and none fails.')
     const failing = { ...histories[0]!, figures: { ...histories[0]!.figures, failed_per_second: [1.5] } }
     t.equal(loadSentence([failing]), 'a serves 12 requests a second, and 1.5 a second fail.')
+    const refusing = { ...histories[0]!, figures: { ...histories[0]!.figures, refused_per_second: [12] } }
+    t.equal(loadSentence([refusing]), 'a serves 12 requests a second, and 12 a second are refused.')
+    t.equal(loadSentence([historyOf({ host: 'a', gets: [0] })]), 'a serves no requests.')
   }
 )
 
@@ -149,4 +152,10 @@ t.test('background work of a host → the kinds that take 1 % of a thread or mor
   const busy = { work: { transfer: 0.5, scrub: 0.002 }, held_back: { cpu: 0.2 } }
   t.equal(backgroundSentence(busy), 'Share of a thread now: transfer 50 %; held back by a lack of CPU.')
   t.match(backgroundSentence({ work: { scrub: 0.002 }, held_back: {} }), /^No kind/)
+})
+
+t.test('charts: a host has just died → the times go on with the others; alone, they end with it', async t => {
+  const [dead, alive] = [historyOf({ host: 'a', times: [600] }), historyOf({ host: 'b', times: [630] })]
+  t.same(rangeTimes([dead, alive], 2, [alive]), [620, 630])
+  t.same(rangeTimes([dead], 2, []), [590, 600])
 })

@@ -116,6 +116,23 @@ t.test(
   }
 )
 
+t.test('host probe: the other hosts die → the log blames this host only if it still fails after their return', async t => {
+  for (const isBroken of [false, true]) {
+    const { cluster, probe, lines, until } = probedHost(35)
+    await until(() => false, probeTerms.startMsMax)
+    for (const name of ['h2', 'h3']) cluster.kill(name, false)
+    await until(() => false, 2 * probeTerms.startMsMax)
+    if (isBroken) silence(cluster, 'data-1')
+    for (const name of ['h2', 'h3']) cluster.start(name)
+    await until(() => false, 2 * probeTerms.startMsMax)
+    t.strictSame(lines, [
+      'requests fail, because too many other hosts do not answer',
+      isBroken ? 'this host does not answer requests properly' : 'this host answers requests again'
+    ])
+    probe.close()
+  }
+})
+
 t.test('host probe: ten minutes on idle hosts → one system record per thread, and no hints', async t => {
   const { cluster, probe, until } = probedHost(33)
   const records = () =>
