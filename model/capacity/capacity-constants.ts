@@ -157,7 +157,7 @@ export const capacityConstants = Object.freeze({
   putBytes: constant(655, 'B', 'traffic of a put, N=3, three values of 100 bytes included', 'counted in the simulator'),
   getBytes: constant(342, 'B', 'traffic of a get, R=2, one value of 100 bytes included', 'counted in the simulator'),
   natsBytes: constant(90, 'B', 'overhead of a NATS message', 'its protocol lines, with subjects'),
-  gossipBytes: constant(437, 'B/s', 'gossip of a host', 'bench/membership.ts'),
+  gossipBytes: constant(610, 'B/s', 'gossip of a host', 'bench/membership.ts'),
   loadFactor: constant(1.1, '', 'a host holds at most this multiple of its share, plus one partition', 'decision 2'),
   shareWanted: constant(30, '', 'partitions that a host, and if possible a data thread, should hold at least', 'decision 2'),
   partitionPairsWanted: constant(
