@@ -40,7 +40,7 @@ export function ringOf(members: readonly Member[], { partitions, replicas, place
   if (n > 1) {
     const places = fairShares(hosts, partitions, replicas).map(share => share / n)
     // A team cannot pass first places to other hosts. If it has too many, further rounds divide them among its members.
-    for (let slack = 0; !balanceFirstPlaces(owners, places, slack) && placement === 'teams'; ) slack++
+    for (let slack = 0; !balanceFirstPlaces(owners, places, slack); slack++) if (placement !== 'teams') break
   }
   return {
     epoch: membershipEpoch(members),
