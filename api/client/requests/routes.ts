@@ -69,6 +69,8 @@ export class CoordinatorHandle {
   lastFlush = 0
   /** Number of requests in that flush. */
   #together = 0
+  /** Number of flushes for it since its last answer. */
+  unansweredFlushes = 0
   /** Requests that await its answer. Only the NATS door counts them. */
   backlog = 0
   /**
@@ -107,6 +109,7 @@ export class CoordinatorHandle {
     if (flush !== this.lastFlush) {
       this.lastFlush = flush
       this.#together = 0
+      this.unansweredFlushes += 1
     }
     this.#together += requests
   }
@@ -160,6 +163,7 @@ export class CoordinatorHandle {
   }
 
   answered(): void {
+    this.unansweredFlushes = 0
     this.#askedMs = Number.NEGATIVE_INFINITY
     if (!this.#isEnding) this.avoidedUntilMs = 0
   }
@@ -408,7 +412,8 @@ export class Routes {
 
   /**
    * The door's contact, unless it is slow or behind. The other owners get no requests from here, and so look idle however busy they
-   * are. So the contact may be a full batch further behind, and its delay is also compared with that of the door's own host.
+   * are. So a contact that still answers may be a full batch further behind, and its delay is also compared with that of the
+   * door's own host.
    */
   #contactAt(
     position: number,
@@ -423,7 +428,8 @@ export class Routes {
     if (contact === undefined || contact === failed) return undefined
     const own = this.#ownThreads[partition % this.#ownThreads.length]
     const limitMs = own?.isInGoodStanding === true ? Math.max(slowMs, slowMsBeside(own.delayMs(nowMs))) : slowMs
-    return contact.isQuick(limitMs, nowMs, backlogMax + togetherMax) ? contact : undefined
+    const allowance = contact.unansweredFlushes > backlogMin ? 0 : togetherMax
+    return contact.isQuick(limitMs, nowMs, backlogMax + allowance) ? contact : undefined
   }
 
   /** An owner in the client's zone that takes a request and is not slow. @param turn chooses among several */
