@@ -123,7 +123,9 @@ t.test('carillon: del, ls, version, bucket list, bucket delete → the same as t
     await putBlind(cluster, 'ls', '"v"')
     const terminal = new TestTerminal(cluster)
     const status = await run(terminal, ...line.split(' '))
-    return { status, out: terminal.out, err: terminal.err, values: await valuesOf(cluster, 'ls') }
+    // The size of a record differs from host to host.
+    const out = terminal.out.replace(/^(default +1) +\d+/m, '$1')
+    return { status, out, err: terminal.err, values: await valuesOf(cluster, 'ls') }
   }
   for (const [alias, line, status] of [
     ['del ls', 'delete ls', 0],
