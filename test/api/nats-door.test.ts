@@ -232,24 +232,27 @@ t.test('NATS door: it shuts down with 200 requests in flight → answered or 503
   t.equal((await client.request('carillon.kv.get.b.k1')).status, '503')
 })
 
-t.test('NATS door: its host does not own the key, and its contact stops answering → that one gets few of the requests', async t => {
-  const { client, store } = await natsRig(t, { hosts: ['a', 'b', 'c', 'd'], requestTimeoutMs: 1_000 })
-  const isForeign = (key: string) => !store.view.owners[partitionOf(positionOf(keyOfText('b', key)), 16)]!.includes(0)
-  const key = Array.from({ length: 64 }, (_, index) => `k${index}`).find(isForeign)!
-  const asked: string[] = []
-  let reached = (): void => {}
-  store.onRequest = host => {
-    asked.push(host)
-    reached()
-    return host === asked[0] ? 'lost' : undefined
+t.test(
+  'NATS door: its host does not own the key, and its contact stops answering → that one gets few of the requests',
+  async t => {
+    const { client, store } = await natsRig(t, { hosts: ['a', 'b', 'c', 'd'], requestTimeoutMs: 1_000 })
+    const isForeign = (key: string) => !store.view.owners[partitionOf(positionOf(keyOfText('b', key)), 16)]!.includes(0)
+    const key = Array.from({ length: 64 }, (_, index) => `k${index}`).find(isForeign)!
+    const asked: string[] = []
+    let reached = (): void => {}
+    store.onRequest = host => {
+      asked.push(host)
+      reached()
+      return host === asked[0] ? 'lost' : undefined
+    }
+    const answers: Promise<unknown>[] = []
+    while (answers.length < 120)
+      await new Promise<void>(resolve => {
+        reached = resolve
+        answers.push(client.request(`carillon.kv.get.b.${key}`).finally(resolve))
+      })
+    await Promise.all(answers)
+    const lost = asked.filter(host => host === asked[0]).length
+    t.ok(lost < 25, `${lost} of 120`)
   }
-  const answers: Promise<unknown>[] = []
-  while (answers.length < 120)
-    await new Promise<void>(resolve => {
-      reached = resolve
-      answers.push(client.request(`carillon.kv.get.b.${key}`).finally(resolve))
-    })
-  await Promise.all(answers)
-  const lost = asked.filter(host => host === asked[0]).length
-  t.ok(lost < 25, `${lost} of 120`)
-})
+)
