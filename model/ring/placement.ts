@@ -91,7 +91,7 @@ function scoresOf(
   const rows = rowsOf(hosts, partitions, depth, hasTeams)
   const { zoneOf, members } = zonesOf(hosts)
   const zoneCount = members.length
-  /** Replicas of a partition that remain when each zone has equally many. At each step of a row, so many zones do not give way. */
+  /** Replicas left over when each zone has equally many. At each step of a row, that many zones keep their score. */
   const remainder = hasTeams && zoneCount < depth ? depth % zoneCount : 0
   rows.forEach((row, host) => {
     const takesTurns = remainder > 0 && markIn(hosts, hosts[host]!.zone) !== 'spread'
