@@ -70,7 +70,8 @@ t.test('a write is owed for 30 s → status, the findings and the console show t
   fits(t, (await rig.carillon('status')).out.replaceAll(/\s+/g, ' '), lag)
   const { findings } = await rig.admin('h1', 'findings', {})
   fits(t, findings.find(({ code }) => code === 'datacenter_behind')!.detail, lag)
-  fits(t, healthOf(await rig.admin('h1', 'cluster', {}), []).concerns.at(-1)!.title, lag)
+  const [outage] = healthOf(await rig.admin('h1', 'cluster', {}), []).concerns
+  fits(t, outage!.effects!.map(({ title }) => title).join('\n'), lag)
   rig.links('mend')
   rig.wait(15_000)
   t.same(await rig.reasons(), [])
