@@ -1,5 +1,7 @@
 // test: seconds 600
+import { createHash } from 'node:crypto'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { Bucket } from '../../api/client/bucket.ts'
@@ -7,6 +9,8 @@ import { connect } from '../../api/client/client.ts'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import type { BucketSizes } from '../../ops/buckets/bucket-sizes.ts'
+import { hasPackedFlag } from '../../storage/records/record.ts'
+import { openTableForReading, tablePrefix, tablePrefixCharacters } from '../../storage/table/table.ts'
 import { fits } from '../patterns.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
 import { buildOf, lastRelease, unlessInHistory } from './earlier-build.ts'
@@ -22,13 +26,31 @@ const formats = [
   { commit: '6355e64f', storageKeys: '', hasSummaries: true },
   { commit: '92f3f40d', storageKeys: '', hasSummaries: true },
   { commit: '90f2ddcf', storageKeys: '', hasSummaries: true },
-  { commit: lastRelease, storageKeys: '', hasSummaries: true }
+  { commit: lastRelease, storageKeys: '', hasSummaries: true, packs: true }
 ]
-const keys = Array.from({ length: 1_500 }, (_, index) => `k${index}`)
-const valueOf = (key: string): string => key.repeat(150)
 const isDeleted = (key: string): boolean => key.endsWith('7')
+const repetitive = (key: string): string => key.repeat(150)
+/** Packed records of 1 KiB or more have another decoder. */
+const isLarge = (key: string): boolean => key.endsWith('3')
+const noise = createHash('shake256', { outputLength: 1_200 }).digest()
+/** These values repeat each other but not themselves, so only a dictionary shrinks them. */
+const similar = (key: string): Buffer => Buffer.concat([Buffer.from(key), isLarge(key) ? noise : noise.subarray(0, 200)])
 
-for (const { commit, storageKeys, hasSummaries = false } of formats) {
+/** The keys of bucket `b` whose records a stopped host has packed with a dictionary. */
+async function packedKeysIn(data: string): Promise<string[]> {
+  const table = openTableForReading(data)
+  const packed = [...table.getKeys({ start: tablePrefix(0) })].filter(
+    key => key.startsWith('b\0', tablePrefixCharacters) && hasPackedFlag(table.getBinary(key)!)
+  )
+  await table.close()
+  return packed.map(key => key.slice(tablePrefixCharacters + 2))
+}
+
+for (const { commit, storageKeys, hasSummaries = false, packs = false } of formats) {
+  // A bucket gets its first dictionary after 1,024 writes.
+  const inTable = packs ? 2_000 : 1_000
+  const keys = Array.from({ length: inTable + 500 }, (_, index) => `k${index}`)
+  const valueOf = packs ? similar : repetitive
   const title = `data of ${commit}, in the table and in the log; a kill after the first start → every key is there, and is counted`
   await t.test(title, { skip: await unlessInHistory(commit) }, async t => {
     const folder = temporaryDirectory(t)
@@ -50,9 +72,15 @@ for (const { commit, storageKeys, hasSummaries = false } of formats) {
     }
     const sizes = async () => (await (await host.ask('/api/v1/buckets')).json()) as BucketSizes
 
-    await eachKey(keys.slice(0, 1_000), (key, bucket) => bucket.put(key, valueOf(key)))
+    await eachKey(keys.slice(0, inTable), (key, bucket) => bucket.put(key, valueOf(key)))
+    if (packs) {
+      await host.stop('SIGTERM')
+      const packed = await packedKeysIn(host.place.data)
+      const large = packed.filter(isLarge).length
+      t.ok(packed.length > 500 && large > 20, `${packed.length} records are packed with a dictionary, ${large} of them large`)
+    }
     await restart('SIGTERM', earlier)
-    await eachKey(keys.slice(1_000), (key, bucket) => bucket.put(key, valueOf(key)))
+    await eachKey(keys.slice(inTable), (key, bucket) => bucket.put(key, valueOf(key)))
     await eachKey(keys.filter(isDeleted), async (key, bucket) =>
       bucket.delete(key, { context: (await bucket.get(key))!.context })
     )
@@ -63,7 +91,9 @@ for (const { commit, storageKeys, hasSummaries = false } of formats) {
 
     const wrong: string[] = []
     await eachKey(keys, async (key, bucket) => {
-      if ((await bucket.get(key))?.value !== (isDeleted(key) ? undefined : valueOf(key))) wrong.push(key)
+      const value = (await bucket.get(key))?.value
+      const found = value instanceof Uint8Array ? Buffer.from(value) : value
+      if (!isDeepStrictEqual(found, isDeleted(key) ? undefined : valueOf(key))) wrong.push(key)
     })
     t.same(wrong, [])
     await until('all partitions answer in time', async () => (await sizes()).coverage === 1)
