@@ -10,7 +10,7 @@ t.test(
   linuxOnly,
   async t => {
     const { rows } = await answerOf('scale.js', ['--quick'])
-    const methods = ['', ': warmer', ': warmer, SCHED_BATCH', ': warmer, slow clocks', ': the model']
+    const methods = ['', ': the model']
     t.same(
       rows.map(({ what }) => what.replace(/2\.\d+\.\d+/, 'VERSION')),
       [...methods.map(method => `Carillon, 3 hosts with 2 threads${method}`), 'NATS KV VERSION, 4 servers']
