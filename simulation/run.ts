@@ -536,7 +536,7 @@ class Run {
   #checkConsistent(key: Key, values: readonly string[]): void {
     if (this.#cluster.hasServedOutdated) return
     this.#consistent.check(key, values, this.#check)
-    this.#feeds.check(key, values, this.#check)
+    this.#feeds.check(key, values, this.#cluster, this.#check)
   }
 
   #final(key: Key, values: readonly string[]): void {
@@ -547,7 +547,7 @@ class Run {
     if (this.#expiry.has(key)) return this.#expiry.check(key, values, { disks: !this.#injector.hasLostData, clocks })
     if (this.#clears.keys.includes(key)) return this.#clears.check(key, values, clocks)
     this.#checkHistory(key, values)
-    if (!this.#injector.hasLostData) this.#feeds.check(key, values, this.#check)
+    if (!this.#injector.hasLostData) this.#feeds.check(key, values, this.#cluster, this.#check)
   }
 
   #checkHistory(key: Key, values: readonly string[]): void {

@@ -33,12 +33,14 @@ export class FeedLedger {
 
   /**
    * @param values live values of the key, once the store has settled
+   * @param isStranded see `hasStrandedWrite`
    * @returns a description of what the consumer missed, if anything
    */
-  faultOf(key: Key, values: readonly string[]): string | undefined {
+  faultOf(key: Key, values: readonly string[], isStranded?: (record: Uint8Array) => boolean): string | undefined {
     const last = this.#latest.get(key)
     const known = last === undefined || last.op !== 'put' ? [] : valuesOf(last.siblings)
     if (known.toSorted().join('\n') === values.toSorted().join('\n')) return undefined
+    if (last !== undefined && isStranded?.(last.siblings) === true) return undefined
     return `the store has ${listed(values)} under ${keyText(key)}, but the last change was ${last === undefined ? 'none' : `a ${last.op} of ${listed(known)}`}`
   }
 
