@@ -67,9 +67,11 @@ export interface DirectSlot {
   failures: number
   /** How many of the latest failures were refusals of the credentials. */
   refusals: number
-  /** Time of the first failure since the last connection. */
-  failingSinceMs: number
-  /** Whether the thread announces an address. Many accept no connections. */
+  /** How many of the latest failures were at an address that the thread had just announced. Only those suggest a blocked port. */
+  blocks: number
+  /** Time of the first of those. */
+  blockedSinceMs: number
+  /** Whether the thread announced an address at the last attempt. It does not if it is down, or accepts no connections. */
   hasAddress: boolean
   isOpening: boolean
   /** Whether the last connection went to a nats-server, see `LinkAddress`. */
@@ -138,7 +140,8 @@ export class DirectLinks {
         retryAtMs: 0,
         failures: 0,
         refusals: 0,
-        failingSinceMs: 0,
+        blocks: 0,
+        blockedSinceMs: 0,
         hasAddress: false,
         isOpening: false,
         isServer: false,
@@ -159,11 +162,11 @@ export class DirectLinks {
 
   /** The connections that are open, and those that could not be opened lately although there was traffic. */
   connections(nowMs: number): readonly PeerConnection[] {
-    return [...this.#slots.values()].flatMap(({ thread, link, failures, failingSinceMs, hasAddress, openedAtMs, usedAtMs }) => {
+    return [...this.#slots.values()].flatMap(({ thread, link, blocks, blockedSinceMs, openedAtMs, usedAtMs }) => {
       const peer = hostOf(thread)
       if (link !== undefined) return { peer, isOpen: true, forMs: Math.round(nowMs - openedAtMs) }
-      const isFailing = hasAddress && failures >= failuresMin && nowMs - usedAtMs < idleMsMax
-      return isFailing ? { peer, isOpen: false, forMs: Math.round(nowMs - failingSinceMs) } : []
+      const isFailing = blocks >= failuresMin && nowMs - usedAtMs < idleMsMax
+      return isFailing ? { peer, isOpen: false, forMs: Math.round(nowMs - blockedSinceMs) } : []
     })
   }
 
@@ -209,12 +212,13 @@ export class DirectLinks {
       slot.refusals = isRefused ? slot.refusals + 1 : 0
       const pauseMs = backoffMs(slot.failures, retryMsMin, retryMsMax)
       slot.retryAtMs = nowMs + (slot.refusals < failuresMin ? pauseMs : refusedRetryMs)
-      if (slot.failures === 0) slot.failingSinceMs = nowMs
+      slot.blocks = slot.hasAddress ? slot.blocks + 1 : 0
+      if (slot.blocks === 1) slot.blockedSinceMs = nowMs
       slot.failures = Math.min(slot.failures + 1, 16)
       await link?.close(0)
       return
     }
-    slot.failures = slot.refusals = 0
+    slot.failures = slot.refusals = slot.blocks = 0
     slot.openedAtMs = nowMs
     if (link.connected) slot.link = link
     else this.#lost(slot)
@@ -223,7 +227,7 @@ export class DirectLinks {
   async #connect(slot: DirectSlot): Promise<NatsLink | undefined> {
     const { name, tls, serverTls, locate, opened } = this.#options
     const address = await locate(slot.thread)
-    slot.hasAddress = address !== undefined
+    slot.hasAddress = address !== undefined && address.isServer !== true
     if (address === undefined) return undefined
     slot.isServer = address.isServer === true
     const link: NatsLink = await NatsLink.connect({

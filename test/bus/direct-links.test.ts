@@ -172,6 +172,27 @@ t.test(
   }
 )
 
+t.test(
+  'direct links: a thread is away, and returns behind a closed port → only the attempts since then are reported',
+  async t => {
+    const closed = { url: 'nats://127.0.0.1:1' }
+    for (const whileAway of [undefined, { ...closed, isServer: true }]) {
+      let address: LinkAddress | undefined
+      const links = new DirectLinks({ linksMax: 1, name: 'a', locate: async () => address, opened() {}, endsSoon() {} })
+      t.teardown(() => links.close(0))
+      const slot = links.slotOf(b)
+      const reports: unknown[] = []
+      for (let nowMs = 0; nowMs <= 50_000; nowMs += 10_000) {
+        address = nowMs < 30_000 ? whileAway : closed
+        for (let batch = 0; batch < 20; batch++) links.linkFor(slot, nowMs)
+        await until('the end of the attempt', () => !slot.isOpening)
+        reports.push(...links.connections(nowMs))
+      }
+      t.strictSame(reports, [{ peer: 'b', isOpen: false, forMs: 20_000 }])
+    }
+  }
+)
+
 t.test('direct links: a thread refuses the credentials three times → no attempt for ten minutes', async t => {
   const endpoint = await endpointFor(t)
   const locate = async () => ({ url: urlOf(endpoint), ...secret })
