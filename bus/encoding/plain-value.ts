@@ -21,13 +21,31 @@ export function writePlain(value: unknown, writer: Writer): void {
  * @throws {MalformedFrame} if it is not a plain value, or nested deeper than `limits.decodeDepthMax`
  */
 export function readPlain(reader: Reader): unknown {
-  const start = reader.position
   const end = endOfPlain(reader)
+  return hasMarkedText ? readByParts(reader) : unpackUpTo(end, reader)
+}
+
+function unpackUpTo(end: number, reader: Reader): unknown {
+  const start = reader.position
   reader.position = end
   // Copies the view, not the bytes, because msgpackr attaches a DataView to its input.
   return packr.unpack(reader.buffer.subarray(start, end))
 }
 
+/** Reads a checked value without giving its text to msgpackr, which drops a byte order mark from the start of long text. */
+function readByParts(reader: Reader): unknown {
+  readHead(reader.buffer, reader.position, reader.end)
+  const { size, text: length, entries } = head
+  const start = reader.position + size
+  if (length < 0 && entries === 0) return unpackUpTo(start, reader)
+  reader.position = start + Math.max(0, length)
+  if (length >= 0) return reader.buffer.toString('utf8', start, reader.position)
+  if (head.isMap === 0) return Array.from({ length: entries }, () => readByParts(reader))
+  return Object.fromEntries(Array.from({ length: entries / 2 }, () => [readByParts(reader), readByParts(reader)]))
+}
+
+/** Whether a text in the value that was checked last may begin with a byte order mark. */
+let hasMarkedText = false
 const proto = Buffer.from('__proto__', 'latin1')
 /** Remaining values on each level. In a map, keys and values count separately. */
 const left = new Float64Array(limits.decodeDepthMax + 1)
@@ -110,6 +128,7 @@ function endOfPlain(reader: Reader): number {
   let depth = 0
   left[0] = 1
   isMap[0] = 0
+  hasMarkedText = false
   for (;;) {
     while (left[depth] === 0) {
       if (depth === 0) return at
@@ -128,6 +147,7 @@ function endOfPlain(reader: Reader): number {
       ) {
         throw new MalformedFrame('a key of a value is __proto__', at)
       }
+      if (length > 2 && buffer[at + size] === 0xef && buffer[at + size + 1] === 0xbb) hasMarkedText = true
       size += length
     } else if (isKey) {
       throw new MalformedFrame('a key of a value is not text', at)

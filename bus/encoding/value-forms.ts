@@ -55,7 +55,7 @@ const escapedText = form(
   escaped => JSON.parse(`"${escaped}"`) as string
 )
 
-/** An object with a key that `readPlain` would refuse or change. */
+/** An object with keys that `writePlain` or `readPlain` would refuse or change. */
 const entries = form<object, [string, unknown][]>('list of entries', Object.entries, Object.fromEntries)
 
 /** The index of a form is its code on the wire, so add new ones at the end. */
@@ -104,7 +104,14 @@ export function formOf(value: unknown): ValueForm | undefined {
   if (typeof value !== 'object') return Object.is(value, -0) ? negativeZero : undefined
   if (value === null || Array.isArray(value) || Buffer.isBuffer(value)) return undefined
   if (value instanceof Error) return error
-  return formsByName.get(typeNameOf(value)) ?? (Object.keys(value).some(isOddKey) ? entries : undefined)
+  return (
+    formsByName.get(typeNameOf(value)) ?? (Object.keys(value).some(isOddKey) || looksLikeInstance(value) ? entries : undefined)
+  )
+}
+
+/** msgpackr would take the object for an instance of a class, and call its member `toJSON`. */
+function looksLikeInstance(value: object): boolean {
+  return Object.hasOwn(value, 'constructor') && Object.hasOwn(value, 'toJSON')
 }
 
 function isOddKey(key: string): boolean {

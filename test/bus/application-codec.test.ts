@@ -53,3 +53,15 @@ t.test('application codec: a symbol, a cycle, or more levels than a receiver rea
   for (const value of [Symbol('a'), cycle.add(cycle), [deepest]])
     throwsWith(t, () => bytesOf(value), { name: 'TypeError', message: /^'note' / })
 })
+
+t.test('application codec: counts of the words constructor and toJSON → they arrive as sent', async t => {
+  const counts = { constructor: 2, toJSON: 1 }
+  t.strictSame(Object.entries(valueIn(bytesOf(counts)) as object), Object.entries(counts))
+})
+
+// This file must not load msgpackr's native decoder, which would keep the mark anyway.
+t.test('application codec: long text that begins with a byte order mark → it and all beside it arrive as sent', async t => {
+  const marked = `\ufeff${'é'.repeat(100)}`
+  const value = { [marked]: [marked, '', [], {}, -1.5, 2 ** 40, null, undefined, true, Buffer.from('a')], last: builtInValues }
+  t.ok(isDeepStrictEqual(valueIn(bytesOf(value)), value))
+})
