@@ -10,7 +10,7 @@ import {
 import { ActorSystem, type ActorSystemOptions } from './actor-system.ts'
 import type { ActorSpec } from './actor.ts'
 import { isAsk } from './ask.ts'
-import { type Log, withFields } from './log.ts'
+import { type Log, type LogFields, silentLog } from './log.ts'
 
 /** Dead letters are counted from the start again after this time. */
 const countedMs = 60_000
@@ -40,12 +40,12 @@ export class ApplicationSystem<R = unknown> extends ActorSystem<R> {
   }
 
   override logOf(spec: ActorSpec): Log {
-    return withFields(super.logOf(spec), { actor: spec.name })
+    return namingActor(super.logOf(spec), spec.name)
   }
 
   override deadLetter(to: Address, message: Message, reason: UndeliveredReason): void {
-    // An ask is rejected instead. Kinds with a tilde are the runtime's own reports. Untyped code may give no kind.
-    if (isAsk(message) || message.kind?.startsWith('~')) return
+    // An ask is rejected instead. Kinds with a tilde are the runtime's own reports. Untyped code may give any kind.
+    if (isAsk(message) || (typeof message.kind === 'string' && message.kind.startsWith('~'))) return
     const { bus, gateways } = this.#routes
     const hasRoute = threadOf(to) === this.thread || bus?.connected === true || gateways?.has(hostOf(to)) === true
     this.#note(hasRoute ? reason : 'unreachable', { to, kind: message.kind })
@@ -69,4 +69,24 @@ export class ApplicationSystem<R = unknown> extends ActorSystem<R> {
     if (Number.isInteger(Math.log10(count)))
       this.log.warn({ ...letter, reason, count }, `a message was dropped: ${explanations[reason]}`)
   }
+}
+
+/** Adds the name to lines that have fields. The log is the application's own, so its other calls and members pass unchanged. */
+function namingActor(log: Log, actor: string): Log {
+  // The proxy of a frozen log could not replace its methods.
+  return new Proxy(
+    { ...log },
+    {
+      get(_, name) {
+        const member: unknown = Reflect.get(log, name)
+        if (typeof member !== 'function') return member
+        if (!Object.hasOwn(silentLog, name)) return member.bind(log)
+        return (first: unknown, ...rest: unknown[]) => member.call(log, isFields(first) ? { actor, ...first } : first, ...rest)
+      }
+    }
+  )
+}
+
+function isFields(value: unknown): value is LogFields {
+  return Object.prototype.toString.call(value) === '[object Object]'
 }

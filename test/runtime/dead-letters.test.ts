@@ -1,3 +1,4 @@
+import { pino } from 'pino'
 import t from 'tap'
 import { ActorSystem as StoreSystem } from '../../runtime/actor-system.ts'
 import { ActorSystem, type LogFields, silentLog, VirtualClock } from '../../runtime/index.ts'
@@ -60,4 +61,27 @@ t.test('the system of the store: a dead letter and a line of an actor → nothin
   system.send(to, { kind: 'do', work: context => context.log.warn({ keys: 1 }, 'a line') })
   clock.advance(1)
   t.strictSame(lines, [{ keys: 1 }])
+})
+
+t.test('dead letters: untyped code gives a number as the kind → logged like any other', async t => {
+  const { lines, system } = setting()
+  system.send(system.ref('nobody'), { kind: 7 as never })
+  fits(t, lines, [{ kind: 7, reason: 'no-such-actor' }])
+})
+
+t.test('the log of an actor is pino → its other forms of calls and its other methods still work', async t => {
+  const lines: unknown[] = []
+  const log = pino({}, { write: line => lines.push(JSON.parse(line)) })
+  new ActorSystem({ clock: new VirtualClock(), log }).spawn('a', {
+    kind: 'writer',
+    start(_, context) {
+      const own = context.log as typeof log
+      own.info('text alone')
+      own.error(new Error('why'), 'failed')
+      own.info({ n: 1 }, '%d left', 5)
+      own.child({ order: 7 }).info('sold')
+    },
+    receive() {}
+  })
+  fits(t, lines, [{ msg: 'text alone' }, { err: { message: 'why' } }, { actor: 'a', n: 1, msg: '5 left' }, { order: 7 }])
 })
