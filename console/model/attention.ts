@@ -161,7 +161,8 @@ function outageConcern(reasons: readonly HealthReason[], cluster: ClusterShown, 
   const names = reasons.flatMap(({ host }) => host ?? [])
   const hosts = presentHosts(cluster).filter(({ name }) => names.includes(name))
   const [zone, ...zones] = new Set(hosts.map(({ zone }) => zone))
-  const isZone = zones.length === 0 && new Set(cluster.hosts.map(({ zone }) => zone)).size > 1
+  const isOneDatacenter = new Set(hosts.map(({ dc }) => dc)).size === 1
+  const isZone = isOneDatacenter && zones.length === 0 && new Set(cluster.hosts.map(({ zone }) => zone)).size > 1
   const times = names.flatMap(name => awaySince(changes, name) ?? []).sort((one, other) => one.atMs - other.atMs)
   const parts = reasons.map(reason => concernOf(reason, cluster, changes))
   const down = hosts.filter(({ state }) => state === 'down').length

@@ -1,7 +1,8 @@
-import type { HostShown } from '../../ops/cluster/cluster.ts'
+import type { HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import { healingText } from '../../ops/plans/healing-text.ts'
 import type { ChangeStaged, HealingShown } from '../../ops/plans/plan.ts'
 import { fairShares } from '../../model/ring/fair-share.ts'
+import type { defaultZone } from '../../model/ring/teams.ts'
 import { durationText, oneLine, visible } from './text.ts'
 
 /** Body of `POST /api/v1/plan`. */
@@ -40,12 +41,15 @@ export interface JoinEstimate {
   readonly total: number
 }
 
+/** Importing its value would add the placement and its WebAssembly to the page. */
+const unnamedZone: typeof defaultZone = 'zone1'
+
 /** Estimates how much a new host would take over in a datacenter. @returns undefined if no host there owns anything */
 export function joinEstimate(
   hosts: readonly HostShown[],
   dc: string,
   weight: number,
-  ring: { readonly partitions: number; readonly replicas: number }
+  { partitions, replicas, placement }: Pick<RingShown, 'partitions' | 'replicas' | 'placement'>
 ): JoinEstimate | undefined {
   const owners = hosts.filter(host => host.dc === dc && host.partitions > 0)
   const [first] = owners
@@ -54,6 +58,15 @@ export function joinEstimate(
   for (const { zone } of owners) zones.set(zone, (zones.get(zone) ?? 0) + 1)
   // Assume that the host joins the zone with the fewest hosts, which keeps the zones balanced.
   const zone = [...zones].toSorted((a, b) => a[1] - b[1])[0]?.[0] ?? first.zone
-  const shares = fairShares([...owners, { name: '', weight, zone }], ring.partitions, ring.replicas)
-  return { replicas: Math.round(shares.at(-1) ?? 0), total: Math.round(shares.reduce((sum, share) => sum + share, 0)) }
+  const all = [...owners, { name: '', weight, zone }]
+  const fair = Math.round(fairShares(all, partitions, replicas).at(-1)!)
+  const total = partitions * Math.min(replicas, all.length)
+  // Teams across zones keep close to the fair shares. Only equal hosts without zones form teams within one: see `markFor`.
+  const areAlike = (owners.length > replicas ? owners : all).every(
+    host => host.zone === unnamedZone && host.weight === first.weight
+  )
+  if (placement !== 'teams' || !areAlike || fair === partitions) return { replicas: fair, total }
+  // There the host gets about as much as if its team were complete.
+  const completeTeams = Math.floor(owners.length / replicas)
+  return { replicas: Math.round((partitions * weight) / (completeTeams * first.weight + weight)), total }
 }

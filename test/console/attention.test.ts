@@ -86,6 +86,13 @@ t.test('a zone is away → one concern, which names the zone and since when, ins
       next: /one zone/
     }
   ])
+  const apart = hosts.map((host, at) => ({ ...host, dc: `dc${at % 2}` }))
+  fits(
+    t,
+    healthOf({ ...cluster, hosts: apart }, []).concerns,
+    [{ title: '10 hosts are down' }],
+    'each datacenter has its own zone a'
+  )
   t.equal(concerns.length, 1)
 })
 

@@ -3,6 +3,10 @@ import type { HostShown } from '../../ops/cluster/cluster.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { changeWords, joinEstimate, marginWords } from '../../console/model/plan-words.ts'
 import { notableWork, waitWords, workSentence, workWords } from '../../console/model/work-words.ts'
+import type { Member } from '../../model/membership/membership.ts'
+import { ringOf } from '../../model/ring/ring.ts'
+import { defaultZone, seated } from '../../model/ring/teams.ts'
+import { newHost } from '../model/members.ts'
 
 t.test('a change of a plan → what happens, in words', async t => {
   t.equal(changeWords({ change: 'join', host: 'd' }), 'd joins')
@@ -23,6 +27,23 @@ t.test('a new host joins → its share by weight, in its datacenter', async t =>
   t.strictSame(joinEstimate(hosts, 'x', 100, ring), { replicas: 256, total: 768 }, 'at most one replica of each partition')
   t.equal(joinEstimate(hosts, 'nowhere', 1, ring), undefined)
 })
+
+t.test(
+  'hosts join teams one by one, with or without zones → each estimate is within a tenth of the ring that follows',
+  async t => {
+    const ring = { partitions: 256, replicas: 3, placement: 'teams' } as const
+    for (const zones of [[defaultZone], ['a'], ['a', 'b', 'c']]) {
+      const members: Member[] = []
+      for (let at = 0; at < 10; at++) {
+        const hosts = members.map(member => ({ ...member, partitions: 1 }) as unknown as HostShown)
+        members.push(...seated(members, [newHost(`host-${at}`, at + 1, { zone: zones[at % zones.length]! })], ring))
+        const taken = ringOf(members, ring).owners.filter(own => own.includes(`host-${at}`)).length
+        const estimate = joinEstimate(hosts, 'dc1', 1, ring)?.replicas ?? ring.partitions
+        t.ok(Math.abs(estimate - taken) <= taken / 10, `${at} hosts in ${zones.join()}: ${estimate} for ${taken}`)
+      }
+    }
+  }
+)
 
 t.test('repair work → what runs and what waits, in words', async t => {
   const item = (job: string, state: string, ready: boolean, lost = 0) => {
