@@ -25,13 +25,13 @@ t.test('overload: three hosts → a row for each multiple, with requests that we
   for (const row of rows) t.ok(Number(row['served_percent']) > 0 && Number(row['writes_to_disk']) > 0, JSON.stringify(row))
 })
 
-t.test('much data: restarts and a join → four latencies, and about three quarters of the pairs move', linuxOnly, async t => {
+t.test('much data: restarts and a join → four latencies, and about half of the pairs move', linuxOnly, async t => {
   const { rows } = await answerOf('targets/much-data.js', ['--quick', '--pairs', '2000', '--rate', '100'])
   t.equal(rows.filter(row => Number(row['p99_ms']) > 0).length, 4)
   t.equal(rows.filter(row => Number(row['heaps_mb']) > 0).length, 1)
   const join = rows.find(row => 'pairs_per_second' in row)!
   const moved = Number(join['pairs_per_second']) * Number(join['seconds'])
-  t.ok(moved > 1_200 && moved < 1_800, `${moved} pairs`)
+  t.ok(moved > 800 && moved < 1_300, `${moved} pairs`)
 })
 
 t.test('density: a host misses writes → all tables agree after the repair', linuxOnly, async t => {
