@@ -61,13 +61,7 @@ class Packer {
   pack(given: unknown, depth: number): unknown {
     if (depth > limits.decodeDepthMax)
       throw new TypeError(`'${this.#kind}' is circular, or nested deeper than ${limits.decodeDepthMax}: send a flatter value`)
-    const place = this.#places++
-    let value = this.#sendable(given)
-    const form = formOf(value)
-    if (form !== undefined) {
-      this.replaced.push({ place, code: valueForms.indexOf(form) })
-      value = form.pack(value as never)
-    }
+    const value = this.#plainForm(this.#sendable(given), this.#places++)
     if (!hasMembers(value)) return value
     if (Array.isArray(value)) return [...value].map(each => this.pack(each, depth + 1))
     if (typeNameOf(value) !== 'Object') this.#changed(typeNameOf(value), 'a plain object')
@@ -77,6 +71,19 @@ class Packer {
       if (depth > 0 || name !== 'replyTo') members[name] = this.pack(value[name], depth + 1)
     }
     return members
+  }
+
+  #plainForm(value: unknown, place: number): unknown {
+    const form = formOf(value)
+    if (form === undefined) return value
+    try {
+      const plain = form.pack(value as never)
+      this.replaced.push({ place, code: valueForms.indexOf(form) })
+      return plain
+    } catch {
+      // Its class only has the name of a built-in type. It is sent as a plain object, with a warning.
+      return value
+    }
   }
 
   /** Replaces a value that has no faithful copy in the way that msgpackr does, since programs may rely on that. */

@@ -66,8 +66,9 @@ export class ApplicationSystem<R = unknown> extends ActorSystem<R> {
     const key = this.#counts.has(own) || this.#counts.size < countsMax ? own : 'others'
     const count = (this.#counts.get(key) ?? 0) + 1
     this.#counts.set(key, count)
+    // The log of an untyped program may lack a level.
     if (Number.isInteger(Math.log10(count)))
-      this.log.warn({ ...letter, reason, count }, `a message was dropped: ${explanations[reason]}`)
+      this.log.warn?.({ ...letter, reason, count }, `a message was dropped: ${explanations[reason]}`)
   }
 }
 

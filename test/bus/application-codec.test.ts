@@ -65,3 +65,13 @@ t.test('application codec: long text that begins with a byte order mark → it a
   const value = { [marked]: [marked, '', [], {}, -1.5, 2 ** 40, null, undefined, true, Buffer.from('a')], last: builtInValues }
   t.ok(isDeepStrictEqual(valueIn(bytesOf(value)), value))
 })
+
+t.test('application codec: a class has only the name of a built-in type → its members arrive', async t => {
+  for (const name of ['Map', 'Date', 'Uint8Array']) {
+    class Namesake {
+      readonly size = 1
+      readonly [Symbol.toStringTag] = name
+    }
+    t.strictSame(valueIn(bytesOf(new Namesake())), { size: 1 })
+  }
+})

@@ -85,3 +85,8 @@ t.test('the log of an actor is pino → its other forms of calls and its other m
   })
   fits(t, lines, [{ msg: 'text alone' }, { err: { message: 'why' } }, { actor: 'a', n: 1, msg: '5 left' }, { order: 7 }])
 })
+
+t.test('dead letters: untyped code gives a log that only has error → the send does not throw', async t => {
+  const system = new ActorSystem({ clock: new VirtualClock(), log: { error() {} } as never })
+  t.doesNotThrow(() => system.send(system.ref('nobody'), { kind: 'note' }))
+})
