@@ -85,7 +85,6 @@ export async function setUpCluster({ directory, cluster, hosts, zones, days, por
         name,
         address,
         zone: zones?.[index],
-        zoneCount: new Set(zones).size,
         ports,
         others,
         isFirst: index === 0
@@ -120,16 +119,14 @@ interface HostSettingsText {
   readonly others: readonly string[]
   readonly isFirst: boolean
   readonly zone: string | undefined
-  readonly zoneCount: number
   readonly ports: Ports
 }
 
-function settingsText({ cluster, name, address, zone, zoneCount, ports, others, isFirst }: HostSettingsText): string {
+function settingsText({ cluster, name, address, zone, ports, others, isFirst }: HostSettingsText): string {
   const list = `join: [${others.map(each => JSON.stringify(each)).join(', ')}]`
   const joins = isFirst ? `# This host founds the cluster. Remove the # below once all hosts run.\n# ${list}` : list
   const place = [
     ...(zone === undefined ? [] : [`zone: ${JSON.stringify(zone)}\n`]),
-    ...(zoneCount === 2 && others.length > 1 ? ['# Teams gain nothing in two zones.\nplacement: spread\n'] : []),
     ...Object.entries(ports).map(([door, port]) => `${door}: { port: ${port} }\n`)
   ]
   return `# Start the host in this folder: carillon host

@@ -183,6 +183,13 @@ t.test('carillon init: zones and ports → each host’s settings have them, and
   t.same([text('admin.token'), text('a/token'), modeOf(join(folder, 'admin.token'))], [terminal.out, terminal.out, 0o600])
 })
 
+t.test('carillon init: three hosts in two zones → the placement is teams, so that they form when a third zone joins', async t => {
+  const folder = join(temporaryDirectory(t), 'cluster')
+  t.equal(await run(new TestTerminal(), 'init', folder, '--hosts', 'a.example,b.example,c.example', '--zones', 'r1,r2,r1'), 0)
+  for (const name of ['a', 'b', 'c'])
+    t.equal(settingsOf({}, readFileSync(join(folder, name, 'carillon.yaml'), 'utf8')).placement, 'teams')
+})
+
 t.test('carillon user add, rotate --out → a private file has the token; a refusal changes neither file nor user', async t => {
   const store = new MemoryHosts({ hosts: ['a'] })
   t.teardown(() => store.close())

@@ -57,6 +57,10 @@ t.test('teams: 4 to 24 equal hosts in two zones, and one joins there or in a thi
   }
 })
 
+t.test('teams: eight equal hosts in two zones, then four in a third → each has two mates', async t => {
+  t.strictSame(matesOf(oneByOne(hostsOf(12, at => inTurn(at < 8 ? at % 2 : 2)))), new Array(12).fill(2))
+})
+
 t.test('teams: three teams lose a host each → newcomers fill the holes, whatever spares and other datacenters have', async t => {
   const hosts = oneByOne(hostsOf(12))
   const [gone, rest] = [hosts.filter((_, at) => at % 4 === 1), hosts.filter((_, at) => at % 4 !== 1)]
