@@ -13,7 +13,8 @@ type Flags = AdminFlags & KeyFlags
 
 const headings = ['HOST', 'STATE', 'FOUND', 'VERSION', 'SIBLINGS', 'TOMBSTONE', 'DIGEST', 'BYTES']
 
-export const notes = 'It repairs nothing. --json also has tombstone_waits: why the tombstone of a deleted key is still there.'
+export const notes =
+  'It repairs nothing. For a deleted key, it says why the tombstone is still there; in --json, that is tombstone_waits.'
 
 export function define(command: Command, terminal: Terminal): void {
   addKeyOptions(command).argument('KEY', 'the key')
@@ -31,7 +32,7 @@ async function screen(
   { output }: Terminal,
   bucket: string,
   key: Uint8Array,
-  { partition, preference, hints, agree }: Explanation
+  { partition, preference, hints, agree, tombstone_waits: waits }: Explanation
 ): Promise<string> {
   const rows = preference.map(({ host, state, reached, found, dots, siblings, tombstone, digest, bytes }) => {
     const version = dots.map(([vnode, counter]) => `${vnode}:${counter}`).join(' ')
@@ -46,5 +47,7 @@ async function screen(
         `${labelled(output, '', `hint for ${hint.target} kept by ${hint.keeper} for ${Math.round(hint.age_ms / 1000)} s`)}\n`
     )
     .join('')
-  return `key ${keyLine(key)} of bucket ${bucket}, partition ${partition}\n${verdict}\n\n${await tableOf(output, headings, rows)}${pending}`
+  const purge =
+    waits === null ? '' : `${labelled(output, '', `the tombstone is not purged yet: ${waits || 'it waits its turn'}`)}\n`
+  return `key ${keyLine(key)} of bucket ${bucket}, partition ${partition}\n${verdict}\n${purge}\n${await tableOf(output, headings, rows)}${pending}`
 }

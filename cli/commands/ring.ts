@@ -21,7 +21,8 @@ export function define(command: Command, terminal: Terminal): void {
       if (flags.json === true) {
         await terminal.output.write(jsonLine(cluster, { ...ring, mates: Object.fromEntries(matesOf(ring.owners)) }))
       } else {
-        const head = `epoch ${ring.epoch}, ${ring.partitions} partitions, ${ring.replicas} replicas each\n\n`
+        const { epoch, partitions, replicas, placement = 'spread' } = ring
+        const head = `epoch ${epoch}, ${partitions} partitions, ${replicas} replicas each, placement ${placement}\n\n`
         await terminal.output.write(
           head + (await (flags.all === true ? preferenceTable(terminal, ring) : shareTable(terminal, ring)))
         )

@@ -568,3 +568,28 @@ t.test('carillon ring → names the hosts that share data: the closest six as te
   await run(json, 'ring', '--json')
   fits(t, JSON.parse(json.out), { owners, mates: { a: 'hibcdefg'.split(''), b: ['a', 'c'] } })
 })
+
+t.test('carillon ring → names the placement, which is spread if a host of an earlier release names none', async t => {
+  for (const [given, shown] of [
+    [{ placement: 'teams' }, 'teams'],
+    [{}, 'spread']
+  ] as const) {
+    const ring = () => ({ epoch: '1', partitions: 1, replicas: 1, owners: [['a']], ...given })
+    const terminal = new TestTerminal(new TestCluster({ ring }))
+    await run(terminal, 'ring')
+    fits(t, terminal.out, including(`each, placement ${shown}\n`))
+  }
+})
+
+t.test('carillon explain → says what the purge of a tombstone waits for, and nothing if there is no tombstone', async t => {
+  for (const [waits, line] of [
+    ['the ring is changing', 'the tombstone is not purged yet: the ring is changing'],
+    ['', 'the tombstone is not purged yet: it waits its turn'],
+    [null, '']
+  ] as const) {
+    const explain = () => ({ partition: 1, preference: [], hints: [], agree: true, tombstone_waits: waits })
+    const terminal = new TestTerminal(new TestCluster({ explain }))
+    await run(terminal, 'explain', 'cart')
+    t.equal(terminal.out.split('\n')[2], line)
+  }
+})
