@@ -177,7 +177,7 @@ export class ThreadLife {
 
   /** @throws if the thread ends meanwhile, does not answer in time, or answers with an error */
   ask<T>(what: string, timeoutMs: number | undefined, question: (remote: Remote<ThreadControl>) => Promise<T>): Promise<T> {
-    if (this.#hasEnded) return Promise.reject(new Error(`the thread ${this.#options.name} has ended`))
+    if (this.#hasEnded) return Promise.reject(this.#endedError())
     return new Promise<T>((resolve, reject) => {
       const settle = (): void => {
         this.#waiting.delete(fail)
@@ -291,7 +291,13 @@ export class ThreadLife {
     const { name } = this.#options
     const error =
       this.#cause ?? (this.#isStopRequested || code === 0 ? undefined : new Error(`the thread ${name} exited with code ${code}`))
-    for (const fail of [...this.#waiting]) fail(error ?? new Error(`the thread ${name} has ended`))
+    for (const fail of [...this.#waiting]) fail(error ?? this.#endedError())
     this.#events.ended(error)
+  }
+
+  #endedError(): Error {
+    const isEarly = this.#startingMs !== undefined && !this.#isStopRequested && this.#cause === undefined
+    const advice = isEarly ? ' before its program started: check that its module calls runSystem or runThread' : ''
+    return new Error(`the thread ${this.#options.name} has ended${advice}`)
   }
 }

@@ -309,6 +309,12 @@ t.test('threads: prepared, then stopped → never configured; prepared, then sta
   t.same(ends, [], 'stopped threads are not replaced')
 })
 
+t.test('threads: a module that runs no program → start() rejects, and says what the module has to call', async t => {
+  const { threads } = group([thread('one', { module: new URL('data:text/javascript,') })])
+  await rejectsWith(t, threads.start(), { message: 'the thread one did not start', cause: { message: /calls runSystem/ } })
+  await threads.stop()
+})
+
 t.test('threads: the module of a prepared thread does not load → start() rejects with the cause', async t => {
   const { threads } = group([thread('one', { module: new URL('./fixtures/no-such-thread.js', import.meta.url) })])
   threads.prepare()
