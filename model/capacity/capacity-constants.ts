@@ -136,15 +136,15 @@ export const capacityConstants = Object.freeze({
   joinPairUs: constant(18, 'µs', 'time for a joining host to fetch a pair', muchData),
   joinByteUs: constant(0.07, 'µs/B', 'extra time for each byte of key and value', muchData),
   routeBytes: constant(370_000, 'B', 'a route of a nats-server', idleMeshes),
-  putUs: constant(122, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
-  getUs: constant(45, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
+  putUs: constant(204, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
+  getUs: constant(99, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
   putMessagesPerBatch: constant(7.6, '', 'bus messages in a NATS message on 3 hosts, puts', batchMetrics),
   getMessagesPerBatch: constant(9.2, '', 'the same, gets', batchMetrics),
   putByteUs: constant(
     0.01,
     'µs/B',
     'CPU of a byte of value beyond 100 on each replica, puts',
-    'docs/internals/storage.md, Measured: 13 and 22 µs at 256 in flight'
+    'bench/storage.ts on an AMD EPYC: 13 and 22 µs at 256 in flight'
   ),
   getByteUs: constant(
     0.0026,

@@ -9,12 +9,12 @@ export type Costs = Readonly<Record<'hosts' | 'threads', Measurements>>
 export const measuredCosts: Costs = Object.freeze({
   hosts: [
     [3, 1],
-    [6, 1.6],
-    [12, 2.2]
+    [6, 1.4],
+    [12, 2.1]
   ],
   threads: [
     [1, 1],
-    [4, 1.7]
+    [4, 2.1]
   ]
 })
 
