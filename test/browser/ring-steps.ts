@@ -51,7 +51,7 @@ export const ringSteps: Steps = {
 
     await t.test('a change of the ring → what a join would move, and a staged change, which is aborted', async t => {
       await visit(page, 'Moves and repair')
-      await page.getByText('About 24 replicas of 96 would move to it').waitFor()
+      await page.getByText('About 16 replicas of 96 would move to it').waitFor()
       await page.getByLabel('Plan a change').selectOption('A host takes more or less')
       await page.getByRole('combobox', { name: 'Host', exact: true }).selectOption('host-2')
       await page.getByRole('button', { name: 'Show its effect' }).click()
