@@ -6,6 +6,7 @@ import { readConfiguration } from '../../deploy/configuration/configuration.ts'
 import { NeededKeys, readRecordKeys } from '../../deploy/disk/host-encryption.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { ActorSystem } from '../../runtime/actor-system.ts'
+import { spareExtension } from '../../storage/log/log-segment.ts'
 import { keyIdOf, RecordCipher, UnknownKey } from '../../storage/records/record-cipher.ts'
 import { plainFormat } from '../../storage/records/record.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
@@ -26,7 +27,17 @@ function packed(cipher: RecordCipher, payload: Uint8Array): Buffer {
 
 function filesIn(directory: string): Buffer {
   const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter(entry => entry.isFile())
-  return Buffer.concat(files.map(file => readFileSync(join(file.parentPath, file.name))))
+  return Buffer.concat(files.map(file => contentOf(join(file.parentPath, file.name))))
+}
+
+/** A store does not wait for the removal of its spare segments, so one may go after it was listed. */
+function contentOf(path: string): Buffer {
+  try {
+    return readFileSync(path)
+  } catch (error) {
+    if (path.endsWith(spareExtension) && (error as NodeJS.ErrnoException).code === 'ENOENT') return Buffer.alloc(0)
+    throw error
+  }
 }
 
 t.test('cipher: any record → read back; any changed byte or another place → corrupt', async t => {
