@@ -45,7 +45,7 @@ t.test(
       return hosts.every(({ dc, reached }) => reached === (dc === 'dc1'))
     })
     for (const key of keys) await mine.put(key, key, { consistency: 'local_quorum' })
-    const why = await mine.put('late', 'x', { consistency: 'each_quorum', timeoutMs: 4_000 }).then(
+    const why = await mine.put('late', 'x', { consistency: 'each_quorum', timeoutMs: 8_000 }).then(
       () => undefined,
       (error: unknown) => error
     )

@@ -133,3 +133,12 @@ t.test('a burst of writes at each_quorum finds a wide link idle, at 300 ms → a
   const write = (at: number) => rig.store.bucket('b').set(`k${at}`, randomBytes(8_000), { consistency: 'each_quorum' })
   await t.resolves(rig.during(Promise.all(Array.from({ length: 120 }, (_, at) => write(at)))))
 })
+
+t.test('the link is cut just before a write at each_quorum with a long timeout → the error names the datacenter', async t => {
+  for (const timeoutMs of [4_000, 30_000]) {
+    const rig = await new DistantRig(1, 80).setUp({ ttl: 900 })
+    rig.links('cut')
+    const write = rig.store.bucket('b').put('k', 1, { consistency: 'each_quorum', timeoutMs })
+    fits(t, await rig.during(write.catch(({ message }: Error) => message)), /dc2 is missing/)
+  }
+})

@@ -34,6 +34,10 @@ interface Flight {
   readonly watcher: WriteWatcher | undefined
 }
 
+/** How often `look` is called. */
+export const lookMs = 1_000
+/** A write whose message has timed out fails when it has less time left. Its client then still learns which datacenter is missing. */
+const lastLookMs = 1.5 * lookMs
 const noHost = 'none of its hosts can be reached'
 /** How long other hosts are preferred to one that has failed. */
 const avoidMs = 10_000
@@ -176,6 +180,9 @@ export class Sender {
       this.window.missed(departure)
       this.#giveUp(correlation, flight, `${host} did not answer in time`, context)
     }
+    for (const { watcher, host } of this.#overdue.values())
+      if (watcher !== undefined && nowMs < watcher.deadlineMs && watcher.deadlineMs < nowMs + lastLookMs)
+        watcher.withheld(this.#other.dc, `${host} did not answer in time`)
     for (const [host, untilMs] of this.#avoidedUntilMs) if (untilMs <= nowMs) this.#avoidedUntilMs.delete(host)
     if (this.#hosts.length > 0) this.#notes.look(context)
   }

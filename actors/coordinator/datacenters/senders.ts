@@ -9,7 +9,7 @@ import type { DatacenterView, HostView, RingView } from '../../ring/ring-view.ts
 import type { OwedReply } from '../../vnode/repair/owed-protocol.ts'
 import type { AdoptReply, SenderTimer } from './adopt-protocol.ts'
 import { OwedNotes, type SenderContext } from './owed-notes.ts'
-import { Sender, type SenderCounters, type WriteWatcher } from './sender.ts'
+import { lookMs, Sender, type SenderCounters, type WriteWatcher } from './sender.ts'
 
 /** The notes for a datacenter that was removed. */
 interface Removed {
@@ -18,7 +18,6 @@ interface Removed {
   dropped: number
 }
 
-const lookMs = 1_000
 /**
  * How long to wait before dropping the writes owed to a removed datacenter. It may have been founded again, and a host that has
  * just come back may learn of the removal first.
