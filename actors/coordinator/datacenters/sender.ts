@@ -36,7 +36,7 @@ interface Flight {
 
 /** How often `look` is called. */
 export const lookMs = 1_000
-/** A write whose message has timed out fails when it has less time left. Its client then still learns which datacenter is missing. */
+/** If its message has timed out, a write fails this long before its deadline, so that its client still gets the reason. */
 const lastLookMs = 1.5 * lookMs
 const noHost = 'none of its hosts can be reached'
 /** How long other hosts are preferred to one that has failed. */
