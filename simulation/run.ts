@@ -11,6 +11,7 @@ import { checkElements } from './clients/elements.ts'
 import { ExpiryCrew } from './clients/expiry-crew.ts'
 import { FaultInjector } from './faults/fault-injector.ts'
 import { FeedCrew } from './clients/feed-crew.ts'
+import { hasStrandedWrite } from './checks/stranded-writes.ts'
 import { finalReader } from './checks/final-reader.ts'
 import { checkHints, hintsOnDisk } from './checks/hint-check.ts'
 import { LockCrew } from './clients/lock-crew.ts'
@@ -536,7 +537,7 @@ class Run {
   #checkConsistent(key: Key, values: readonly string[]): void {
     if (this.#cluster.hasServedOutdated) return
     this.#consistent.check(key, values, this.#check)
-    this.#feeds.check(key, values, this.#cluster, this.#check)
+    this.#feeds.check(key, values, this.#check)
   }
 
   #final(key: Key, values: readonly string[]): void {
@@ -547,7 +548,8 @@ class Run {
     if (this.#expiry.has(key)) return this.#expiry.check(key, values, { disks: !this.#injector.hasLostData, clocks })
     if (this.#clears.keys.includes(key)) return this.#clears.check(key, values, clocks)
     this.#checkHistory(key, values)
-    if (!this.#injector.hasLostData) this.#feeds.check(key, values, this.#cluster, this.#check)
+    if (!this.#injector.hasLostData)
+      this.#feeds.check(key, values, this.#check, record => hasStrandedWrite(this.#cluster, key, record))
   }
 
   #checkHistory(key: Key, values: readonly string[]): void {

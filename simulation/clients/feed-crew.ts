@@ -4,8 +4,6 @@ import { feedConsumer, type FeedConsumerArguments } from './feed-consumer.ts'
 import { FeedLedger, GroupLedger } from '../checks/feed-ledger.ts'
 import { groupMember } from './group-member.ts'
 import type { ReadCheck } from '../checks/read-check.ts'
-import { hasStrandedWrite } from '../checks/stranded-writes.ts'
-import type { SimulatedCluster } from '../cluster/simulated-cluster.ts'
 import type { Simulation } from '../simulation.ts'
 
 /** Consumers and groups that follow the buckets of the clients' workloads, and the check of what they have received by the end. */
@@ -42,9 +40,9 @@ export class FeedCrew {
   }
 
   /** @param values live values of the key, once the store has settled */
-  check(key: Key, values: readonly string[], cluster: SimulatedCluster, check: ReadCheck): void {
+  check(key: Key, values: readonly string[], check: ReadCheck, isStranded?: (record: Uint8Array) => boolean): void {
     for (const ledgers of [this.#ledgers, this.#groups]) {
-      const text = ledgers.get(bucketOf(key))?.faultOf(key, values, record => hasStrandedWrite(cluster, key, record))
+      const text = ledgers.get(bucketOf(key))?.faultOf(key, values, isStranded)
       if (text !== undefined) check.report('no change is missed', key, text)
     }
   }
