@@ -175,7 +175,9 @@ t.test(
 t.test(
   'direct links: a thread is away, and returns behind a closed port → only the attempts since then are reported',
   async t => {
-    const closed = { url: 'nats://127.0.0.1:1' }
+    const endpoint = await endpointFor(t)
+    const closed = { url: urlOf(endpoint) }
+    await endpoint.close()
     for (const whileAway of [undefined, { ...closed, isServer: true }]) {
       let address: LinkAddress | undefined
       const links = new DirectLinks({ linksMax: 1, name: 'a', locate: async () => address, opened() {}, endsSoon() {} })
