@@ -95,6 +95,10 @@ const overtaken = fault(
   'unavailable',
   'another host has changed the key at the same time, perhaps after this change: read the key before you try again'
 )
+const movedAway = fault(
+  'unavailable',
+  'the key has moved to other hosts during this change, which may have been made: read the key before you try again'
+)
 const damaged = fault('corrupt_record', 'the record on this host is damaged and is being repaired: try again')
 const tooLate = fault('timeout', 'the request timed out behind other requests for the same key: try again')
 /** Enough owners have answered, but each time another host had already started to change the key. */
@@ -106,7 +110,7 @@ const ringChangeTimeout = fault(
   'timeout',
   'the owners of the key are changing, and hosts did not agree on them until the time was up: try again'
 )
-for (const each of [overtaken, damaged, tooLate, contentionTimeout, ringChangeTimeout]) Object.freeze(each)
+for (const each of [overtaken, movedAway, damaged, tooLate, contentionTimeout, ringChangeTimeout]) Object.freeze(each)
 
 type OnCounted = (votes: VoteRound, state: CoordinatorState, context: CoordinatorContext) => void
 
@@ -233,7 +237,7 @@ export class Decision {
     const { set, partition } = this.#route
     const self = set.replicas[set.selfSlot]
     if (self?.isPresent !== true) {
-      this.#refuse(request => this.#sent.hasChanged(request), overtaken, state, context)
+      this.#refuse(request => this.#sent.hasChanged(request), movedAway, state, context)
       for (const request of this.#requests) this.#forward(request, state, context)
       return undefined
     }

@@ -47,15 +47,16 @@ export class SentValues {
    * Whether the current value is certainly not based on any of the sent values. A host that bases its value on an earlier one has
    * seen that value, and says so in the context of the record. A context that does not cover `#before` proves nothing: the record
    * may have been purged since, and then written again.
-   * @param present the value with the highest ballot that a majority of the owners holds
+   * @param present the value with the highest ballot that a majority of the owners holds; undefined if they hold only intents
    * @param records the record of each owner, not merged
    */
   wereIgnored(present: Sibling | undefined, records: readonly Siblings[]): boolean {
-    if (present === undefined || this.#before.counter === 0) return false
+    if (this.#before.counter === 0) return false
     return records.some(record => {
       const { context } = record
       const { value } = heldIn(record)
-      if (value === undefined || !isSameDot(value, present) || counterOf(context.vector, roundsId) === 0) return false
+      const isCurrent = value === undefined || present === undefined ? value === present : isSameDot(value, present)
+      if (!isCurrent || counterOf(context.vector, roundsId) === 0) return false
       if (!covers(context, this.#before.vnode, this.#before.counter)) return false
       return !this.#values.some(({ vnode, counter }) => covers(context, vnode, counter))
     })

@@ -43,6 +43,20 @@ t.test('sent values: another host wrote on top of them, or again after a purge �
   t.notOk(sentValues().wereIgnored(value, [claimsNothing]), 'a record that was stripped')
 })
 
+t.test(
+  'sent values: the first of a key, and the owners hold only intents → ignored, unless the key may have been purged',
+  async t => {
+    const promised = withIntent(emptySiblings, 1, { vnode: ours, counter: 1 })
+    const values = new SentValues()
+    values.add({ vnode: ours, counter: 2 }, [], promised)
+    const again = withIntent(emptySiblings, 2, { vnode: ours, counter: 3 })
+    t.ok(values.wereIgnored(undefined, [mergeHeld(promised, again)]))
+    t.notOk(values.wereIgnored(undefined, [again]), 'the first intent is gone')
+    const { value } = heldIn(writtenOver(sent, 2, 1))
+    t.notOk(values.wereIgnored(value, [mergeHeld(promised, again)]), 'another owner has a value')
+  }
+)
+
 t.test('sent values: one of them is present after all → what it meant for each request', async t => {
   const [first, second] = [{}, {}] as DecidedRequest[] as [DecidedRequest, DecidedRequest]
   const effectOf = (decided: DecidedRequest, isChange: boolean): Effect => ({
