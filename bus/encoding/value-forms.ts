@@ -58,6 +58,18 @@ const escapedText = form(
 /** An object with keys that `writePlain` or `readPlain` would refuse or change. */
 const entries = form<object, [string, unknown][]>('list of entries', Object.entries, Object.fromEntries)
 
+/** Keys and values alternate in one list, so that a map takes one level of nesting, like an object. */
+const keysAndValues = form(
+  'Map',
+  (map: Map<unknown, unknown>) => [...map].flat(),
+  list => {
+    if (!Array.isArray(list) || list.length % 2 !== 0) throw new TypeError('keys and values are expected')
+    const map = new Map()
+    for (let at = 0; at < list.length; at += 2) map.set(list[at], list[at + 1])
+    return map
+  }
+)
+
 /** The index of a form is its code on the wire, so add new ones at the end. */
 export const valueForms: readonly ValueForm[] = [
   bigint,
@@ -70,11 +82,7 @@ export const valueForms: readonly ValueForm[] = [
     (date: Date) => date.getTime(),
     ms => new Date(ms)
   ),
-  form(
-    'Map',
-    (map: Map<unknown, unknown>) => [...map],
-    pairs => new Map(pairs)
-  ),
+  keysAndValues,
   form(
     'Set',
     (set: Set<unknown>) => [...set],

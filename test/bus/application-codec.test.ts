@@ -54,6 +54,12 @@ t.test('application codec: a symbol, a cycle, or more levels than a receiver rea
     throwsWith(t, () => bytesOf(value), { name: 'TypeError', message: /^'note' / })
 })
 
+t.test('application codec: maps nested as deep as objects may be → they arrive as sent', async t => {
+  const nested = (levels: number): unknown => (levels === 0 ? 1 : new Map([['inner', nested(levels - 1)]]))
+  const deepest = nested(limits.decodeDepthMax - 1)
+  t.ok(isDeepStrictEqual(valueIn(bytesOf(deepest)), deepest))
+})
+
 t.test('application codec: counts of the words constructor and toJSON → they arrive as sent', async t => {
   const counts = { constructor: 2, toJSON: 1 }
   t.strictSame(Object.entries(valueIn(bytesOf(counts)) as object), Object.entries(counts))
