@@ -19,7 +19,7 @@ export type Reply<M, K> = M extends { readonly kind: infer Kinds; readonly reply
 const failures = {
   'no-such-actor': 'no actor of that name is running',
   'stale-incarnation': 'the actor ended before it came to the message',
-  overloaded: 'a mailbox or the bus is full',
+  overloaded: 'a mailbox or the bus is full, or the message is too large',
   crashed: 'the actor ended while it handled the message',
   unreachable: 'its thread is not reachable',
   timeout: 'no reply in time',
