@@ -11,7 +11,7 @@ import { checkElements } from './clients/elements.ts'
 import { ExpiryCrew } from './clients/expiry-crew.ts'
 import { FaultInjector } from './faults/fault-injector.ts'
 import { FeedCrew } from './clients/feed-crew.ts'
-import { hasStrandedWrite } from './checks/stranded-writes.ts'
+import { StrandedWrites } from './checks/stranded-writes.ts'
 import { finalReader } from './checks/final-reader.ts'
 import { checkHints, hintsOnDisk } from './checks/hint-check.ts'
 import { LockCrew } from './clients/lock-crew.ts'
@@ -119,6 +119,7 @@ class Run {
   readonly #consistent: ConsistentCrew
   readonly #sets = new SetCrew()
   readonly #feeds = new FeedCrew()
+  readonly #stranded = new StrandedWrites()
   readonly #expiry: ExpiryCrew
   readonly #locks: LockCrew
   readonly #clears: ClearCrew
@@ -167,6 +168,7 @@ class Run {
       onWrite: write => {
         this.#storeCheck.wrote(write)
         this.#expiry.wrote(write)
+        this.#stranded.wrote(write)
       },
       ...more
     })
@@ -549,7 +551,7 @@ class Run {
     if (this.#clears.keys.includes(key)) return this.#clears.check(key, values, clocks)
     this.#checkHistory(key, values)
     if (!this.#injector.hasLostData)
-      this.#feeds.check(key, values, this.#check, record => hasStrandedWrite(this.#cluster, key, record))
+      this.#feeds.check(key, values, this.#check, record => this.#stranded.areIn(this.#cluster, key, record))
   }
 
   #checkHistory(key: Key, values: readonly string[]): void {

@@ -1,20 +1,31 @@
 import { covers } from '../../model/causal-context.ts'
-import type { Key } from '../../model/key.ts'
+import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
-import type { SimulatedCluster } from '../cluster/simulated-cluster.ts'
+import type { SimulatedCluster, StoreWrite } from '../cluster/simulated-cluster.ts'
 
 /**
- * Whether a record has a write that went with its host: a removed host minted it, and no present host has seen it. A feed may have
- * delivered such a write, see docs/changes.md. If it was acknowledged, the check of the history reports its loss.
+ * Finds writes that went with their host: a removed host minted them, and no present host has seen them. A feed may have delivered
+ * such a write, see docs/changes.md. If it was acknowledged, the check of the history reports its loss.
  */
-export function hasStrandedWrite({ present }: SimulatedCluster, key: Key, record: Uint8Array): boolean {
-  if (record.length === 0) return false
-  const removed = present.flatMap(({ saved }) => saved?.members ?? []).filter(({ state }) => state === 'removed')
-  const stored = present.flatMap(({ disk }) => disk.partitions().flatMap(partition => disk.pairs(partition)?.get(key) ?? []))
-  return decodeSiblings(record).versions.some(
-    ({ vnode, counter }) =>
-      removed.some(({ uid }) => uid === uidOf(vnode)) &&
-      !stored.some(bytes => covers(decodeSiblings(bytes).context, vnode, counter))
-  )
+export class StrandedWrites {
+  /** A host that has purged a record has seen its writes, although its disk no longer shows that. */
+  readonly #erasures: StoreWrite[] = []
+
+  wrote(write: StoreWrite): void {
+    if (write.record === undefined && write.key > systemKeysEnd) this.#erasures.push(write)
+  }
+
+  /** Whether a record of the key has such a write. */
+  areIn({ present }: SimulatedCluster, key: Key, record: Uint8Array): boolean {
+    if (record.length === 0) return false
+    const removed = present.flatMap(({ saved }) => saved?.members ?? []).filter(({ state }) => state === 'removed')
+    const stored = present.flatMap(({ disk }) => disk.partitions().flatMap(partition => disk.pairs(partition)?.get(key) ?? []))
+    const erasures = this.#erasures.filter(erasure => erasure.key === key && present.includes(erasure.machine))
+    const seen = [...stored, ...erasures.flatMap(({ before }) => before ?? [])].map(bytes => decodeSiblings(bytes).context)
+    return decodeSiblings(record).versions.some(
+      ({ vnode, counter }) =>
+        removed.some(({ uid }) => uid === uidOf(vnode)) && !seen.some(context => covers(context, vnode, counter))
+    )
+  }
 }
