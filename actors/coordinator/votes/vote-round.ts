@@ -103,9 +103,7 @@ export class VoteRound implements RequestInFlight {
         this.#outvoted(slot, counterOf(reply.floor, roundsId), nowMs)
         break
       case 'abstained':
-        this.#isOutvoted = true
-        this.hasAbstained = true
-        this.slots.failed(slot, nowMs, 'it serves another ring')
+        this.#abstained(slot, nowMs)
         break
       default:
         this.isRefusedByStore ||= reply.kind === 'failed' && reply.fault.outcome === 'refused'
@@ -116,7 +114,10 @@ export class VoteRound implements RequestInFlight {
 
   missed(slot: number, reason: UndeliveredReason | 'unreachable', state: CoordinatorState, context: CoordinatorContext): void {
     if (!this.slots.is(slot, 'asked')) return
-    this.slots.failed(slot, context.recently(), reason)
+    // An owner that serves another ring may not have the vnode yet, or not any more.
+    const isMoving = this.#options.set.groups.length > 0
+    if (reason === 'no-such-actor' && isMoving) this.#abstained(slot, context.recently())
+    else this.slots.failed(slot, context.recently(), reason)
     this.#endIfDecided(state, context)
   }
 
@@ -147,6 +148,12 @@ export class VoteRound implements RequestInFlight {
     this.#isOutvoted = true
     this.heardOf = Math.max(this.heardOf, round)
     this.slots.failed(slot, nowMs, 'it has heard of a higher round')
+  }
+
+  #abstained(slot: number, nowMs: number): void {
+    this.#isOutvoted = true
+    this.hasAbstained = true
+    this.slots.failed(slot, nowMs, 'it serves another ring')
   }
 
   #endIfDecided(state: CoordinatorState, context: CoordinatorContext): void {
