@@ -1,5 +1,5 @@
 import { type CausalContext, emptyContext, withCounter, withDot } from '../causal-context.ts'
-import { merge, type Sibling, type Siblings, write } from '../versions/siblings.ts'
+import { emptySiblings, merge, type Sibling, type Siblings, write } from '../versions/siblings.ts'
 import { contextOfBytes, holdsAllOf, type SiblingsOutline } from '../versions/siblings-codec.ts'
 import { counterOf, type Dot } from '../versions/version-vector.ts'
 import {
@@ -47,16 +47,10 @@ export function heldIn({ versions }: Siblings): Held {
 }
 
 /**
- * Builds a record that announces a round. The record keeps the value, because its context covers the value and a replica would
- * otherwise treat it as replaced.
- * @param own what the announcing host holds
+ * Builds a record that announces a round. It carries nothing else that its host knows, since that may be deleted and purged by the
+ * time it arrives.
  */
-export function withIntent(own: Siblings, round: number, { vnode, counter }: Dot): Siblings {
-  const { value } = heldIn(own)
-  const kept: Siblings = {
-    context: own.context,
-    versions: own.versions.filter(version => version === value || isUnvoted(version))
-  }
+export function intentOf(round: number, { vnode, counter }: Dot): Siblings {
   const intent: Sibling = {
     vnode,
     counter,
@@ -67,14 +61,14 @@ export function withIntent(own: Siblings, round: number, { vnode, counter }: Dot
     tombstone: true
   }
   // This host's earlier versions may exist only on other replicas. A single dot claims nothing about them.
-  const { context, versions } = write(kept, emptyContext, intent, false)
+  const { context, versions } = write(emptySiblings, emptyContext, intent, false)
   return { context: withCounter(context, roundsId, round), versions }
 }
 
 /**
  * Builds a record with a new value or a delete. It replaces every version that its host knows, all of which have lower ballots.
  * @param round replaces the round that the value has if it was written before
- * @param known what the host holds, merged with what a majority answered
+ * @param known what a majority has answered to the intent; without an intent, what the host holds
  * @param hasNoGaps see `DotClock`
  */
 export function withValue(known: Siblings, round: number, value: Sibling, hasNoGaps: boolean): Siblings {

@@ -1,4 +1,5 @@
 import { covers as isSeen } from '../causal-context.ts'
+import { roundsId } from '../consistent/ballot.ts'
 import { hasVersion, type Sibling, type Siblings } from '../versions/siblings.ts'
 import { counterOf, covers, descends, join, type VersionVector } from '../versions/version-vector.ts'
 
@@ -146,7 +147,8 @@ export function provenFloor(witnesses: readonly FloorWitness[], minting: readonl
 
 /**
  * The limits that a key sets to a new floor while its writes are in flight. The floor must stay below a version that an owner has
- * not seen, and below a tombstone if an owner still holds what it replaced.
+ * not seen, and below a tombstone if an owner still holds what it replaced. An owner that knows a higher round may have reported
+ * the replaced value with its promise, so the tombstone is needed then too.
  * @param records what each owner holds of the key
  * @returns [vnode id, counter, …], as for `minting` in `provenFloor`
  */
@@ -155,10 +157,15 @@ export function unsettledIn(records: readonly Siblings[]): number[] {
     const isReplaced = (version: Sibling): boolean =>
       isSeen(own.context, version.vnode, version.counter) && !hasVersion(own, version)
     const isAhead = records.some(({ versions }) => versions.some(isReplaced))
+    const isNeeded = isAhead || records.some(other => roundOf(other) > roundOf(own))
     return own.versions.flatMap(({ vnode, counter, tombstone }) =>
-      (tombstone && isAhead) || records.some(({ context }) => !isSeen(context, vnode, counter)) ? [vnode, counter - 1] : []
+      (tombstone && isNeeded) || records.some(({ context }) => !isSeen(context, vnode, counter)) ? [vnode, counter - 1] : []
     )
   })
+}
+
+function roundOf({ context }: Siblings): number {
+  return counterOf(context.vector, roundsId)
 }
 
 function coversAll(floor: Floor, dots: readonly number[]): boolean {

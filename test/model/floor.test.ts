@@ -1,5 +1,6 @@
 import t from 'tap'
 import { covers as isSeen } from '../../model/causal-context.ts'
+import { roundsId } from '../../model/consistent/ballot.ts'
 import {
   admitted,
   isPurgeable,
@@ -260,4 +261,11 @@ t.test('I5: floor: a covered value arrives beside a purged tombstone → kept if
 t.test('I12: floor: the old owner has replaced a version of the new one → what the new one had replaced stays so', async t => {
   const own = siblings([version(3, 4), tombstone(8, 2)], [3, 4, 8, 2])
   t.equal(keptBeside(own, [3, 6], siblings([version(3, 5), version(8, 1)], [3, 5])), own)
+})
+
+t.test('floor: all owners have a tombstone, but one has promised a higher round → the floor stays below it', async t => {
+  const deleted = siblings([tombstone(5, 4)], [roundsId, 1, 5, 4])
+  const promised = siblings([tombstone(5, 4), tombstone(7, 2)], [roundsId, 2, 5, 4, 7, 2])
+  t.strictSame(unsettledIn([deleted, promised]), [5, 3, 7, 1])
+  t.strictSame(unsettledIn([promised, promised]), [])
 })

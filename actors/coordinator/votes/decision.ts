@@ -1,7 +1,7 @@
 import type { Ref } from '../../../bus/bus.ts'
 import { assert, costlyAssertions } from '../../../model/assertion.ts'
 import { backoffMs } from '../../../model/backoff.ts'
-import { type Held, heldIn, mergeHeld, withIntent, withValue } from '../../../model/consistent/held.ts'
+import { type Held, heldIn, intentOf, mergeHeld, withValue } from '../../../model/consistent/held.ts'
 import { neverWritten, shownStampOf, timeOfStamp } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { type Key, lockBucket } from '../../../model/key.ts'
@@ -73,8 +73,11 @@ export class DecisionPause implements RequestInFlight {
 }
 
 /** Too few owners have voted. Fallbacks cannot stand in for them. */
-function tooFewVotes({ present }: Pick<ReplicaSlots, 'present'>, set: ReplicaSet): Fault {
-  return votesFault(present.needed, present.acknowledgements, set)
+function tooFewVotes({ present, verdict }: ReplicaSlots, set: ReplicaSet): Fault {
+  const { needed, acknowledgements: answered } = present
+  if (answered < needed || verdict === 'met') return votesFault(needed, answered, set)
+  const detail = "the ring is changing, and too few of the key's future owners voted: try again, or see carillon status"
+  return fault('quorum_unavailable', detail, { needed, answered })
 }
 
 /** This host does not own the key, and cannot reach any host that does. */
@@ -138,7 +141,7 @@ export class Decision {
   /** Route and ring of the current attempt; for the ring, see `ServedRing.voting`. */
   #route: Route
   #ring = ''
-  /** What this host's replica holds, merged with what the other owners have reported. */
+  /** What this host's replica holds. After a promise: what the owners that gave it hold. */
   #known: Siblings = emptySiblings
   /** The highest round that this host has seen. */
   #round = 0
@@ -304,11 +307,11 @@ export class Decision {
     const { vnode } = dots
     const round = (this.#round = this.#nextRound(context))
     if (costlyAssertions.areOn) assert(round > heldIn(this.#known).ballot.round, 'an intent outranks all that its host knows')
-    // Once a value has been sent, the intent is sent alone, so that the replies show whether the owners had seen that value.
-    const intent = withIntent(this.#sent.isAny ? emptySiblings : this.#known, round, { vnode, counter: dots.next() })
+    const intent = intentOf(round, { vnode, counter: dots.next() })
     this.#ask(this.#voteOn(encodeSiblings(intent)), 'read', state, context, (votes, state, context) => {
       if (votes.result !== 'won') return this.#onVoteLost(votes, state, context)
-      this.#known = [intent, ...votes.records].reduce(mergeHeld, this.#known)
+      // What this host had read before counts no more: it may have been deleted and purged since.
+      this.#known = votes.records.reduce(mergeHeld, intent)
       // The id is part of the ballot. Under a new one, the value could rank below versions that the promise was to rule out.
       if (dots.vnode !== vnode) return this.#announce(state, context)
       this.#onPromised(round, votes.records, state, context)

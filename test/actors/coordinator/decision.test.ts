@@ -65,3 +65,28 @@ for (const isDegraded of [false, true])
       t.equal(rig.vnodeRequests.filter(({ host }) => host === 'h2').length, isDegraded ? 1 : 0)
     }
   )
+
+/** A put that the present owners have promised, while h4 and h5 take over from h2 and h3. */
+function promisedInMove(): CoordinatorRig {
+  const order = [self, 'h2', 'h3', 'h4', 'h5']
+  const rig = new CoordinatorRig({ order })
+  rig.setRing({}, order, [], [self, 'h4', 'h5', 'h2', 'h3'])
+  rig.setBuckets({ [bucketOf(key)]: { version: 1, writer: self, properties: { type: 'consistent' } } })
+  rig.put()
+  for (const host of ['h2', 'h3']) rig.answer(host, { kind: 'voted' })
+  return rig
+}
+
+t.test('decision: the future owners have not started their vnodes yet → a new round, which succeeds', async t => {
+  const rig = promisedInMove()
+  for (const host of ['h4', 'h5']) rig.undelivered(host, 'no-such-actor')
+  rig.run(50)
+  for (let step = 0; step < 2; step++) rig.answerAll({ kind: 'voted' })
+  fits(t, rig.replies, [{ kind: 'written' }])
+})
+
+t.test('decision: the future owners are unreachable → the refusal does not blame the present ones', async t => {
+  const rig = promisedInMove()
+  for (const host of ['h4', 'h5']) rig.unreachable(host)
+  fits(t, rig.replies, [{ fault: { code: 'quorum_unavailable', detail: /future owners/, outcome: 'refused' } }])
+})

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { DecidedRequest, Effect } from '../../../actors/coordinator/votes/decided-request.ts'
 import { SentValues } from '../../../actors/coordinator/votes/sent-values.ts'
-import { heldIn, mergeHeld, withIntent, withValue } from '../../../model/consistent/held.ts'
+import { heldIn, intentOf, mergeHeld, withValue } from '../../../model/consistent/held.ts'
 import { emptySiblings, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
 
 const [ours, theirs] = [1001, 2001]
@@ -11,7 +11,7 @@ const valueBy = (vnode: number, counter: number): Sibling => ({
 })
 /** What another host writes once it has announced a round to a replica. */
 const writtenOver = (record: Siblings, round: number, counter: number): Siblings =>
-  withValue(withIntent(record, round, { vnode: theirs, counter }), round, valueBy(theirs, counter + 1), true)
+  withValue(mergeHeld(record, intentOf(round, { vnode: theirs, counter })), round, valueBy(theirs, counter + 1), true)
 
 const before = withValue(emptySiblings, 1, valueBy(ours, 1), true)
 const sent = withValue(before, 1, valueBy(ours, 2), true)
@@ -46,10 +46,10 @@ t.test('sent values: another host wrote on top of them, or again after a purge â
 t.test(
   'sent values: the first of a key, and the owners hold only intents â†’ ignored, unless the key may have been purged',
   async t => {
-    const promised = withIntent(emptySiblings, 1, { vnode: ours, counter: 1 })
+    const promised = intentOf(1, { vnode: ours, counter: 1 })
     const values = new SentValues()
     values.add({ vnode: ours, counter: 2 }, [], promised)
-    const again = withIntent(emptySiblings, 2, { vnode: ours, counter: 3 })
+    const again = intentOf(2, { vnode: ours, counter: 3 })
     t.ok(values.wereIgnored(undefined, [mergeHeld(promised, again)]))
     t.notOk(values.wereIgnored(undefined, [again]), 'the first intent is gone')
     const { value } = heldIn(writtenOver(sent, 2, 1))

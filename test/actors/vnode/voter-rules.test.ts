@@ -1,5 +1,5 @@
 import { roundsId } from '../../../model/consistent/ballot.ts'
-import { withIntent, withValue } from '../../../model/consistent/held.ts'
+import { intentOf, mergeHeld, withValue } from '../../../model/consistent/held.ts'
 import { bucketOf } from '../../../model/key.ts'
 import { emptySiblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
@@ -31,7 +31,7 @@ function proposal(round: number, counter: number, id = idA, known = nothing): Ui
 }
 
 function intent(round: number, counter: number, known = emptySiblings): Uint8Array {
-  return encodeSiblings(withIntent(known, round, { vnode: idB, counter }))
+  return encodeSiblings(mergeHeld(known, intentOf(round, { vnode: idB, counter })))
 }
 
 function vote(siblings: Uint8Array, more: { basis?: Uint8Array; ring?: string } = {}): Step {

@@ -10,7 +10,7 @@ import {
   roundsId,
   withoutBallot
 } from '../../../model/consistent/ballot.ts'
-import { heldIn, mergeHeld, replacesAll, votesFor, withIntent, withValue } from '../../../model/consistent/held.ts'
+import { heldIn, intentOf, mergeHeld, replacesAll, votesFor, withValue } from '../../../model/consistent/held.ts'
 import {
   neverWritten,
   nextModifiedMs,
@@ -92,7 +92,7 @@ class Replicas {
     let known = own
     let { round } = held.ballot
     if (held.isOpen || held.value?.vnode !== vnodeIdOf(host + 1, 1) || !this.#settled.has(last!)) {
-      known = withIntent(own, ++round, this.#dot(host))
+      known = intentOf(++round, this.#dot(host))
       const votes = this.#vote(host, known, reached[0])
       if (!this.#isMajority(votes)) return
       known = votes.reduce(mergeHeld, known)
@@ -194,9 +194,9 @@ t.test(
 )
 
 t.test('shown value: an intent beside a value → readers see the value; an intent alone → nothing', async t => {
-  const value = withValue(emptySiblings, 1, valueOf('1'), true)
-  t.same(shownVersions(withIntent(value, 2, { vnode: 5, counter: 1 }), 0).map(textOf), ['1'])
-  t.same(shownVersions(withIntent(emptySiblings, 2, { vnode: 5, counter: 1 }), 0), [])
+  const value = withValue(emptySiblings, 1, valueOf('1', { vnode: 3 }), true)
+  t.same(shownVersions(mergeHeld(value, intentOf(2, { vnode: 5, counter: 1 })), 0).map(textOf), ['1'])
+  t.same(shownVersions(intentOf(2, { vnode: 5, counter: 1 }), 0), [])
 })
 
 const voted = (round: number, vnode: number, counter: number) => version(vnode, counter, { contentType: balloted(round, '') })
@@ -229,14 +229,14 @@ t.test('votes: a value that was written without a vote → neither an intent nor
   const [plain, value] = [version(3, 1), voted(2, 5, 1)]
   const others = siblings([plain, tombstone(4, 1), voted(1, 4, 2)])
   t.strictSame(mergeHeld(others, siblings([value])).versions, [plain, value])
-  const { versions } = withIntent(merge(others, siblings([value])), 3, { vnode: 8, counter: 1 })
+  const { versions } = mergeHeld(merge(others, siblings([value])), intentOf(3, { vnode: 8, counter: 1 }))
   t.strictSame(versions.slice(0, -1), [plain, value])
   t.ok(versions.at(-1)!.tombstone, 'the intent is not a value')
 })
 
 t.test("votes: an intent, or a value of a host with gaps → claims none of that host's earlier versions", async t => {
   const context = { vector: [roundsId, 2], cloud: [5, 9] }
-  t.strictSame(withIntent(emptySiblings, 2, { vnode: 5, counter: 9 }).context, context)
+  t.strictSame(intentOf(2, { vnode: 5, counter: 9 }).context, context)
   t.strictSame(withValue(emptySiblings, 2, version(5, 9), false).context, context)
 })
 
@@ -246,7 +246,7 @@ t.test('votes: an intent, or a stored record whose context has no round → the 
   const next = withValue(whole, 2, version(3, 2), true)
   t.ok(replaces(next, whole))
   t.notOk(replaces(next, bare))
-  t.notOk(replaces(withIntent(whole, 3, { vnode: 3, counter: 2 }), whole))
+  t.notOk(replaces(mergeHeld(whole, intentOf(3, { vnode: 3, counter: 2 })), whole))
 })
 
 t.test("shown value: a client's context → names the value that was read, or none", async t => {
