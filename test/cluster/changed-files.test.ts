@@ -52,7 +52,8 @@ t.test('embedded store: its directory is swapped → refuses writes until it is 
   swap()
   await until('it warns', () => warnings.includes('CARILLON_FILES_MOVED'), waitMs)
   t.ok(await finds(store, 'files_moved'))
-  await rejectsWith(t, write(), { code: 'storage_failed', message: /data was replaced while in use/ })
+  // The store may have looked between two steps of the swap.
+  await rejectsWith(t, write(), { code: 'storage_failed', message: /data was (replaced|moved or removed) while in use/ })
   await rejectsWith(t, store.admin('compact', {}), { code: 'storage_failed' })
   t.same(warnings, ['CARILLON_FILES_MOVED'])
   t.match(JSON.stringify(await store.admin('metrics', {})), /carillon_table_stalled\S* 1/)

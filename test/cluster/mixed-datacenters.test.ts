@@ -14,6 +14,9 @@ const waitMsMax = 90_000
 
 const pathsOf = (prefix: string): string[] => Array.from({ length: keys }, (_, at) => `/api/v1/buckets/b/keys/${prefix}-${at}`)
 
+/** A host that has just started on a busy machine can miss the default timeout. */
+const patient = '?timeout=15000'
+
 t.test(
   'two datacenters are upgraded from 0.5.0 in turn → new writes and stored backlogs arrive in both directions',
   { skip: await unlessInHistory(beforePages) },
@@ -41,7 +44,7 @@ t.test(
     }
     async function write(host: TargetHost, prefix: string): Promise<void> {
       for (const path of pathsOf(prefix)) {
-        const response = await host.ask(path, { method: 'PUT', body: path, headers: { 'content-type': 'text/plain' } })
+        const response = await host.ask(path + patient, { method: 'PUT', body: path, headers: { 'content-type': 'text/plain' } })
         t.ok(response.ok, `${path}: ${await response.text()}`)
       }
     }
@@ -50,7 +53,7 @@ t.test(
       const isDelivered = async () =>
         (await from.metric('owed_delivered_total')) >= total && (await from.metric('owed_keys')) === 0
       await until(`${prefix} is delivered`, isDelivered, waitMsMax)
-      for (const path of pathsOf(prefix)) t.equal(await (await to.ask(path)).text(), path)
+      for (const path of pathsOf(prefix)) t.equal(await (await to.ask(path + patient)).text(), path)
     }
     async function expectBothWays(prefix: string): Promise<void> {
       await meet()
