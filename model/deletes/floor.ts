@@ -1,5 +1,5 @@
 import { covers as isSeen } from '../causal-context.ts'
-import { roundsId } from '../consistent/ballot.ts'
+import { hasBallot } from '../consistent/ballot.ts'
 import { hasVersion, type Sibling, type Siblings } from '../versions/siblings.ts'
 import { counterOf, covers, descends, join, type VersionVector } from '../versions/version-vector.ts'
 
@@ -38,8 +38,10 @@ export function admitted(
     return true
   })
   if (purged === 0) return incoming
-  const versions = incoming.versions.filter((_, index) => !isPurged[index])
-  if (versions.length === 0) return undefined
+  if (purged === incoming.versions.length) return undefined
+  // An intent or a delete with a ballot may outrank the rest. Its context alone would erase it from the other owners too.
+  const versions = incoming.versions.filter((version, index) => !isPurged[index] || (version.tombstone && hasBallot(version)))
+  if (versions.length === incoming.versions.length) return incoming
   return purgedValues === 0 ? { context: incoming.context, versions } : claimingNothingElse(versions)
 }
 
@@ -147,25 +149,22 @@ export function provenFloor(witnesses: readonly FloorWitness[], minting: readonl
 
 /**
  * The limits that a key sets to a new floor while its writes are in flight. The floor must stay below a version that an owner has
- * not seen, and below a tombstone if an owner still holds what it replaced. An owner that knows a higher round may have reported
- * the replaced value with its promise, so the tombstone is needed then too.
+ * not seen, and below a tombstone if an owner still holds what it replaced. A key with votes needs all its tombstones while
+ * its owners differ at all: an intent is a promise, and a delete may refute what another owner has reported with its promise.
  * @param records what each owner holds of the key
  * @returns [vnode id, counter, …], as for `minting` in `provenFloor`
  */
 export function unsettledIn(records: readonly Siblings[]): number[] {
+  const all = records.flatMap(({ versions }) => versions)
+  const isUndecided = all.some(hasBallot) && all.some(version => records.some(record => !hasVersion(record, version)))
   return records.flatMap(own => {
     const isReplaced = (version: Sibling): boolean =>
       isSeen(own.context, version.vnode, version.counter) && !hasVersion(own, version)
-    const isAhead = records.some(({ versions }) => versions.some(isReplaced))
-    const isNeeded = isAhead || records.some(other => roundOf(other) > roundOf(own))
+    const isNeeded = isUndecided || all.some(isReplaced)
     return own.versions.flatMap(({ vnode, counter, tombstone }) =>
       (tombstone && isNeeded) || records.some(({ context }) => !isSeen(context, vnode, counter)) ? [vnode, counter - 1] : []
     )
   })
-}
-
-function roundOf({ context }: Siblings): number {
-  return counterOf(context.vector, roundsId)
 }
 
 function coversAll(floor: Floor, dots: readonly number[]): boolean {

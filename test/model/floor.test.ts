@@ -1,6 +1,6 @@
 import t from 'tap'
 import { covers as isSeen } from '../../model/causal-context.ts'
-import { roundsId } from '../../model/consistent/ballot.ts'
+import { balloted, intentType } from '../../model/consistent/ballot.ts'
 import {
   admitted,
   isPurgeable,
@@ -263,9 +263,26 @@ t.test('I12: floor: the old owner has replaced a version of the new one → what
   t.equal(keptBeside(own, [3, 6], siblings([version(3, 5), version(8, 1)], [3, 5])), own)
 })
 
-t.test('floor: all owners have a tombstone, but one has promised a higher round → the floor stays below it', async t => {
-  const deleted = siblings([tombstone(5, 4)], [roundsId, 1, 5, 4])
-  const promised = siblings([tombstone(5, 4), tombstone(7, 2)], [roundsId, 2, 5, 4, 7, 2])
-  t.strictSame(unsettledIn([deleted, promised]), [5, 3, 7, 1])
-  t.strictSame(unsettledIn([promised, promised]), [])
+const promise = tombstone(7, 2, { contentType: intentType(2) })
+const votedValue = version(5, 4, { contentType: balloted(1, '') })
+
+t.test('floor: the owners of a key with votes differ → it stays below the delete or intent that they share', async t => {
+  const deleted = { ...votedValue, tombstone: true }
+  const floorOver = (...held: Sibling[][]) =>
+    provenFloor([{ floor: [], seen: [5, 9, 7, 9], seenBefore: [5, 9, 7, 9] }], unsettledIn(held.map(own => siblings(own))))
+  t.strictSame(floorOver([deleted], [deleted, promise]), [5, 3, 7, 1])
+  t.strictSame(floorOver([promise], [votedValue, promise]), [5, 3, 7, 1])
+  t.strictSame(floorOver([deleted, promise], [deleted, promise]), [5, 9, 7, 9])
 })
+
+t.test(
+  'floor: a replica has lost a record → an intent or a delete returns with the value that it outranks, not alone',
+  async t => {
+    const floor = [5, 4, 7, 2]
+    for (const higher of [promise, tombstone(7, 2, { contentType: balloted(2, '') })]) {
+      const record = siblings([votedValue, higher])
+      t.equal(admitted(floor, undefined, record, floor), record)
+      t.equal(admitted(floor, undefined, siblings([higher]), floor), undefined)
+    }
+  }
+)

@@ -3,7 +3,6 @@ import { assert, costlyAssertions } from '../../../model/assertion.ts'
 import { bucketOf, type Key } from '../../../model/key.ts'
 import { type Ballot, compareBallots, noBallot, roundsId } from '../../../model/consistent/ballot.ts'
 import { heldIn, mergeHeld, replacesAll, votesFor } from '../../../model/consistent/held.ts'
-import { hasVersion } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings, outlineOf, type SiblingsOutline } from '../../../model/versions/siblings-codec.ts'
 import { counterOf } from '../../../model/versions/version-vector.ts'
 import { takesNoVotes } from '../../ring/bucket-table.ts'
@@ -88,8 +87,6 @@ export class VnodeVoter {
     const admitted = this.#floors.isAny ? this.#floors.admit(key, before, proposed, undefined, replyTo, context) : proposed
     // The floors refused the whole record, and have replied to the sender.
     if (admitted === undefined) return
-    if (admitted !== proposed && !hasVersion(admitted, ballot))
-      return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: purgedRound })
     const merged = own === undefined ? admitted : mergeHeld(own, admitted)
     const record = merged === own ? before! : merged === proposed ? siblings : encodeSiblings(merged)
     const reply: VoteReply = isOpen && merged !== proposed ? { kind: 'voted', siblings: record } : voted

@@ -87,9 +87,9 @@ table('voter, floors', {
   'a round that may have been purged → outvoted': [[...purged, vote(proposal(4, 7, idB))], { ...outvoted(4), kept: [] }],
   'the round after it → voted': [[...purged, vote(proposal(5, 7, idB))], voted],
   'a version that was purged → obsolete': [[...purged, vote(proposal(5, 5))], { replies: [{ kind: 'obsolete' }], kept: [] }],
-  'a purged intent that brings a later value → outvoted': [
+  'a purged intent that brings a later value → both are kept': [
     [prepare, raise([idB, 7]), vote(intent(3, 7, decodeSiblings(held)))],
-    { ...outvoted(0), kept: [] }
+    { ...voted, kept: [5, 7] }
   ],
   'a value arrives after a prepare → no floor over it': [
     [holds, prepare, vote(proposal(2, 6, idA, held)), raise([idA, 6])],
