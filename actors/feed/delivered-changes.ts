@@ -1,4 +1,5 @@
 import { type CausalContext, covers, descends } from '../../model/causal-context.ts'
+import { withoutOutranked } from '../../model/consistent/held.ts'
 import { stampsId } from '../../model/consistent/shown-value.ts'
 import { isErased, lastExpiryOf, withoutVersions } from '../../model/deletes/erasure.ts'
 import { marksOf, type ReadonlyMarks } from '../../model/feed-marks.ts'
@@ -201,7 +202,8 @@ export function shownAt(record: Uint8Array, nowMs: number, expires = false): Sho
   if (record.length === 0) return { op: expires ? 'expire' : 'delete', record, siblings: emptySiblings, state: 0, expiredMs: 0 }
   const all = decodeSiblings(record)
   if (!hasValue(all, nowMs)) {
-    const isExpiry = all.versions.some(version => !version.tombstone) || all.versions.every(isErased)
+    const { versions } = withoutOutranked(all)
+    const isExpiry = versions.some(version => !version.tombstone) || versions.every(isErased)
     const expiredMs = isExpiry ? lastExpiryOf(all, Number.MAX_SAFE_INTEGER) : 0
     return { op: isExpiry ? 'expire' : 'delete', record, siblings: all, state: stateOf(digestOf(record), isExpiry), expiredMs }
   }

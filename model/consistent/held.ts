@@ -98,6 +98,17 @@ export function mergeHeld(a: Siblings, b: Siblings): Siblings {
 }
 
 /**
+ * Drops the values that have lost to a higher ballot. The winner's context does not cover one that no promising owner had.
+ * @returns `siblings` itself if there is none, as in all other types of bucket
+ */
+export function withoutOutranked(siblings: Siblings): Siblings {
+  if (siblings.versions.length < 2 || !siblings.versions.some(hasBallot)) return siblings
+  const { value } = heldIn(siblings)
+  const versions = siblings.versions.filter(version => version === value || version.tombstone || !hasBallot(version))
+  return versions.length === siblings.versions.length ? siblings : { context: siblings.context, versions }
+}
+
+/**
  * Whether a value was written without a vote. Only a write that a majority has promised may replace it, since this host may have
  * missed that the bucket was dropped.
  */

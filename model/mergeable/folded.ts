@@ -1,5 +1,5 @@
 import { hasBallot } from '../consistent/ballot.ts'
-import { heldIn } from '../consistent/held.ts'
+import { heldIn, withoutOutranked } from '../consistent/held.ts'
 import { shownRecord } from '../consistent/shown-value.ts'
 import { groupedBy } from '../grouping.ts'
 import { live, type Sibling, type Siblings } from '../versions/siblings.ts'
@@ -46,7 +46,8 @@ export function mergedValue({ versions }: Siblings, nowMs: number): readonly Sib
 }
 
 /** Whether a reader sees a value at this time. Cheaper than `shownVersions`, because it rarely reads any content. */
-export function hasValue({ versions }: Siblings, nowMs: number): boolean {
+export function hasValue(siblings: Siblings, nowMs: number): boolean {
+  const { versions } = withoutOutranked(siblings)
   const hasOnlyNotes = versions.some(isEntry) && versions.some(({ tombstone }) => tombstone) && folded(versions) === undefined
   const values = hasOnlyNotes ? versions.filter(version => !isEntry(version)) : versions
   return expiryTimes(values).some((expiresMs, at) => expiresMs > nowMs && !values[at]!.tombstone)

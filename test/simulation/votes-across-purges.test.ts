@@ -47,7 +47,7 @@ function rivals(t: Test) {
       }
     },
     delete: (host: string) => t.equal(client.delete(host, key, { level: 'all' })?.kind, 'written'),
-    purge: () => t.ok(cluster.simulation.runUntil(() => holders.size === 0, 1_600, 5)),
+    purge: (withinMs = 1_600) => t.ok(cluster.simulation.runUntil(() => holders.size === 0, withinMs, 5)),
     values: () => hosts.flatMap(host => client.values(host, key))
   }
 }
@@ -93,3 +93,17 @@ t.test(
     t.same(rig.values(), [])
   }
 )
+
+t.test('consistent bucket: a put reaches only its own host, which misses the next delete → both are purged', async t => {
+  const rig = rivals(t)
+  const { network, simulation, clock } = rig.cluster
+  for (const host of ['h2', 'h3']) {
+    network.cut('h1', host)
+    network.cut(host, 'h1')
+  }
+  fits(t, rig.client.put('h1', key, 'failed'), { fault: { outcome: 'indeterminate' } })
+  t.equal(rig.client.delete('h2', key)?.kind, 'written')
+  simulation.run(clock.now() + 10_000)
+  network.heal()
+  rig.purge(300_000)
+})

@@ -19,7 +19,7 @@ import {
   stampIn,
   shownStampOf
 } from '../../../model/consistent/shown-value.ts'
-import { shownVersions } from '../../../model/mergeable/folded.ts'
+import { hasValue, shownVersions } from '../../../model/mergeable/folded.ts'
 import { emptySiblings, merge, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../../model/versions/siblings-codec.ts'
 import { deflatedMark } from '../../../model/versions/value-coding.ts'
@@ -224,6 +224,17 @@ t.test('votes: values and intents merge → the highest value stays, and the key
     [false, false, true, true]
   )
 })
+
+t.test(
+  'shown value: a stored record has a value beside a delete or an intent → it counts unless the delete is higher',
+  async t => {
+    const deleted = tombstone(5, 1, { contentType: balloted(2, '') })
+    t.notOk(hasValue(siblings([voted(1, 3, 1), deleted]), 0))
+    t.ok(hasValue(siblings([voted(3, 3, 1), deleted]), 0))
+    t.ok(hasValue(siblings([voted(1, 3, 1), intent(2, 5, 1)]), 0))
+    t.ok(hasValue(siblings([version(3, 1), deleted]), 0), 'a value without a vote')
+  }
+)
 
 t.test('votes: a value that was written without a vote → neither an intent nor a merge drops it', async t => {
   const [plain, value] = [version(3, 1), voted(2, 5, 1)]
