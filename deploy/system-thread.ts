@@ -2,9 +2,9 @@ import { gossipAgentOf, type GossipMessage } from '../actors/membership/gossip-p
 import type { HostMessage } from '../actors/membership/host-protocol.ts'
 import { autoscaler } from '../actors/moves/autoscaler.ts'
 import type { ScaleSettings } from '../actors/moves/autoscaler-protocol.ts'
+import { periodDefaults } from '../actors/ring/periods.ts'
 import {
   type EpochsPort,
-  floorDefaults,
   gossipDefaults,
   type RunPort,
   type SystemResources,
@@ -200,8 +200,11 @@ function resourcesOf(
     users,
     left,
     exchange: { bytesPerSecondMax: host.repairBytesPerSecond },
-    haste: settings.haste,
-    floors: { ...floorDefaults, roundMs: floorDefaults.roundMs / settings.haste },
+    periods: {
+      ...periodDefaults,
+      haste: settings.haste,
+      floors: { ...periodDefaults.floors, roundMs: periodDefaults.floors.roundMs / settings.haste }
+    },
     gossip: gossipDefaults,
     autoscale: scaleSettingsOf(host)
   }

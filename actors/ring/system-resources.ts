@@ -5,6 +5,7 @@ import type { HostRun, RunHistory } from '../../model/membership/host-run.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import type { ScaleSettings } from '../moves/autoscaler-protocol.ts'
 import type { ClusterShape, ClusterState } from '../membership/gossip-protocol.ts'
+import type { Periods } from './periods.ts'
 
 /** What the system thread provides to its actors. */
 export interface SystemResources {
@@ -44,10 +45,8 @@ export interface SystemResources {
   readonly exchange?: ExchangeSettings
   /** Default `scrubDefaults`. */
   readonly scrub?: ScrubSettings
-  /** For tests: repair work is due this many times sooner. Default 1. */
-  readonly haste?: number
-  /** Default `floorDefaults`. */
-  readonly floors?: FloorSettings
+  /** Default `periodDefaults`. */
+  readonly periods?: Periods | undefined
   /** undefined: the cluster is not scaled automatically. */
   readonly autoscale?: ScaleSettings | undefined
   /** Whether the host is starting or stopping. After a change, send `publish` to the gossip agent. */
@@ -60,16 +59,6 @@ export interface ScrubSettings {
 }
 
 export const scrubDefaults: ScrubSettings = Object.freeze({ bytesPerSecond: 8 * 1024 * 1024 })
-
-/** Settings that decide how soon tombstones are purged. */
-export interface FloorSettings {
-  /** Time between two checks for tombstones. */
-  readonly roundMs: number
-  /** Longest pause for a partition whose tombstones cannot be purged yet. */
-  readonly pauseMsMax: number
-}
-
-export const floorDefaults: FloorSettings = Object.freeze({ roundMs: 15_000, pauseMsMax: 300_000 })
 
 /** Settings for the pace of exchanges, in bytes per second. */
 export interface ExchangeSettings {

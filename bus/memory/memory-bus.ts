@@ -1,4 +1,4 @@
-import { actorOf, addressOf, type Envelope, everyHost, hostOf, type ThreadAddress } from '../bus.ts'
+import { actorOf, addressOf, type Envelope, everyHost, hostOf, type ThreadAddress, threadOf } from '../bus.ts'
 import type { OutboxOptions } from '../delivery/outbox.ts'
 import { type Codec, codecRegistry } from '../codec.ts'
 import { isNoteAlone } from '../encoding/frame.ts'
@@ -51,6 +51,13 @@ export interface MemoryNetworkOptions {
   /** Called for each frame or message that cannot be decoded. */
   readonly onMalformed?: (error: Error) => void
 }
+
+/**
+ * Sees each message between two threads as it is sent.
+ * @param deliver sends the message over its link after all, even if its sender has died since
+ * @returns true to take the message: it is lost unless `deliver` is called
+ */
+export type Interceptor = (from: ThreadAddress, envelope: Envelope, deliver: () => void) => boolean
 
 /** Batches held for a paused host. As with a full socket buffer, further ones are lost. */
 const heldBatchesMax = 65_536
@@ -109,6 +116,7 @@ export class MemoryNetwork {
   readonly #lateMs = new Map<string, number>()
   #weather: LinkWeather
   #lives = 0
+  #interceptor: Interceptor | undefined
 
   constructor(options: MemoryNetworkOptions) {
     this.#options = options
@@ -120,6 +128,7 @@ export class MemoryNetwork {
       // Spaced out, since one life may open many accounts.
       nextLife: () => (this.#lives = (this.#lives + 65_536) >>> 0),
       onMalformed: options.onMalformed,
+      intercepts: (from, envelope) => this.#interceptor?.(from, envelope, this.#lateDelivery(from, envelope)) === true,
       dispatch: (from, to, cargo, flush) => this.#dispatch(from, to, cargo, flush),
       release: bus => this.#release(bus)
     }
@@ -143,6 +152,18 @@ export class MemoryNetwork {
 
   #release(bus: MemoryBus): void {
     if (this.#threads.get(bus.thread) === bus) this.#threads.delete(bus.thread)
+  }
+
+  /** Lets a function hold back or drop single messages. There is only one at a time. */
+  intercept(interceptor: Interceptor | undefined): void {
+    this.#interceptor = interceptor
+  }
+
+  /** As with a duplicate, a message that is late never reaches a later run of the thread to which it was sent. */
+  #lateDelivery(from: ThreadAddress, envelope: Envelope): () => void {
+    const to = threadOf(envelope.to.address)
+    const receiver = this.#threads.get(to)
+    return () => (this.#threads.get(to) === receiver ? this.#dispatch(from, to, [envelope], undefined) : undefined)
   }
 
   /** Changes all links, including those between hosts that have not communicated yet. */

@@ -17,6 +17,8 @@ export interface MemoryEnd {
   /** Returns a new number on each call. */
   readonly nextLife: () => number
   readonly onMalformed: ((error: Error) => void) | undefined
+  /** Whether the network has taken the message out of its batch: see `MemoryNetwork.intercept`. */
+  readonly intercepts: (from: ThreadAddress, envelope: Envelope) => boolean
   /** Sends a batch. */
   readonly dispatch: (from: ThreadAddress, to: ThreadAddress, cargo: Cargo, flush: number | undefined) => void
   /** The thread has closed its bus. */
@@ -93,6 +95,7 @@ export class MemoryBus implements Bus {
   }
 
   send(envelope: Envelope): boolean {
+    if (this.#open && this.#end.intercepts(this.thread, envelope)) return true
     const taken = this.#open && (this.#outbox?.add(envelope) ?? this.#queue(envelope))
     if (!taken) this.#refused++
     return taken

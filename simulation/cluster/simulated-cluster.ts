@@ -3,7 +3,8 @@ import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
 import { autoscaler } from '../../actors/moves/autoscaler.ts'
 import type { ScaleSettings } from '../../actors/moves/autoscaler-protocol.ts'
 import type { WorkBehaviours } from '../../actors/repair/work/work-keeper.ts'
-import type { FloorSettings, RunPort, SystemResources } from '../../actors/ring/system-resources.ts'
+import { type FloorSettings, periodDefaults, type Periods } from '../../actors/ring/periods.ts'
+import type { RunPort, SystemResources } from '../../actors/ring/system-resources.ts'
 import { dataTree, systemTree, workBehaviours } from '../../actors/tree.ts'
 import { type ThreadResources, storeResources, type HostRoom } from '../../actors/vnode/shared/store-resources.ts'
 import { wireCodecs } from '../../actors/wire.ts'
@@ -61,7 +62,9 @@ export interface SimulationOptions {
   readonly onWrite?: (write: StoreWrite) => void
   /** Behaviours for the kinds of repair work; default: the product's own. */
   readonly workBehaviours?: WorkBehaviours
-  /** Default: the product's own. */
+  /** Default: the product's own. Hosts read each member whenever they need it, so a run may change them. */
+  readonly periods?: Periods | undefined
+  /** Short for `periods` that differ from the product's only in these. */
   readonly floors?: FloorSettings
   /** See `StoreSettings`. With a small budget, few keys overflow the lists. */
   readonly keyListBytes?: number
@@ -166,6 +169,7 @@ export class SimulatedCluster {
   readonly simulation: Simulation
   readonly machines: Machine[] = []
   readonly #options: SimulationOptions
+  readonly #periods: Periods
   readonly #processes = new Map<Machine, Process>()
   /** The highest uid that each machine has had, since a disk that is put back brings an earlier one. */
   readonly #lastUids = new Map<Machine, number>()
@@ -176,7 +180,8 @@ export class SimulatedCluster {
 
   constructor(options: SimulationOptions) {
     this.#options = options
-    const { seed, weather = {}, encode = true } = options
+    const { seed, weather = {}, encode = true, floors = periodDefaults.floors } = options
+    this.#periods = options.periods ?? { ...periodDefaults, floors }
     this.simulation = new Simulation({ seed, codec: codecRegistry(wireCodecs), encode, weather })
     for (let index = 0; index < options.hosts * (options.datacenters ?? 1); index++)
       this.add({ dc: `dc${1 + Math.floor(index / options.hosts)}` })
@@ -452,7 +457,7 @@ export class SimulatedCluster {
           this.kill(machine.name, false)
         })
       },
-      ...(this.#options.floors === undefined ? {} : { floors: this.#options.floors }),
+      periods: this.#periods,
       ...(this.#options.autoscale === undefined ? {} : { autoscale: this.#options.autoscale })
     })
     this.host(machine.name).thread('system', { resources, tree: this.#options.systemTree ?? systemTree(this.#behaviours()) })
@@ -485,7 +490,8 @@ export class SimulatedCluster {
       const dots = dotClockOf(take, store, clock)
       const settings = {
         ...memorySettings(this.#defaults(machine), this.pairBytesMax, false),
-        keyListBytes: this.#options.keyListBytes
+        keyListBytes: this.#options.keyListBytes,
+        periods: this.#periods
       }
       const keeping = { partition: thread, era: identity.listEra }
       const share = { memory: use, thread, clockOffsetMs: this.clock.now() - clock.now() }

@@ -136,7 +136,7 @@ export class MemoryStore implements RecordStore {
   #refusal(): Fault | undefined {
     if (this.#closed) return fault('unavailable', 'the store is closed', { outcome: 'refused' })
     const limit = this.#options.memoryTableBytesMax ?? limits.memoryTableBytesMax
-    const size = this.#memory.bytes
+    const size = this.#disk.isBusy ? limit : this.#memory.bytes
     return size < limit
       ? undefined
       : fault('overloaded', 'the memory table is full: try again later', { limit, size, outcome: 'refused' })

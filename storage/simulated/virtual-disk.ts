@@ -38,6 +38,8 @@ export class VirtualDisk {
   full = false
   /** Simulates a failing disk: writes fail. */
   failing = false
+  /** Simulates a full memory table: stores refuse each write at once, and lose none that they have taken. */
+  isBusy = false
   /** Simulates a slow disk: each flush takes this much longer. With `Infinity` the disk hangs, and writes wait too. */
   slowMs = 0
   /** Rises with each crash, wipe or restore, which cuts off the stores opened before. */

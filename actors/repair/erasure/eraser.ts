@@ -4,10 +4,8 @@ import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import type { EraserResources } from '../../vnode/shared/store-resources.ts'
 import type { Steps } from '../steps.ts'
 import { type EraserContext, type EraserMessage, EraserMessenger } from './eraser-messenger.ts'
+import { periodsOf } from '../../ring/periods.ts'
 import { ErasurePass, hasWork, ownVnode, usableRing } from './erasure-pass.ts'
-
-/** How often to look for expired values. */
-const lookMs = 5_000
 
 /**
  * Erases expired values in the partitions of its thread that this host owns first. There is one per data thread.
@@ -29,6 +27,10 @@ export const eraser: Behaviour<Eraser, EraserMessage, undefined, EraserResources
   summary: state => state.summary()
 }
 
+function planLook(context: EraserContext): void {
+  context.after(untilNextMs(context.now(), periodsOf(context.resources.settings).eraserMs), { kind: 'look' })
+}
+
 class Eraser {
   readonly messenger: EraserMessenger
   readonly #erased: Counter
@@ -45,7 +47,7 @@ class Eraser {
     this.#postponed = metrics.counter('erasures_postponed_total', 'Times that expired values stayed because a host did not agree')
     this.#lists = resources.shared.erasable
     resources.shared.clock.read(context.wallMs(), context.now())
-    context.after(untilNextMs(context.now(), lookMs), { kind: 'look' })
+    planLook(context)
   }
 
   summary(): Record<string, number> {
@@ -54,7 +56,7 @@ class Eraser {
   }
 
   look(context: EraserContext): void {
-    context.after(untilNextMs(context.now(), lookMs), { kind: 'look' })
+    planLook(context)
     context.resources.shared.clock.read(context.wallMs(), context.now())
     this.#planTurns(context)
   }

@@ -16,10 +16,9 @@ import type { VnodeMessage } from '../../vnode/vnode-protocol.ts'
 import { type FloorAgentMessage, floorAgentName } from '../floors/floor-agent-protocol.ts'
 import type { Steps } from '../steps.ts'
 import type { EraserContext, EraserMessenger, EraserReply } from './eraser-messenger.ts'
+import { periodsOf } from '../../ring/periods.ts'
 import { type Agreement, eraseKey, type ErasureTerms } from './key-erasure.ts'
 
-/** How long a value stays after it has expired. Feeds report the expiry meanwhile, and writes in flight arrive. */
-const graceMs = 5_000
 const keysInFlightMax = 128
 const scannedMax = 256
 /** The shortest time between two scans of a partition that has more expiring keys than its list holds. */
@@ -137,6 +136,7 @@ export class ErasurePass {
       this.#messenger.ask(agent, replyTo => ({ ...question, replyTo }), onReply)
     }
     yield* this.#messenger.endStep()
+    const { graceMs } = periodsOf(this.#context.resources.settings)
     if (answers.length === hosts.length)
       this.#agreed = { byMs: agreedTimeOf(answers) - graceMs, hasHints: answers.some(({ hints }) => hints) }
     else if (this.#isSameRing()) this.#isPostponed = true
@@ -186,7 +186,7 @@ export function hasWork(partition: number, context: EraserContext): boolean {
 
 /** Values that expired by this time are due, if the other hosts' clocks agree. */
 function dueByMs(context: EraserContext): number {
-  return context.wallMs() - graceMs
+  return context.wallMs() - periodsOf(context.resources.settings).graceMs
 }
 
 /** Whether the partition may have expired values that its list lacks. */

@@ -7,7 +7,7 @@ import { type BucketTable, keyClassesOf } from '../../ring/bucket-table.ts'
 import { partitionsSharedWith } from '../../ring/datacenter-peers.ts'
 import { classesHash, type KeyClasses } from '../../ring/key-classes.ts'
 import type { HostView, RingView } from '../../ring/ring-view.ts'
-import { settleMs } from '../../vnode/repair/merkle-protocol.ts'
+import { periodsOf } from '../../ring/periods.ts'
 import type { Steps } from '../steps.ts'
 import { askOf, ExchangeDescent, type Portion } from './exchange-descent.ts'
 import type { ExchangeMessenger } from './exchange-messenger.ts'
@@ -182,7 +182,7 @@ export class ExchangeRun {
   /** Checks again, once the writes that are in flight now have arrived. */
   *#settle(trees: readonly OpenTree[]): Steps {
     if (!trees.some(isOpen)) return
-    yield* this.#messenger.wait(settleMs)
+    yield* this.#messenger.wait(periodsOf(this.#messenger.context.resources).settleMs)
     yield* this.#check(trees)
   }
 

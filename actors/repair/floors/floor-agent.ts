@@ -12,7 +12,8 @@ import type { RingNews } from '../../ring/ring-news.ts'
 import { epochOfAll, isStable, leaderOf } from '../../ring/floor-owners.ts'
 import { awayOf } from '../../ring/participants.ts'
 import { hostNamed, ownersOf, preferenceOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
-import { floorDefaults, type SystemResources } from '../../ring/system-resources.ts'
+import { periodsOf } from '../../ring/periods.ts'
+import type { SystemResources } from '../../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 
 type AgentMessage =
@@ -134,7 +135,7 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
 }
 
 function roundMsOf(context: AgentContext): number {
-  return (context.resources.floors ?? floorDefaults).roundMs
+  return periodsOf(context.resources).floors.roundMs
 }
 
 function takeRing(state: AgentState, view: RingView): void {
@@ -297,7 +298,7 @@ function settle(state: AgentState, id: number, round: FloorRound, context: Agent
     attempt.why ||= why
     const next = attempt.classes.shift()
     if (next !== undefined && view !== undefined && isStable(view)) return startRound(state, view, partition, next, context)
-    const { pauseMsMax, roundMs } = context.resources.floors ?? floorDefaults
+    const { pauseMsMax, roundMs } = periodsOf(context.resources).floors
     led.attempt = undefined
     led.why = attempt.why
     led.pauseMs = attempt.purged > 0 ? roundMs : Math.min(led.pauseMs * 2, pauseMsMax)

@@ -49,6 +49,7 @@ import {
   type WorkReply,
   workLeaseMs
 } from './work-protocol.ts'
+import { periodsOf } from '../../ring/periods.ts'
 import { type WorkWanted, workWanted } from './work-wanted.ts'
 
 /** The worker for each kind of work. A kind without one is not run. */
@@ -195,7 +196,7 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
 }
 
 function hasteOf({ resources }: KeeperContext): number {
-  return resources.haste ?? 1
+  return periodsOf(resources).haste
 }
 
 function pauseMsOf(meanMs: number, context: KeeperContext): number {

@@ -4,9 +4,6 @@ import type { Key } from '../../../model/key.ts'
 import type { VersionVector } from '../../../model/versions/version-vector.ts'
 import type { KeyClasses } from '../../ring/key-classes.ts'
 
-/** A write has reached all reachable replicas after this time. */
-export const settleMs = 300
-
 export type TreeRequest<K extends TreeMessage['kind']> = Extract<TreeMessage, { kind: K }>
 
 /** The keys that a request means: those of a window, up to `last` or else all. Without a window, those of the whole partition. */
@@ -87,7 +84,7 @@ export type TreeMessage =
       readonly after: Key
       readonly replyTo: Ref<TreeReply | TreeFailure>
     }
-  /** Copies the tree, and notes the keys that are then written below these nodes. The reply is `changed`, after `settleMs`. */
+  /** Copies the tree, and notes the keys that are then written below these nodes. The reply is `changed`, after `Periods.settleMs`. */
   | {
       readonly kind: 'watch-writes'
       readonly window: number

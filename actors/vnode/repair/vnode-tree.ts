@@ -17,6 +17,7 @@ import { ClassTrees, slicePairs } from './class-trees.ts'
 import type { TreeMessage, TreeRequest, TreeRoot } from './merkle-protocol.ts'
 import { type FloorOf, handOut, handOutPage } from './record-handout.ts'
 import { noWindow, VnodeWindows } from './vnode-windows.ts'
+import { periodsOf } from '../../ring/periods.ts'
 import { WholeTrees } from './whole-trees.ts'
 
 /** What the trees need of the other parts of their vnode. */
@@ -46,8 +47,6 @@ type Trust = 'trusted' | 'doubted' | 'wrong'
 const waitersMax = 16
 /** Recent keys that one request reads. */
 const recentReadsMax = 1_024
-/** How long a snapshot waits for the writes that were in flight when it was taken. */
-const inFlightMs = 200
 /** A snapshot is given up once this many keys were written. */
 const snapshotKeysMax = 4_096
 const noBytes = new Uint8Array(0)
@@ -307,7 +306,7 @@ export class VnodeTree {
     const tree = this.#trees?.byClass.get(n)
     if (tree === undefined || classesHash(classes) !== this.#classesHash) return refuse(replyTo, nothingBuilt, context)
     this.#snapshot = { root: rootOf(n, tree), before: new Map() }
-    context.after(inFlightMs, { kind: 'tell-changed', to: replyTo })
+    context.after(periodsOf(context.resources.settings).snapshotMs, { kind: 'tell-changed', to: replyTo })
   }
 
   #readSnapshot({ n, keys, replyTo }: TreeRequest<'read-snapshot'>, context: VnodeContext): void {

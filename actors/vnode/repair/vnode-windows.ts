@@ -13,7 +13,8 @@ import { scanSlice } from '../scans/sliced-scan.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import { refuse } from '../writes/acknowledgement.ts'
 import { type ClassTrees, slicePairs } from './class-trees.ts'
-import { settleMs, type TreeReply, type TreeRequest } from './merkle-protocol.ts'
+import { periodsOf } from '../../ring/periods.ts'
+import type { TreeReply, TreeRequest } from './merkle-protocol.ts'
 
 /** The range of keys that a window of a pass has read: those after `after`, up to `reached`. */
 interface Range {
@@ -163,7 +164,7 @@ export class VnodeWindows {
     const nodes = new NodeSet(message.nodes)
     const isWatched = (key: Key): boolean => lookup.nOf(key) === n && nodes.has(key)
     this.#open(message, { keys: new KeyWindow(), watch: { tree: byClass.get(n)!.cut(1), isWatched, before: new Map() } }, context)
-    context.after(settleMs, { kind: 'tell-written', window, n, to: replyTo })
+    context.after(periodsOf(context.resources.settings).settleMs, { kind: 'tell-written', window, n, to: replyTo })
   }
 
   tellWritten(message: TreeRequest<'tell-written'>, context: VnodeContext): void {

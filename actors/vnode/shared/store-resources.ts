@@ -4,6 +4,7 @@ import { SteadyClock } from '../../../model/membership/clock-offset.ts'
 import { UseLimits } from '../../../model/load/use-limits.ts'
 import { soleShare, type UseShare } from '../../../model/load/use-table.ts'
 import { bucketsMax } from '../../ring/bucket-table.ts'
+import type { Periods } from '../../ring/periods.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import type { SpanSink } from '../../../runtime/tracing/finished-span.ts'
 import type { DotClock, DotSource, RecordPublisher, RecordReader, RecordStore } from '../../../storage/record-store.ts'
@@ -178,6 +179,8 @@ export interface StoreSettings {
   readonly keyIndexBytes?: number
   /** What this thread gets of `limits.keyListBudget`; undefined: the least. */
   readonly keyListBytes?: number | undefined
+  /** Default `periodDefaults`. */
+  readonly periods?: Periods | undefined
   /** Whether accepted writes are published as change events. */
   readonly events: boolean
 }
