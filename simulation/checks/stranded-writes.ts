@@ -1,5 +1,6 @@
 import { covers } from '../../model/causal-context.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
+import type { Member } from '../../model/membership/membership.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
 import type { SimulatedCluster, StoreWrite } from '../cluster/simulated-cluster.ts'
@@ -19,7 +20,7 @@ export class StrandedWrites {
   /** Whether a record of the key has such a write. */
   areIn({ present }: SimulatedCluster, key: Key, record: Uint8Array): boolean {
     if (record.length === 0) return false
-    const removed = present.flatMap(({ saved }) => saved?.members ?? []).filter(({ state }) => state === 'removed')
+    const removed = present.flatMap(({ saved }) => saved?.members ?? []).filter(isTakenOut)
     const stored = present.flatMap(({ disk }) => disk.partitions().flatMap(partition => disk.pairs(partition)?.get(key) ?? []))
     const erasures = this.#erasures.filter(erasure => erasure.key === key && present.includes(erasure.machine))
     const seen = [...stored, ...erasures.flatMap(({ before }) => before ?? [])].map(bytes => decodeSiblings(bytes).context)
@@ -28,4 +29,9 @@ export class StrandedWrites {
         removed.some(({ uid }) => uid === uidOf(vnode)) && !seen.some(context => covers(context, vnode, counter))
     )
   }
+}
+
+/** A host that healing has replaced ends as `left`, but has handed nothing over. After an orderly leave, no write may be missing. */
+function isTakenOut({ state, isHealed }: Member): boolean {
+  return state === 'removed' || (state === 'left' && isHealed === true)
 }

@@ -4,6 +4,7 @@ import type { Message } from '../../bus/bus.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { StrandedWrites } from '../../simulation/checks/stranded-writes.ts'
 import { startAsking } from './feed-rig.ts'
+import { keys, LostHostsRig, partitions } from './lost-hosts-rig.ts'
 import { servingCluster } from './serving-cluster.ts'
 
 t.test('a host is cut off and removed → the check of feeds excuses only the write that it alone had', async t => {
@@ -36,3 +37,37 @@ t.test('a host is cut off and removed → the check of feeds excuses only the wr
   t.ok(cluster.simulation.runUntil(() => cluster.present.every(({ name }) => recordAt(name) === undefined), 300_000, 1_000))
   t.notOk(stranded.areIn(cluster, key, shared), 'a purge does not excuse a missed delete')
 })
+
+for (const isHealed of [true, false])
+  t.test(
+    `a host ${isHealed ? 'is replaced by healing → its lone write is' : 'leaves in order → no write is'} excused`,
+    async t => {
+      const rig = new LostHostsRig(1, isHealed ? 3 : 4, { hasVotes: false, healAfterMs: isHealed ? 3_000 : 0 })
+      const { cluster } = rig
+      const { uid } = cluster.machine('h3')
+      const [partition, key] = keys
+        .map(key => [partitionOf(positionOf(key), partitions), key] as const)
+        .find(([partition, key]) => cluster.machine('h3').disk.pairs(partition)?.has(key))!
+      const others = rig.running.filter(name => name !== 'h3')
+      cluster.network.partition([['h3'], others])
+      rig.client.put('h3', key, 'lone')
+      const lone = cluster.machine('h3').disk.pairs(partition)!.get(key)!
+      cluster.network.heal()
+      if (isHealed) {
+        cluster.kill('h3', false)
+        cluster.start(cluster.add().name)
+        // It returns just after its successor has taken over.
+        cluster.simulation.runUntil(
+          () => rig.members('h1').some(({ name, standing }) => name === 'h4' && standing === 'up'),
+          60_000,
+          2
+        )
+        cluster.start('h3')
+      } else rig.leave('h3')
+      const hasLeft = () => cluster.machine('h1').saved!.members.some(member => member.uid === uid && member.state === 'left')
+      t.ok(cluster.simulation.runUntil(hasLeft, 120_000, 200))
+      // As if the host had handed nothing over.
+      for (const name of rig.running) cluster.machine(name).disk.write([{ partition, key, record: undefined }])
+      t.equal(new StrandedWrites().areIn(cluster, key, lone), isHealed)
+    }
+  )
