@@ -8,7 +8,7 @@ import { changeValue, setBasis, writeAfterRead } from './writes/conditional-writ
 import type { ClearRequest, DeleteRequest, EraseRequest, GetRequest, PutRequest, StoreRequest } from './coordinator-protocol.ts'
 import { type CoordinatorContext, type CoordinatorState, refuse, type Route, type RoutedRequest } from './coordinator-state.ts'
 import { keepTtl, noOptions } from './option-table.ts'
-import { decide } from './votes/decision.ts'
+import { decide } from './votes/decision-admission.ts'
 import { readEach } from './datacenters/each-read.ts'
 import { refuseRequest } from './tracing/ended-request.ts'
 import { listGet } from './reads/get-list.ts'

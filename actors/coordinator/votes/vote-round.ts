@@ -18,6 +18,7 @@ import {
   type RequestInFlight
 } from '../coordinator-state.ts'
 import { majoritiesOf, ReplicaSlots, type SlotTerms } from '../replica-slots.ts'
+import type { VoteResult } from './proposer-rules.ts'
 
 /** `needed` is at least a majority of the current owners. */
 export interface VoteTerms extends Pick<SlotTerms, 'id' | 'needed' | 'startedMs' | 'trace'> {
@@ -25,13 +26,15 @@ export interface VoteTerms extends Pick<SlotTerms, 'id' | 'needed' | 'startedMs'
   readonly deadlineMs: number
   /** Whether another host could still take the requests over, since no value has been sent. */
   readonly isMovable: boolean
-  readonly messageOf: (replyTo: Ref<VnodeReply>) => VnodeMessage
-  /** Called once, when the result is known. */
-  readonly counted: (round: VoteRound, state: CoordinatorState, context: CoordinatorContext) => void
+  readonly proposer: Proposer
 }
 
-/** `outvoted`: an owner has seen a higher round, or serves another ring. `bypassed`: this host has become degraded. */
-export type VoteResult = 'waiting' | 'won' | 'outvoted' | 'too-few' | 'late' | 'bypassed'
+export interface Proposer {
+  /** The message for one owner. Called only while the round starts. */
+  messageOf(replyTo: Ref<VnodeReply>): VnodeMessage
+  /** Called once, when the result is known. That may be before `VoteRound.start` returns. */
+  counted(votes: VoteRound, state: CoordinatorState, context: CoordinatorContext): void
+}
 
 const none: readonly Siblings[] = Object.freeze([])
 
@@ -45,7 +48,7 @@ export class VoteRound implements RequestInFlight {
   readonly deadlineMs: number
   readonly bytes = 0
   readonly slots: ReplicaSlots
-  result: VoteResult = 'waiting'
+  result: VoteResult | 'waiting' = 'waiting'
   /** The highest round that an owner has reported. */
   heardOf = 0
   /** Records that current owners hold, if they differ from the record that was sent. */
@@ -140,7 +143,7 @@ export class VoteRound implements RequestInFlight {
 
   #ask(slot: number, context: CoordinatorContext): void {
     this.slots.asked(slot, context.recently())
-    const message = this.#options.messageOf(context.replyRef<VnodeReply>(correlationOf(this.id, slot)))
+    const message = this.#options.proposer.messageOf(context.replyRef<VnodeReply>(correlationOf(this.id, slot)))
     context.send(this.slots.replicaAt(slot)!.vnode, message, budgetOf(this, context), this.slots.traceparentOf(slot))
   }
 
@@ -176,6 +179,6 @@ export class VoteRound implements RequestInFlight {
     assert(this.result === 'waiting', 'a round has one result')
     this.result = result
     end(this, state)
-    this.#options.counted(this, state, context)
+    this.#options.proposer.counted(this, state, context)
   }
 }

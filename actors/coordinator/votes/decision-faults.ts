@@ -1,0 +1,47 @@
+import { type Fault, fault } from '../../../model/fault.ts'
+import { quorumOf } from '../../../model/quorum.ts'
+import type { ReplicaSet } from '../../ring/ring-index.ts'
+import type { ReplicaSlots } from '../replica-slots.ts'
+
+/** Too few owners have voted. Fallbacks cannot stand in for them. */
+export function tooFewVotes({ present, verdict }: ReplicaSlots, set: ReplicaSet): Fault {
+  const { needed, acknowledgements: answered } = present
+  if (answered < needed || verdict === 'met') return votesFault(needed, answered, set)
+  const detail = "the ring is changing, and too few of the key's future owners voted: try again, or see carillon status"
+  return fault('quorum_unavailable', detail, { needed, answered })
+}
+
+/** This host does not own the key, and cannot reach any host that does. */
+export function noOwner(set: ReplicaSet): Fault {
+  return votesFault(quorumOf(set.present), 0, set)
+}
+
+function votesFault(needed: number, answered: number, { present: n, replicas }: ReplicaSet): Fault {
+  const away = replicas.filter(({ isReachable }) => !isReachable).map(({ host }) => `${host.name} (${host.state})`)
+  const detail =
+    `the bucket is consistent, so the request needs the votes of ${needed} of the key's ${n} owners, and ${answered} voted` +
+    (away.length === 0 ? '' : `; away: ${away.join(', ')}`) +
+    '. Use a host that reaches most of the others, or try again'
+  return fault('quorum_unavailable', detail, { needed, answered })
+}
+
+export const overtaken = fault(
+  'unavailable',
+  'another host has changed the key at the same time, perhaps after this change: read the key before you try again'
+)
+export const movedAway = fault(
+  'unavailable',
+  'the key has moved to other hosts during this change, which may have been made: read the key before you try again'
+)
+export const damaged = fault('corrupt_record', 'the record on this host is damaged and is being repaired: try again')
+export const tooLate = fault('timeout', 'the request timed out behind other requests for the same key: try again')
+/** Enough owners have answered, but each time another host had already started to change the key. */
+export const contentionTimeout = fault(
+  'timeout',
+  'other hosts kept writing the same key until the time was up: try again, or allow more time'
+)
+export const ringChangeTimeout = fault(
+  'timeout',
+  'the owners of the key are changing, and hosts did not agree on them until the time was up: try again'
+)
+for (const each of [overtaken, movedAway, damaged, tooLate, contentionTimeout, ringChangeTimeout]) Object.freeze(each)
