@@ -1,6 +1,7 @@
 import type { ThreadAddress } from '../../bus/bus.ts'
 import { partitionOf, positionOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { reached } from '../../model/rare-branches.ts'
 import type { Completion } from '../../storage/record-store.ts'
 import { entryOf, replicaCountsOf } from '../ring/bucket-table.ts'
 import type { ChangeList } from '../vnode/changes/change-list.ts'
@@ -100,6 +101,7 @@ export class ListAdoption {
   }
 
   #take(loan: Loan, lent: NotesLent, context: ListerContext): void {
+    reached('a list of changes is adopted')
     const { changes, ring } = context.resources.shared
     const list = changes.follow(loan.bucket, loan.idleMs, context)
     const isFirst = loan.list === 0

@@ -7,6 +7,7 @@ import { startProgress } from '../text/progress.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { textOfFileBytes } from '../../api/file-text.ts'
 import { SeededRandom, systemRandom } from '../../runtime/random.ts'
+import { type DenseKind, denseKinds } from '../../simulation/dense/dense-scenario.ts'
 import { type FaultKind, faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { type ActKind, actKinds } from '../../simulation/operator/act.ts'
 import { type Outcome, runWithOperator } from '../../simulation/run.ts'
@@ -55,6 +56,7 @@ interface Flags {
   readonly jobs?: boolean
   readonly slowHosts?: boolean
   readonly ringChanges?: string
+  readonly dense?: readonly DenseKind[]
   readonly threads: number
   readonly scenario?: string
   readonly shrink?: boolean
@@ -89,6 +91,9 @@ undecided, seconds, failures}, and with --course the count under_load.
 
 --consumers --json prints a line for each run: {seed, events, writes, calls, gaps, trace_hash, violations}. With --jobs, it has
 parked instead of gaps. With --slow-hosts, it has excused and failed, which counts the other failures by kind of call.
+
+--dense --json prints {runs, events, calls, branches, failures: [{seed, kind, trace_hash, violations}]}. branches says how often
+the runs have reached each rare branch of the code.
 
 --ring-changes --json prints {runs, failures: [{case, invariant, text}]}.
 
@@ -141,6 +146,7 @@ export function define(command: Command, terminal: Terminal): void {
       'run writers and workers of jobs instead; the seed draws the load, the faults and, without --hosts, the hosts'
     )
     .option('--slow-hosts', 'make each kind of call while disks, hosts and links are slow instead; the seed draws the cluster')
+    .addOption(denseOption())
     .option(
       '--ring-changes <SCOPE>',
       'try each fault at each step of ring changes instead: small, all, a kind of change, or one case'
@@ -161,6 +167,10 @@ export function define(command: Command, terminal: Terminal): void {
 
 function refuseUnusedFlags(command: Command, flags: Flags): void {
   const ofSeeds = [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink', '--consumers', '--jobs', '--slow-hosts']
+  if (flags.dense !== undefined) {
+    const others = ofSeeds.filter(flag => !['--seed', '--seeds', '--runs'].includes(flag))
+    refuseUnused(command, [...others, '--placement', '--ring-changes', '--replay'], 'with --dense')
+  }
   if (flags.replay !== undefined) refuseUnused(command, [...ofSeeds, '--ring-changes', '--placement'], 'with --replay')
   if (flags.ringChanges !== undefined) refuseUnused(command, ofSeeds, 'with --ring-changes')
   if (flags.consumers === true) refuseUnused(command, ['--jobs'], 'with --consumers')
@@ -185,6 +195,14 @@ function programsOf(flags: Flags): 'consumers' | 'jobs' | 'slow-hosts' | undefin
 function dataThreadsOption(): Option {
   const text = 'data threads of each host; 1..8: chosen by the seed (default: 1 or 2, and 1 with --jobs)'
   return new Option('--data-threads <N>', text).argParser(counts => countsOf(counts, simulatedThreadsMax))
+}
+
+function denseOption(): Option {
+  const text = `make short runs instead, in which purges, expiries and repairs meet requests: all, or any of ${denseKinds.join(', ')}`
+  return new Option('--dense [KINDS]', text).preset('all').argParser(names => {
+    if (names === 'none') throw new InvalidArgumentError(`Expected all, or any of ${denseKinds.join(', ')}.`)
+    return kindsOf(denseKinds, names)
+  })
 }
 
 function featuresOption(): Option {
@@ -226,11 +244,13 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
     )
   const seed = flags.seed ?? systemRandom().below(seedDrawn)
   const programs = programsOf(flags)
+  if (flags.dense !== undefined) {
+    const { simulateDense } = await import('../dense-simulation.ts')
+    return simulateDense(terminal, seedsOf(flags, seed), { ...flags, dense: flags.dense })
+  }
   if (programs !== undefined) {
-    const [from, to] = flags.seeds ?? [seed, seed + (flags.runs ?? 1) - 1]
-    if (flags.trace !== undefined && to > from) throw new UsageError('--trace works with a single run: give only --seed')
     const { simulatePrograms } = await import('../program-simulation.ts')
-    return simulatePrograms(terminal, programs, [from, to], {
+    return simulatePrograms(terminal, programs, seedsOf(flags, seed), {
       ...flags,
       hostsBy: flags.hosts && (each => hostsBy(each, flags)),
       threadsBy: each => threadsBy(each, flags)
@@ -246,6 +266,12 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
   throw new CommandFailure(
     `${outcome.violations.length} violations. Reproduce them with: ${flags.scenario === undefined ? replayOf(outcome.seed, flags) : `carillon simulate --scenario ${flags.scenario}`}`
   )
+}
+
+function seedsOf(flags: Flags, first: number): readonly [number, number] {
+  const [from, to] = flags.seeds ?? [first, first + (flags.runs ?? 1) - 1]
+  if (flags.trace !== undefined && to > from) throw new UsageError('--trace works with a single run: give only --seed')
+  return [from, to]
 }
 
 async function runTraced(scenario: Scenario, flags: Flags): Promise<Outcome> {

@@ -2,6 +2,7 @@ import { covers as isSeen } from '../causal-context.ts'
 import { hasBallot } from '../consistent/ballot.ts'
 import { hasVersion, type Sibling, type Siblings } from '../versions/siblings.ts'
 import { counterOf, covers, descends, join, type VersionVector } from '../versions/version-vector.ts'
+import { reached } from '../rare-branches.ts'
 
 /**
  * A floor for the keys of a partition (of one class): one counter for each vnode id. Events up to that counter that the replica
@@ -85,6 +86,7 @@ export function keptBeside(own: Siblings, floor: Floor, theirs: Siblings | undef
     theirs !== undefined && (isSeen(theirs.context, vnode, counter) || hasVersion(theirs, { vnode, counter }))
   const versions = own.versions.filter(version => !covers(floor, version.vnode, version.counter) || isKnown(version))
   if (versions.length === own.versions.length) return own
+  reached('an intake drops a purged version')
   return versions.length === 0 ? undefined : claimingNothingElse(versions)
 }
 
@@ -102,7 +104,9 @@ export interface FloorAnswer {
  */
 export function withoutPurged(merged: Siblings, answers: readonly FloorAnswer[]): Siblings {
   const versions = merged.versions.filter(version => version.tombstone || !isPurged(version, answers))
-  return versions.length === merged.versions.length ? merged : { context: merged.context, versions }
+  if (versions.length === merged.versions.length) return merged
+  reached('a floor hides a value from a read')
+  return { context: merged.context, versions }
 }
 
 function isPurged({ vnode, counter }: Sibling, answers: readonly FloorAnswer[]): boolean {

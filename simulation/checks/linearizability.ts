@@ -6,15 +6,18 @@
  * | `read` | the value is `value` | unchanged |
  * | `write` | always | `value` |
  * | `swap` | the value is `expected` | `value` |
- * | `refused` | the value is not `expected` | unchanged |
+ * | `touch` | there is a value | unchanged, with another expiry and ETag |
+ * | `refused` | the value is not `expected`, or was touched | unchanged |
  */
 export interface KeyOperation {
-  readonly kind: 'read' | 'write' | 'swap' | 'refused'
+  readonly kind: 'read' | 'write' | 'swap' | 'touch' | 'refused'
   readonly expected?: string | null
   readonly value: string | null
   readonly calledMs: number
   /** Infinity if the outcome is unknown: the operation may take effect at any later time, or never. */
   readonly returnedMs: number
+  /** The value that the operation leaves becomes null at some time between these two. Default: it never does. */
+  readonly expires?: readonly [earliestMs: number, latestMs: number]
 }
 
 export interface Verdict {
@@ -24,6 +27,14 @@ export interface Verdict {
   readonly stuckAt: readonly KeyOperation[]
 }
 
+/** What a key holds. */
+interface Content extends Pick<KeyOperation, 'value'> {
+  readonly expires: KeyOperation['expires']
+  readonly isTouched: boolean
+}
+
+const absent: Content = Object.freeze({ value: null, expires: undefined, isTouched: false })
+
 /** A point in the search: the operations that have taken effect in some order, and the resulting value. */
 interface Point {
   /** All known operations before this index have taken effect. */
@@ -32,7 +43,7 @@ interface Point {
   readonly beyond: readonly number[]
   /** Indexes of operations with an unknown outcome that have taken effect, ascending. */
   readonly unknown: readonly number[]
-  readonly value: string | null
+  readonly content: Content
 }
 
 const pointsMaxDefault = 1_000_000
@@ -47,16 +58,22 @@ export function linearizability(operations: readonly KeyOperation[], pointsMax =
   const known = sorted.filter(({ returnedMs }) => returnedMs !== Number.POSITIVE_INFINITY)
   const unknown = sorted.filter(({ returnedMs }) => returnedMs === Number.POSITIVE_INFINITY)
   const search = new Search(known, unknown)
-  let furthest: Point = { base: 0, beyond: [], unknown: [], value: null }
+  let furthest: Point = { base: 0, beyond: [], unknown: [], content: absent }
   const stack: Point[] = [furthest]
-  const visited = new Set<string>()
+  /** For the rest of a point, the sets of unknown operations with which it was visited. */
+  const visited = new Map<string, (readonly number[])[]>()
+  let points = 0
   while (stack.length > 0) {
     const point = stack.pop()!
     if (point.base === known.length) return { result: 'linearizable', stuckAt: [] }
-    const id = `${point.base};${point.beyond.join()};${point.unknown.join()};${point.value}`
-    if (visited.has(id)) continue
-    visited.add(id)
-    if (visited.size > pointsMax) return { result: 'undecided', stuckAt: [] }
+    const { value, expires, isTouched } = point.content
+    const id = `${point.base};${point.beyond.join()};${value};${expires?.join()};${isTouched}`
+    const earlier = visited.get(id) ?? []
+    // A point that has used up fewer of the unknown operations can do all that this one can.
+    if (earlier.some(used => used.every(index => point.unknown.includes(index)))) continue
+    earlier.push(point.unknown)
+    visited.set(id, earlier)
+    if (++points > pointsMax) return { result: 'undecided', stuckAt: [] }
     if (point.base > furthest.base) furthest = point
     stack.push(...search.after(point))
   }
@@ -125,55 +142,67 @@ class Search {
 
   /** The points that may follow. Those with known operations come last, so that they are visited first. */
   after(point: Point): Point[] {
+    const { content } = point
     const next = this.next(point)
     // An operation that changes nothing can take effect at once: doing so does not rule out any later order.
-    const readOnly = next.find(index => !isChange(this.#known[index]!) && takesEffect(this.#known[index]!, point.value))
-    if (readOnly !== undefined) return [this.#done(point, readOnly, this.#known[readOnly]!)]
+    const readOnly = next.find(index => !isChange(this.#known[index]!) && takesEffect(this.#known[index]!, content))
+    if (readOnly !== undefined) return [this.#done(point, readOnly)]
     // A value never comes back. So all operations that observed it must take effect before it is replaced, although the last of
     // them may be the one that replaces it.
     const left = this.#observersLeft(point)
-    if (left.length > 0)
-      return left.length === 1 && next.includes(left[0]!) ? [this.#done(point, left[0]!, this.#known[left[0]!]!)] : []
+    const mayCome = (operation: KeyOperation): boolean =>
+      takesEffect(operation, content) &&
+      (left.length === 0 || operation.kind === 'touch' || (left.length === 1 && operation === this.#known[left[0]!]))
     const untilMs = Math.min(...next.map(index => this.#known[index]!.returnedMs))
     const points: Point[] = []
     for (const [index, operation] of this.#unknown.entries()) {
       if (operation.calledMs > untilMs) break
-      if (point.unknown.includes(index) || !takesEffect(operation, point.value)) continue
-      // The operation matters only if its value was observed, or makes one of the next operations possible.
-      const isUseful = ({ value }: KeyOperation): boolean =>
-        this.#observed.has(value) ||
-        next.some(each => takesEffect(this.#known[each]!, value) && !takesEffect(this.#known[each]!, point.value))
-      if (isUseful(operation)) points.push({ ...point, unknown: withNumber(point.unknown, index), value: operation.value })
+      if (point.unknown.includes(index) || !mayCome(operation)) continue
+      const after = contentAfter(operation, content)
+      // The operation matters only if its value was observed or may expire, or makes one of the next operations possible.
+      const isUseful =
+        this.#observed.has(after.value) ||
+        after.expires !== undefined ||
+        next.some(each => takesEffect(this.#known[each]!, after) && !takesEffect(this.#known[each]!, content))
+      if (isUseful) points.push({ ...point, unknown: withNumber(point.unknown, index), content: after })
     }
-    for (const index of next.toReversed()) {
-      const operation = this.#known[index]!
-      if (takesEffect(operation, point.value)) points.push(this.#done(point, index, operation))
-    }
+    if (left.length === 0 && content.expires !== undefined && content.expires[0] <= untilMs)
+      points.push({ ...point, content: absent })
+    for (const index of next.toReversed()) if (mayCome(this.#known[index]!)) points.push(this.#done(point, index))
     return points
   }
 
-  #observersLeft({ value, base, beyond }: Point): readonly number[] {
+  #observersLeft({ content: { value }, base, beyond }: Point): readonly number[] {
     const observers = value === null ? undefined : this.#observers.get(value)
     return observers?.filter(index => index >= base && !beyond.includes(index)) ?? []
   }
 
-  #done({ base, beyond, unknown, value }: Point, index: number, operation: KeyOperation): Point {
-    const after = isChange(operation) ? operation.value : value
+  #done({ base, beyond, unknown, content }: Point, index: number): Point {
     const later = withNumber(beyond, index)
     let next = base
     while (later[next - base] === next) next++
-    return { base: next, beyond: later.slice(next - base), unknown, value: after }
+    return { base: next, beyond: later.slice(next - base), unknown, content: contentAfter(this.#known[index]!, content) }
   }
 }
 
 function isChange({ kind }: KeyOperation): boolean {
-  return kind === 'write' || kind === 'swap'
+  return kind === 'write' || kind === 'swap' || kind === 'touch'
 }
 
-function takesEffect({ kind, expected, value }: KeyOperation, present: string | null): boolean {
+function takesEffect({ kind, expected, value, calledMs }: KeyOperation, content: Content): boolean {
   if (kind === 'write') return true
-  if (kind === 'read') return value === present
-  return (expected === present) === (kind === 'swap')
+  // The value has to expire first.
+  if (content.expires !== undefined && calledMs > content.expires[1]) return false
+  if (kind === 'read') return value === content.value
+  if (kind === 'touch') return content.value !== null
+  return kind === 'swap' ? expected === content.value : expected !== content.value || (content.isTouched && expected !== null)
+}
+
+function contentAfter(operation: KeyOperation, content: Content): Content {
+  if (!isChange(operation)) return content
+  const isTouched = operation.kind === 'touch'
+  const value = isTouched ? content.value : operation.value
+  return value === null ? absent : { value, expires: operation.expires, isTouched }
 }
 
 function withNumber(numbers: readonly number[], added: number): readonly number[] {

@@ -3,6 +3,7 @@ import { roundsId } from '../../../model/consistent/ballot.ts'
 import { heldIn } from '../../../model/consistent/held.ts'
 import type { Sibling, Siblings } from '../../../model/versions/siblings.ts'
 import { counterOf, type Dot, isSameDot } from '../../../model/versions/version-vector.ts'
+import { reached } from '../../../model/rare-branches.ts'
 import type { DecidedRequest, Effect } from './decided-request.ts'
 
 interface SentValue extends Dot {
@@ -56,9 +57,13 @@ export class SentValues {
       const { context } = record
       const { value } = heldIn(record)
       const isCurrent = value === undefined || present === undefined ? value === present : isSameDot(value, present)
-      if (!isCurrent || counterOf(context.vector, roundsId) === 0) return false
-      if (!covers(context, this.#before.vnode, this.#before.counter)) return false
-      return !this.#values.some(({ vnode, counter }) => covers(context, vnode, counter))
+      if (!isCurrent || this.#values.some(({ vnode, counter }) => covers(context, vnode, counter))) return false
+      const hasRound = counterOf(context.vector, roundsId) > 0
+      const isProof = hasRound && covers(context, this.#before.vnode, this.#before.counter)
+      reached(
+        isProof ? 'an outvoted write is run again' : `a ${hasRound ? 'purged record' : 'record without a round'} proves nothing`
+      )
+      return isProof
     })
   }
 }

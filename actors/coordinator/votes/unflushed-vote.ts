@@ -1,4 +1,5 @@
 import type { Key } from '../../../model/key.ts'
+import { reached } from '../../../model/rare-branches.ts'
 import {
   begin,
   type CoordinatorContext,
@@ -31,6 +32,7 @@ export class UnflushedVote implements RequestInFlight {
 
   start(state: CoordinatorState, context: CoordinatorContext): void {
     if (context.resources.store.isSettled(this.#partition, this.#key)) return
+    reached('a vote outlasts its deadline unflushed')
     this.deadlineMs = context.now() + checkMs
     begin(this, state, context)
     noteAnswer(state)

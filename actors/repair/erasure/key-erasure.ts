@@ -6,6 +6,7 @@ import { bucketOf, type Key } from '../../../model/key.ts'
 import { isEntry } from '../../../model/mergeable/entry.ts'
 import { hasVersion, live, merge, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { reached } from '../../../model/rare-branches.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { readIfSound } from '../../../storage/record-store.ts'
 import type { CoordinatorMessage } from '../../coordinator/coordinator-protocol.ts'
@@ -115,7 +116,9 @@ function askVnodes(
 function agrees(reply: EraserReply, own: Siblings, { expired }: Erasure, byMs: number): boolean {
   if (reply.kind !== 'record' || expired.some(isEntry)) return reply.kind === 'same'
   const renewed = { ...own, versions: live(merge(own, decodeSiblingsOrEmpty(reply.siblings)), byMs) }
-  return !expired.some(version => hasVersion(renewed, version))
+  const isRenewed = expired.some(version => hasVersion(renewed, version))
+  if (isRenewed) reached('the eraser finds a renewal')
+  return !isRenewed
 }
 
 /** One datacenter erases for all: the one that decides a consistent bucket, otherwise the one that proves floors. */

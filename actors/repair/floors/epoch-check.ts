@@ -2,6 +2,7 @@ import { epochOfAll, isStable } from '../../ring/floor-owners.ts'
 import { classesHash, classesIn, type KeyClasses } from '../../ring/key-classes.ts'
 import { hostsOfAll, type RingView } from '../../ring/ring-view.ts'
 import type { EpochsPort } from '../../ring/system-resources.ts'
+import { reached } from '../../../model/rare-branches.ts'
 
 /** One class of keys in one partition. */
 export interface CheckedPart {
@@ -70,6 +71,7 @@ export class EpochCheck {
     const part = this.#running.get(round)!
     this.#running.delete(round)
     if (!hasPassed || !this.#left.delete(part) || this.#left.size > 0) return
+    reached('a check settles earlier epochs')
     this.#port?.settle()
     this.#port = undefined
   }

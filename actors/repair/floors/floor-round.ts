@@ -8,6 +8,7 @@ import { joinPurges, type Purges, purgesUnder } from '../../../model/deletes/pur
 import { decodeSiblingsOrEmpty, digestOf } from '../../../model/versions/siblings-codec.ts'
 import { counterOf, descends, type VersionVector } from '../../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfErasure } from '../../../model/wire-version.ts'
+import { reached } from '../../../model/rare-branches.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
 import { classesHash, classesIn, type KeyClasses } from '../../ring/key-classes.ts'
@@ -235,6 +236,7 @@ export class FloorRound {
       return yield* this.#stop(differ)
     }
     const unsettled = keys.flatMap((_, at) => unsettledIn(snapshots.map(({ records }) => decodeSiblingsOrEmpty(records[at]!))))
+    if (unsettled.length > 0) reached('a write in flight lowers a floor')
     return { roots, unsettled }
   }
 

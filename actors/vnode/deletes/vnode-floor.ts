@@ -9,6 +9,7 @@ import { joinPurges, purgedIn, type Purges, purgesUnder } from '../../../model/d
 import { emptySiblings, hasVersion, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { counterOf, covers, descends, join } from '../../../model/versions/version-vector.ts'
+import { reached } from '../../../model/rare-branches.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { type Completion, retiredMs, type RecordStore } from '../../../storage/record-store.ts'
 import { decodeFloor, encodeFloor, floorKeysOf, floorsEnd, floorsStart, type KeptFloor } from '../../ring/floor-codec.ts'
@@ -185,10 +186,12 @@ export class VnodeFloors {
     const floor = this.vectorFor(key)
     const taken = floor === undefined ? incoming : admitted(floor, local, incoming, senders)
     if (taken === undefined && floor !== undefined) {
+      reached('a floor refuses a record')
       this.#refused.add()
       context.send(replyTo, { kind: 'obsolete', floor })
       return undefined
     }
+    if (taken !== incoming) reached('a floor refuses a part of a record')
     if (this.#prepared !== undefined && taken !== undefined) noteReceived(this.#prepared.received, local ?? emptySiblings, taken)
     return taken
   }
@@ -282,9 +285,11 @@ export class VnodeFloors {
     const { store } = context.resources
     if (prepared?.token !== token) return refuse(replyTo, outdated, context)
     this.#prepared = undefined
-    if (prepared.failures !== store.failures) return refuse(replyTo, changed, context)
-    for (const [vnode, lowest] of prepared.received)
-      if (counterOf(floor, vnode) >= lowest) return refuse(replyTo, changed, context)
+    const hasLostWrite = prepared.failures !== store.failures
+    if (hasLostWrite || [...prepared.received].some(([vnode, lowest]) => counterOf(floor, vnode) >= lowest)) {
+      reached(hasLostWrite ? 'a lost write stops a floor' : 'a late record stops a floor')
+      return refuse(replyTo, changed, context)
+    }
     this.#learn(purgesUnder(floor, purges))
     const before = this.#kept.find(kept => kept.n === n)
     const kept: KeptFloor = { n, vector: join(before?.vector ?? [], floor), classes }
@@ -326,6 +331,7 @@ export class VnodeFloors {
     if (record === undefined || held === undefined) return acknowledge(replyTo, undefined, context)
     const left = stripped(held, this.vectorFor(key), others)
     if (left === held) return acknowledge(replyTo, undefined, context)
+    reached('a floor strips a record')
     const done = new SettledWrites(this.#partition, context, why => acknowledge(replyTo, why, context))
     if (left === undefined) return void this.#records.erase(key, record, done, context)
     this.#records.commit(

@@ -14,6 +14,7 @@ import type { VnodeReply } from '../vnode-protocol.ts'
 import type { VnodeRecords } from './vnode-records.ts'
 import type { VoteMessage, VoteReply } from './vote-protocol.ts'
 import { owedTagOf } from '../../../model/repair/owed.ts'
+import { reached } from '../../../model/rare-branches.ts'
 import type { VnodeOwed } from '../repair/vnode-owed.ts'
 
 type Vote = Extract<VoteMessage, { kind: 'vote' }>
@@ -82,8 +83,10 @@ export class VnodeVoter {
     const { ballot, isOpen } = heldIn(proposed)
     const held = own === undefined ? undefined : heldIn(own)
     const purgedRound = this.#purgedRound(key)
-    if (!votesFor(ballot, held, purgedRound))
+    if (!votesFor(ballot, held, purgedRound)) {
+      if (held === undefined) reached('a floor refuses a round')
       return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: Math.max(held?.ballot.round ?? 0, purgedRound) })
+    }
     const admitted = this.#floors.isAny ? this.#floors.admit(key, before, proposed, undefined, replyTo, context) : proposed
     // The floors refused the whole record, and have replied to the sender.
     if (admitted === undefined) return

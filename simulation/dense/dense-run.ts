@@ -1,0 +1,262 @@
+import { isStable, ownersOfAll } from '../../actors/ring/floor-owners.ts'
+import { periodDefaults, type Periods } from '../../actors/ring/periods.ts'
+import type { RingNews } from '../../actors/ring/ring-news.ts'
+import { hostsOfAll } from '../../actors/ring/ring-view.ts'
+import { hostOf, refTo } from '../../bus/bus.ts'
+import { BrokenInvariant } from '../../model/assertion.ts'
+import { bucketOf, type Key, keyOfText, keyText, partitionOf, positionOf } from '../../model/key.ts'
+import { type BranchCounts, countBranches } from '../../model/rare-branches.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
+import { finalReader } from '../checks/final-reader.ts'
+import { hintsOnDisk } from '../checks/hint-check.ts'
+import { owedOnDisk } from '../checks/owed-check.ts'
+import { disagreements } from '../checks/replica-check.ts'
+import type { Violation } from '../checks/violation.ts'
+import { treeOf } from '../clients/client-crew.ts'
+import { type Machine, SimulatedCluster, type StoreWrite } from '../cluster/simulated-cluster.ts'
+import type { SeenMessage } from '../cluster/watched-system.ts'
+import { FaultInjector, nobody } from '../faults/fault-injector.ts'
+import { NeverRests } from '../simulation.ts'
+import { denseClient, type DenseClientArguments, replyMsMax } from './dense-client.ts'
+import { type DenseKind, type DenseScenario, type DenseSeed, drawDenseScenario } from './dense-scenario.ts'
+import { type DenseCall, type DenseSubject, type DenseWorld, recordOn } from './dense-subject.ts'
+import { messageLine, recordText } from './dense-trace.ts'
+import { LateMessages } from './late-messages.ts'
+import { VotedKeys } from './voted-keys.ts'
+
+export interface DenseOutcome extends DenseSeed {
+  readonly events: number
+  readonly calls: number
+  readonly traceHash: string
+  /** The first violation of each invariant. */
+  readonly violations: readonly Violation[]
+  readonly branches: BranchCounts
+}
+
+const subjects: Readonly<Record<DenseKind, (world: DenseWorld) => DenseSubject>> = {
+  consistent: world => new VotedKeys(world)
+}
+
+/** One run, on a thread of the job pool. */
+export function runDenseSeed({ seed, kind }: DenseSeed): DenseOutcome {
+  return runDense(drawDenseScenario(seed, kind))
+}
+
+/** @param onLine gets the calls, the messages about keys, the writes to disks and the faults */
+export function runDense(scenario: DenseScenario, onLine?: (line: string) => void): DenseOutcome {
+  return new DenseRun(scenario, onLine).play()
+}
+
+/** Before and after the load, periods as short as its own would only cost time. */
+const calmPeriods: Periods = {
+  ...periodDefaults,
+  floors: { roundMs: 250, pauseMsMax: 500 },
+  haste: 20,
+  eraserMs: 250,
+  graceMs: 500
+}
+const formMsMax = 60_000
+const healMsMax = 120_000
+const readMsMax = 30_000
+/** A store refuses writes, or takes them, for this long at a time. */
+const busyMs = 25
+
+class DenseRun implements DenseWorld {
+  readonly scenario: DenseScenario
+  readonly cluster: SimulatedCluster
+  readonly bucket = 'dense'
+  readonly dice: DenseWorld['dice']
+  readonly say: DenseWorld['say']
+  readonly #periods = { ...calmPeriods }
+  readonly #injector: FaultInjector
+  readonly #late: LateMessages
+  readonly #subject: DenseSubject
+  /** The ring that each host has last told its actors. */
+  readonly #rings = new Map<string, RingNews>()
+  readonly #keys = new Set<Key>()
+  readonly #violations: Violation[] = []
+  #calls = 0
+
+  constructor(scenario: DenseScenario, onLine: ((line: string) => void) | undefined) {
+    const { seed, hosts, datacenters, partitions, isCold, encodes, delayMaxMs } = scenario
+    this.scenario = scenario
+    this.say = onLine && (line => onLine(`${(this.cluster.clock.now() / 1000).toFixed(4)} ${line}`))
+    this.cluster = new SimulatedCluster({
+      ...{ seed, hosts, datacenters, partitions, isCold, threads: 1, placement: 'teams', encode: encodes },
+      weather: { delayMinMs: 0.1, delayMaxMs },
+      periods: this.#periods,
+      onWrite: write => (bucketOf(write.key) === this.bucket ? this.#wrote(write) : undefined)
+    })
+    this.dice = this.cluster.random.fork('subject')
+    this.#injector = new FaultInjector(this.cluster, text => this.say?.(`==== ${text}`))
+    this.#late = new LateMessages(this.cluster.simulation, scenario.rules, this.say)
+    this.#subject = subjects[scenario.kind](this)
+    this.cluster.simulation.watch(seen => (seen.isArrival ? undefined : this.#saw(seen)))
+  }
+
+  play(): DenseOutcome {
+    const branches = countBranches(() => {
+      try {
+        if (this.#form()) this.#load()
+        if (this.#violations.length === 0 && this.#heal()) this.#readAll()
+      } catch (error) {
+        if (!(error instanceof NeverRests || error instanceof BrokenInvariant)) throw error
+        this.report(error instanceof NeverRests ? 'it comes to rest' : 'assertions hold', undefined, error.message)
+      }
+    })
+    const { crashes, simulation, traceHash } = this.cluster
+    for (const { actor, error } of crashes) this.report('no actor crashes', undefined, `${actor} crashed: ${error}`)
+    const { seed, kind } = this.scenario
+    return { seed, kind, events: simulation.events, calls: this.#calls, traceHash, violations: this.#violations, branches }
+  }
+
+  report(invariant: string, key: Key | undefined, text: string): void {
+    if (this.#violations.some(each => each.invariant === invariant)) return
+    this.#violations.push({ invariant, atMs: this.cluster.clock.now(), key, text })
+    this.say?.(`!!!! ${invariant}: ${text}`)
+  }
+
+  ownersOf(key: Key): readonly Machine[] | undefined {
+    const views = this.#stableRings()
+    if (views === undefined) return undefined
+    const { view } = views[0]!
+    return ownersOfAll(view, partitionOf(positionOf(key), view.partitions), view.replicas).map(({ name }) =>
+      this.cluster.machine(name)
+    )
+  }
+
+  expiresIn(ms: number): void {
+    this.cluster.clock.after(ms, () => this.#late.happened('expiry'))
+  }
+
+  /** @returns the ring of each datacenter; undefined unless all hosts are up and have the same members */
+  #stableRings(): readonly RingNews[] | undefined {
+    const byDatacenter = new Map<string, RingNews>()
+    const { present } = this.cluster
+    for (const { name, dc } of present) {
+      const news = this.#rings.get(name)
+      if (news === undefined || !isStable(news.view) || hostsOfAll(news.view).length !== present.length) return undefined
+      if ((byDatacenter.get(dc) ?? news).view.epoch !== news.view.epoch) return undefined
+      byDatacenter.set(dc, news)
+    }
+    return [...byDatacenter.values()]
+  }
+
+  #wrote(write: StoreWrite): void {
+    const { machine, key, before, record } = write
+    if (record === before) return
+    this.say?.(`  disk ${machine.name} ${keyText(key)} ${recordText(record)}`)
+    this.#late.happened(record === undefined ? 'purge' : 'write')
+    this.#subject.wrote(write)
+  }
+
+  #saw(seen: SeenMessage): void {
+    const { from, message } = seen
+    if (message.kind === 'ring' && from?.endsWith('.ring-keeper') === true) {
+      const news = message as RingNews
+      if (this.#rings.get(hostOf(from))?.view.revision !== news.view.revision) this.#late.happened('ring')
+      this.#rings.set(hostOf(from), news)
+    } else if (message.kind === 'raise-floor') this.#late.happened('floor')
+    else if (message.kind === 'records-pushed') this.#late.happened('repair')
+    const line = this.say && messageLine(seen)
+    if (line !== undefined) this.say!(line)
+    this.#subject.saw(seen)
+  }
+
+  /** Starts the hosts, and gives the bucket its properties. */
+  #form(): boolean {
+    const { cluster, bucket } = this
+    for (const { name } of cluster.machines) cluster.start(name)
+    const isKnown = (): boolean => cluster.machines.every(({ name }) => this.#rings.get(name)?.table[bucket] !== undefined)
+    const { properties } = this.#subject
+    if (cluster.simulation.runUntil(() => this.#stableRings() !== undefined, formMsMax, 50)) {
+      this.#injector.order('h1', { kind: 'set-bucket', bucket, properties, replyTo: refTo(nobody.address) })
+      if (cluster.simulation.runUntil(isKnown, formMsMax, 50)) return true
+    }
+    this.report('I16', undefined, `the cluster has not formed within ${formMsMax / 1000} s`)
+    return false
+  }
+
+  #load(): void {
+    const { cluster, scenario } = this
+    const { simulation, clock } = cluster
+    Object.assign(this.#periods, scenario.periods)
+    // The timers of the calm periods run out, and the data threads learn of the bucket.
+    const fromMs = clock.now() + calmPeriods.floors.roundMs
+    simulation.run(fromMs)
+    this.#late.begin(name => cluster.machines.some(machine => machine.name === name))
+    this.#injector.schedule(scenario.faults.map(fault => ({ ...fault, atMs: fromMs + fault.atMs })))
+    const { pauseMs, requestMs, rivalShare, loadMs } = scenario
+    for (let number = 1; number <= scenario.clients; number++) {
+      const name = `c${number}`
+      const [hosts, nextCall] = [() => this.#hostsFor(number), () => this.#nextCall(name, clock.now() - fromMs)]
+      const args: DenseClientArguments = { pauseMs, requestMs, rivalShare, hosts, nextCall }
+      simulation.host(name).thread('client', { tree: treeOf(denseClient, args) })
+    }
+    const dice = cluster.random.fork('busy stores')
+    while (clock.now() < fromMs + loadMs) {
+      for (const { disk } of cluster.machines) disk.isBusy = dice.next() < scenario.busyShare
+      simulation.run(clock.now() + busyMs)
+    }
+    for (const { disk } of cluster.machines) disk.isBusy = false
+    this.#late.end()
+    this.#injector.heal()
+    simulation.run(clock.now() + requestMs + replyMsMax)
+    Object.assign(this.#periods, calmPeriods)
+  }
+
+  /** Clients are spread over the datacenters, unless one of them decides all keys. */
+  #hostsFor(client: number): readonly string[] {
+    const dc = `dc${this.scenario.kind === 'consistent' ? 1 : 1 + (client % this.scenario.datacenters)}`
+    return this.cluster.machines.filter(machine => machine.dc === dc && !machine.hasLeft).map(({ name }) => name)
+  }
+
+  #nextCall(client: string, sinceMs: number): DenseCall | undefined {
+    const { keys, keyMs, loadMs } = this.scenario
+    if (sinceMs >= loadMs) return undefined
+    // The keys are left one after the other.
+    const place = this.dice.below(keys)
+    const key = keyOfText(this.bucket, `k${place}-${Math.floor(sinceMs / keyMs + place / keys)}`)
+    this.#keys.add(key)
+    this.#calls++
+    return this.#subject.call(client, key)
+  }
+
+  /** Before any read can repair them, the replicas have to become equal, and to lose what is deleted. */
+  #heal(): boolean {
+    const { cluster } = this
+    const isQuiet = cluster.simulation.runUntil(() => this.#unrest() === undefined, healMsMax, 100)
+    if (!isQuiet) this.report(...this.#unrest()!)
+    return isQuiet
+  }
+
+  #unrest(): Parameters<DenseWorld['report']> | undefined {
+    const { cluster } = this
+    const views = this.#stableRings()?.map(({ view }) => view)
+    if (views === undefined) return ['I16', undefined, 'the hosts do not agree on a ring in which all are up']
+    const [differing] = disagreements(cluster, views, views[0]!.replicas)
+    if (differing !== undefined) return ['I9', differing.key, differing.text]
+    const keeper = cluster.present.find(({ name }) => hintsOnDisk(cluster, name) + owedOnDisk(cluster, name) > 0)
+    if (keeper !== undefined) return ['I13', undefined, `${keeper.name} keeps writes for other hosts`]
+    for (const key of this.#keys) {
+      const record = recordOn(this.ownersOf(key)![0]!, key, views[0]!.partitions)
+      const leftover = record && this.#subject.leftoverIn(decodeSiblings(record))
+      if (leftover !== undefined) return ['I39', key, `${keyText(key)} keeps ${leftover}: ${recordText(record)}`]
+    }
+    return undefined
+  }
+
+  #readAll(): void {
+    const { simulation, clock } = this.cluster
+    const [keys, finals, readMs] = [[...this.#keys], new Map<Key, string[]>(), clock.now()]
+    simulation
+      .host('reader')
+      .thread('client', { tree: treeOf(finalReader, { hosts: this.#hostsFor(0), keys, level: 'all', finals }) })
+    simulation.runUntil(() => finals.size === keys.length, readMsMax)
+    for (const key of keys) {
+      const values = finals.get(key)
+      if (values === undefined) this.report('I5', key, `${keyText(key)} cannot be read after healing`)
+      else this.#subject.check(key, values, readMs)
+    }
+  }
+}

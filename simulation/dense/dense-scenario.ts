@@ -1,0 +1,133 @@
+import type { Periods } from '../../actors/ring/periods.ts'
+import { type Random, SeededRandom } from '../../runtime/random.ts'
+import type { PlannedFault } from '../faults/fault-plan.ts'
+import { drawLateRules, type LateRule } from './late-messages.ts'
+
+/** The kinds of bucket that dense runs try. */
+export const denseKinds = Object.freeze(['consistent'] as const)
+export type DenseKind = (typeof denseKinds)[number]
+
+/** The clusters, each with its share of the runs. Three owners of one partition give the most coincidences for their CPU. */
+const shapes = {
+  three: { share: 12, hosts: 3, datacenters: 1, partitions: [1] },
+  'stand-ins': { share: 1, hosts: 4, datacenters: 1, partitions: [1, 2] },
+  sole: { share: 1, hosts: 1, datacenters: 1, partitions: [1, 2] },
+  join: { share: 1, hosts: 3, datacenters: 1, partitions: [2, 4] },
+  leave: { share: 1, hosts: 4, datacenters: 1, partitions: [2, 4] },
+  datacenters: { share: 1, hosts: 3, datacenters: 2, partitions: [1] }
+} as const
+export type Shape = keyof typeof shapes
+
+/** Names a run. */
+export interface DenseSeed {
+  readonly seed: number
+  readonly kind: DenseKind
+}
+
+/** The kinds take turns. */
+export function* denseSeedsOf(kinds: readonly DenseKind[], from: number, to: number): Generator<DenseSeed> {
+  for (let seed = from; seed <= to; seed++) yield { seed, kind: kinds[seed % kinds.length]! }
+}
+
+/** A short run in which requests, background work and faults all fall on a few keys. Times count from the start of the load. */
+export interface DenseScenario extends DenseSeed {
+  readonly shape: Shape
+  /** In each datacenter. */
+  readonly hosts: number
+  readonly datacenters: number
+  readonly partitions: number
+  readonly periods: Periods
+  readonly delayMaxMs: number
+  readonly isCold: boolean
+  readonly encodes: boolean
+  readonly loadMs: number
+  readonly clients: number
+  /** Mean pause of a client between two calls. */
+  readonly pauseMs: number
+  readonly requestMs: number
+  /** Share of the requests that a host decides although it is not the key's first owner. */
+  readonly rivalShare: number
+  /** Number of keys in use at a time, and how long each is. Whatever a key is left with stays to be checked. */
+  readonly keys: number
+  readonly keyMs: number
+  readonly rules: readonly LateRule[]
+  /** Share of the time in which each store refuses writes at once. */
+  readonly busyShare: number
+  readonly faults: readonly PlannedFault[]
+}
+
+export function oneOf<T>(dice: Random, choices: readonly T[]): T {
+  return choices[dice.below(choices.length)]!
+}
+
+/**
+ * Each seed leaves many ingredients out altogether, since one often hides the faults that another would show.
+ * @see Groce et al., Swarm Testing (ISSTA 2012)
+ */
+export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario {
+  const random = new SeededRandom(seed).fork(`dense/${kind}`)
+  const dice = random.fork('sizes')
+  const shape = oneOf(
+    dice,
+    (Object.keys(shapes) as Shape[]).flatMap(name => Array<Shape>(shapes[name].share).fill(name))
+  )
+  const { hosts, datacenters, partitions } = shapes[shape]
+  const loadMs = 3_000
+  const names = Array.from({ length: hosts * datacenters }, (_, at) => `h${at + 1}`)
+  return {
+    ...{ seed, kind, shape, hosts, datacenters, loadMs },
+    partitions: oneOf(dice, partitions),
+    periods: drawPeriods(random.fork('periods')),
+    delayMaxMs: oneOf(dice, [0.3, 1, 3]),
+    isCold: dice.next() < 0.15,
+    encodes: dice.next() < 0.1,
+    clients: 2 + dice.below(3),
+    pauseMs: oneOf(dice, [5, 15, 15, 50]),
+    requestMs: oneOf(dice, [20, 50, 150, 400]),
+    rivalShare: oneOf(dice, [0.1, 0.5, 1, 1]),
+    keys: oneOf(dice, [1, 1, 2, 4]),
+    keyMs: oneOf(dice, [150, 400, 900]),
+    rules: drawLateRules(random.fork('rules'), kind === 'consistent'),
+    busyShare: oneOf(dice, [0, 0, 0.1, 0.3]),
+    faults: [...drawRingChanges(random.fork('ring'), shape, names), ...drawShortFaults(random.fork('faults'), names, loadMs)]
+  }
+}
+
+function drawPeriods(dice: Random): Periods {
+  const roundMs = oneOf(dice, [10, 20, 40])
+  return {
+    floors: { roundMs, pauseMsMax: roundMs },
+    haste: oneOf(dice, [20, 100, 200, 400]),
+    snapshotMs: oneOf(dice, [1, 10, 30]),
+    settleMs: oneOf(dice, [1, 1, 10]),
+    eraserMs: oneOf(dice, [20, 100, 1_000]),
+    graceMs: oneOf(dice, [1, 50, 500])
+  }
+}
+
+function drawRingChanges(dice: Random, shape: Shape, names: readonly string[]): PlannedFault[] {
+  const times = { atMs: dice.below(1_000), lastsMs: dice.below(2_000) }
+  const othersMs = Array.from({ length: dice.below(3) }, () => dice.below(200))
+  if (shape === 'join' || (shape === 'sole' && dice.next() < 0.6)) return [{ kind: 'join', othersMs, ...times }]
+  return shape === 'leave' ? [{ kind: 'leave', host: oneOf(dice, names), isTakenBack: dice.next() < 0.3, ...times }] : []
+}
+
+/** Share of the runs that have a given kind of short fault. */
+const faultShare = 0.06
+
+function drawShortFaults(dice: Random, names: readonly string[], loadMs: number): PlannedFault[] {
+  const kinds = ['kill', 'power', 'thread', 'pause', 'disk-full', 'disk-failing', 'cut', 'partition', 'duplication'] as const
+  const chosen = kinds.filter(() => dice.next() < faultShare).flatMap(kind => Array<typeof kind>(1 + dice.below(3)).fill(kind))
+  return chosen.flatMap((kind): PlannedFault[] => {
+    const lastsMs = oneOf(dice, [5, 50, 300, 800])
+    const times = { atMs: dice.below(loadMs - lastsMs), lastsMs }
+    const host = oneOf(dice, names)
+    const others = names.filter(name => name !== host)
+    if (kind === 'thread') return [{ kind, host, thread: oneOf(dice, ['system', 'data-0']), ...times }]
+    if (kind !== 'cut' && kind !== 'partition' && kind !== 'duplication') return [{ kind, host, ...times }]
+    if (others.length === 0) return []
+    if (kind === 'partition') return [{ kind, groups: [[host], others], isOneWay: dice.next() < 0.3, ...times }]
+    const link = { from: host, to: oneOf(dice, others), ...times }
+    return [kind === 'cut' ? { kind, ...link } : { kind, amount: 0.4, ...link }]
+  })
+}

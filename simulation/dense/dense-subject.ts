@@ -1,0 +1,52 @@
+import type { StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { Ref } from '../../bus/bus.ts'
+import type { BucketProperties } from '../../model/bucket-properties.ts'
+import { type Key, partitionOf, positionOf } from '../../model/key.ts'
+import type { Siblings } from '../../model/versions/siblings.ts'
+import type { Random } from '../../runtime/random.ts'
+import type { SeenMessage } from '../cluster/watched-system.ts'
+import type { Machine, SimulatedCluster, StoreWrite } from '../cluster/simulated-cluster.ts'
+import type { DenseScenario } from './dense-scenario.ts'
+
+/** What a dense run provides to its subject. */
+export interface DenseWorld {
+  readonly scenario: DenseScenario
+  readonly cluster: SimulatedCluster
+  readonly bucket: string
+  /** For the subject's own draws. */
+  readonly dice: Random
+  /** The key's owners in all datacenters; undefined while the ring changes, or hosts disagree on it. */
+  ownersOf(key: Key): readonly Machine[] | undefined
+  /** Notes that a value is due to expire after this time, so that held messages can wait for it. */
+  expiresIn(ms: number): void
+  report(invariant: string, key: Key | undefined, text: string): void
+  /** Adds a line to the trace; undefined if there is none. */
+  readonly say: ((line: string) => void) | undefined
+}
+
+/** One call of a client. It is not retried. */
+export interface DenseCall {
+  request(replyTo: Ref<StoreReply>): StoreRequest
+  /** @param reply undefined if none has come in time */
+  ended(reply: StoreReply | undefined): void
+}
+
+/** What a dense run tries on one kind of bucket, and what it checks there. */
+export interface DenseSubject {
+  readonly properties: Partial<BucketProperties>
+  /** Draws a client's next call. */
+  call(client: string, key: Key): DenseCall
+  /** Sees each change of a record of the bucket, on any host. */
+  wrote(write: StoreWrite): void
+  /** Sees each message as it is sent. */
+  saw(seen: SeenMessage): void
+  /** Names what background work still has to remove from a record, after the load; undefined if it may stay as it is. */
+  leftoverIn(siblings: Siblings): string | undefined
+  /** Checks a key in the end, when its owners are equal. @param values what a read of it has just returned */
+  check(key: Key, values: readonly string[], readMs: number): void
+}
+
+/** What a machine's disk holds of a key. */
+export function recordOn({ disk }: Machine, key: Key, partitions: number): Uint8Array | undefined {
+  return disk.pairs(partitionOf(positionOf(key), partitions))?.get(key)
+}

@@ -1,0 +1,140 @@
+import type { VoteMessage } from '../../actors/vnode/writes/vote-protocol.ts'
+import { hostOf, type Ref } from '../../bus/bus.ts'
+import { type Ballot, ballotOf, compareBallots, isIntent, noBallot } from '../../model/consistent/ballot.ts'
+import { covers } from '../../model/causal-context.ts'
+import { type Key, keyText } from '../../model/key.ts'
+import { quorumOf } from '../../model/quorum.ts'
+import type { Sibling } from '../../model/versions/siblings.ts'
+import { decodeSiblings, decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
+import type { StoreWrite } from '../cluster/simulated-cluster.ts'
+import type { SeenMessage } from '../cluster/watched-system.ts'
+import { type DenseWorld, recordOn } from './dense-subject.ts'
+import { recordText } from './dense-trace.ts'
+
+/** A value or a delete that a host has proposed. */
+interface Proposal {
+  readonly ballot: Ballot
+  /** null for a delete. */
+  readonly value: string | null
+  readonly voters: Set<string>
+  isChosen: boolean
+}
+
+/** The name under which violations of the proof are reported. */
+const invariant = 'I56'
+
+/**
+ * Checks the sentences of the proof on disks and votes. They break long before a client can see harm, which needs further
+ * coincidences.
+ * @see docs/decisions/0030-consistent-buckets.md#why-it-is-right
+ */
+export class VoteProof {
+  readonly #world: DenseWorld
+  /** The requests for votes, by the address for their replies. */
+  readonly #asked = new Map<string, { readonly request: VoteMessage; readonly ballot: Ballot }>()
+  /** The highest ballot that an owner has voted for, by owner, ring and key. */
+  readonly #promised = new Map<string, Ballot>()
+  /** In the order of their ballots. */
+  readonly #proposals = new Map<Key, Proposal[]>()
+
+  constructor(world: DenseWorld) {
+    this.#world = world
+  }
+
+  saw({ from, to, message }: SeenMessage): void {
+    if (message.kind === 'vote' || message.kind === 'confirm') this.#noteAsked(message as VoteMessage)
+    const asked = message.kind === 'voted' ? this.#asked.get(idOf(to)) : undefined
+    if (asked === undefined || from === undefined || asked.ballot.round === 0) return
+    this.#checkPromise(hostOf(from), asked.request, asked.ballot)
+    this.#countVote(hostOf(from), asked.request.key, asked.ballot)
+  }
+
+  wrote({ machine, key, before, record }: StoreWrite): void {
+    if (record !== undefined) this.#checkContext(key, record)
+    const owners = before === undefined ? undefined : this.#world.ownersOf(key)
+    if (owners?.includes(machine) !== true) return
+    const [held, after] = [valueIn(before), valueIn(record)]
+    const change = `${machine.name} replaces ${recordText(before)} by ${recordText(record)}`
+    const isPurge = record === undefined && held?.tombstone !== false
+    if (!isPurge && isBelow(after, held)) this.#report(key, `an owner's value never falls, but ${change}`)
+    if (record !== undefined) return
+    // An owner forgets no promise and no delete while another owner holds a value below it.
+    const highest = highestOf(decodeSiblings(before!).versions)
+    for (const owner of owners) {
+      const theirs = valueIn(recordOn(owner, key, this.#world.scenario.partitions))
+      if (owner !== machine && theirs?.tombstone === false && isBelow(theirs, highest))
+        this.#report(key, `${change} while ${owner.name} holds a value of round ${ballotOf(theirs).round}`)
+    }
+  }
+
+  #noteAsked(request: VoteMessage): void {
+    const version = request.kind === 'vote' ? highestOf(decodeSiblings(request.siblings).versions)! : undefined
+    const ballot = request.kind === 'vote' ? ballotOf(version!) : request
+    this.#asked.set(idOf(request.replyTo), { request, ballot })
+    const proposals = this.#proposals.get(request.key) ?? []
+    if (version === undefined || isIntent(version) || proposals.some(each => compareBallots(each.ballot, ballot) === 0)) return
+    const value = version.tombstone ? null : Buffer.from(version.value).toString()
+    proposals.push({ ballot, value, voters: new Set(), isChosen: false })
+    this.#proposals.set(
+      request.key,
+      proposals.sort((a, b) => compareBallots(a.ballot, b.ballot))
+    )
+  }
+
+  /** An owner never votes below a ballot that it has voted for, whatever was repaired or purged since. */
+  #checkPromise(owner: string, { key, ring }: VoteMessage, ballot: Ballot): void {
+    const place = `${owner} ${ring} ${key}`
+    const promised = this.#promised.get(place) ?? noBallot
+    if (compareBallots(ballot, promised) >= 0) this.#promised.set(place, ballot)
+    else this.#report(key, `${owner} votes for round ${ballot.round} after it has voted for round ${promised.round}`)
+  }
+
+  /** Every later value is based on the chosen one. So once a value is replaced, it is never chosen again. */
+  #countVote(voter: string, key: Key, ballot: Ballot): void {
+    const proposals = this.#proposals.get(key) ?? []
+    const proposal = proposals.find(each => compareBallots(each.ballot, ballot) === 0)
+    if (proposal === undefined || proposal.isChosen) return
+    const owners = this.#world.ownersOf(key)?.filter(({ dc }) => dc === this.#world.cluster.machine(voter).dc)
+    if (owners === undefined || proposal.voters.add(voter).size < quorumOf(owners.length)) return
+    proposal.isChosen = true
+    const chosen = proposals.filter(({ isChosen }) => isChosen).map(({ value }) => value)
+    const revived = chosen.find((value, at) => value !== null && value !== chosen[at - 1] && chosen.indexOf(value) < at)
+    if (revived !== undefined) this.#report(key, `the value ${revived} is chosen again after it was replaced`)
+  }
+
+  /** A record's context covers no value with a higher ballot than its own, so a merge keeps the highest. */
+  #checkContext(key: Key, record: Uint8Array): void {
+    const { context, versions } = decodeSiblings(record)
+    const highest = highestOf(versions)
+    const higher = this.#proposals
+      .get(key)
+      ?.find(
+        ({ ballot, voters }) =>
+          voters.size > 0 &&
+          covers(context, ballot.vnode, ballot.counter) &&
+          (highest === undefined || compareBallots(ballot, ballotOf(highest)) > 0)
+      )
+    if (higher !== undefined) this.#report(key, `${recordText(record)} covers a value of round ${higher.ballot.round}`)
+  }
+
+  #report(key: Key, text: string): void {
+    this.#world.report(invariant, key, `${keyText(key)}: ${text}`)
+  }
+}
+
+function idOf({ address, incarnation, correlation }: Ref): string {
+  return `${address} ${incarnation} ${correlation}`
+}
+
+/** This file reads records by itself, so that a fault in the product's reading cannot hide. */
+function highestOf(versions: readonly Sibling[]): Sibling | undefined {
+  return versions.reduce<Sibling | undefined>((highest, each) => (isBelow(highest, each) ? each : highest), undefined)
+}
+
+function valueIn(record: Uint8Array | undefined): Sibling | undefined {
+  return record && highestOf(decodeSiblingsOrEmpty(record).versions.filter(version => !isIntent(version)))
+}
+
+function isBelow(a: Sibling | undefined, b: Sibling | undefined): boolean {
+  return b !== undefined && (a === undefined || compareBallots(ballotOf(a), ballotOf(b)) < 0)
+}
