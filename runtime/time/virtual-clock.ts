@@ -97,6 +97,8 @@ export class VirtualClock implements Clock {
   readonly #own: HostClock
   /** Makes hosts busy: their turns begin only at multiples of this time, so that messages gather. */
   turnMsOf: ((host: string) => number) | undefined = undefined
+  /** Makes the wall clock count whole milliseconds, as a real one does, so that writes can have equal stamps. */
+  hasWholeWallMs = false
 
   /** @param wallStartMs the wall-clock time at `now() = 0`; default 2025-01-01 */
   constructor(wallStartMs = 1_735_689_600_000) {
@@ -116,7 +118,7 @@ export class VirtualClock implements Clock {
   }
 
   wallMs(): number {
-    return this.#wallStartMs + this.#now
+    return this.#wallStartMs + (this.hasWholeWallMs ? Math.floor(this.#now) : this.#now)
   }
 
   after(delayMs: number, run: () => void): Cancellable {

@@ -4,8 +4,10 @@ import type { RingNews } from '../../actors/ring/ring-news.ts'
 import { hostsOfAll } from '../../actors/ring/ring-view.ts'
 import { hostOf, refTo } from '../../bus/bus.ts'
 import { BrokenInvariant } from '../../model/assertion.ts'
-import { bucketOf, type Key, keyOfText, keyText, partitionOf, positionOf } from '../../model/key.ts'
+import { bucketDefaults } from '../../model/bucket-properties.ts'
+import { bucketOf, type Key, keyOfText, keyText, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
 import { type BranchCounts, countBranches } from '../../model/rare-branches.ts'
+import { hintsEnd, hintsStart, keyOfHint } from '../../model/repair/hint.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { finalReader } from '../checks/final-reader.ts'
 import { hintsOnDisk } from '../checks/hint-check.ts'
@@ -18,10 +20,13 @@ import type { SeenMessage } from '../cluster/watched-system.ts'
 import { FaultInjector, nobody } from '../faults/fault-injector.ts'
 import { NeverRests } from '../simulation.ts'
 import { denseClient, type DenseClientArguments, replyMsMax } from './dense-client.ts'
+import { DenseFeed } from './dense-feed.ts'
 import { type DenseKind, type DenseScenario, type DenseSeed, drawDenseScenario } from './dense-scenario.ts'
-import { type DenseCall, type DenseSubject, type DenseWorld, recordOn } from './dense-subject.ts'
+import { commitMs, type DenseCall, type DenseSubject, type DenseWorld, recordOn } from './dense-subject.ts'
 import { messageLine, recordText } from './dense-trace.ts'
 import { LateMessages } from './late-messages.ts'
+import { MergeableKeys } from './mergeable-keys.ts'
+import { PlainKeys } from './plain-keys.ts'
 import { VotedKeys } from './voted-keys.ts'
 
 export interface DenseOutcome extends DenseSeed {
@@ -34,7 +39,10 @@ export interface DenseOutcome extends DenseSeed {
 }
 
 const subjects: Readonly<Record<DenseKind, (world: DenseWorld) => DenseSubject>> = {
-  consistent: world => new VotedKeys(world)
+  consistent: world => new VotedKeys(world),
+  plain: world => new PlainKeys(world, 'siblings'),
+  'last-write-wins': world => new PlainKeys(world, 'last-write-wins'),
+  mergeable: world => new MergeableKeys(world)
 }
 
 /** One run, on a thread of the job pool. */
@@ -75,6 +83,10 @@ class DenseRun implements DenseWorld {
   readonly #rings = new Map<string, RingNews>()
   readonly #keys = new Set<Key>()
   readonly #violations: Violation[] = []
+  /** The keys whose changes an old disk has undone, by its machine. */
+  readonly #rolledBack = new Map<Machine, Set<Key>>()
+  #feed: DenseFeed | undefined
+  #loadFromMs = Number.POSITIVE_INFINITY
   #calls = 0
 
   constructor(scenario: DenseScenario, onLine: ((line: string) => void) | undefined) {
@@ -85,8 +97,9 @@ class DenseRun implements DenseWorld {
       ...{ seed, hosts, datacenters, partitions, isCold, threads: 1, placement: 'teams', encode: encodes },
       weather: { delayMinMs: 0.1, delayMaxMs },
       periods: this.#periods,
-      onWrite: write => (bucketOf(write.key) === this.bucket ? this.#wrote(write) : undefined)
+      onWrite: write => (write.record === write.before ? undefined : this.#wrote(write))
     })
+    this.cluster.clock.hasWholeWallMs = scenario.kind !== 'consistent'
     this.dice = this.cluster.random.fork('subject')
     this.#injector = new FaultInjector(this.cluster, text => this.say?.(`==== ${text}`))
     this.#late = new LateMessages(this.cluster.simulation, scenario.rules, this.say)
@@ -120,9 +133,18 @@ class DenseRun implements DenseWorld {
     const views = this.#stableRings()
     if (views === undefined) return undefined
     const { view } = views[0]!
-    return ownersOfAll(view, partitionOf(positionOf(key), view.partitions), view.replicas).map(({ name }) =>
+    return ownersOfAll(view, partitionOf(positionOf(key), view.partitions), this.scenario.n).map(({ name }) =>
       this.cluster.machine(name)
     )
+  }
+
+  /** Clients are spread over the datacenters, unless one of them decides all keys. */
+  datacenterOf(client: string): string {
+    return `dc${this.scenario.kind === 'consistent' ? 1 : 1 + (Number(client.slice(1)) % this.scenario.datacenters)}`
+  }
+
+  isRolledBack(key: Key, machine?: Machine): boolean {
+    return [...this.#rolledBack].some(([each, keys]) => (machine ?? each) === each && keys.has(key))
   }
 
   expiresIn(ms: number): void {
@@ -136,6 +158,7 @@ class DenseRun implements DenseWorld {
     for (const { name, dc } of present) {
       const news = this.#rings.get(name)
       if (news === undefined || !isStable(news.view) || hostsOfAll(news.view).length !== present.length) return undefined
+      if (news.table[this.bucket]?.resize !== undefined) return undefined
       if ((byDatacenter.get(dc) ?? news).view.epoch !== news.view.epoch) return undefined
       byDatacenter.set(dc, news)
     }
@@ -143,11 +166,26 @@ class DenseRun implements DenseWorld {
   }
 
   #wrote(write: StoreWrite): void {
-    const { machine, key, before, record } = write
-    if (record === before) return
-    this.say?.(`  disk ${machine.name} ${keyText(key)} ${recordText(record)}`)
+    const { machine, record } = write
+    const isHint = write.key > hintsStart && write.key < hintsEnd
+    const key = isHint ? keyOfHint(write.key) : write.key
+    if (bucketOf(key) === this.bucket) {
+      this.say?.(`  ${isHint ? 'hint' : 'disk'} ${machine.name} ${keyText(key)} ${recordText(record)}`)
+      if (this.#willBeUndone(machine)) this.#rolledBack.set(machine, (this.#rolledBack.get(machine) ?? new Set<Key>()).add(key))
+    }
+    if (write.key <= systemKeysEnd) return this.#subject.noted?.(write)
+    if (bucketOf(key) !== this.bucket) return
     this.#late.happened(record === undefined ? 'purge' : 'write')
     this.#subject.wrote(write)
+  }
+
+  /** Whether the machine's disk will go back to a time before a write that its store takes now. */
+  #willBeUndone({ name }: Machine): boolean {
+    const sinceMs = this.cluster.clock.now() - this.#loadFromMs
+    return this.scenario.faults.some(
+      fault =>
+        fault.kind === 'restore' && fault.host === name && sinceMs > fault.atMs - fault.ageMs - commitMs && sinceMs <= fault.atMs
+    )
   }
 
   #saw(seen: SeenMessage): void {
@@ -167,8 +205,11 @@ class DenseRun implements DenseWorld {
   #form(): boolean {
     const { cluster, bucket } = this
     for (const { name } of cluster.machines) cluster.start(name)
-    const isKnown = (): boolean => cluster.machines.every(({ name }) => this.#rings.get(name)?.table[bucket] !== undefined)
-    const { properties } = this.#subject
+    const isKnown = (): boolean =>
+      cluster.machines.every(({ name }) => this.#rings.get(name)?.table[bucket] !== undefined) &&
+      this.#stableRings() !== undefined
+    const { n } = this.scenario
+    const properties = { ...this.#subject.properties, ...(n !== bucketDefaults.n && { n }) }
     if (cluster.simulation.runUntil(() => this.#stableRings() !== undefined, formMsMax, 50)) {
       this.#injector.order('h1', { kind: 'set-bucket', bucket, properties, replyTo: refTo(nobody.address) })
       if (cluster.simulation.runUntil(isKnown, formMsMax, 50)) return true
@@ -183,16 +224,19 @@ class DenseRun implements DenseWorld {
     Object.assign(this.#periods, scenario.periods)
     // The timers of the calm periods run out, and the data threads learn of the bucket.
     const fromMs = clock.now() + calmPeriods.floors.roundMs
+    if (scenario.isFollowed) this.#feed = new DenseFeed(this, () => this.#hostsFor('c0'))
     simulation.run(fromMs)
+    this.#loadFromMs = fromMs
     this.#late.begin(name => cluster.machines.some(machine => machine.name === name))
     this.#injector.schedule(scenario.faults.map(fault => ({ ...fault, atMs: fromMs + fault.atMs })))
     const { pauseMs, requestMs, rivalShare, loadMs } = scenario
     for (let number = 1; number <= scenario.clients; number++) {
       const name = `c${number}`
-      const [hosts, nextCall] = [() => this.#hostsFor(number), () => this.#nextCall(name, clock.now() - fromMs)]
+      const [hosts, nextCall] = [() => this.#hostsFor(name), () => this.#nextCall(name, clock.now() - fromMs)]
       const args: DenseClientArguments = { pauseMs, requestMs, rivalShare, hosts, nextCall }
       simulation.host(name).thread('client', { tree: treeOf(denseClient, args) })
     }
+    this.#subject.begin?.()
     const dice = cluster.random.fork('busy stores')
     while (clock.now() < fromMs + loadMs) {
       for (const { disk } of cluster.machines) disk.isBusy = dice.next() < scenario.busyShare
@@ -205,9 +249,8 @@ class DenseRun implements DenseWorld {
     Object.assign(this.#periods, calmPeriods)
   }
 
-  /** Clients are spread over the datacenters, unless one of them decides all keys. */
-  #hostsFor(client: number): readonly string[] {
-    const dc = `dc${this.scenario.kind === 'consistent' ? 1 : 1 + (client % this.scenario.datacenters)}`
+  #hostsFor(client: string): readonly string[] {
+    const dc = this.datacenterOf(client)
     return this.cluster.machines.filter(machine => machine.dc === dc && !machine.hasLeft).map(({ name }) => name)
   }
 
@@ -234,6 +277,7 @@ class DenseRun implements DenseWorld {
     const { cluster } = this
     const views = this.#stableRings()?.map(({ view }) => view)
     if (views === undefined) return ['I16', undefined, 'the hosts do not agree on a ring in which all are up']
+    if (this.#subject.isBusy === true) return ['I34', undefined, 'a clear does not end']
     const [differing] = disagreements(cluster, views, views[0]!.replicas)
     if (differing !== undefined) return ['I9', differing.key, differing.text]
     const keeper = cluster.present.find(({ name }) => hintsOnDisk(cluster, name) + owedOnDisk(cluster, name) > 0)
@@ -251,12 +295,13 @@ class DenseRun implements DenseWorld {
     const [keys, finals, readMs] = [[...this.#keys], new Map<Key, string[]>(), clock.now()]
     simulation
       .host('reader')
-      .thread('client', { tree: treeOf(finalReader, { hosts: this.#hostsFor(0), keys, level: 'all', finals }) })
+      .thread('client', { tree: treeOf(finalReader, { hosts: this.#hostsFor('c0'), keys, level: 'all', finals }) })
     simulation.runUntil(() => finals.size === keys.length, readMsMax)
     for (const key of keys) {
       const values = finals.get(key)
       if (values === undefined) this.report('I5', key, `${keyText(key)} cannot be read after healing`)
       else this.#subject.check(key, values, readMs)
     }
+    this.#feed?.check(finals)
   }
 }

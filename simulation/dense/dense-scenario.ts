@@ -4,7 +4,7 @@ import type { PlannedFault } from '../faults/fault-plan.ts'
 import { drawLateRules, type LateRule } from './late-messages.ts'
 
 /** The kinds of bucket that dense runs try. */
-export const denseKinds = Object.freeze(['consistent'] as const)
+export const denseKinds = Object.freeze(['consistent', 'plain', 'last-write-wins', 'mergeable'] as const)
 export type DenseKind = (typeof denseKinds)[number]
 
 /** The clusters, each with its share of the runs. Three owners of one partition give the most coincidences for their CPU. */
@@ -17,6 +17,9 @@ const shapes = {
   datacenters: { share: 1, hosts: 3, datacenters: 2, partitions: [1] }
 } as const
 export type Shape = keyof typeof shapes
+
+/** The shares for buckets without votes, whose writes may go through hints. */
+const unvotedShares: Readonly<Record<Shape, number>> = { three: 9, 'stand-ins': 5, sole: 1, join: 2, leave: 1, datacenters: 1 }
 
 /** Names a run. */
 export interface DenseSeed {
@@ -36,6 +39,10 @@ export interface DenseScenario extends DenseSeed {
   readonly hosts: number
   readonly datacenters: number
   readonly partitions: number
+  /** Of the bucket. Below the number of hosts, the others stand in. */
+  readonly n: number
+  /** Whether a consumer follows the bucket's feed. */
+  readonly isFollowed: boolean
   readonly periods: Periods
   readonly delayMaxMs: number
   readonly isCold: boolean
@@ -67,29 +74,37 @@ export function oneOf<T>(dice: Random, choices: readonly T[]): T {
 export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario {
   const random = new SeededRandom(seed).fork(`dense/${kind}`)
   const dice = random.fork('sizes')
+  const isVoted = kind === 'consistent'
   const shape = oneOf(
     dice,
-    (Object.keys(shapes) as Shape[]).flatMap(name => Array<Shape>(shapes[name].share).fill(name))
+    (Object.keys(shapes) as Shape[]).flatMap(name => Array<Shape>(isVoted ? shapes[name].share : unvotedShares[name]).fill(name))
   )
   const { hosts, datacenters, partitions } = shapes[shape]
-  const loadMs = 3_000
+  const loadMs = isVoted ? 3_000 : 2_000
   const names = Array.from({ length: hosts * datacenters }, (_, at) => `h${at + 1}`)
+  const n = isVoted ? 3 : oneOf(random.fork('n'), hosts === 3 ? [3, 3, 3, 3, 2, 2, 1] : [3, 3, 3, 3, 2])
+  const hasStandIns = !isVoted && hosts > n
   return {
-    ...{ seed, kind, shape, hosts, datacenters, loadMs },
+    ...{ seed, kind, shape, hosts, datacenters, n, loadMs },
+    isFollowed: random.fork('feed').next() < (shape === 'join' || shape === 'leave' ? 0.5 : 0.15),
     partitions: oneOf(dice, partitions),
     periods: drawPeriods(random.fork('periods')),
     delayMaxMs: oneOf(dice, [0.3, 1, 3]),
     isCold: dice.next() < 0.15,
     encodes: dice.next() < 0.1,
     clients: 2 + dice.below(3),
-    pauseMs: oneOf(dice, [5, 15, 15, 50]),
-    requestMs: oneOf(dice, [20, 50, 150, 400]),
-    rivalShare: oneOf(dice, [0.1, 0.5, 1, 1]),
+    pauseMs: oneOf(dice, isVoted ? [5, 15, 15, 50] : [10, 20, 20, 50]),
+    requestMs: oneOf(dice, hasStandIns ? [50, 150, 400] : [20, 50, 150, 400]),
+    rivalShare: oneOf(dice, isVoted ? [0.1, 0.5, 1, 1] : [0, 0.1, 0.3]),
     keys: oneOf(dice, [1, 1, 2, 4]),
     keyMs: oneOf(dice, [150, 400, 900]),
-    rules: drawLateRules(random.fork('rules'), kind === 'consistent'),
+    rules: [...drawLateRules(random.fork('rules'), isVoted), ...(hasStandIns ? drawHintRules(random.fork('hints')) : [])],
     busyShare: oneOf(dice, [0, 0, 0.1, 0.3]),
-    faults: [...drawRingChanges(random.fork('ring'), shape, names), ...drawShortFaults(random.fork('faults'), names, loadMs)]
+    faults: [
+      ...drawRingChanges(random.fork('ring'), shape, names),
+      ...drawShortFaults(random.fork('faults'), names, loadMs, hasStandIns ? 2 * faultShare : faultShare),
+      ...(isVoted || hosts === 1 ? [] : drawWrongHosts(random.fork('wrong hosts'), names, loadMs, n))
+    ]
   }
 }
 
@@ -105,6 +120,35 @@ function drawPeriods(dice: Random): Periods {
   }
 }
 
+/** Owners that do not answer get stand-ins. If they do so often, hints never run out, and no floor is proved. */
+function drawHintRules(dice: Random): LateRule[] {
+  const rule = {
+    strikes: oneOf(dice, ['message', 'request', 'link'] as const),
+    heldMsMax: oneOf(dice, [150, 400]),
+    awaits: oneOf(dice, [undefined, 'purge', 'floor'] as const)
+  }
+  return [
+    { kinds: ['replicate', 'replicate-list'], share: oneOf(dice, [0.03, 0.1, 0.25]), lostShare: oneOf(dice, [0, 1]), ...rule },
+    { kinds: ['hint'], share: oneOf(dice, [0, 0.3]), lostShare: 0, ...rule }
+  ]
+}
+
+/** A host with a wrong clock, or with an old copy of its disk. The copy is too recent for the other hosts to notice. */
+function drawWrongHosts(dice: Random, names: readonly string[], loadMs: number, n: number): PlannedFault[] {
+  const faults: PlannedFault[] = []
+  if (dice.next() < 0.2) {
+    const atMs = dice.below(loadMs / 2)
+    const offsetMs = oneOf(dice, [-2_000, -100, -10, 10, 100, 2_000])
+    faults.push({ kind: 'skew', host: oneOf(dice, names), offsetMs, atMs, lastsMs: dice.below(loadMs - atMs) })
+  }
+  if (dice.next() < 0.15 && n > 1) {
+    const ageMs = oneOf(dice, [50, 200, 800])
+    const times = { atMs: ageMs + dice.below(loadMs / 2), lastsMs: oneOf(dice, [5, 50]) }
+    faults.push({ kind: 'restore', host: oneOf(dice, names), ageMs, ...times })
+  }
+  return faults
+}
+
 function drawRingChanges(dice: Random, shape: Shape, names: readonly string[]): PlannedFault[] {
   const times = { atMs: dice.below(1_000), lastsMs: dice.below(2_000) }
   const othersMs = Array.from({ length: dice.below(3) }, () => dice.below(200))
@@ -115,9 +159,9 @@ function drawRingChanges(dice: Random, shape: Shape, names: readonly string[]): 
 /** Share of the runs that have a given kind of short fault. */
 const faultShare = 0.06
 
-function drawShortFaults(dice: Random, names: readonly string[], loadMs: number): PlannedFault[] {
+function drawShortFaults(dice: Random, names: readonly string[], loadMs: number, share: number): PlannedFault[] {
   const kinds = ['kill', 'power', 'thread', 'pause', 'disk-full', 'disk-failing', 'cut', 'partition', 'duplication'] as const
-  const chosen = kinds.filter(() => dice.next() < faultShare).flatMap(kind => Array<typeof kind>(1 + dice.below(3)).fill(kind))
+  const chosen = kinds.filter(() => dice.next() < share).flatMap(kind => Array<typeof kind>(1 + dice.below(3)).fill(kind))
   return chosen.flatMap((kind): PlannedFault[] => {
     const lastsMs = oneOf(dice, [5, 50, 300, 800])
     const times = { atMs: dice.below(loadMs - lastsMs), lastsMs }

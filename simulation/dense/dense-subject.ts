@@ -17,6 +17,9 @@ export interface DenseWorld {
   readonly dice: Random
   /** The key's owners in all datacenters; undefined while the ring changes, or hosts disagree on it. */
   ownersOf(key: Key): readonly Machine[] | undefined
+  datacenterOf(client: string): string
+  /** Whether an old disk has undone a change of the key, or of a hint for it. @param machine default: any */
+  isRolledBack(key: Key, machine?: Machine): boolean
   /** Notes that a value is due to expire after this time, so that held messages can wait for it. */
   expiresIn(ms: number): void
   report(invariant: string, key: Key | undefined, text: string): void
@@ -34,16 +37,32 @@ export interface DenseCall {
 /** What a dense run tries on one kind of bucket, and what it checks there. */
 export interface DenseSubject {
   readonly properties: Partial<BucketProperties>
+  /** Starts what runs beside the clients, when their load begins. */
+  begin?(): void
+  /** Whether that is still at work. */
+  readonly isBusy?: boolean
   /** Draws a client's next call. */
   call(client: string, key: Key): DenseCall
   /** Sees each change of a record of the bucket, on any host. */
   wrote(write: StoreWrite): void
+  /** Sees each change of what a vnode keeps for itself, such as floors and hints. */
+  noted?(write: StoreWrite): void
   /** Sees each message as it is sent. */
   saw(seen: SeenMessage): void
   /** Names what background work still has to remove from a record, after the load; undefined if it may stay as it is. */
   leftoverIn(siblings: Siblings): string | undefined
   /** Checks a key in the end, when its owners are equal. @param values what a read of it has just returned */
   check(key: Key, values: readonly string[], readMs: number): void
+}
+
+/** A change has reached the disk after this time. */
+export const commitMs = 2
+/** A time to live that is longer than any run. */
+export const lastingMs = 3_600_000
+
+/** If an id has lost a write, its tombstones stay for minutes. */
+export function mayKeepTombstones({ scenario }: DenseWorld): boolean {
+  return scenario.faults.some(({ kind }) => kind === 'disk-full' || kind === 'disk-failing')
 }
 
 /** What a machine's disk holds of a key. */

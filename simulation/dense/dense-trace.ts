@@ -1,6 +1,7 @@
 import type { Message } from '../../bus/bus.ts'
 import { ballotOf, hasBallot, isIntent } from '../../model/consistent/ballot.ts'
 import { type Key, keyText } from '../../model/key.ts'
+import { kindOf } from '../../model/mergeable/entry.ts'
 import type { Sibling } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { VersionVector } from '../../model/versions/version-vector.ts'
@@ -43,15 +44,24 @@ export function messageLine({ from, to, message }: SeenMessage): string | undefi
   return parts.filter(part => part !== undefined).join(' ')
 }
 
-/** Rounds, dots and values on one line: `{r3/1001.1:17=c1:4, r5/1002.1:5=intent | seen 0.1:5 1001.1:17 (1002.1:5)}`. */
+/** Rounds, dots, values and the last digits of times on one line: `{r3/1001.1:17=c1:4, r5/1002.1:5=intent | seen 0.1:5 1001.1:17 (1002.1:5)}`. */
 export function recordText(record: Uint8Array | undefined): string {
   if (record === undefined || record.length === 0) return '{}'
   const { versions, context } = decodeSiblings(record)
   return `{${versions.map(versionText).join(', ')} | seen ${contextText(context)}}`
 }
 
-function versionText(version: Sibling): string {
+export function versionText(version: Sibling): string {
   const round = hasBallot(version) ? `r${ballotOf(version).round}/` : ''
-  const value = isIntent(version) ? 'intent' : version.tombstone ? 'deleted' : Buffer.from(version.value).toString()
-  return `${round}${contextText({ vector: [version.vnode, version.counter], cloud: [] })}=${value}`
+  const value = isIntent(version) ? 'intent' : version.tombstone ? 'deleted' : valueText(version)
+  const times = hasBallot(version)
+    ? ''
+    : `@${version.modifiedMs % 1e5}${version.expiresMs === 0 ? '' : `..${version.expiresMs % 1e7}`}`
+  return `${round}${contextText({ vector: [version.vnode, version.counter], cloud: [] })}=${value}${times}`
+}
+
+/** A log of operations is not text, and too long. */
+function valueText(version: Sibling): string {
+  const kind = kindOf(version)
+  return kind === 'log' ? kind : `${kind ?? ''}${Buffer.from(version.value).toString()}`
 }

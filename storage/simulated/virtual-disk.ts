@@ -122,6 +122,11 @@ export class VirtualDisk {
     return this.#visible.get(partition)
   }
 
+  /** The partition's pairs that would survive a power failure. */
+  flushedPairs(partition: number): ReadonlyMap<Key, Uint8Array> | undefined {
+    return this.#flushed.get(partition)
+  }
+
   /** The keys of `pairs`, ascending. */
   sortedKeys(partition: number): readonly Key[] {
     const pairs = this.pairs(partition)

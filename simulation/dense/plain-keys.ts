@@ -1,0 +1,112 @@
+import type { BucketProperties } from '../../model/bucket-properties.ts'
+import type { CausalContext } from '../../model/causal-context.ts'
+import { type Key, keyText } from '../../model/key.ts'
+import { contextForClient, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
+import { decodeSiblingsOrEmpty, digestOf } from '../../model/versions/siblings-codec.ts'
+import { hexOf } from '../../model/hex-word.ts'
+import type { Write } from './call-history.ts'
+import { oneOf } from './dense-scenario.ts'
+import type { DenseCall, DenseWorld } from './dense-subject.ts'
+import { UnvotedKeys, type WriteFields } from './unvoted-keys.ts'
+
+const callNames = ['get', 'put', 'update', 'set', 'create', 'swap', 'touch', 'delete', 'delete-seen', 'delete-if'] as const
+type CallName = (typeof callNames)[number]
+
+/** What a client has last read or written under a key. */
+interface Known {
+  readonly context: CausalContext
+  /** The values that the context covers, expired ones too. */
+  readonly seen: readonly number[]
+  /** Set after a read that has shown values. */
+  readonly read?: { readonly etag: string; readonly shown: readonly number[] } | undefined
+}
+
+/** Rivals on keys with plain values, which stay as siblings or of which the last wins. */
+export class PlainKeys extends UnvotedKeys {
+  readonly properties: Partial<BucketProperties>
+  readonly #lastWins: boolean
+  readonly #mix: readonly CallName[]
+  /** By client and key. */
+  readonly #known = new Map<string, Known>()
+
+  constructor(world: DenseWorld, resolver: BucketProperties['resolver']) {
+    super(world)
+    const { dice } = world
+    this.properties = { resolver }
+    this.#lastWins = resolver === 'last-write-wins'
+    const adding = oneOf(dice, ['put', 'update', 'set'] as const)
+    this.#mix = ['get', ...this.drawMix(callNames, adding, oneOf(dice, ['delete', 'delete-seen'] as const))]
+  }
+
+  call(client: string, key: Key): DenseCall {
+    const name = oneOf(this.world.dice, this.#mix)
+    const known = this.#known.get(`${client} ${key}`)
+    const isConditional = name === 'swap' || name === 'delete-if'
+    const needsContext = isConditional || name === 'update' || name === 'delete-seen'
+    if (name === 'get' || (needsContext && known === undefined) || (isConditional && known?.read === undefined))
+      return this.get(client, key, (record, shown) => this.#noteRead(client, key, record, shown))
+    return this.#write(client, key, name, needsContext ? known : undefined, isConditional ? known!.read : undefined)
+  }
+
+  #write(client: string, key: Key, name: CallName, known: Known | undefined, condition: Known['read']): DenseCall {
+    const kind = name === 'touch' ? name : name.startsWith('delete') ? 'delete' : 'put'
+    const replacesAll = name === 'set' || name === 'delete' || (this.#lastWins && kind !== 'touch')
+    const ttlMs = kind === 'delete' ? 0 : this.drawTtlMs(kind === 'touch')
+    const write = this.history.begin(client, key, { kind, seen: known?.seen ?? [], replacesAll, ttlMs })
+    const { id } = write.event
+    const fields: WriteFields = {
+      ...(kind === 'delete' ? { isDelete: true } : { value: kind === 'put' ? `${id}` : '' }),
+      ...((name === 'set' || name === 'create' || name === 'touch') && { mode: name }),
+      context: known?.context,
+      ifMatch: condition?.etag ?? ''
+    }
+    const read = this.history.beginRead(client)
+    return this.attempt(client, write, fields, reply => {
+      // A condition that has held, and a touch that has found nothing, show as much as a read.
+      const foundNothing = reply?.kind === 'written' && (name === 'create' || (name === 'touch' && reply.digest === undefined))
+      if (reply?.kind === 'written' && (foundNothing || condition !== undefined))
+        this.history.endRead(read, key, condition?.shown ?? [], reply.strength === 'strong', write)
+      this.history.end(write, reply)
+      if (reply?.kind === 'written' && kind !== 'touch')
+        this.#known.set(`${client} ${key}`, { context: reply.context, seen: [id] })
+    })
+  }
+
+  #noteRead(client: string, key: Key, record: Uint8Array, shown: readonly number[]): void {
+    const siblings = decodeSiblingsOrEmpty(record)
+    const seen = siblings.versions.filter(({ tombstone }) => !tombstone).map(idOf)
+    const read = shown.length === 0 ? undefined : { etag: hexOf(digestOf(record)), shown }
+    this.#known.set(`${client} ${key}`, { context: contextForClient(siblings), seen, read })
+  }
+
+  protected idsIn(_key: Key, values: readonly string[]): number[] {
+    return values.map(Number)
+  }
+
+  protected replaced(key: Key, version: Sibling, { versions }: Siblings): void {
+    const value = this.history.write(idOf(version))!
+    // A write that is made again, and a touch if the last write wins, replace a value by itself.
+    if (versions.some(other => !other.tombstone && idOf(other) === value.event.id)) return
+    if ((!this.#lastWins || value.event.fate === 'acknowledged') && !this.history.mayBeGone(value))
+      this.world.report('I5', key, `${keyText(key)}: ${value.event.id} is replaced, although no write has seen it`)
+  }
+
+  mayHaveEnded(value: Write, writes: readonly Write[]): boolean {
+    const { history } = this
+    const nowMs = this.world.cluster.clock.now()
+    const mayWin = (write: Write): boolean =>
+      write !== value && write.kind !== 'touch' && write.event.fate !== 'refused' && !history.follows(value, write)
+    if (this.#lastWins && writes.some(mayWin)) return true
+    const touches = writes.filter(({ kind, lastMs }) => kind === 'touch' && lastMs >= value.begunMs)
+    // A read or a create may miss a touch, so the check of the disks looks at renewals.
+    return [value, ...touches].some(write => this.expiryMsOf(write) <= nowMs)
+  }
+
+  mayReturn(): boolean {
+    return false
+  }
+}
+
+function idOf({ value }: Sibling): number {
+  return Number(Buffer.from(value).toString())
+}
