@@ -1,4 +1,4 @@
-import type { Got, Written } from '../actors/coordinator/coordinator-protocol.ts'
+import { expiryMsOf, type Got, type Written } from '../actors/coordinator/coordinator-protocol.ts'
 import { emptyContext, encodeContext } from '../model/causal-context.ts'
 import { stampIn } from '../model/consistent/shown-value.ts'
 import { fault } from '../model/fault.ts'
@@ -33,7 +33,7 @@ const nothing: Reading = Object.freeze({ versions: Object.freeze([]), context: u
 export function readingOf(got: Got, nowMs: number): Reading {
   if (got.siblings.length === 0) return nothing
   const siblings = decodeSiblings(got.siblings)
-  const shown = asWritten(shownVersions(siblings, nowMs))
+  const shown = asWritten(shownVersions(siblings, expiryMsOf(got, nowMs)))
   return {
     versions: shown.length > 1 ? shown.slice().sort(newestFirst) : shown,
     context: encodeContext(contextForClient(siblings)),

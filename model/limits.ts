@@ -195,6 +195,8 @@ export const limits = Object.freeze({
   decidedTogetherMax: 256,
   /** Keys of consistent buckets whose last write one coordinator remembers as unsettled. */
   unsettledKeysMax: 65_536,
+  /** Expired values of consistent buckets on which one coordinator remembers a vote. */
+  votedExpiriesMax: 65_536,
   /** Range of a lock's time to live, and how many held locks one coordinator times. */
   lockSecondsMin: 0.1,
   lockSecondsMax: 86_400,

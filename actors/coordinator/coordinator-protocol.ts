@@ -220,6 +220,14 @@ export interface Got {
   readonly receipt: Receipt | undefined
   /** The replicas that answered had different records, so some of them may not hold the merged result. */
   readonly differed?: boolean | undefined
+  /** Set for a consistent value that has an expiry: the verdict of the host that decided the read. Earlier releases ignore it. */
+  readonly isExpired?: boolean | undefined
+}
+
+/** The time by which a reader hides the expired values of a reply. Its own clock does not overrule the host that has decided. */
+export function expiryMsOf({ isExpired }: Got, nowMs: number): number {
+  if (isExpired === undefined) return nowMs
+  return isExpired ? Number.MAX_SAFE_INTEGER : 0
 }
 
 /** Reply to `put` and `delete`. */

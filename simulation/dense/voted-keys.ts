@@ -1,4 +1,10 @@
-import type { PutRequest, StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
+import {
+  expiryMsOf,
+  type Got,
+  type PutRequest,
+  type StoreReply,
+  type StoreRequest
+} from '../../actors/coordinator/coordinator-protocol.ts'
 import type { Ref } from '../../bus/bus.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import { type Key, keyText } from '../../model/key.ts'
@@ -61,11 +67,11 @@ export class VotedKeys implements DenseSubject {
     const { dice, cluster, say } = this.#world
     const place = `${client} ${key}`
     const [request, attempt] = this.#draw(oneOf(dice, this.#mix), key, this.#known.get(place))
-    const [calledMs, wallMs] = [cluster.clock.now(), cluster.clock.wallMs()]
+    const calledMs = cluster.clock.now()
     return {
       request,
       ended: reply => {
-        const done = reply?.kind === 'got' ? { ...attempt, value: valueAt(reply.siblings, wallMs) } : attempt
+        const done = reply?.kind === 'got' ? { ...attempt, value: valueAt(reply, cluster.clock.wallMs()) } : attempt
         const etag = done.value === null ? undefined : etagIn(reply)
         if (etag !== undefined) this.#known.set(place, { value: done.value!, etag })
         const operation = operationOf(done, reply, calledMs, cluster.clock.now())
@@ -136,9 +142,10 @@ export class VotedKeys implements DenseSubject {
   }
 }
 
-/** If an id has lost a write, its tombstones stay for minutes. */
-function mayKeepTombstones({ scenario }: DenseWorld): boolean {
-  return scenario.faults.some(({ kind }) => kind === 'disk-full' || kind === 'disk-failing')
+/** If an id has lost a write or was replaced, its tombstones stay for minutes. */
+function mayKeepTombstones({ scenario, cluster }: DenseWorld): boolean {
+  const hasFailed = scenario.faults.some(({ kind }) => kind === 'disk-full' || kind === 'disk-failing')
+  return hasFailed || cluster.machines.some(({ epochs }) => epochs > 1)
 }
 
 function etagIn(reply: StoreReply | undefined): string | undefined {
@@ -146,9 +153,9 @@ function etagIn(reply: StoreReply | undefined): string | undefined {
   return reply?.kind === 'written' ? reply.digest?.toString(16) : undefined
 }
 
-/** What a door shows for a get that it has sent at this time. */
-function valueAt(record: Uint8Array, wallMs: number): string | null {
-  const [version] = shownVersions(decodeSiblingsOrEmpty(record), wallMs)
+/** What a door shows for a reply that reaches it at this time. */
+function valueAt(got: Got, wallMs: number): string | null {
+  const [version] = shownVersions(decodeSiblingsOrEmpty(got.siblings), expiryMsOf(got, wallMs))
   return version === undefined ? null : Buffer.from(version.value).toString()
 }
 

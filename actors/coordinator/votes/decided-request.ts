@@ -35,6 +35,8 @@ export interface Effect {
   /** The value or tombstone after the request; undefined if the key was never written. Its dot is not set yet. */
   readonly value: Sibling | undefined
   readonly isChange: boolean
+  /** Whether that value had expired when the request was applied. */
+  readonly isExpired: boolean
   readonly refusal: Fault | undefined
 }
 
@@ -42,50 +44,55 @@ export interface Effect {
 export function effectsOf(requests: readonly DecidedRequest[], before: Sibling | undefined, wallMs: number): readonly Effect[] {
   let value = before
   return requests.map(request => {
-    const effect = effectOf(request, value, wallMs)
-    value = effect.value
-    return effect
+    const step = stepOf(request, value, wallMs)
+    value = step.value
+    return { decided: request, value, isChange: step.isChange, isExpired: hasExpired(value, wallMs), refusal: step.refusal }
   })
 }
 
-function effectOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: number): Effect {
+function hasExpired(value: Sibling | undefined, wallMs: number): boolean {
+  return value !== undefined && !value.tombstone && value.expiresMs !== 0 && value.expiresMs <= wallMs
+}
+
+type Step = Pick<Effect, 'value' | 'isChange' | 'refusal'>
+
+function stepOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: number): Step {
   const { request, jobs } = decided
-  if (request.kind === 'get') return unchanged(decided, before, undefined)
+  if (request.kind === 'get') return unchanged(before, undefined)
   if (decided.erasesByMs !== undefined) return erased(decided, before, decided.erasesByMs, wallMs)
-  const isLive = before !== undefined && !before.tombstone && (before.expiresMs === 0 || before.expiresMs > wallMs)
+  const isLive = before !== undefined && !before.tombstone && !hasExpired(before, wallMs)
   const isFound = isLive && !(jobs !== undefined && findsNoValue(request, before))
   const refusal =
     refusalOf(request, before, isFound, jobs) ??
     (isLive ? undefined : revivalFault(request, shownRecord(before), decided.expiresMs, wallMs))
-  if (refusal !== undefined) return unchanged(decided, before, refusal)
+  if (refusal !== undefined) return unchanged(before, refusal)
   const isDelete = request.kind === 'delete'
   const isTouch = !isDelete && request.mode === 'touch'
   // A clear also deletes an expired value, which a host with a slower clock would still show.
   const isCleared =
     isDelete && request.clears !== undefined && before?.tombstone === false && !hasOutdatedContext(request, before, true, jobs)
-  if ((isDelete || isTouch) && !isFound && !isCleared) return unchanged(decided, before, undefined)
+  if ((isDelete || isTouch) && !isFound && !isCleared) return unchanged(before, undefined)
   const { expiresMs } = !isDelete && isLive && request.ttlSeconds === keepTtl ? before : decided
   const write = jobs === undefined ? asGiven : jobWriteOf(request, isLive ? before : undefined, expiresMs, jobs, wallMs)
-  if (write.kind === 'refused') return unchanged(decided, before, write.why)
-  if (write.kind === 'unchanged') return unchanged(decided, before, undefined)
+  if (write.kind === 'refused') return unchanged(before, write.why)
+  if (write.kind === 'unchanged') return unchanged(before, undefined)
   const { value, contentType } = write.kind === 'merged' ? write.stored : isTouch ? before! : decided.stored
   const tombstone = isDelete && write.kind !== 'merged'
   // The stamp of a lock is its fence, and follows its round.
   const isRenewal = write.isBookkeeping || (isTouch && bucketOf(request.key) !== lockBucket)
   const modifiedMs = isRenewal ? stampOfTouch(before!) : stampOfWrite(nextModifiedMs(before, wallMs))
   const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone }
-  return { decided, value: after, isChange: true, refusal: undefined }
+  return { value: after, isChange: true, refusal: undefined }
 }
 
-function erased(decided: DecidedRequest, before: Sibling | undefined, byMs: number, wallMs: number): Effect {
-  if (before === undefined || before.tombstone || before.expiresMs === 0 || before.expiresMs > byMs)
-    return unchanged(decided, before, undefined)
+function erased(decided: DecidedRequest, before: Sibling | undefined, byMs: number, wallMs: number): Step {
+  if (before === undefined || !hasExpired(before, byMs)) return unchanged(before, undefined)
   const value: Sibling = { ...before, ...decided.stored, modifiedMs: nextModifiedMs(before, wallMs), tombstone: true }
-  return { decided, value, isChange: true, refusal: undefined }
+  return { value, isChange: true, refusal: undefined }
 }
 
-function unchanged(decided: DecidedRequest, value: Sibling | undefined, refusal: Fault | undefined): Effect {
-  return { decided, value, isChange: false, refusal }
+function unchanged(value: Sibling | undefined, refusal: Fault | undefined): Step {
+  return { value, isChange: false, refusal }
 }
 
 function refusalOf(request: Write, before: Sibling | undefined, isLive: boolean, jobs: JobTerms | undefined): Fault | undefined {

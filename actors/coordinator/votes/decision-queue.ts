@@ -1,6 +1,7 @@
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Sibling } from '../../../model/versions/siblings.ts'
+import { type Dot, isSameDot } from '../../../model/versions/version-vector.ts'
 import type { DotSource } from '../../../storage/record-store.ts'
 import type { DecidedRequest } from './decided-request.ts'
 import { LockLeases } from './lock-leases.ts'
@@ -53,6 +54,27 @@ export class SettledKeys {
   }
 }
 
+/**
+ * The values that this host has proposed after they had expired, and that a majority has voted for. No renewal can follow them.
+ * Forgetting one only costs another vote.
+ */
+export class VotedExpiries {
+  readonly #dots = new Map<Key, Dot>()
+
+  has(key: Key, value: Dot): boolean {
+    const dot = this.#dots.get(key)
+    return dot !== undefined && isSameDot(dot, value)
+  }
+
+  /** Call for each value that is chosen. */
+  chosen(key: Key, dot: Dot, isExpired: boolean): void {
+    if (this.#dots.size > 0) this.#dots.delete(key)
+    if (!isExpired) return
+    if (this.#dots.size >= limits.votedExpiriesMax) this.#dots.delete(this.#dots.keys().next().value!)
+    this.#dots.set(key, dot)
+  }
+}
+
 /** Shared empty list. Never mutated. */
 const none: DecidedRequest[] = []
 
@@ -62,6 +84,7 @@ const none: DecidedRequest[] = []
  */
 export class DecisionQueue {
   readonly settled = new SettledKeys()
+  readonly expiries = new VotedExpiries()
   readonly leases = new LockLeases()
   /** Waiting requests, by key. A key that maps to `none` is being decided, but has no waiting requests. */
   readonly #waiting = new Map<Key, DecidedRequest[]>()

@@ -21,7 +21,7 @@ const nothing = new Uint8Array(0)
  * @param parts the reads and writes that were made for the request
  */
 export function answerEffect(
-  { decided, value, isChange, refusal }: Effect,
+  { decided, value, isChange, isExpired, refusal }: Effect,
   slots: ReplicaSlots,
   parts: readonly RequestPart[],
   state: CoordinatorState,
@@ -37,9 +37,18 @@ export function answerEffect(
   const seen = shownContext(value)
   const hasEtag = request.kind === 'put' && isChange && state.ring!.wire >= wireOfWrittenEtags
   const digest = hasEtag ? shownDigest(value!) : undefined
+  const expires = value !== undefined && !value.tombstone && value.expiresMs !== 0
   const reply: Got | Written =
     request.kind === 'get'
-      ? { kind: 'got', siblings: encodedValue(value), strength: 'strong', answered, epoch, receipt }
+      ? {
+          kind: 'got',
+          siblings: encodedValue(value),
+          strength: 'strong',
+          answered,
+          epoch,
+          receipt,
+          isExpired: expires ? isExpired : undefined
+        }
       : { kind: 'written', context: seen, strength: 'strong', answered, epoch, receipt, digest }
   answer(request.replyTo, reply, state, context)
   if (decided.erasesByMs !== undefined) return

@@ -46,6 +46,11 @@ export class DecisionRequests {
     return this.effects.some(isChange)
   }
 
+  /** Whether the value after the last request had expired when they were applied. */
+  get isExpired(): boolean {
+    return this.effects.at(-1)!.isExpired
+  }
+
   /** The value after the last request. */
   get result(): Sibling | undefined {
     return this.effects.at(-1)!.value

@@ -157,10 +157,11 @@ export class Decision implements Proposer {
     const isChange = isApplied && this.#requests.isChange
     const isLock = this.#isLock
     const isSoleOwner = this.#isSoleOwner
-    // These two take a look-up, which is skipped if no row needs them.
-    const wroteLast = isChange && !isLock && this.#wroteLast(held, state, context)
+    // These three take a look-up, which is skipped if no row needs them.
+    const isNewlyExpired = isApplied && this.#requests.isExpired && !state.decisions.expiries.has(this.#key, ballot)
+    const wroteLast = (isChange || isNewlyExpired) && !isLock && this.#wroteLast(held, state, context)
     const isDiskSound = isChange && isSoleOwner && this.#isDiskSound(context)
-    switch (firstPhase({ hasValueInDoubt, isOpen, isChange, wroteLast, isLock, isSoleOwner, isDiskSound })) {
+    switch (firstPhase({ hasValueInDoubt, isOpen, isChange, isNewlyExpired, wroteLast, isLock, isSoleOwner, isDiskSound })) {
       case 'confirming':
         return this.#ask('confirming', ballot, noRecord, state, context)
       case 'announcing':
@@ -305,8 +306,11 @@ export class Decision implements Proposer {
   #noteFate(fate: ValueFate, { id, slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
     const { partition } = this.#route
     state.decisions.settled.counted(this.#key, fate === 'chosen' && slots.is(slots.ownSlot, 'answered'), context.resources.dots)
-    // This host's replica noted the value as owed when it voted.
-    if (fate === 'chosen') state.senders.send(this.#key, partition, this.#proposed, undefined, context)
+    if (fate === 'chosen') {
+      state.decisions.expiries.chosen(this.#key, this.#ballot, this.#requests.isExpired)
+      // This host's replica noted the value as owed when it voted.
+      state.senders.send(this.#key, partition, this.#proposed, undefined, context)
+    }
     if (fate === 'unflushed') new UnflushedVote(id, partition, this.#key).start(state, context)
     if (fate === 'unflushed' || fate === 'in-doubt') this.#sent.add(this.#ballot, this.#requests.effects, this.#known)
   }

@@ -51,7 +51,7 @@ export class LockLeases {
           request.kind === 'put' ? Math.floor(after.modifiedMs) + Math.ceil(request.ttlSeconds * 1000) : after.expiresMs
         value = { ...after, expiresMs }
       }
-      return { ...effect, value }
+      return { ...effect, value, isExpired: effect.isExpired && !effect.isChange }
     })
   }
 
@@ -70,7 +70,8 @@ export class LockLeases {
       if (this.#known.size >= limits.locksTimedMax) this.#known.delete(this.#known.keys().next().value!)
       this.#known.set(key, { stamp: shownStampOf(value), sinceMs: time.nowMs, untilMs: time.nowMs + leftMs })
     }
-    const shown = { ...value, expiresMs: leftMs > 0 ? Math.floor(time.wallMs) + leftMs : longAgoMs }
+    // A lock that has run out during the vote counts as held, since the owners have not voted on its expiry.
+    const shown = { ...value, expiresMs: effect.isExpired ? longAgoMs : Math.floor(time.wallMs) + Math.max(1, leftMs) }
     return { ...effect, value: shown, refusal: refusal && { ...refusal, retryAfterMs: leftMs } }
   }
 

@@ -29,6 +29,8 @@ export interface AttemptFacts {
   readonly isOpen: boolean
   /** The requests change the value on this host's replica. */
   readonly isChange: boolean
+  /** Their answers rely on that value's expiry, and this host has won no vote on it since it expired. */
+  readonly isNewlyExpired: boolean
   /** This host wrote that value, in this ring and under its present id, and a majority voted for it. */
   readonly wroteLast: boolean
   readonly isLock: boolean
@@ -44,8 +46,10 @@ export function firstPhase(facts: AttemptFacts): VotingPhase {
   if (facts.hasValueInDoubt) return 'announcing'
   // "Repair may copy versions at any time": a value below an intent is not trusted, since a later one may have been chosen.
   if (facts.isOpen) return 'announcing'
+  // "Expiry": the value is written again, to outrank a renewal that only a minority has. A sole owner would hold that itself.
+  const needsVote = facts.isChange || (facts.isNewlyExpired && !facts.isSoleOwner)
   // "Repair may copy versions at any time": a read trusts a majority of equal versions, if none has a higher intent.
-  if (!facts.isChange) return 'confirming'
+  if (!needsVote) return 'confirming'
   // "Without an intent": the next dot follows the chosen value directly. A lock needs a new round, which is its fence.
   if (facts.wroteLast && !facts.isLock) return 'writing'
   // "A sole owner" is every majority. With a doubtful disk it announces: if that fails, the requests certainly had no effect.

@@ -199,18 +199,26 @@ const del: MessageCodec<DeleteRequest> = {
   }
 }
 
+/** The last byte of a `got`, if it has one. */
+const remarks = { differed: 1, live: 2, expired: 3 } as const
+
 const got: MessageCodec<Got> = {
   tag: 4,
   kind: 'got',
   write(message, writer) {
     writeReply(message, writer)
     writer.bytes(message.siblings)
-    if (message.differed === true) writer.u8(1)
+    if (message.differed === true) writer.u8(remarks.differed)
+    else if (message.isExpired !== undefined) writer.u8(message.isExpired ? remarks.expired : remarks.live)
   },
   read(reader) {
     const { strength, answered, epoch, receipt } = readReply(reader)
-    const reply = { kind: 'got', strength, answered, epoch, receipt, siblings: reader.bytes() } as const
-    return reader.remaining === 0 ? reply : { ...reply, differed: reader.u8() === 1 }
+    const siblings = reader.bytes()
+    if (reader.remaining === 0) return { kind: 'got', strength, answered, epoch, receipt, siblings }
+    const remark = reader.u8()
+    return remark === remarks.live || remark === remarks.expired
+      ? { kind: 'got', strength, answered, epoch, receipt, siblings, isExpired: remark === remarks.expired }
+      : { kind: 'got', strength, answered, epoch, receipt, siblings, differed: remark === remarks.differed }
   }
 }
 

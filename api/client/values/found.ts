@@ -1,4 +1,10 @@
-import type { Got, Receipt, Strength, Written } from '../../../actors/coordinator/coordinator-protocol.ts'
+import {
+  expiryMsOf,
+  type Got,
+  type Receipt,
+  type Strength,
+  type Written
+} from '../../../actors/coordinator/coordinator-protocol.ts'
 import { encodeContext, type CausalContext } from '../../../model/causal-context.ts'
 import { hexOf } from '../../../model/hex-word.ts'
 import { shownVersions } from '../../../model/mergeable/folded.ts'
@@ -63,7 +69,7 @@ const nothing: Reading = Object.freeze({ versions: Object.freeze([]), context: u
 export function readingOf(got: Got, nowMs: number): Reading {
   if (got.siblings.length === 0) return nothing
   const siblings = decodeSiblings(got.siblings)
-  const shown = asWritten(shownVersions(siblings, nowMs))
+  const shown = asWritten(shownVersions(siblings, expiryMsOf(got, nowMs)))
   return { versions: shown.length > 1 ? shown.slice().sort(newestFirst) : shown, context: contextForClient(siblings) }
 }
 
