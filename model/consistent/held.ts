@@ -19,7 +19,7 @@ import {
 export interface Held {
   /** The value or delete with the highest ballot; undefined if there is none. */
   readonly value: Sibling | undefined
-  /** The highest ballot, intents included. */
+  /** The highest ballot, intents included. That of an intent which only the context remembers is the last of its round. */
   readonly ballot: Ballot
   /** Whether the highest ballot is an intent's. If so, a newer value may follow, or may already be on another replica. */
   readonly isOpen: boolean
@@ -27,7 +27,21 @@ export interface Held {
 
 const nothing: Held = Object.freeze({ value: undefined, ballot: noBallot, isOpen: false })
 
-export function heldIn({ versions }: Siblings): Held {
+/**
+ * A value's context claims all earlier dots of its host, and so may cover an intent of a higher round that this host never stored.
+ * A merge then drops that intent, and with it the lower ones that it had replaced. The context still has the round, which keeps
+ * all these promises.
+ */
+export function heldIn({ context, versions }: Siblings): Held {
+  const held = highestOf(versions)
+  const round = counterOf(context.vector, roundsId)
+  return round <= held.ballot.round ? held : { value: held.value, ballot: { round, vnode: last, counter: last }, isOpen: true }
+}
+
+const last = Number.MAX_SAFE_INTEGER
+
+/** As `heldIn`, by the versions alone. For a proposal, this is what its host asks a vote for. */
+export function highestOf(versions: readonly Sibling[]): Held {
   if (versions.length === 1 && !isIntent(versions[0]!))
     return { value: versions[0], ballot: ballotOf(versions[0]!), isOpen: false }
   let { value, ballot, isOpen }: Held = nothing
@@ -89,7 +103,7 @@ export function withValue(known: Siblings, round: number, value: Sibling, hasNoG
 export function mergeHeld(a: Siblings, b: Siblings): Siblings {
   const merged = merge(a, b)
   if (merged.versions.length < 2) return merged
-  const { value, ballot, isOpen } = heldIn(merged)
+  const { value, ballot, isOpen } = highestOf(merged.versions)
   const versions = merged.versions.filter(
     version =>
       version === value || isUnvoted(version) || (isOpen && version.vnode === ballot.vnode && version.counter === ballot.counter)
@@ -103,7 +117,7 @@ export function mergeHeld(a: Siblings, b: Siblings): Siblings {
  */
 export function withoutOutranked(siblings: Siblings): Siblings {
   if (siblings.versions.length < 2 || !siblings.versions.some(hasBallot)) return siblings
-  const { value } = heldIn(siblings)
+  const { value } = highestOf(siblings.versions)
   const versions = siblings.versions.filter(version => version === value || version.tombstone || !hasBallot(version))
   return versions.length === siblings.versions.length ? siblings : { context: siblings.context, versions }
 }

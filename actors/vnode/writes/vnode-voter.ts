@@ -2,7 +2,7 @@ import { hostOf, type Ref } from '../../../bus/bus.ts'
 import { assert, costlyAssertions } from '../../../model/assertion.ts'
 import { bucketOf, type Key } from '../../../model/key.ts'
 import { type Ballot, compareBallots, noBallot, roundsId } from '../../../model/consistent/ballot.ts'
-import { heldIn, mergeHeld, replacesAll, votesFor } from '../../../model/consistent/held.ts'
+import { heldIn, highestOf, mergeHeld, replacesAll, votesFor } from '../../../model/consistent/held.ts'
 import { decodeSiblings, encodeSiblings, outlineOf, type SiblingsOutline } from '../../../model/versions/siblings-codec.ts'
 import { counterOf } from '../../../model/versions/version-vector.ts'
 import { takesNoVotes } from '../../ring/bucket-table.ts'
@@ -80,7 +80,7 @@ export class VnodeVoter {
     }
     const own = before === undefined ? undefined : decodeSiblings(before)
     const proposed = decodeSiblings(siblings)
-    const { ballot, isOpen } = heldIn(proposed)
+    const { ballot, isOpen } = highestOf(proposed.versions)
     const held = own === undefined ? undefined : heldIn(own)
     const purgedRound = this.#purgedRound(key)
     if (!votesFor(ballot, held, purgedRound)) {
@@ -109,7 +109,11 @@ export class VnodeVoter {
     const done = new Acknowledgement(replyTo as Ref<VnodeReply>, key, this.#votes, context, reply)
     const others = context.resources.shared.ring.news?.view.others
     // As with other writes, the host that made a value owes it to the other datacenters. They need no intents.
-    if (others !== undefined && hostOf(replyTo.address) === context.host && !heldIn(decodeSiblings(siblings)).isOpen) {
+    if (
+      others !== undefined &&
+      hostOf(replyTo.address) === context.host &&
+      !highestOf(decodeSiblings(siblings).versions).isOpen
+    ) {
       const tags = others.map(({ dc }) => owedTagOf(dc))
       this.#owed.owe(key, tags, siblings, true, 'siblings', context)
     }
