@@ -27,8 +27,20 @@ const refused = (expected: string | null, calledMs: number, returnedMs: number):
   kind: 'refused'
 })
 
+const touch = (calledMs: number, returnedMs: number): KeyOperation => ({ kind: 'touch', value: null, calledMs, returnedMs })
+const brief: KeyOperation = { ...write('a', 0, 1), expires: [10, 11] }
+
 const cases: readonly (readonly [string, readonly KeyOperation[], 'linearizable' | 'violated'])[] = [
   ['nothing happened', [], 'linearizable'],
+  ['a value expires in time', [brief, read('a', 8, 9), read(null, 10, 12), swap(null, 'b', 13, 14)], 'linearizable'],
+  ['it expires early', [brief, read(null, 8, 9)], 'violated'],
+  ['it outlives its expiry', [brief, read('a', 12, 13)], 'violated'],
+  ['a touch renews it', [brief, touch(2, 3), read('a', 12, 13)], 'linearizable'],
+  ['a touch finds it after its expiry', [brief, touch(12, 13)], 'violated'],
+  ['a touch of unknown outcome has renewed it', [brief, touch(2, unknown), read('a', 12, 13)], 'linearizable'],
+  ['that touch brings it back', [brief, touch(2, unknown), read(null, 12, 13), read('a', 14, 15)], 'violated'],
+  ['so does a replacement', [brief, swap('a', 'b', 2, unknown), read(null, 12, 13), read('b', 14, 15)], 'violated'],
+  ['a touch outdates an ETag', [write('a', 0, 1), touch(2, 3), refused('a', 4, 5), read('a', 6, 7)], 'linearizable'],
   ['a read during a write sees either value', [write('a', 0, 10), read(null, 1, 2), read('a', 3, 4)], 'linearizable'],
   ['a read after a read goes back', [write('a', 0, 10), read('a', 1, 2), read(null, 3, 4)], 'violated'],
   ['a read after a write misses it', [write('a', 0, 1), read(null, 2, 3)], 'violated'],

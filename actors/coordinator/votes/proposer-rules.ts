@@ -46,8 +46,9 @@ export function firstPhase(facts: AttemptFacts): VotingPhase {
   if (facts.hasValueInDoubt) return 'announcing'
   // "Repair may copy versions at any time": a value below an intent is not trusted, since a later one may have been chosen.
   if (facts.isOpen) return 'announcing'
-  // "Expiry": the value is written again, to outrank a renewal that only a minority has. A sole owner would hold that itself.
-  const needsVote = facts.isChange || (facts.isNewlyExpired && !facts.isSoleOwner)
+  // "Expiry": the value is written again, to outrank a renewal that only a minority has. A confirmation is enough for a sole owner,
+  // which would hold that renewal, and for a lock, whose renewals have an intent.
+  const needsVote = facts.isChange || (facts.isNewlyExpired && !facts.isSoleOwner && !facts.isLock)
   // "Repair may copy versions at any time": a read trusts a majority of equal versions, if none has a higher intent.
   if (!needsVote) return 'confirming'
   // "Without an intent": the next dot follows the chosen value directly. A lock needs a new round, which is its fence.

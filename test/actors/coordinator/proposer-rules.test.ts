@@ -22,9 +22,20 @@ function completions<Name extends string>(
     .map(entries => Object.fromEntries(entries) as Record<Name, boolean>)
 }
 
-const attemptFacts = ['hasValueInDoubt', 'isOpen', 'isChange', 'wroteLast', 'isLock', 'isSoleOwner', 'isDiskSound'] as const
+const attemptFacts = [
+  'hasValueInDoubt',
+  'isOpen',
+  'isChange',
+  'isNewlyExpired',
+  'wroteLast',
+  'isLock',
+  'isSoleOwner',
+  'isDiskSound'
+] as const
 const closed = { hasValueInDoubt: false, isOpen: false }
 const change = { isChange: true, ...closed }
+const expiry = { isChange: false, isNewlyExpired: true, ...closed }
+const sharedExpiry = { isSoleOwner: false, isLock: false, ...expiry }
 const takeover = { wroteLast: false, ...change }
 const ownLock = { wroteLast: true, isLock: true, ...change }
 const alone = { isSoleOwner: true, isDiskSound: true }
@@ -34,7 +45,11 @@ const aloneOnBadDisk = { isSoleOwner: true, isDiskSound: false }
 const beginnings: readonly (readonly [setting: string, facts: Partial<AttemptFacts>, phase: VotingPhase])[] = [
   ['a value is in doubt', { hasValueInDoubt: true }, 'announcing'],
   ['the replica holds an intent', { hasValueInDoubt: false, isOpen: true }, 'announcing'],
-  ['nothing changes', { isChange: false, ...closed }, 'confirming'],
+  ['nothing changes', { isChange: false, isNewlyExpired: false, ...closed }, 'confirming'],
+  ['the value that this host wrote has expired', { wroteLast: true, ...sharedExpiry }, 'writing'],
+  ['another value has expired', { wroteLast: false, ...sharedExpiry }, 'announcing'],
+  ['the value of a sole owner has expired', { isSoleOwner: true, ...expiry }, 'confirming'],
+  ['a lock has expired', { isSoleOwner: false, isLock: true, ...expiry }, 'confirming'],
   ['a change of the value that this host wrote', { wroteLast: true, isLock: false, ...change }, 'writing'],
   ['a change of another value', { isSoleOwner: false, ...takeover }, 'announcing'],
   ['a change of another value, by a sole owner', { ...alone, ...takeover }, 'writing-alone'],
@@ -51,7 +66,7 @@ for (const [setting, given, phase] of beginnings)
 
 await t.test('attempt: each combination of facts is in exactly one case', async t => {
   const covered = beginnings.flatMap(([, given]) => completions(attemptFacts, given).map(facts => JSON.stringify(facts)))
-  t.strictSame([covered.length, new Set(covered).size], [128, 128])
+  t.strictSame([covered.length, new Set(covered).size], [256, 256])
 })
 
 const countFacts = ['isFirstAttempt', 'hasNewId', 'isRefusedByStore'] as const
