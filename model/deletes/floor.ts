@@ -1,4 +1,4 @@
-import { covers as isSeen } from '../causal-context.ts'
+import { descends as hasSeenAll, covers as isSeen } from '../causal-context.ts'
 import { hasBallot } from '../consistent/ballot.ts'
 import { hasVersion, type Sibling, type Siblings } from '../versions/siblings.ts'
 import { counterOf, covers, descends, join, type VersionVector } from '../versions/version-vector.ts'
@@ -153,18 +153,21 @@ export function provenFloor(witnesses: readonly FloorWitness[], minting: readonl
 
 /**
  * The limits that a key sets to a new floor while its writes are in flight. The floor must stay below a version that an owner has
- * not seen, and below a tombstone if an owner still holds what it replaced. A key with votes needs all its tombstones while
- * its owners differ at all: an intent is a promise, and a delete may refute what another owner has reported with its promise.
+ * not seen, and below a tombstone if an owner still holds what it replaced.
+ *
+ * Nor may an owner purge a key before it has seen all that the others have. Its intent may be a promise against their value, and its
+ * delete may refute what they have reported. A version that has lost by its ballot or stamp is only in their contexts, and the floor
+ * would not refuse a late copy of it.
  * @param records what each owner holds of the key
  * @returns [vnode id, counter, …], as for `minting` in `provenFloor`
  */
 export function unsettledIn(records: readonly Siblings[]): number[] {
   const all = records.flatMap(({ versions }) => versions)
-  const isUndecided = all.some(hasBallot) && all.some(version => records.some(record => !hasVersion(record, version)))
   return records.flatMap(own => {
     const isReplaced = (version: Sibling): boolean =>
       isSeen(own.context, version.vnode, version.counter) && !hasVersion(own, version)
-    const isNeeded = isUndecided || all.some(isReplaced)
+    const isBehind = records.some(({ context }) => !hasSeenAll(own.context, context))
+    const isNeeded = all.some(isReplaced) || (isBehind && own.versions.every(({ tombstone }) => tombstone))
     return own.versions.flatMap(({ vnode, counter, tombstone }) =>
       (tombstone && isNeeded) || records.some(({ context }) => !isSeen(context, vnode, counter)) ? [vnode, counter - 1] : []
     )

@@ -251,6 +251,20 @@ t.test('floor: all owners have a tombstone, but one still holds what it replaced
   t.strictSame(unsettledIn([ahead, ahead]), [])
 })
 
+t.test(
+  'I12: floor: all owners have a tombstone, but only one has seen a write that lost to it → the floor stays below it',
+  async t => {
+    const [knowing, unknowing] = [siblings([tombstone(5, 4)], [3, 1, 5, 4]), siblings([tombstone(5, 4)])]
+    t.strictSame(unsettledIn([knowing, unknowing]), [5, 3])
+    const beside = [tombstone(5, 4), version(8, 1)]
+    t.strictSame(
+      unsettledIn([siblings(beside, [3, 1, 5, 4, 8, 1]), siblings(beside)]),
+      [],
+      'beside a value, it is not purged anyway'
+    )
+  }
+)
+
 t.test('I5: floor: a covered value arrives beside a purged tombstone → kept if it is known here, or was lost here', async t => {
   const value = version(3, 4)
   const incoming = siblings([value, tombstone(3, 5)])
