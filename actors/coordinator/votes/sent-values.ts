@@ -52,17 +52,18 @@ export class SentValues {
    * @param records the record of each owner, not merged
    */
   wereIgnored(present: Sibling | undefined, records: readonly Siblings[]): boolean {
-    if (this.#before.counter === 0) return false
+    if (this.#before.counter === 0) {
+      reached('a first write has no proof')
+      return false
+    }
     return records.some(record => {
       const { context } = record
       const { value } = heldIn(record)
       const isCurrent = value === undefined || present === undefined ? value === present : isSameDot(value, present)
-      if (!isCurrent || this.#values.some(({ vnode, counter }) => covers(context, vnode, counter))) return false
-      const hasRound = counterOf(context.vector, roundsId) > 0
-      const isProof = hasRound && covers(context, this.#before.vnode, this.#before.counter)
-      reached(
-        isProof ? 'an outvoted write is run again' : `a ${hasRound ? 'purged record' : 'record without a round'} proves nothing`
-      )
+      if (!isCurrent || counterOf(context.vector, roundsId) === 0) return false
+      if (this.#values.some(({ vnode, counter }) => covers(context, vnode, counter))) return false
+      const isProof = covers(context, this.#before.vnode, this.#before.counter)
+      reached(isProof ? 'an outvoted write is run again' : 'a purged record proves nothing')
       return isProof
     })
   }

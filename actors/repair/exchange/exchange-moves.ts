@@ -120,11 +120,12 @@ export class ExchangeMoves {
     if (reply.failed > 0) for (const tree of trees) if (hashesIn(records, tree).size > 0) tree.note('move-failed')
     // That side has purged these keys, so the other drops whatever its floor covers.
     const host = this.#messenger.hosts[otherOf(side)]
+    const sent = new Map(reply.obsolete.length === 0 ? [] : records.flatMap(({ pairs }) => pairs))
     yield* this.#messenger.askVnodes(
       reply.obsolete.map(([partition, key, floor]) => ({
         host,
         partition,
-        message: replyTo => ({ kind: 'strip', key, floor, replyTo })
+        message: replyTo => ({ kind: 'strip', key, floor, digest: digestOf(sent.get(key)!), replyTo })
       }))
     )
     return reply.richer

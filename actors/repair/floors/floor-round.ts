@@ -139,14 +139,15 @@ export class FloorRound {
   *#stepsOfFloor(): Steps<RoundEnd> {
     const before = yield* this.#readRoots('before')
     const { minting } = yield* this.#guard()
-    const prepared = yield* this.#prepare()
+    const prepared = yield* this.#prepare(before)
     const { roots, unsettled } = yield* this.#compareOwners()
     const witnesses = prepared.map(
       ({ floor }, at): FloorWitness => ({ floor, seen: roots[at]!.seen, seenBefore: before[at]!.seen })
     )
     assert(witnesses.length === this.#owners.length && areEqual(roots), 'a floor is proved by all owners, with equal roots')
-    yield* this.#raise(provenFloor(witnesses, [...minting, ...unsettled]), prepared)
-    return { why: '', purged: yield* this.#sweep() }
+    const floor = provenFloor(witnesses, [...minting, ...unsettled])
+    yield* this.#raise(floor, prepared)
+    return { why: '', purged: yield* this.#sweep(floor) }
   }
 
   *#stepsOfCheck(checked: readonly number[]): Steps<RoundEnd> {
@@ -211,8 +212,13 @@ export class FloorRound {
     return !ownersOfAll(view, partition, Math.max(...classesIn(classes))).some(({ name }) => name === host)
   }
 
-  *#prepare(): Steps<readonly Prepared[]> {
-    const replies = yield* this.#ask('prepare', this.#owners, replyTo => ({ kind: 'prepare-floor', n: this.task.n, replyTo }))
+  *#prepare(before: readonly TreeRoot[]): Steps<readonly Prepared[]> {
+    const { n } = this.task
+    const bound = provenFloor(
+      before.map(({ seen }) => ({ floor: [], seen, seenBefore: seen })),
+      []
+    )
+    const replies = yield* this.#ask('prepare', this.#owners, replyTo => ({ kind: 'prepare-floor', n, bound, replyTo }))
     return replies.every(reply => reply.kind === 'floor-prepared') ? replies : yield* this.#stop('unexpected reply')
   }
 
@@ -266,8 +272,9 @@ export class FloorRound {
   }
 
   /** @returns the number of tombstones that the owners have purged */
-  *#sweep(): Steps<number> {
-    const replies = yield* this.#ask('sweep', this.#owners, replyTo => ({ kind: 'sweep', n: this.task.n, replyTo }), sweepAskMs)
+  *#sweep(floor: VersionVector): Steps<number> {
+    const { n } = this.task
+    const replies = yield* this.#ask('sweep', this.#owners, replyTo => ({ kind: 'sweep', n, floor, replyTo }), sweepAskMs)
     return replies.reduce((sum, reply) => sum + (reply.kind === 'swept' ? reply.purged : 0), 0)
   }
 

@@ -39,13 +39,26 @@ export type FloorMessage =
    * Another replica replied `obsolete` with this floor: drops the versions of the key that it covers. The reply is `stored` or
    * `failed`.
    */
-  | { readonly kind: 'strip'; readonly key: Key; readonly floor: VersionVector; readonly replyTo: Ref<FloorReply | Settlement> }
+  | {
+      readonly kind: 'strip'
+      readonly key: Key
+      readonly floor: VersionVector
+      /** Of the record that was obsolete. If the key has changed since, nothing is dropped. Earlier releases leave it out. */
+      readonly digest?: number | undefined
+      readonly replyTo: Ref<FloorReply | Settlement>
+    }
   /** Sent by a restore to hosts of wire version 12. The reply is `purges`. */
   | { readonly kind: 'read-purges'; readonly key: Key; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Asks whether this vnode keeps hints or records of `strays`, and under which ids it mints. The reply is `floor-guarded`. */
   | { readonly kind: 'guard-floor'; readonly strays?: BucketChoice | undefined; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Starts tracking changes, because a floor may follow. The reply is `floor-prepared`. */
-  | { readonly kind: 'prepare-floor'; readonly n: number; readonly replyTo: Ref<FloorReply | Settlement> }
+  | {
+      readonly kind: 'prepare-floor'
+      readonly n: number
+      /** The most that the round can prove. Earlier releases leave it out. */
+      readonly bound?: VersionVector | undefined
+      readonly replyTo: Ref<FloorReply | Settlement>
+    }
   /**
    * Keeps this floor, unless a change since `prepare-floor` would make it wrong. The reply is `stored` once it is flushed, or
    * `failed`.
@@ -69,7 +82,13 @@ export type SweepMessage =
    * Erases the tombstones that the floor of class `n` covers, because all owners keep it. Earlier releases name no class, and mean
    * all. The reply is `swept`, after the last one. A long sweep replies earlier, with its figures so far, and goes on.
    */
-  | { readonly kind: 'sweep'; readonly n?: number; readonly replyTo: Ref<FloorReply | Settlement> }
+  | {
+      readonly kind: 'sweep'
+      readonly n?: number
+      /** What all owners keep. This one may have a higher floor by the time it purges. Earlier releases leave it out. */
+      readonly floor?: VersionVector | undefined
+      readonly replyTo: Ref<FloorReply | Settlement>
+    }
   /** Timer of the vnode: continue a sweep. */
   | { readonly kind: 'sweep-slice' }
 

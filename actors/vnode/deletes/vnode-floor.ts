@@ -7,7 +7,7 @@ import { bucketOf, type Key, systemKeysEnd } from '../../../model/key.ts'
 import { owedEnd } from '../../../model/repair/owed.ts'
 import { joinPurges, purgedIn, type Purges, purgesUnder } from '../../../model/deletes/purges.ts'
 import { emptySiblings, hasVersion, type Siblings } from '../../../model/versions/siblings.ts'
-import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { decodeSiblings, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { counterOf, covers, descends, join } from '../../../model/versions/version-vector.ts'
 import { reached } from '../../../model/rare-branches.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
@@ -35,6 +35,7 @@ function noteReceived(received: ReceivedVersions, local: Siblings, incoming: Sib
 }
 
 type FloorRef = Ref<FloorReply | Settlement>
+type Strip = Extract<FloorMessage, { kind: 'strip' }>
 type Raise = Extract<FloorMessage, { kind: 'raise-floor' }>
 
 /** What has changed since a floor was prepared. */
@@ -60,6 +61,8 @@ export class VnodeFloors {
   /** Only grows. It is written with each floor, and before the tombstones that it covers are erased. */
   #purges: Purges = []
   #prepared: Prepared | undefined
+  /** The most that any round has been able to prove since this vnode started. */
+  #bound: Floor = []
   #intake: FloorIntake | undefined
   #prepares = 0
   /** Number of floors being written. */
@@ -83,6 +86,11 @@ export class VnodeFloors {
     const floor = vectorIn(this.#kept, key)
     if (floor !== undefined) for (let at = 0; at < dots.length; at += 2) if (covers(floor, dots[at]!, dots[at + 1]!)) return false
     return true
+  }
+
+  /** Whether another owner may keep a floor that covers this dot, even if that floor has not been raised here. */
+  mayCover(vnode: number, counter: number): boolean {
+    return covers(this.#bound, vnode, counter)
   }
 
   /** The floors kept here, for a host that takes the partition over. */
@@ -155,9 +163,12 @@ export class VnodeFloors {
     this.#intake = undefined
   }
 
-  /** The floor that is kept for the key, if only the floors of these classes count. */
-  keptFor(key: Key, classes: ReadonlySet<number>): Floor | undefined {
-    const counted = this.#kept.filter(({ n }) => classes.has(n))
+  /** The floor for the key that all owners keep. @param agreed by class */
+  keptFor(key: Key, agreed: ReadonlyMap<number, Floor>): Floor | undefined {
+    const counted = this.#kept.flatMap(own => {
+      const vector = agreed.get(own.n)
+      return vector !== undefined && descends(own.vector, vector) ? { ...own, vector } : []
+    })
     return vectorIn(counted, key)
   }
 
@@ -199,7 +210,7 @@ export class VnodeFloors {
   receive(message: FloorMessage, context: VnodeContext): void {
     switch (message.kind) {
       case 'strip':
-        return this.#strip(message.key, message.floor, message.replyTo, context)
+        return this.#strip(message, context)
       case 'read-purges': {
         const purged = purgedIn(this.#purges, bucketOf(message.key))
         return context.send(message.replyTo, { kind: 'purges', floor: this.vectorFor(message.key) ?? [], purged })
@@ -207,6 +218,7 @@ export class VnodeFloors {
       case 'guard-floor':
         return context.send(message.replyTo, this.#guard(message.strays, context))
       case 'prepare-floor':
+        this.#bound = join(this.#bound, message.bound ?? [])
         return this.#prepare(message.n, message.replyTo, context)
       case 'raise-floor':
         return this.#raise(message, context)
@@ -324,11 +336,12 @@ export class VnodeFloors {
     this.#store.write(this.#partition, second, record, 'flushed', new SettledWrites(this.#partition, context, settled))
   }
 
-  #strip(key: Key, others: Floor, replyTo: FloorRef, context: VnodeContext): void {
+  #strip({ key, floor: others, digest, replyTo }: Strip, context: VnodeContext): void {
     const { store } = context.resources
     const record = store.read(this.#partition, key)
-    const held = record === undefined ? undefined : decodeSiblings(record)
-    if (record === undefined || held === undefined) return acknowledge(replyTo, undefined, context)
+    if (record === undefined || (digest !== undefined && digest !== digestOf(record)))
+      return acknowledge(replyTo, undefined, context)
+    const held = decodeSiblings(record)
     const left = stripped(held, this.vectorFor(key), others)
     if (left === held) return acknowledge(replyTo, undefined, context)
     reached('a floor strips a record')

@@ -9,6 +9,7 @@ import { deletedLogKeptMs } from '../../../model/mergeable/mutation-log.ts'
 import { purgeOf } from '../../../model/deletes/purges.ts'
 import type { Siblings } from '../../../model/versions/siblings.ts'
 import { contextOfBytes, decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { join } from '../../../model/versions/version-vector.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { readIfSound } from '../../../storage/record-store.ts'
 import { type BucketChoice, ClassLookup, classesHash, classesIn, type KeyClasses } from '../../ring/key-classes.ts'
@@ -24,8 +25,8 @@ import type { VnodeFloors } from './vnode-floor.ts'
 type FloorRef = Ref<FloorReply | Settlement>
 
 interface Sweep {
-  /** The classes whose floors every owner keeps. Other tombstones are only counted: repair would bring them back. */
-  readonly agreed: Set<number>
+  /** By class: the floor that every owner keeps. Other tombstones are only counted: repair would bring them back. */
+  readonly agreed: Map<number, Floor>
   /** Set once the summary has shown that the list lacks tombstones: the buckets that are scanned instead. */
   buckets: BucketChoice | undefined
   /** The last key that was checked, in the list or by the scan; undefined at the end. */
@@ -101,8 +102,14 @@ export class VnodeSweeper {
     switch (message.kind) {
       case 'want-floor':
         return this.#want(message.classes, message.replyTo, context)
-      case 'sweep':
-        return this.#start(message.n === undefined ? this.#floors.kept.map(({ n }) => n) : [message.n], message.replyTo, context)
+      case 'sweep': {
+        const named = this.#floors.kept.filter(({ n }) => n === (message.n ?? n))
+        return this.#start(
+          named.map(({ n, vector }) => [n, message.floor ?? vector]),
+          message.replyTo,
+          context
+        )
+      }
       case 'sweep-slice':
         return this.#slice(message, context)
     }
@@ -128,15 +135,15 @@ export class VnodeSweeper {
     })
   }
 
-  #start(classes: readonly number[], replyTo: FloorRef | undefined, context: VnodeContext): void {
+  #start(agreed: readonly (readonly [n: number, Floor])[], replyTo: FloorRef | undefined, context: VnodeContext): void {
     const running = this.#sweep
     // A sweep in progress does not start over, or it might never end.
     if (running === undefined) {
       context.background('floors', { kind: 'sweep-slice' })
-      this.#sweep = { agreed: new Set(), buckets: undefined, after: systemKeysEnd, purged: 0, left: new Map(), waiting: [] }
+      this.#sweep = { agreed: new Map(), buckets: undefined, after: systemKeysEnd, purged: 0, left: new Map(), waiting: [] }
       this.#tombstonesAtSweep = this.#tombstones
     } else if (running.after !== systemKeysEnd) running.isOutdated = true
-    for (const n of classes) this.#sweep!.agreed.add(n)
+    for (const [n, floor] of agreed) this.#sweep!.agreed.set(n, join(this.#sweep!.agreed.get(n) ?? [], floor))
     if (replyTo !== undefined) this.#sweep!.waiting.push({ replyTo, untilMs: context.now() + sweepWaitMs })
   }
 

@@ -1,6 +1,8 @@
+import { roundsId } from '../../../model/consistent/ballot.ts'
 import { type Key, systemKeysEnd } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
-import type { VersionVector } from '../../../model/versions/version-vector.ts'
+import { contextOfBytes } from '../../../model/versions/siblings-codec.ts'
+import { counterOf, type VersionVector } from '../../../model/versions/version-vector.ts'
 import { readIfSound } from '../../../storage/record-store.ts'
 import { bucketsOfClass } from '../../ring/key-classes.ts'
 import { scanSlice } from '../scans/sliced-scan.ts'
@@ -10,6 +12,14 @@ import type { FetchedPair, TreeRequest } from './merkle-protocol.ts'
 
 /** What is known to be purged in the key's class. */
 export type FloorOf = (key: Key) => VersionVector | undefined
+
+/**
+ * Such a record waits for a later exchange. If its write were lost, the copy in flight would be the only one: no owner's context
+ * would name it, and it could arrive after the purge of a delete that outranks it.
+ */
+function isUnflushedVote(partition: number, key: Key, record: Uint8Array, { resources }: VnodeContext): boolean {
+  return !resources.store.isSettled(partition, key) && counterOf(contextOfBytes(record).vector, roundsId) > 0
+}
 
 /** Replies with the records of listed keys, as many as fit. @param keysOf the keys with a hash */
 export function handOut(
@@ -26,7 +36,7 @@ export function handOut(
   for (const hash of hashes) {
     const found = keysOf(hash).flatMap(key => {
       const siblings = readIfSound(context.resources.store, partition, key)
-      return siblings === undefined ? [] : { key, siblings }
+      return siblings === undefined || isUnflushedVote(partition, key, siblings, context) ? [] : { key, siblings }
     })
     const size = found.reduce((sum, { key, siblings }) => sum + key.length + siblings.length, 0)
     // If the message is still empty, its first record is sent whatever its size; it would never fit otherwise.
@@ -63,7 +73,7 @@ export function handOutPage(
       next = pairs.at(-1)?.key
       break
     }
-    pairs.push({ key, siblings: record })
+    if (!isUnflushedVote(partition, key, record, context)) pairs.push({ key, siblings: record })
   }
   const floor = pairs[0] && floorOf(pairs[0].key)
   context.send(replyTo, { kind: 'fetched', partition, n, pairs, floor, taken: 0, next })

@@ -75,7 +75,8 @@ export class VnodeVoter {
       return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: this.#purgedRound(key) })
     if (before !== undefined) {
       const outline = outlineOf(siblings)
-      if (replacesAll(outline, before) && this.#floors.admitsAll(key, outline.dots))
+      const { dots } = outline
+      if (replacesAll(outline, before) && this.#floors.admitsAll(key, dots) && !this.#floors.mayCover(dots[0]!, dots[1]!))
         return this.#write(message, before, siblings, outline, voted, context)
     }
     const own = before === undefined ? undefined : decodeSiblings(before)
@@ -83,8 +84,11 @@ export class VnodeVoter {
     const { ballot, isOpen } = highestOf(proposed.versions)
     const held = own === undefined ? undefined : heldIn(own)
     const purgedRound = this.#purgedRound(key)
-    if (!votesFor(ballot, held, purgedRound)) {
-      if (held === undefined) reached('a floor refuses a round')
+    const isOutranked = !votesFor(ballot, held, purgedRound)
+    // An owner with a floor takes a covered version that it lacks for obsolete, so such a version must never be chosen.
+    if (isOutranked || this.#floors.mayCover(ballot.vnode, ballot.counter)) {
+      if (!isOutranked) reached('a vote comes after its floor')
+      else if (held === undefined) reached('a floor refuses a round')
       return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: Math.max(held?.ballot.round ?? 0, purgedRound) })
     }
     const admitted = this.#floors.isAny ? this.#floors.admit(key, before, proposed, undefined, replyTo, context) : proposed

@@ -1,5 +1,6 @@
 import { floorKeysOf } from '../../../actors/ring/floor-codec.ts'
 import { allBuckets } from '../../../actors/ring/key-classes.ts'
+import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { limits } from '../../../model/limits.ts'
 import { hintKeyOf, standInIdOf } from '../../../model/repair/hint.ts'
 import { owedTagOf } from '../../../model/repair/owed.ts'
@@ -115,6 +116,10 @@ table('floor, sweep', {
   'no floor → it stays': [[deleted, sweep], swept(0, 1, [5])],
   'a tombstone above the floor → it stays': [[replicate(tombstone(6)), ...raised, sweep], swept(0, 1, [6])],
   'the owners have agreed on another class → it stays': [[deleted, ...raised, send({ kind: 'sweep', n: 2 })], swept(0, 1, [5])],
+  'the owners have agreed on a lower floor than the one here → it stays': [
+    [deleted, ...raised, send({ kind: 'sweep', n: 3, floor: [idA, 4] })],
+    swept(0, 1, [5])
+  ],
   'a value beside it → both stay': [
     [deleted, replicate(value(1, idB)), prepare, raise([idA, 5, idB, 1]), sweep],
     swept(0, 0, [5, 1])
@@ -129,8 +134,11 @@ table('floor, sweep', {
 })
 
 const strip = send({ kind: 'strip', key, floor })
+const stripOf = (record: Uint8Array): Step => send({ kind: 'strip', key, floor, digest: digestOf(record) })
 table('floor, strip', {
   "another replica's floor covers the value → erased": [[replicate(value(5)), strip], { ...stored, kept: [] }],
   'it covers one of two values → the other stays': [[replicate(value(5)), replicate(value(1, idB)), strip], { kept: [1] }],
+  'the record is still the one that was obsolete → erased': [[replicate(value(5)), stripOf(value(5))], { ...stored, kept: [] }],
+  'the key has changed since → its value stays': [[replicate(value(5)), stripOf(value(4))], { ...stored, kept: [5] }],
   'the floor here is as high → the value stays': [[replicate(value(5)), ...raised, strip], { ...stored, kept: [5] }]
 })

@@ -5,6 +5,7 @@ import { emptySiblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { key, self } from '../coordinator/coordinator-rig.ts'
 import {
+  classes,
   damage,
   diskFills,
   diskFrees,
@@ -76,6 +77,15 @@ table('voter, intent', {
   'a restart → the promise holds': [[promises, restart, holds], outvoted(3)]
 })
 
+// A value of the intent's host claims its dot, although it has a lower round.
+const dropsIntent = [promises, replicate(proposal(2, 8, idB))]
+table('voter, repair has dropped an intent', {
+  'a lower round → outvoted': [[...dropsIntent, vote(proposal(2, 9, idB, proposal(2, 8, idB)))], { ...outvoted(3), kept: [8] }],
+  'the round of the intent → outvoted': [[...dropsIntent, vote(proposal(3, 9))], outvoted(3)],
+  'a confirmation of the value → outvoted': [[...dropsIntent, confirm(2, 8, idB)], outvoted(3)],
+  'a higher round → voted': [[...dropsIntent, vote(proposal(4, 9))], { ...voted, kept: [9] }]
+})
+
 table('voter, sole owner', {
   'the record is its basis → voted': [[holds, vote(proposal(3, 6), { basis: held })], voted],
   'a record has appeared → outvoted': [[holds, vote(proposal(3, 6), { basis: nothing })], { ...outvoted(0), kept: [5] }],
@@ -83,7 +93,13 @@ table('voter, sole owner', {
 })
 
 const purged = [prepare, raise([roundsId, 4, idA, 5])]
+const preparedTo = (counter: number): Step => send({ kind: 'prepare-floor', n: 3, bound: [idA, counter] })
+const next = vote(proposal(2, 6, idA, held))
 table('voter, floors', {
+  'another owner may have raised a floor over the first value → outvoted': [[preparedTo(5), holds], { ...outvoted(0), kept: [] }],
+  'and over the next value → outvoted': [[holds, preparedTo(6), next], { ...outvoted(2), kept: [5] }],
+  'the round has ended with a lower floor here → still outvoted': [[holds, preparedTo(6), raise([idA, 5]), next], outvoted(2)],
+  'a value that no round can cover → voted': [[holds, preparedTo(5), next], { ...voted, kept: [6] }],
   'a round that may have been purged → outvoted': [[...purged, vote(proposal(4, 7, idB))], { ...outvoted(4), kept: [] }],
   'the round after it → voted': [[...purged, vote(proposal(5, 7, idB))], voted],
   'a version that was purged → obsolete': [[...purged, vote(proposal(5, 5))], { replies: [{ kind: 'obsolete' }], kept: [] }],
@@ -109,4 +125,13 @@ table('voter, confirm', {
   'no record, and none is expected → voted': [[confirm(0, 0, 0)], voted],
   'a record, but none is expected → outvoted': [[holds, confirm(0, 0, 0)], outvoted(2)],
   'another ring → abstained': [[holds, confirm(2, 5, idA, 'other')], abstained]
+})
+
+const handOut = send({ kind: 'fetch-page', n: 3, classes, after: undefined })
+table('voter, repair', {
+  'a flushed vote → handed out': [[holds, handOut], { replies: [{ kind: 'fetched', pairs: [{ key }] }] }],
+  'a vote that is not flushed yet → left out': [
+    [unflushed(holds), handOut],
+    { replies: [{ kind: 'fetched', pairs: [] }, { kind: 'voted' }] }
+  ]
 })
