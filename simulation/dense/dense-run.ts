@@ -239,10 +239,13 @@ class DenseRun implements DenseWorld {
     this.#subject.begin?.()
     const dice = cluster.random.fork('busy stores')
     while (clock.now() < fromMs + loadMs) {
-      for (const { disk } of cluster.machines) disk.isBusy = dice.next() < scenario.busyShare
+      for (const { disk } of cluster.machines) {
+        disk.isBusy = dice.next() < scenario.busyShare
+        disk.slowMs = dice.next() < scenario.slowShare ? requestMs : 0
+      }
       simulation.run(clock.now() + busyMs)
     }
-    for (const { disk } of cluster.machines) disk.isBusy = false
+    for (const { disk } of cluster.machines) Object.assign(disk, { isBusy: false, slowMs: 0 })
     this.#late.end()
     this.#injector.heal()
     simulation.run(clock.now() + requestMs + replyMsMax)

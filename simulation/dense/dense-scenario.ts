@@ -60,6 +60,8 @@ export interface DenseScenario extends DenseSeed {
   readonly rules: readonly LateRule[]
   /** Share of the time in which each store refuses writes at once. */
   readonly busyShare: number
+  /** Share of the time in which each disk takes longer for a flush than a request may take. */
+  readonly slowShare: number
   readonly faults: readonly PlannedFault[]
 }
 
@@ -100,6 +102,7 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
     keyMs: oneOf(dice, [150, 400, 900]),
     rules: [...drawLateRules(random.fork('rules'), isVoted), ...(hasStandIns ? drawHintRules(random.fork('hints')) : [])],
     busyShare: oneOf(dice, [0, 0, 0.1, 0.3]),
+    slowShare: oneOf(random.fork('slow disks'), shape === 'sole' ? [0.1, 0.3] : [0, 0, 0, 0.1]),
     faults: [
       ...drawRingChanges(random.fork('ring'), shape, names),
       ...drawShortFaults(random.fork('faults'), names, loadMs, hasStandIns ? 2 * faultShare : faultShare),

@@ -1,6 +1,7 @@
 import type { VoteMessage } from '../../actors/vnode/writes/vote-protocol.ts'
 import { hostOf, type Ref } from '../../bus/bus.ts'
 import { type Ballot, ballotOf, compareBallots, isIntent, noBallot } from '../../model/consistent/ballot.ts'
+import { heldIn } from '../../model/consistent/held.ts'
 import { covers } from '../../model/causal-context.ts'
 import { type Key, keyText } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
@@ -54,16 +55,21 @@ export class VoteProof {
     const owners = before === undefined ? undefined : this.#world.ownersOf(key)
     if (owners?.includes(machine) !== true) return
     const [held, after] = [valueIn(before), valueIn(record)]
-    const change = `${machine.name} replaces ${recordText(before)} by ${recordText(record)}`
+    const change = (): string => `${machine.name} replaces ${recordText(before)} by ${recordText(record)}`
     const isPurge = record === undefined && held?.tombstone !== false
-    if (!isPurge && isBelow(after, held)) this.#report(key, `an owner's value never falls, but ${change}`)
-    if (record !== undefined) return
+    if (!isPurge && isBelow(after, held)) this.#report(key, `an owner's value never falls, but ${change()}`)
+    if (record !== undefined) {
+      // What an owner would refuse is up to the product's own reading of its record.
+      const [promised, kept] = [before!, record].map(each => heldIn(decodeSiblings(each)).ballot)
+      if (kept!.round < promised!.round) this.#report(key, `an owner's round never falls, but ${change()}`)
+      return
+    }
     // An owner forgets no promise and no delete while another owner holds a value below it.
     const highest = highestOf(decodeSiblings(before!).versions)
     for (const owner of owners) {
       const theirs = valueIn(recordOn(owner, key, this.#world.scenario.partitions))
       if (owner !== machine && theirs?.tombstone === false && isBelow(theirs, highest))
-        this.#report(key, `${change} while ${owner.name} holds a value of round ${ballotOf(theirs).round}`)
+        this.#report(key, `${change()} while ${owner.name} holds a value of round ${ballotOf(theirs).round}`)
     }
   }
 

@@ -1,0 +1,82 @@
+// Faults that the dense search has to find. Each is a list of edits of the sources: [file, text, replacement].
+
+const floor = 'model/deletes/floor.ts'
+const held = 'model/consistent/held.ts'
+const decision = 'actors/coordinator/votes/decision.ts'
+const voter = 'actors/vnode/writes/vnode-voter.ts'
+
+const isBehind = 'const isBehind = records.some(({ context }) => !hasSeenAll(own.context, context))'
+const holdOtherVersions = 'all.some(version => records.some(record => !hasVersion(record, version)))'
+const knowsHigherRound = 'records.some(({ context }) => counterOf(context.vector, 1) > counterOf(own.context.vector, 1))'
+/** A floor drops an intent or a delete from beside the value that it outranks, and the vote is refused instead. */
+const splitsRecords = [
+  [floor, ' || (version.tombstone && hasBallot(version)))', ')'],
+  [
+    voter,
+    '    const merged = own === undefined',
+    `if (!admitted.versions.some(({ vnode, counter }) => vnode === ballot.vnode && counter === ballot.counter))
+      return context.send(replyTo, { kind: 'outvoted', round: purgedRound })
+    const merged = own === undefined`
+  ]
+]
+
+export const mutants = {
+  // An intent carries what its host has read, and the next value is based on that too.
+  'stale-value': {
+    kind: 'consistent',
+    edits: [
+      [
+        decision,
+        'this.#known = intentOf(ballot.round, ballot)',
+        `const alone = intentOf(ballot.round, ballot)
+        this.#known = mergeHeld(this.#known, alone)`
+      ],
+      [
+        decision,
+        'ballot, encodeSiblings(this.#known), state',
+        'ballot, encodeSiblings(this.#sent.isAny ? alone : this.#known), state'
+      ],
+      [floor, isBehind, `${isBehind} && !${holdOtherVersions}`],
+      ...splitsRecords
+    ]
+  },
+  // An owner purges an intent while the others hold a value below it.
+  'purged-promise': {
+    kind: 'consistent',
+    edits: [[floor, isBehind, `${isBehind} && (!${holdOtherVersions} || ${knowsHigherRound})`], ...splitsRecords]
+  },
+  // A failed write stays beside the delete that has outranked it.
+  'outranked-write': {
+    kind: 'consistent',
+    edits: [[held, 'if (siblings.versions.length < 2 || !siblings.versions.some(hasBallot)) return siblings', 'return siblings']]
+  },
+  // An answer relies on an expiry without a vote.
+  'unvoted-expiry': {
+    kind: 'consistent',
+    edits: [
+      ['actors/coordinator/votes/proposer-rules.ts', ' || (facts.isNewlyExpired && !facts.isSoleOwner && !facts.isLock)', '']
+    ]
+  },
+  // An owner forgets its promises once repair has dropped their intent.
+  'repaired-promise': {
+    kind: 'consistent',
+    edits: [[held, 'return round <= held.ballot.round ? held :', 'return true ? held :']]
+  },
+  // An owner purges a delete without having seen a write that has lost to it, and a late repair brings that write.
+  'late-loser': {
+    kind: 'consistent',
+    edits: [[floor, isBehind, `${isBehind} && ${holdOtherVersions}`]]
+  }
+}
+
+/**
+ * The source of a file with the edits of a mutant.
+ * @throws {Error} if an edit does not fit exactly one place
+ */
+export function mutated(name, file, source) {
+  return mutants[name].edits.reduce((edited, [where, text, replacement]) => {
+    if (where !== file) return edited
+    if (edited.split(text).length !== 2) throw new Error(`the mutant ${name} no longer fits ${file}: update its edit of ${text}`)
+    return edited.replace(text, () => replacement)
+  }, source)
+}

@@ -1,0 +1,86 @@
+// Takes each fix of scripts/mutant-list.mjs out in turn, and expects the dense search to fail: npm run mutants -- [NAME…] [--seeds N]
+import './node-version.mjs'
+import { mkdirSync, readFileSync, rmSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { join, relative, sep } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { parseArgs } from 'node:util'
+import { build } from 'esbuild'
+import { Piscina } from 'piscina'
+import { root } from './build.mjs'
+import { mutants, mutated } from './mutant-list.mjs'
+
+const { values: flags, positionals: names } = parseArgs({
+  options: {
+    seeds: { type: 'string', default: '2000' },
+    from: { type: 'string', default: '1' },
+    threads: { type: 'string', default: `${availableParallelism()}` }
+  },
+  allowPositionals: true
+})
+const [seeds, from, threads] = [flags.seeds, flags.from, flags.threads].map(Number)
+const unknown = names.find(name => !Object.hasOwn(mutants, name))
+if (unknown !== undefined) refuse(`there is no mutant ${unknown}: expected any of ${Object.keys(mutants).join(', ')}`)
+if (![seeds, from, threads].every(number => Number.isInteger(number) && number > 0))
+  refuse('--seeds, --from and --threads take a whole number above 0')
+
+const folder = join(root, '.build', `mutants-${process.pid}`)
+mkdirSync(folder, { recursive: true })
+try {
+  for (const name of names.length > 0 ? names : Object.keys(mutants)) {
+    const failure = await firstFailure(await bundleOf(name), mutants[name].kind)
+    if (failure === undefined) process.exitCode = 1
+    const [{ invariant, text }] = failure?.violations ?? [{}]
+    const result =
+      failure === undefined ? `NOT FOUND in ${seeds} seeds` : `seed ${failure.seed} fails, ${invariant}: ${text.slice(0, 160)}`
+    console.log(`${name}: ${result}`)
+  }
+} finally {
+  rmSync(folder, { recursive: true, force: true })
+}
+
+function refuse(why) {
+  console.error(why)
+  process.exit(2)
+}
+
+/** Bundles the dense runs from the sources, with the edits of one mutant. No source changes. */
+async function bundleOf(name) {
+  const outfile = join(folder, `${name}.mjs`)
+  const load = ({ path }) => ({
+    contents: mutated(name, relative(root, path).replaceAll(sep, '/'), readFileSync(path, 'utf8')),
+    loader: 'ts'
+  })
+  await build({
+    ...{ entryPoints: [join(root, 'simulation/dense/dense-run.ts')], outfile, bundle: true, packages: 'external' },
+    ...{ platform: 'node', format: 'esm', logLevel: 'error' },
+    plugins: [{ name: 'mutant', setup: bundler => bundler.onLoad({ filter: /\.ts$/ }, load) }]
+  })
+  return outfile
+}
+
+/** @returns the outcome of the lowest seed that fails */
+async function firstFailure(bundle, kind) {
+  const resourceLimits = { maxYoungGenerationSizeMb: 96 }
+  const pool = new Piscina({
+    filename: pathToFileURL(bundle).href,
+    name: 'runDenseSeed',
+    minThreads: threads,
+    maxThreads: threads,
+    resourceLimits
+  })
+  let next = from
+  const failures = []
+  const search = async () => {
+    while (next < from + seeds && failures.length === 0) {
+      const outcome = await pool.run({ seed: next++, kind })
+      if (outcome.violations.length > 0) failures.push(outcome)
+    }
+  }
+  try {
+    await Promise.all(Array.from({ length: threads }, search))
+  } finally {
+    await pool.destroy()
+  }
+  return failures.sort((a, b) => a.seed - b.seed)[0]
+}
