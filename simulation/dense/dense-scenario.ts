@@ -101,7 +101,7 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
     keys: oneOf(dice, [1, 1, 2, 4]),
     keyMs: oneOf(dice, [150, 400, 900]),
     rules: [...drawLateRules(random.fork('rules'), isVoted), ...(hasStandIns ? drawHintRules(random.fork('hints')) : [])],
-    busyShare: oneOf(dice, [0, 0, 0.1, 0.3]),
+    busyShare: oneOf(dice, [0, 0.15, 0.3]),
     slowShare: oneOf(random.fork('slow disks'), shape === 'sole' ? [0.1, 0.3] : [0, 0, 0, 0.1]),
     faults: [
       ...drawRingChanges(random.fork('ring'), shape, names),

@@ -54,7 +54,10 @@ export function drawLateRules(dice: Random, isVoted: boolean): LateRule[] {
   const ofRequests = Array.from({ length: 1 + dice.below(3) }, () =>
     ruleFor(oneOf(isVoted ? votes : copies), oneOf([0, 0, 0.3, 1]))
   )
-  return [...ofRequests, ...Array.from({ length: dice.below(3) }, () => ruleFor(oneOf(background), 0))]
+  const ofBackground = Array.from({ length: dice.below(3) }, () => ruleFor(oneOf(background), 0))
+  // Links that pass no write for moments leave the owners different, which most faults need to begin with.
+  const deafness = { ...ruleFor(isVoted ? votes[0]! : copies[0]!, 1), strikes: 'link', share: oneOf([0.25, 0.4]) } as const
+  return [...(dice.next() < 0.6 ? [deafness] : []), ...ofRequests, ...ofBackground]
 }
 
 /** A link is struck, or not, for this long. */

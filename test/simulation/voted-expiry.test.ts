@@ -3,6 +3,7 @@ import type { Bucket } from '../../api/client/bucket.ts'
 import { hostOf } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { bucketOf } from '../../model/key.ts'
+import type { StoreWrite } from '../../simulation/cluster/simulated-cluster.ts'
 import { ClientProcess } from '../../simulation/programs/client-process.ts'
 import { ProgramWorld } from '../../simulation/programs/program-world.ts'
 
@@ -18,8 +19,7 @@ class Leases {
   outside!: Bucket<unknown>
 
   constructor(hosts: number) {
-    const onWrite = ({ key }: { key: Parameters<typeof bucketOf>[0] }): void =>
-      void (this.writes += Number(bucketOf(key) === 'leases'))
+    const onWrite = ({ key }: StoreWrite): void => void (this.writes += Number(bucketOf(key) === 'leases'))
     this.world = new ProgramWorld({ seed: 5, threads: 1, hosts, placement: 'teams', onWrite }, 'leases')
   }
 
@@ -27,21 +27,10 @@ class Leases {
     const { world } = this
     for (const name of world.hosts) world.cluster.start(name)
     await world.pause(6_000)
-    this.inside = this.#bucketAt(world.hosts.at(-1)!, 'inside')
-    this.outside = this.#bucketAt('h1', 'outside')
+    this.inside = new ClientProcess(world, 'inside').store.bucket('leases')
+    this.outside = new ClientProcess(world, 'outside').store.bucket('leases')
     await world.pause(500)
     await world.insist('configure', () => this.inside.configure({ type: 'consistent', ...properties }))
-  }
-
-  #bucketAt(host: string, name: string): Bucket<unknown> {
-    const { world } = this
-    const terms = {
-      cluster: world.cluster,
-      running: [host],
-      clockOf: world.clockOf.bind(world),
-      reachedProgram: world.reachedProgram
-    }
-    return new ClientProcess(terms, name).store.bucket('leases')
   }
 
   /** Writes the values, and lets them expire while only h3 has their renewals. */
@@ -75,7 +64,7 @@ class Leases {
 
   async listed(): Promise<string[]> {
     const keys: string[] = []
-    for await (const key of this.outside.keys()) keys.push(key)
+    for await (const key of this.outside.keys()) keys.push(key as string)
     return keys
   }
 }
@@ -123,7 +112,7 @@ test('no answer has relied on it → a failed renewal may still take effect', as
 test('a feed has reported it → a failed renewal brings no value back', async (t, leases) => {
   const last = new Map<string, string>()
   const follow = async (): Promise<void> => {
-    for await (const { key, op } of leases.outside.changes()) last.set(key, op)
+    for await (const { key, op } of leases.outside.changes()) last.set(key as string, op)
   }
   leases.world.spawn(follow())
   await leases.world.pause(2_000)
