@@ -21,8 +21,10 @@ export interface WireRange {
  * 15: lists of changes are stored and move with their partitions, groups lend keys, and datacenters hand over.
  * 16: buckets have jobs. 17: hosts know the envelope of jobs. 18: exchanges have windows.
  * 19: an operator can end all lists of changes, and new clusters have teams, so they never use an earlier version.
+ * 20: the steps of a floor name what they apply to, and a consistent read says whether its value had expired. Hosts of an earlier
+ * version ignore both.
  */
-export const wireRange: WireRange = Object.freeze({ least: 3, most: 19 })
+export const wireRange: WireRange = Object.freeze({ least: 3, most: 20 })
 
 /** First version in which a joining host that was suspected begins a new epoch. */
 export const wireOfAttempts = 4

@@ -26,6 +26,7 @@ const formats = [
   { commit: '6355e64f', storageKeys: '', hasSummaries: true },
   { commit: '92f3f40d', storageKeys: '', hasSummaries: true },
   { commit: '90f2ddcf', storageKeys: '', hasSummaries: true },
+  { commit: '06064cdf', storageKeys: '', hasSummaries: true, packs: true },
   { commit: lastRelease, storageKeys: '', hasSummaries: true, packs: true }
 ]
 const isDeleted = (key: string): boolean => key.endsWith('7')

@@ -1,4 +1,4 @@
-// test: soak, seconds 1150
+// test: soak, seconds 1350
 import t from 'tap'
 import { testUpgrade } from './rolling-upgrade.ts'
 
@@ -8,3 +8,4 @@ await testUpgrade(t, { commit: 'a0afe6ae', wire: 11, token: 'the-token-of-the-re
 await testUpgrade(t, { commit: '9d752f60', wire: 14, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: '6355e64f', wire: 16, token: 'the-token-of-the-release-before' })
 await testUpgrade(t, { commit: '92f3f40d', wire: 17, token: 'the-token-of-the-release-before' })
+await testUpgrade(t, { commit: '06064cdf', wire: 18, token: 'the-token-of-the-release-before' })

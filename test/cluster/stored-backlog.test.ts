@@ -85,6 +85,7 @@ for (const [commit, isKilled] of [
   [withListsInMemory, true],
   [withStoredLists, true],
   [withGroupOwners, true],
+  ['06064cdf', true],
   [lastRelease, true]
 ] as const) {
   const then = isKilled ? 'opened by this build and killed' : 'opened by this build'
