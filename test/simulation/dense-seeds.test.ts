@@ -1,0 +1,55 @@
+// test: own process, seconds 300
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import t from 'tap'
+import { VotedExpiries } from '../../actors/coordinator/votes/decision-queue.ts'
+import { rareBranches } from '../../model/rare-branches.ts'
+import { runDenseSeed } from '../../simulation/dense/dense-run.ts'
+import { denseKinds, denseSeedsOf } from '../../simulation/dense/dense-scenario.ts'
+import { run, TestTerminal } from '../cli/test-terminal.ts'
+
+const sample = [...denseSeedsOf(denseKinds, 1, 120)]
+
+t.test('dense runs: a fixed sample → no violations, and each rare branch is reached', async t => {
+  const outcomes = sample.map(runDenseSeed)
+  t.strictSame(
+    outcomes.filter(({ violations }) => violations.length > 0),
+    []
+  )
+  t.strictSame(
+    rareBranches.filter(branch => outcomes.every(({ branches }) => branches[branch] === undefined)),
+    []
+  )
+})
+
+t.test('I29: carillon simulate --dense → a seed repeats its history, on a thread or with a trace', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'carillon-dense-'))
+  t.teardown(() => rmSync(folder, { recursive: true }))
+  const [pooled, traced] = [new TestTerminal(), new TestTerminal()]
+  const words = ['simulate', '--dense', 'consistent', '--seed', '5', '--json']
+  t.strictSame([await run(pooled, ...words), await run(traced, ...words, '--trace', join(folder, 'run.txt'))], [0, 0])
+  t.equal(pooled.out, traced.out)
+  t.equal(JSON.parse(pooled.out).events, runDenseSeed({ seed: 5, kind: 'consistent' }).events)
+  t.match(readFileSync(join(folder, 'run.txt'), 'utf8'), /disk h1 dense\/k\S+ \{r\d+\/\S+=intent/)
+})
+
+t.test('carillon simulate --dense: an unknown kind, or an option that the seed draws → refused', async t => {
+  for (const [words, why] of [
+    [['--dense', 'locks'], /Expected all, or any of consistent/],
+    [['--dense', '--hosts', '5'], /--hosts.*--dense/],
+    [['--dense', '--runs', '2', '--trace', 'run.txt'], /--trace works with a single run/]
+  ] as const) {
+    const terminal = new TestTerminal()
+    t.equal(await run(terminal, 'simulate', ...words), 2)
+    t.match(terminal.err, why)
+  }
+})
+
+t.test('I31: dense runs: no answer votes on an expiry → reported', async t => {
+  t.capture(VotedExpiries.prototype, 'has', () => true)
+  const isFound = [...denseSeedsOf(['consistent'], 1, 100)].some(seed =>
+    runDenseSeed(seed).violations.some(({ invariant }) => invariant === 'I31')
+  )
+  t.ok(isFound)
+})
