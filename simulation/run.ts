@@ -158,7 +158,7 @@ class Run {
       datacenters,
       threads,
       partitions,
-      placement: scenario.placement,
+      placement: scenario.placement ?? 'spread',
       weather,
       encode: encodes,
       mixesForms,

@@ -18,7 +18,7 @@ export interface Scenario {
   readonly partitions: number
   /** Size limit of a key and its value in bytes; omitted: the product's default. */
   readonly pairBytesMax?: number
-  /** Default `spread`. */
+  /** Omitted: `spread`, which scenarios of earlier releases rely on. */
   readonly placement?: Placement | undefined
   /** Workload of each client. */
   readonly clients: readonly WorkloadName[]
@@ -74,7 +74,7 @@ export interface ScenarioOptions {
   readonly datacenters?: number
   /** Data threads of each host, at most `simulatedThreadsMax`; default: the seed draws 1 or 2. */
   readonly threads?: number | undefined
-  /** Default `spread`. */
+  /** Default `teams`. */
   readonly placement?: Placement | undefined
   /** Virtual time for clients and faults; default 5. */
   readonly minutes?: number
@@ -184,7 +184,7 @@ function drawFrom(fromMs: number, options: ScenarioOptions): Scenario {
     seed,
     hosts,
     ...(datacenters === 1 ? {} : { datacenters }),
-    ...(options.placement !== undefined && { placement: options.placement }),
+    placement: options.placement ?? 'teams',
     threads,
     partitions,
     clients: drawnClients,

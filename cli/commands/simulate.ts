@@ -114,7 +114,7 @@ export function define(command: Command, terminal: Terminal): void {
       )
     )
     .addOption(dataThreadsOption())
-    .addOption(new Option('--placement <NAME>', 'placement of the replicas (default: spread)').choices(placements))
+    .addOption(new Option('--placement <NAME>', 'placement of the replicas (default: teams)').choices(placements))
     .addOption(
       wholeOption('--datacenters <N>', 'number of datacenters, each with --hosts hosts and its own ring', 1, 4).default(1)
     )

@@ -42,7 +42,7 @@ export interface SimulationOptions {
   readonly partitions?: number
   /** Number of owners of each key; default 3. */
   readonly replicas?: number
-  /** Default `spread`. */
+  /** Default `teams`, as in the product. */
   readonly placement?: Placement | undefined
   readonly weather?: Partial<LinkWeather>
   /** Whether messages are encoded and decoded; default true. */
@@ -428,7 +428,7 @@ export class SimulatedCluster {
         { name, uid: machine.uid, dc, threads: this.threads, version: machine.version ?? versionWithRange('0'), ...own },
         partitions,
         defaults?.n ?? this.#options.replicas,
-        this.#options.placement
+        this.#options.placement ?? 'teams'
       ),
       joins: machine.name !== 'h1' || machine.uid > uidAfterWipe,
       // Once the host is a member, it does not need a plan any more.

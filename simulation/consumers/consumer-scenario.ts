@@ -45,7 +45,7 @@ export interface FollowerPlan {
 /** Plain data: all that a seed decides before its run begins. */
 export interface ConsumerScenario {
   readonly seed: number
-  /** Default `spread`. */
+  /** Default `teams`. */
   readonly placement?: Placement | undefined
   readonly hosts: number
   readonly threads: number

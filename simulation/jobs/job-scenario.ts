@@ -10,7 +10,7 @@ export type HostEvent = (typeof hostEvents)[number]
 /** Plain data: all that a seed decides before its run begins. */
 export interface JobScenario {
   readonly seed: number
-  /** Default `spread`. */
+  /** Default `teams`. */
   readonly placement?: Placement | undefined
   readonly hosts: number
   /** Data threads of each host; omitted: 1. */

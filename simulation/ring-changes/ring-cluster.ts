@@ -83,7 +83,7 @@ export class RingCluster {
   readonly #onLine: ((line: string) => void) | undefined
 
   /** Starts hosts that are members already. @param onLine gets a line for each saved state and each act */
-  constructor(seed: number, owners: number, placement: Placement = 'spread', onLine?: (line: string) => void) {
+  constructor(seed: number, owners: number, placement: Placement = 'teams', onLine?: (line: string) => void) {
     this.#onLine = onLine
     const tree = systemTree()
     const real = tree.children.filter(({ name }) => name === 'ring-keeper' || name === 'gossip-agent')

@@ -27,7 +27,7 @@ export interface Episode {
 /** Plain data: all that a seed decides before its run begins. */
 export interface SlowScenario {
   readonly seed: number
-  /** Default `spread`. */
+  /** Default `teams`. */
   readonly placement?: Placement | undefined
   /** In each datacenter. */
   readonly hosts: number

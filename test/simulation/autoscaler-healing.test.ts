@@ -12,6 +12,10 @@ const podOf = (host: string): string => host.replace(/h(\d+)/, (_, number) => `s
 class StatefulSetRig extends AutoscalerRig {
   replicas = this.cluster.machines.length
 
+  constructor(seed: number, hosts: number) {
+    super(seed, hosts, healAfterMs, { autoscale: { ...settings, stopsLastOnly: true } })
+  }
+
   override take(_: string, order: ScaleOrder, atMs: number): void {
     const pods = { members: order.members.map(podOf), lost: order.lost!.map(podOf), left: podOf(order.left) }
     const replicas = replicasFor({ ...order, ...pods }, 'set', this.replicas) ?? this.replicas
@@ -34,7 +38,7 @@ class StatefulSetRig extends AutoscalerRig {
 
 for (const lost of [0, 1, 2])
   t.test(`autoscaler: pod ${lost} of three is lost → it is replaced; the cluster grows, shrinks and takes it back`, async t => {
-    const rig = new StatefulSetRig(lost + 1, 3, healAfterMs)
+    const rig = new StatefulSetRig(lost + 1, 3)
     const others = [0, 1, 2].filter(ordinal => ordinal !== lost)
     t.ok(rig.reaches([0, 1, 2], 3))
     rig.cluster.kill(hostOf(lost), true)
@@ -54,7 +58,7 @@ for (const lost of [0, 1, 2])
   })
 
 t.test('autoscaler: the highest of five pods is lost → the cluster grows and shrinks past it', async t => {
-  const rig = new StatefulSetRig(4, 5, healAfterMs)
+  const rig = new StatefulSetRig(4, 5)
   rig.load = 9
   t.ok(rig.reaches([0, 1, 2, 3, 4], 5))
   rig.cluster.kill(hostOf(4), true)

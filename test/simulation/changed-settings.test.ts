@@ -1,13 +1,14 @@
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { isGone } from '../../model/membership/membership.ts'
+import { defaultZone } from '../../model/ring/teams.ts'
 import { Site } from '../../simulation/operator/site.ts'
 import { WayBack } from '../../simulation/operator/way-back.ts'
 import { servingCluster } from './serving-cluster.ts'
 
 const keys = ['plain', 'seats'].flatMap(bucket => Array.from({ length: 16 }, (_, index) => keyOfText(bucket, `k${index}`)))
 
-/** A cluster in the zone z1, with plain and consistent keys. */
+/** A cluster in the default zone, with plain and consistent keys. */
 function filledCluster(hosts: number) {
   const { cluster, client } = servingCluster({ seed: 1, hosts, partitions: 16, threads: 1, isRepairing: true })
   client.setBucket('seats', { type: 'consistent' })
@@ -38,7 +39,7 @@ t.test('zones: 6 hosts restart with zones, one of them without its disk → the 
   cluster.wipe('h4')
   for (const [at, host] of site.hosts.entries()) startIn(`rack-${at % 3}`, host)
   await settle()
-  t.same([zones(), missing()], [Array(6).fill('z1'), []])
+  t.same([zones(), missing()], [Array(6).fill(defaultZone), []])
 })
 
 t.test(
@@ -53,12 +54,12 @@ t.test(
     restart('a', 'h1')
     restart('b', cluster.add({ asksFirst: true }).name)
     restart('c', 'h2')
-    t.same([zones(), missing()], [['z1', 'b'], []])
+    t.same([zones(), missing()], [[defaultZone, 'b'], []])
     cluster.stop('h2')
     cluster.wipe('h2')
     startIn('d', 'h2')
     site.wait(60_000)
-    t.same(zones(), ['z1', 'd'], 'an emptied spare takes it')
+    t.same(zones(), [defaultZone, 'd'], 'an emptied spare takes it')
   }
 )
 

@@ -17,8 +17,8 @@ const seeds = {
 }
 
 for (const [seed, setting] of Object.entries(seeds))
-  t.test(`I40 to I45: ${setting} (carillon simulate --consumers --seed ${seed}) → no violations`, async t => {
-    const { violations } = await runConsumers(drawConsumerScenario(Number(seed)))
+  t.test(`I40 to I45: ${setting} (carillon simulate --consumers --seed ${seed} --placement spread) → no violations`, async t => {
+    const { violations } = await runConsumers({ ...drawConsumerScenario(Number(seed)), placement: 'spread' })
     t.same(
       violations.slice(0, 3).map(({ invariant, text }) => `${invariant}: ${text}`),
       []

@@ -15,7 +15,7 @@ t.test('I16: two datacenters of three hosts → each has its own ring, and all h
     const members = rig.cluster.machine(name).saved!.members
     t.equal(members.length, 6)
     for (const dc of ['dc1', 'dc2']) {
-      const { owners } = ringOf(membersIn(members, dc), { partitions, replicas: 3, placement: 'spread' })
+      const { owners } = ringOf(membersIn(members, dc), { partitions, replicas: 3, placement: 'teams' })
       t.ok(owners.every(list => list.length === 3 && list.every(owner => rig.namesOf(dc).includes(owner))))
     }
   }
@@ -82,7 +82,7 @@ t.test('a host joins one of two datacenters → the ring of the other does not c
   const { owners } = ringOf(membersIn(rig.cluster.machine('h1').saved!.members, 'dc2'), {
     partitions,
     replicas: 3,
-    placement: 'spread'
+    placement: 'teams'
   })
   t.ok(owners.some(list => list.includes(name)))
   for (const key of keys) t.same(rig.client.values('h5', key), [key])

@@ -26,7 +26,8 @@ export class HintsCluster {
     this.client = client
     this.#key = key
     const names = cluster.machines.map(({ name }) => name)
-    const ring = ringOf(cluster.machines[0]!.saved!.members, { partitions, replicas: 3, placement: 'spread' })
+    const saved = cluster.machines[0]!.saved!
+    const ring = ringOf(saved.members, saved.cluster)
     const lists = ring.owners.map(own => own.map(name => names.indexOf(name)))
     this.owners = preferenceOf(lists, this.#partition, 3).map(index => names[index]!)
     this.others = names.filter(name => !this.owners.includes(name))

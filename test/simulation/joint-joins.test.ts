@@ -93,7 +93,7 @@ t.test('joint join: a plan with four joins → one change of the ring, as previe
   const { steps } = previewOf(rig.plan('h1')!, rig.cluster.machine('h1').saved!.members, {
     partitions,
     replicas: 3,
-    placement: 'spread'
+    placement: 'teams'
   })
   rig.order('h1', { what: 'commit' })
   rig.expectUp(t, names)

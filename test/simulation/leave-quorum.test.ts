@@ -42,7 +42,8 @@ function faultsOf(seed: number, hosts: readonly string[], fromMs: number): Plann
 
 /** Number of the key's owners that have it on disk. */
 function holders(cluster: SimulatedCluster, key: Key): number {
-  const ring = ringOf(cluster.present[0]!.saved!.members, { partitions, replicas: 3, placement: 'spread' })
+  const saved = cluster.present[0]!.saved!
+  const ring = ringOf(saved.members, saved.cluster)
   const names = cluster.machines.map(({ name }) => name)
   const lists = ring.owners.map(own => own.map(name => names.indexOf(name)))
   const partition = partitionOf(positionOf(key), partitions)
@@ -52,9 +53,7 @@ function holders(cluster: SimulatedCluster, key: Key): number {
 
 function isQuiet(cluster: SimulatedCluster): boolean {
   const rows = cluster.present.map(rowOf)
-  const epochs = new Set(
-    cluster.present.map(({ saved }) => ringOf(saved!.members, { partitions, replicas: 3, placement: 'spread' }).epoch)
-  )
+  const epochs = new Set(cluster.present.map(({ saved }) => ringOf(saved!.members, saved!.cluster).epoch))
   return (
     epochs.size === 1 &&
     rows.every(row => row?.standing === 'up' && row.removing === undefined) &&

@@ -47,9 +47,7 @@ t.test('leave: cancelled → the host is up again with its partitions; asked aga
   rig.cluster.start('h4')
   rig.run(30_000)
   t.equal(rig.standing('h2'), 'up')
-  const epochs = new Set(
-    rig.cluster.machines.map(({ saved }) => ringOf(saved!.members, { partitions, replicas: 3, placement: 'spread' }).epoch)
-  )
+  const epochs = new Set(rig.cluster.machines.map(({ saved }) => ringOf(saved!.members, saved!.cluster).epoch))
   t.equal(epochs.size, 1)
   t.equal(rig.change('h2', { kind: 'leave' }), 'leaving')
   t.ok(rig.until(() => rig.cluster.machine('h2').hasLeft))

@@ -62,7 +62,7 @@ t.test('of two hosts that were declared dead, one returns and one is taken back 
 
 t.test('all owners of a partition are gone → the refusal counts such partitions, and only their keys are lost', async t => {
   const rig = new LostHostsRig(4, 6)
-  const { owners } = ringOf(rig.members('h1'), { partitions, replicas: 3, placement: 'spread' })
+  const { owners } = ringOf(rig.members('h1'), { partitions, replicas: 3, placement: 'teams' })
   const gone = owners[0]!
   const isLost = (names: readonly string[]): boolean => names.every(name => gone.includes(name))
   rig.lose(...gone)
@@ -110,7 +110,7 @@ t.test('a host leaves while another is dead → it hands nothing to the dead one
   const firstOwners = (without: string) =>
     ringOf(
       rig.members('h1').filter(({ name }) => name !== without),
-      { partitions, replicas: 3, placement: 'spread' }
+      { partitions, replicas: 3, placement: 'teams' }
     ).owners.map(([first]) => first!)
   const leaver = firstOwners('')[0]!
   const heir = firstOwners(leaver)[0]!

@@ -27,7 +27,7 @@ export class PlansRig {
   readonly watchers: ((seen: SeenMessage) => void)[] = []
   readonly #operator: Operator
 
-  constructor(seed: number, hosts: number, placement: Placement = 'spread') {
+  constructor(seed: number, hosts: number, placement?: Placement) {
     const workBehaviours = { handoff: handoffAgent }
     const { cluster, client } = servingCluster({ seed, hosts, partitions, placement, workBehaviours })
     this.cluster = cluster

@@ -24,10 +24,10 @@ for (const [fault, scope] of [
   ['a removed host spreads its own row alone', 'replace-dead/23/h3,h4/wipe-h1-rest'],
   ['a host is healed just as it has left', 'replace/20/whole/heal-h2-rest']
 ] as const)
-  t.test(`ring changes: the setting in which ${fault} → no violation`, async t => {
+  t.test(`ring changes, spread: the setting in which ${fault} → no violation`, async t => {
     // The number of a step moves with the timing of gossip, so its neighbours are tried too.
     const scopes = [-2, -1, 0, 1, 2].map(shift => scope.replace(/\d+/, step => String(Number(step) + shift)))
-    const cases = scopes.flatMap(each => [...faultCasesOf(each)])
+    const cases = scopes.flatMap(each => [...faultCasesOf(each, 'spread')])
     t.ok(cases.length > 0)
     t.same(
       cases.flatMap(each => runFaultCase(each)),

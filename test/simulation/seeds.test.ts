@@ -1,6 +1,7 @@
 // test: own process, seconds 700
 import { availableParallelism } from 'node:os'
 import t from 'tap'
+import type { Placement } from '../../model/ring/teams.ts'
 import { faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { actKinds } from '../../simulation/operator/act.ts'
 import type { Outcome } from '../../simulation/run.ts'
@@ -12,11 +13,17 @@ const firstSeed = Number(process.env['CARILLON_SIMULATION_FIRST_SEED'] ?? 1)
 const minutes = 0.25
 /** One seed in this many goes on with an operator. */
 const operatedShare = 7
+/** Two seeds in this many have the placement of clusters that earlier releases have founded. */
+const spreadShare = 11
 const threadsMax = 2
 
 function* scenarios(): Generator<ScenarioOptions> {
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
-    yield { seed, minutes, faults: faultKinds, acts: seed % operatedShare === 0 ? actKinds : [] }
+    yield { seed, minutes, placement: placementOf(seed), faults: faultKinds, acts: seed % operatedShare === 0 ? actKinds : [] }
+}
+
+function placementOf(seed: number): Placement {
+  return seed % spreadShare < 2 ? 'spread' : 'teams'
 }
 
 t.test(
@@ -28,7 +35,7 @@ t.test(
     t.equal(outcomes.length, seeds)
     for (const { seed, violations } of outcomes.toSorted((a, b) => a.seed - b.seed)) {
       if (violations.length === 0) continue
-      t.fail(`seed ${seed}; replay: carillon simulate --seed ${seed} --minutes ${minutes}`, {
+      t.fail(`seed ${seed}; replay: carillon simulate --seed ${seed} --minutes ${minutes} --placement ${placementOf(seed)}`, {
         violations: violations.slice(0, 3).map(({ invariant, text }) => `${invariant}: ${text}`)
       })
     }

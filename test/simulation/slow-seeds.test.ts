@@ -27,8 +27,8 @@ const seeds = {
   'twice the load of a narrow link': 33
 }
 for (const [setting, seed] of Object.entries(seeds)) {
-  t.test(`I54, I55: ${setting} → no violations with seed ${seed}`, async t => {
-    t.strictSame((await runSlowHosts(drawSlowScenario(seed))).violations, [])
+  t.test(`I54, I55: ${setting} → no violations with seed ${seed} and spread`, async t => {
+    t.strictSame((await runSlowHosts({ ...drawSlowScenario(seed), placement: 'spread' })).violations, [])
   })
 }
 
