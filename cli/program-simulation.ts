@@ -1,8 +1,10 @@
 import { writeFile } from 'node:fs/promises'
+import { periodDefaults, type Periods } from '../actors/ring/periods.ts'
 import { counted } from '../api/wording.ts'
 import { keyText } from '../model/key.ts'
 import { runConsumers } from '../simulation/consumers/consumer-run.ts'
 import { consumerScenarioText, drawConsumerScenario } from '../simulation/consumers/consumer-scenario.ts'
+import type { PeriodChoice } from '../simulation/drawn-periods.ts'
 import { runJobs } from '../simulation/jobs/job-run.ts'
 import { drawJobScenario, jobScenarioText } from '../simulation/jobs/job-scenario.ts'
 import { runSlowHosts } from '../simulation/slow-hosts/slow-run.ts'
@@ -15,6 +17,7 @@ export interface ProgramFlags {
   readonly trace?: string
   readonly json?: boolean
   readonly placement?: Placement
+  readonly periods?: PeriodChoice
   /** For jobs: the initial number of hosts, instead of the one that the seed draws. */
   readonly hostsBy?: ((seed: number) => number) | undefined
   /** The number of data threads of each host, if it is given. */
@@ -26,6 +29,7 @@ interface Sizes {
   readonly hosts?: number
   readonly threads?: number
   readonly placement?: Placement
+  readonly periods?: Periods
 }
 
 interface Outcome {
@@ -83,8 +87,9 @@ export async function simulatePrograms(
   const { hosts, threads } = sizesOf(failed[0]!, flags)
   const sizes = (hosts === undefined ? '' : ` --hosts ${hosts}`) + (threads === undefined ? '' : ` --data-threads ${threads}`)
   const placement = flags.placement === undefined ? '' : ` --placement ${flags.placement}`
+  const periods = flags.periods === undefined ? '' : ` --periods ${flags.periods}`
   throw new CommandFailure(
-    `${failed.length} of ${counted(to - from + 1, 'run')} violated an invariant. Reproduce the first with: carillon simulate --${kind} --seed ${failed[0]}${sizes}${placement}`
+    `${failed.length} of ${counted(to - from + 1, 'run')} violated an invariant. Reproduce the first with: carillon simulate --${kind} --seed ${failed[0]}${sizes}${placement}${periods}`
   )
 }
 
@@ -93,7 +98,8 @@ function sizesOf(seed: number, flags: ProgramFlags): Sizes {
   return {
     ...(hosts !== undefined && { hosts }),
     ...(threads !== undefined && { threads }),
-    ...(flags.placement && { placement: flags.placement })
+    ...(flags.placement && { placement: flags.placement }),
+    ...(flags.periods === 'product' && { periods: periodDefaults })
   }
 }
 

@@ -1,3 +1,4 @@
+import { periodDefaults, type Periods } from '../actors/ring/periods.ts'
 import type { RingView } from '../actors/ring/ring-view.ts'
 import type { WorkMessage } from '../actors/repair/work/work-protocol.ts'
 import { addressOf, threadAddressOf } from '../bus/bus.ts'
@@ -103,6 +104,8 @@ const nobody = { address: addressOf(threadAddressOf('operator', 'main'), 'nobody
 class Run {
   readonly #scenario: Scenario
   readonly #observer: RunObserver
+  /** The hosts read these as they go, so a change applies at once. */
+  readonly #periods: Periods
   #cluster: SimulatedCluster
   /** Number of events in each cluster that the operator has abandoned. */
   readonly #abandonedEvents: number[] = []
@@ -128,6 +131,7 @@ class Run {
   constructor(scenario: Scenario, observer: RunObserver) {
     this.#scenario = scenario
     this.#observer = observer
+    this.#periods = { ...(scenario.periods ?? periodDefaults) }
     const { weather } = scenario
     this.#steady = new SteadyTimes(scenario.faults, weather.loss + (weather.rerouting ?? 0) > 0 ? scenario.untilMs : 0)
     this.#check = new ReadCheck(this.#history, () => this.#cluster.clock.now())
@@ -159,6 +163,7 @@ class Run {
       threads,
       partitions,
       placement: scenario.placement ?? 'spread',
+      periods: this.#periods,
       weather,
       encode: encodes,
       mixesForms,
@@ -411,6 +416,8 @@ class Run {
 
   #heal(): void {
     this.#injector.heal()
+    // The time that healing may take is promised for the product's periods.
+    Object.assign(this.#periods, periodDefaults)
     this.#cluster.network.setWeather(this.#healedWeather)
   }
 

@@ -1,5 +1,7 @@
+import type { Periods } from '../actors/ring/periods.ts'
 import type { LinkWeather } from '../bus/memory/memory-bus.ts'
 import { type Random, SeededRandom } from '../runtime/random.ts'
+import { drawPeriods, type PeriodChoice } from './drawn-periods.ts'
 import { drawFaults, type FaultKind, type PlanBounds, type PlannedFault, survivable } from './faults/fault-plan.ts'
 import { type Act, type ActKind, drawActs } from './operator/act.ts'
 import { drawResize, faultsBeside, type ResizeCourse } from './faults/resize-course.ts'
@@ -20,6 +22,8 @@ export interface Scenario {
   readonly pairBytesMax?: number
   /** Omitted: `spread`, which scenarios of earlier releases rely on. */
   readonly placement?: Placement | undefined
+  /** Periods of background work until the faults are healed; omitted: the product's own, which always apply afterwards. */
+  readonly periods?: Periods
   /** Workload of each client. */
   readonly clients: readonly WorkloadName[]
   /** Maximum number of operations of each client. */
@@ -76,6 +80,8 @@ export interface ScenarioOptions {
   readonly threads?: number | undefined
   /** Default `teams`. */
   readonly placement?: Placement | undefined
+  /** Default `drawn`. */
+  readonly periods?: PeriodChoice | undefined
   /** Virtual time for clients and faults; default 5. */
   readonly minutes?: number
   readonly faults: readonly FaultKind[]
@@ -185,6 +191,7 @@ function drawFrom(fromMs: number, options: ScenarioOptions): Scenario {
     hosts,
     ...(datacenters === 1 ? {} : { datacenters }),
     placement: options.placement ?? 'teams',
+    ...(options.periods !== 'product' && { periods: drawPeriods(seed) }),
     threads,
     partitions,
     clients: drawnClients,

@@ -8,6 +8,7 @@ import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { textOfFileBytes } from '../../api/file-text.ts'
 import { SeededRandom, systemRandom } from '../../runtime/random.ts'
 import { type DenseKind, denseKinds } from '../../simulation/dense/dense-scenario.ts'
+import { type PeriodChoice, periodChoices } from '../../simulation/drawn-periods.ts'
 import { type FaultKind, faultKinds } from '../../simulation/faults/fault-plan.ts'
 import { type ActKind, actKinds } from '../../simulation/operator/act.ts'
 import { type Outcome, runWithOperator } from '../../simulation/run.ts'
@@ -42,6 +43,7 @@ interface Flags {
   readonly dataThreads?: readonly [number, number]
   readonly datacenters: number
   readonly placement?: Placement
+  readonly periods?: PeriodChoice
   readonly minutes: number
   readonly clients: number
   readonly operations?: number
@@ -78,7 +80,7 @@ const failuresShown = 10
 /** Options from which a scenario is drawn. */
 const drawingFlags = [
   ...['--seed', '--hosts', '--data-threads', '--datacenters', '--minutes', '--clients'],
-  ...['--operations', '--pause', '--faults', '--acts', '--workload', '--with', '--course', '--slow-scans']
+  ...['--operations', '--pause', '--faults', '--acts', '--workload', '--with', '--course', '--slow-scans', '--periods']
 ]
 
 export const notes = `
@@ -115,6 +117,7 @@ export function define(command: Command, terminal: Terminal): void {
     )
     .addOption(dataThreadsOption())
     .addOption(new Option('--placement <NAME>', 'placement of the replicas (default: teams)').choices(placements))
+    .addOption(periodsOption())
     .addOption(
       wholeOption('--datacenters <N>', 'number of datacenters, each with --hosts hosts and its own ring', 1, 4).default(1)
     )
@@ -178,9 +181,8 @@ function refuseUnusedFlags(command: Command, flags: Flags): void {
   if (flags.slowScans === true) refuseUnused(command, ['--acts'], 'with --slow-scans')
   const programs = programsOf(flags)
   if (programs !== undefined) {
-    const drawn = drawingFlags.filter(
-      flag => flag !== '--seed' && flag !== '--data-threads' && (flag !== '--hosts' || programs !== 'jobs')
-    )
+    const own = { consumers: ['--periods'], jobs: ['--periods', '--hosts'], 'slow-hosts': [] }[programs]
+    const drawn = drawingFlags.filter(flag => !['--seed', '--data-threads', ...own].includes(flag))
     refuseUnused(command, [...drawn, '--threads', '--scenario', '--shrink'], `with --${programs}`)
   }
   if (flags.scenario !== undefined) refuseUnused(command, [...drawingFlags, '--placement'], 'with --scenario')
@@ -203,6 +205,11 @@ function denseOption(): Option {
     if (names === 'none') throw new InvalidArgumentError(`Expected all, or any of ${denseKinds.join(', ')}.`)
     return kindsOf(denseKinds, names)
   })
+}
+
+function periodsOption(): Option {
+  const text = "how often purges, erasures and repairs run: drawn by the seed, or the product's own (default: drawn)"
+  return new Option('--periods <KIND>', text).choices(periodChoices)
 }
 
 function featuresOption(): Option {
@@ -346,6 +353,7 @@ function optionsOf(flags: Flags, seed: number): ScenarioOptions {
     ...{ seed, hosts: hostsBy(seed, flags), datacenters: flags.datacenters, minutes, clients, faults },
     threads: threadsBy(seed, flags),
     placement: flags.placement,
+    periods: flags.periods,
     features: flags.with,
     acts: flags.acts ?? (faults === faultKinds && flags.datacenters === 1 && flags.slowScans !== true ? actKinds : []),
     hasSlowScans: flags.slowScans === true,
@@ -382,6 +390,7 @@ function replayOf(seed: number, flags: Flags): string {
   if (flags.datacenters > 1) words.push('--datacenters', `${flags.datacenters}`)
   if (flags.dataThreads !== undefined) words.push('--data-threads', `${threadsBy(seed, flags)}`)
   if (flags.placement !== undefined) words.push('--placement', flags.placement)
+  if (flags.periods !== undefined) words.push('--periods', flags.periods)
   words.push('--clients', `${clients}`)
   if (operations !== undefined) words.push('--operations', `${operations}`)
   if (pause !== undefined) words.push('--pause', `${pause}`)

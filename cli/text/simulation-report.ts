@@ -1,5 +1,6 @@
 import { counted } from '../../api/wording.ts'
 import { keyText } from '../../model/key.ts'
+import { periodsText } from '../../simulation/drawn-periods.ts'
 import { faultText } from '../../simulation/faults/fault-plan.ts'
 import { type Outcome, runWithOperator } from '../../simulation/run.ts'
 import type { Scenario } from '../../simulation/scenario.ts'
@@ -56,9 +57,9 @@ export async function describe(terminal: Terminal, scenario: Scenario, outcome: 
   await terminal.output.write(`${(await tailOf(scenario, first.key, first.atMs)).join('\n')}\n\n`)
 }
 
-function planText({ faults, acts = [] }: Scenario): string {
+function planText({ faults, acts = [], periods }: Scenario): string {
   const operator = acts.length === 0 ? [] : [`then an operator: ${acts.map(({ kind }) => kind).join(', ')}`]
-  return [...faults.map(faultText), ...operator].map(line => `  ${line}\n`).join('')
+  return [...(periods ? [periodsText(periods)] : []), ...faults.map(faultText), ...operator].map(line => `  ${line}\n`).join('')
 }
 
 /** Repeats the run, and collects the lines about one key until the violation. */

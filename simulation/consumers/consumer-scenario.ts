@@ -1,5 +1,7 @@
 import { type Random, SeededRandom } from '../../runtime/random.ts'
 import { pick } from '../operator/act.ts'
+import type { Periods } from '../../actors/ring/periods.ts'
+import { drawPeriods, periodsText } from '../drawn-periods.ts'
 import type { Placement } from '../../model/ring/teams.ts'
 
 /** What can happen in a run, with the fewest hosts that it needs. `cluster-acts.ts` and `load-acts.ts` carry it out. */
@@ -47,6 +49,8 @@ export interface ConsumerScenario {
   readonly seed: number
   /** Default `teams`. */
   readonly placement?: Placement | undefined
+  /** Periods of background work; omitted: those of `ProgramWorld`. */
+  readonly periods?: Periods
   readonly hosts: number
   readonly threads: number
   readonly kind: 'plain' | 'last-write-wins' | 'consistent'
@@ -76,6 +80,7 @@ export function drawConsumerScenario(seed: number): ConsumerScenario {
   if (dice.next() < 0.3) followers.push(drawFollower('third', dice.next() < 0.5, dice))
   const scenario: ConsumerScenario = {
     seed,
+    periods: drawPeriods(seed),
     hosts,
     threads: pick([1, 1, 2], dice),
     kind,
@@ -129,7 +134,7 @@ function drawEvents(firstHosts: number, excluded: readonly EventKind[], dice: Ra
 
 /** The scenario in a few lines, for people. */
 export function consumerScenarioText(scenario: ConsumerScenario): string {
-  const { seed, hosts, threads, kind, n, limits, oldKeys, followers, events } = scenario
+  const { seed, hosts, threads, kind, n, limits, oldKeys, followers, events, periods } = scenario
   const properties = Object.entries({ n, ...limits }).map(([name, value]) => `${name}=${value}`)
   const followerText = (plan: FollowerPlan): string =>
     [
@@ -141,6 +146,7 @@ export function consumerScenarioText(scenario: ConsumerScenario): string {
   return [
     `seed ${seed}: hosts=${hosts} threads=${threads}, a ${kind} bucket with ${properties.join(' ')}, ${oldKeys} old keys`,
     ...followers.map(followerText),
-    `  events: ${events.join(', ')}`
+    `  events: ${events.join(', ')}`,
+    ...(periods ? [`  ${periodsText(periods)}`] : [])
   ].join('\n')
 }

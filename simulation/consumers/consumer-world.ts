@@ -29,12 +29,8 @@ export class ConsumerWorld extends ProgramWorld {
 
   /** @param onLine gets the history as text */
   constructor(scenario: ConsumerScenario, onLine?: (line: string) => void) {
-    const { seed, hosts, threads, events } = scenario
-    super(
-      { seed, hosts, threads, placement: scenario.placement, ...(events.includes('heal') && { healAfterMs }) },
-      followedBucket,
-      onLine
-    )
+    const { seed, hosts, threads, placement, periods, events } = scenario
+    super({ seed, hosts, threads, placement, periods, ...(events.includes('heal') && { healAfterMs }) }, followedBucket, onLine)
     this.scenario = scenario
   }
 

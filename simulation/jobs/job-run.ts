@@ -39,8 +39,8 @@ const bystanders = 3
  * @param onLine gets the history as text: events, writes, calls and messages
  */
 export async function runJobs(scenario: JobScenario, onLine?: (line: string) => void): Promise<JobOutcome> {
-  const { seed, hosts, threads = 1 } = scenario
-  const world = new ProgramWorld({ seed, hosts, threads, placement: scenario.placement }, jobBucket, onLine)
+  const { seed, hosts, threads = 1, placement, periods } = scenario
+  const world = new ProgramWorld({ seed, hosts, threads, placement, periods }, jobBucket, onLine)
   const ledger = new JobLedger(world, scenario)
   await world.judge(new JobRun(world, scenario, ledger).play())
   return {

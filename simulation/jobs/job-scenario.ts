@@ -1,5 +1,7 @@
 import { SeededRandom } from '../../runtime/random.ts'
 import { pick, shuffled } from '../operator/act.ts'
+import type { Periods } from '../../actors/ring/periods.ts'
+import { drawPeriods, periodsText } from '../drawn-periods.ts'
 import type { Placement } from '../../model/ring/teams.ts'
 
 export const jobBucket = 'orders'
@@ -12,6 +14,8 @@ export interface JobScenario {
   readonly seed: number
   /** Default `teams`. */
   readonly placement?: Placement | undefined
+  /** Periods of background work; omitted: those of `ProgramWorld`. */
+  readonly periods?: Periods
   readonly hosts: number
   /** Data threads of each host; omitted: 1. */
   readonly threads?: number
@@ -32,6 +36,7 @@ export function drawJobScenario(seed: number): JobScenario {
   const dice = new SeededRandom(seed).fork('jobs')
   return {
     seed,
+    periods: drawPeriods(seed),
     hosts: pick([1, 3, 3, 3, 4], dice),
     workers: pick([1, 2, 2, 3], dice),
     keys: pick([1, 2, 4], dice),
@@ -47,7 +52,12 @@ export function drawJobScenario(seed: number): JobScenario {
 }
 
 /** The scenario in a few lines, for people. */
-export function jobScenarioText({ seed, work, events, ...sizes }: JobScenario): string {
+export function jobScenarioText({ seed, work, events, periods, ...sizes }: JobScenario): string {
   const settings = Object.entries({ ...sizes, ...work }).map(([name, value]) => `${name}=${value}`)
-  return `seed ${seed}: ${settings.join(' ')}\n  events: ${events.join(', ')}`
+  const lines = [
+    `seed ${seed}: ${settings.join(' ')}`,
+    `events: ${events.join(', ')}`,
+    ...(periods ? [periodsText(periods)] : [])
+  ]
+  return lines.join('\n  ')
 }

@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { periodDefaults } from '../../actors/ring/periods.ts'
 import { drawScenario, type Scenario } from '../../simulation/scenario.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { fits } from '../patterns.ts'
@@ -34,6 +35,24 @@ t.test('simulate --seed 5 --json → one object as documented, the same in each 
   t.same(report['violations'], [])
   t.equal(second.out, first.out)
   t.not((JSON.parse(other.out) as Record<string, unknown>)['trace_hash'], report['trace_hash'])
+})
+
+t.test('simulate: by default teams and drawn periods; a stored scenario without them → spread, and the own periods', async t => {
+  const hashOf = async (...words: string[]): Promise<string> => {
+    const terminal = new TestTerminal()
+    t.equal(await run(terminal, 'simulate', ...words, '--json'), 0)
+    return JSON.parse(terminal.out).trace_hash
+  }
+  const drawn = drawScenario({ seed: 6, hosts: 4, minutes: 0.05, clients: 2, faults: [] })
+  const { placement, periods, ...earlier } = drawn
+  t.equal(placement, 'teams')
+  t.ok(periods!.floors.roundMs < periodDefaults.floors.roundMs)
+  const file = join(folder, 'earlier.json')
+  writeFileSync(file, JSON.stringify(earlier))
+  const flags = ['--seed', '6', ...calm, '--hosts', '4']
+  const stored = await hashOf('--scenario', file)
+  t.equal(await hashOf(...flags, '--placement', 'spread', '--periods', 'product'), stored)
+  t.not(await hashOf(...flags, '--placement', 'spread'), stored)
 })
 
 t.test('simulate --acts clear → the report names the acts, and the trace has their steps', async t => {
@@ -79,6 +98,7 @@ t.test('simulate: an invalid flag → exit 2, with the allowed values', async t 
     [['--acts', 'all', '--datacenters', '2'], /single datacenter/],
     [['--jobs', '--clients', '3'], /--clients .*with --jobs/],
     [['--jobs', '--consumers'], /--jobs .*with --consumers/],
+    [['--slow-hosts', '--periods', 'product'], /--periods .*with --slow-hosts/],
     [['--seeds', '9..1'], /Expected two seeds/],
     [['--minutes', '0'], /Expected a number above 0/],
     [['--seeds', '1..2', '--shrink'], /work with a single run/]

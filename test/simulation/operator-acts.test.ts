@@ -36,7 +36,15 @@ for (const beside of ['spare', 'datacenter'] as const)
   })
 
 t.test('I39: one of 5 hosts crashes every 4 s, and the others hear late of each start → its records stop growing', async t => {
-  const scenario = drawScenario({ seed: 512, hosts: 5, placement: 'spread', minutes: 0.02, faults: [], acts: ['restarts'] })
+  const scenario = drawScenario({
+    seed: 512,
+    hosts: 5,
+    placement: 'spread',
+    periods: 'product',
+    minutes: 0.02,
+    faults: [],
+    acts: ['restarts']
+  })
   t.same((await runWithOperator({ ...scenario, acts: scenario.acts!.slice(0, 1) })).violations, [])
 })
 
