@@ -51,7 +51,6 @@ export function playCalmPhase({ scenario, cluster, hosts, history, check }: Calm
       untilMs,
       pauseMs: workloads[name].isLarge ? largePauseMs : pauseMs,
       operationsMax: scenario.operationsMax,
-      areQuorumsSound: () => true,
       pairBytesMax: cluster.pairBytesMax,
       onFailure: (key, text) => check.report('no request fails', key, text),
       ...(workloads[name].isLarge ? {} : { onAnswer })

@@ -10,12 +10,13 @@ import { startCrew, treeOf } from './clients/client-crew.ts'
 import { ConsistentCrew } from './clients/consistent-crew.ts'
 import { checkElements } from './clients/elements.ts'
 import { ExpiryCrew } from './clients/expiry-crew.ts'
-import { FaultInjector } from './faults/fault-injector.ts'
+import { FaultInjector, type Loss } from './faults/fault-injector.ts'
 import { FeedCrew } from './clients/feed-crew.ts'
 import { StrandedWrites } from './checks/stranded-writes.ts'
 import { finalReader } from './checks/final-reader.ts'
 import { checkHints, hintsOnDisk } from './checks/hint-check.ts'
 import { LockCrew } from './clients/lock-crew.ts'
+import { OldCopies } from './checks/old-copies.ts'
 import { playOperatorPhase } from './operator/operator-phase.ts'
 import { checkOwed, owedOnDisk } from './checks/owed-check.ts'
 import { ReadCheck } from './checks/read-check.ts'
@@ -37,6 +38,7 @@ import type { SeenMessage } from './cluster/watched-system.ts'
 import { checkWinners } from './checks/winner-check.ts'
 import { workloads } from './clients/workload.ts'
 import { WriteHistory } from './checks/write-history.ts'
+import { WrongClocks } from './checks/wrong-clocks.ts'
 
 /** Result of a run. */
 export interface Outcome {
@@ -118,7 +120,8 @@ class Run {
   readonly #course: ResizeOperator | undefined
   readonly #views: RingViews = new Map()
   readonly #steady: SteadyTimes
-  readonly #tallies = new TallyCrew()
+  readonly #oldCopies: OldCopies
+  readonly #tallies: TallyCrew
   readonly #consistent: ConsistentCrew
   readonly #sets = new SetCrew()
   readonly #feeds = new FeedCrew()
@@ -141,17 +144,29 @@ class Run {
     })
     if (scenario.hasBursts === true) this.#cluster.clock.turnMsOf = name => (/^h\d/.test(name) ? hostTurnMs : clientTurnMs)
     this.#consistent = new ConsistentCrew(this.#cluster)
-    this.#expiry = new ExpiryCrew(this.#cluster, this.#check)
+    this.#oldCopies = new OldCopies(this.#cluster)
+    const { mayBeStale } = this.#oldCopies
+    const clocks = new WrongClocks(scenario.faults)
+    this.#tallies = new TallyCrew(mayBeStale)
+    this.#expiry = new ExpiryCrew(this.#cluster, this.#check, mayBeStale, clocks)
     this.#locks = new LockCrew(this.#cluster)
-    this.#clears = new ClearCrew(this.#cluster, this.#check, () => !this.#injector.hasLostData)
-    this.#injector = new FaultInjector(this.#cluster, text => observer.onFault?.(this.#cluster.clock.now(), text))
+    this.#clears = new ClearCrew(this.#cluster, this.#check, mayBeStale, clocks)
+    const onFault = (text: string): void => observer.onFault?.(this.#cluster.clock.now(), text)
+    this.#injector = new FaultInjector(this.#cluster, onFault, loss => this.#lose(loss))
     this.#course = this.#courseOf(scenario)
     observer.onCluster?.(this.#cluster)
-    this.#rings = new RingWatch(this.#cluster, (invariant, text) => this.#check.report(invariant, undefined, text))
+    this.#rings = new RingWatch(this.#cluster, (invariant, text) => {
+      if (!this.#oldCopies.hasServedOldRing) this.#check.report(invariant, undefined, text)
+    })
     this.#cluster.simulation.watch(seen => {
       this.#rings.see(seen)
       observer.onMessage?.(seen)
     })
+  }
+
+  #lose({ machine, key, snapshot }: Loss): void {
+    this.#stranded.lose(machine, key)
+    if (snapshot !== undefined) this.#oldCopies.putBack(machine, snapshot)
   }
 
   #clusterOf(scenario: Scenario, more: Partial<SimulationOptions> = {}): SimulatedCluster {
@@ -174,6 +189,8 @@ class Run {
         this.#storeCheck.wrote(write)
         this.#expiry.wrote(write)
         this.#stranded.wrote(write)
+        this.#oldCopies.wrote(write)
+        this.#tallies.wrote(write)
       },
       ...more
     })
@@ -238,7 +255,7 @@ class Run {
     const terms = { hosts: () => hosts, threads, history, check, untilMs, pauseMs, operationsMax, pairBytesMax }
     for (const name of new Set(clients.filter(each => workloads[each].lanes === 1))) {
       const own = { name: `load${load}-${name}`, workload: workloads[name], firstKey: load * strictKeys }
-      startCrew(simulation, { ...terms, ...own, areQuorumsSound: () => true })
+      startCrew(simulation, { ...terms, ...own })
     }
     return () => {
       simulation.run(untilMs + lastRequestMs)
@@ -377,6 +394,7 @@ class Run {
   #startClients(): void {
     const { clients, hosts, datacenters = 1, threads, untilMs, pauseMs, operationsMax } = this.#scenario
     const names = this.#cluster.machines.slice(0, hosts * datacenters).map(machine => machine.name)
+    const { mayBeStale } = this.#oldCopies
     for (const [index, workload] of clients.entries()) {
       const home = index % datacenters
       const own = names.slice(home * hosts, (home + 1) * hosts)
@@ -391,7 +409,7 @@ class Run {
         untilMs,
         pauseMs,
         operationsMax,
-        areQuorumsSound: () => !this.#injector.hasLostData,
+        mayBeStale,
         pairBytesMax: this.#cluster.pairBytesMax,
         ...(this.#isCalm ? { onFailure: (key: Key, text: string) => this.#check.report('no request fails', key, text) } : {})
       }
@@ -401,13 +419,10 @@ class Run {
     // A single host may be replaced, which would leave the clients without any.
     const known = (): readonly string[] => (datacenters === 1 && own.length === 1 ? this.#names() : own)
     const common = { hosts: () => this.#course?.members ?? known(), threads, untilMs, pauseMs }
-    const areQuorumsSound = (): boolean => !this.#injector.hasLostData
-    if (this.#scenario.hasTallies === true)
-      this.#tallies.start(this.#cluster.simulation, { ...common, areQuorumsSound }, this.#check)
+    if (this.#scenario.hasTallies === true) this.#tallies.start(this.#cluster.simulation, common, this.#check)
     if (this.#scenario.isConsistent === true && datacenters === 1) this.#consistent.start(own, common)
     if (this.#scenario.hasLocks === true) this.#locks.start(common)
-    if (this.#scenario.hasSets === true)
-      this.#sets.start(this.#cluster.simulation, { ...common, areQuorumsSound, check: this.#check })
+    if (this.#scenario.hasSets === true) this.#sets.start(this.#cluster.simulation, { ...common, mayBeStale, check: this.#check })
     if (this.#scenario.hasFeeds === true)
       this.#feeds.start(this.#cluster.simulation, [...clients, 'decided'], common, this.#check)
     if (this.#scenario.hasClears === true) this.#clears.start(common, this.#scenario.isConsistent === true && datacenters === 1)
@@ -479,8 +494,7 @@ class Run {
   }
 
   #checkLocks(): void {
-    if (this.#cluster.hasServedOutdated) return
-    for (const { key, text } of this.#locks.violations) this.#check.report('I33', key, text)
+    for (const { key, text } of this.#locks.violations) if (!this.#oldCopies.mayBeStale(key)) this.#check.report('I33', key, text)
     for (const key of this.#locks.unfreed) this.#check.report('I33', key, 'the lock cannot be taken after healing')
   }
 
@@ -544,21 +558,19 @@ class Run {
 
   /** Consensus needs owners that remember their votes. */
   #checkConsistent(key: Key, values: readonly string[]): void {
-    if (this.#cluster.hasServedOutdated) return
+    if (this.#oldCopies.mayBeStale(key)) return
     this.#consistent.check(key, values, this.#check)
     this.#feeds.check(key, values, this.#check)
   }
 
   #final(key: Key, values: readonly string[]): void {
-    if (this.#tallies.keys.includes(key)) return this.#tallies.check(key, values, !this.#injector.hasLostData, this.#check)
+    if (this.#tallies.keys.includes(key)) return this.#tallies.check(key, values, this.#check)
     if (this.#consistent.keys.includes(key)) return this.#checkConsistent(key, values)
-    if (this.#sets.has(key)) return this.#injector.hasLostData ? undefined : this.#sets.check(key, values, this.#check)
-    const clocks = this.#scenario.faults.every(({ kind }) => kind !== 'skew')
-    if (this.#expiry.has(key)) return this.#expiry.check(key, values, { disks: !this.#injector.hasLostData, clocks })
-    if (this.#clears.keys.includes(key)) return this.#clears.check(key, values, clocks)
+    if (this.#sets.has(key)) return this.#sets.check(key, values, this.#check)
+    if (this.#expiry.has(key)) return this.#expiry.check(key, values)
+    if (this.#clears.keys.includes(key)) return this.#clears.check(key, values)
     this.#checkHistory(key, values)
-    if (!this.#injector.hasLostData)
-      this.#feeds.check(key, values, this.#check, record => this.#stranded.areIn(this.#cluster, key, record))
+    this.#feeds.check(key, values, this.#check, record => this.#stranded.areIn(this.#cluster, key, record))
   }
 
   #checkHistory(key: Key, values: readonly string[]): void {

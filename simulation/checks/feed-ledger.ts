@@ -33,7 +33,7 @@ export class FeedLedger {
 
   /**
    * @param values live values of the key, once the store has settled
-   * @param isStranded see `hasStrandedWrite`
+   * @param isStranded see `StrandedWrites`
    * @returns a description of what the consumer missed, if anything
    */
   faultOf(key: Key, values: readonly string[], isStranded?: (record: Uint8Array) => boolean): string | undefined {
@@ -58,22 +58,25 @@ export class FeedLedger {
 /** What the consumers of a group have handled. Two hosts may serve it at once, so the order says nothing. */
 export class GroupLedger {
   readonly #handled = new Map<Key, Set<string>>()
+  readonly #records = new Map<Key, Uint8Array[]>()
   #hadGap = false
 
   /** @param count number of changes that the consumer handles before it ends */
   take({ gap, changes }: Pick<ChangesPulled, 'gap' | 'changes'>, count: number): void {
     this.#hadGap ||= gap !== undefined
     for (const { key, op, siblings } of changes.slice(0, count)) {
+      this.#records.set(key, [...(this.#records.get(key) ?? []), siblings])
       const states = this.#handled.get(key) ?? new Set()
       this.#handled.set(key, states.add(op === 'put' ? valuesOf(siblings).toSorted().join('\n') : ''))
     }
   }
 
   /** As `FeedLedger.faultOf`. */
-  faultOf(key: Key, values: readonly string[]): string | undefined {
+  faultOf(key: Key, values: readonly string[], isStranded?: (record: Uint8Array) => boolean): string | undefined {
     const states = this.#handled.get(key)
     if (values.length === 0 && (states === undefined || this.#hadGap)) return undefined
     if (states?.has(values.toSorted().join('\n')) === true) return undefined
+    if (isStranded !== undefined && this.#records.get(key)?.some(isStranded) === true) return undefined
     return `the store has ${listed(values)} under ${keyText(key)}, but no consumer of the group has handled that`
   }
 }

@@ -93,8 +93,6 @@ export class RingWatch {
     const voter = { self, view, voting, present, terms: `${self.incarnation} ${voting} ${view.barred}` }
     this.#voters.set(name, voter)
     this.#names.set(self.uid, name)
-    // An old copy of a disk that serves unnoticed breaks these promises, as the manual says.
-    if (this.#cluster.hasServedOutdated) this.end()
     if (this.#isOver) return
     const staleRead = this.checkReads?.(self, view)
     if (staleRead !== undefined) this.#report('I10', staleRead)

@@ -1,8 +1,10 @@
 import type { RingView } from '../../actors/ring/ring-view.ts'
-import type { PlannedFault } from '../faults/fault-plan.ts'
+import type { FaultKind, PlannedFault } from '../faults/fault-plan.ts'
 
 /** How long a change may take to reach every coordinator, in milliseconds. */
 const spreadMs = 1_000
+/** These faults do not change which owner decides. */
+const harmless: readonly FaultKind[] = ['skew', 'duplication']
 
 /** Periods in which every host could reach every other, and all agreed on the owners. */
 export class SteadyTimes {
@@ -15,7 +17,7 @@ export class SteadyTimes {
   /** @param lossUntilMs time until which messages are lost randomly; 0 if none are */
   constructor(faults: readonly PlannedFault[], lossUntilMs: number) {
     if (lossUntilMs > 0) this.#disturbances.push([0, lossUntilMs])
-    for (const { atMs, lastsMs } of faults) this.#disturbances.push([atMs, atMs + lastsMs])
+    for (const { kind, atMs, lastsMs } of faults) if (!harmless.includes(kind)) this.#disturbances.push([atMs, atMs + lastsMs])
   }
 
   /** Records a host's view of the cluster. */

@@ -1,5 +1,7 @@
 import type { Key } from '../../model/key.ts'
 import { loggedMax } from '../../model/mergeable/mutation-log.ts'
+import type { Dot } from '../../model/versions/version-vector.ts'
+import type { MayBeStale } from './old-copies.ts'
 
 /** What an operation does to its key. `member` is an element of a set or a field of a map; '' is the whole value. */
 export type Effect =
@@ -16,10 +18,12 @@ interface Member {
   /** The last acknowledged value as JSON, and how many operations have led to it. */
   value: string | undefined
   changes: number
-  /** Whether the last operation has an unknown outcome. */
-  isOpen: boolean
-  /** Whether an attempt to delete the key had an unknown outcome. A delete has no id, so a frozen host may carry it out later. */
-  hasLateDelete?: boolean
+  /** Position of the first attempt of the last acknowledged operation. */
+  position: number
+  /** The value as JSON that a last operation with an unknown outcome would give. */
+  openValue?: { readonly value: string | undefined }
+  /** Whether an attempt to delete the key had an unknown outcome. A host may still carry it out: see docs/data-types.md. */
+  hasOpenDelete?: boolean
   /** Operations whose first attempt may lie hidden on some host, with their position among the key's operations. */
   readonly doubtful: { readonly position: number; readonly by: number }[]
 }
@@ -28,11 +32,19 @@ interface Tally {
   /** Attempts so far, which is at least the number of ids that the key was given. */
   attempts: number
   readonly members: Map<string, Member>
+  /** The dots of the key's tombstones, and the number of attempts when the latest was made. */
+  readonly tombstones: Set<string>
+  deletedAt: number
 }
 
 /** What clients know of mergeable values, kept outside the store. */
 export class TallyLedger {
   readonly #tallies = new Map<Key, Tally>()
+  readonly #mayBeStale: MayBeStale
+
+  constructor(mayBeStale: MayBeStale) {
+    this.#mayBeStale = mayBeStale
+  }
 
   get keys(): readonly Key[] {
     return [...this.#tallies.keys()]
@@ -49,22 +61,32 @@ export class TallyLedger {
     return this.#tallyOf(key).attempts - position < loggedMax - 16
   }
 
-  /** @param doubtful position of the first attempt, if an attempt had an unknown outcome */
-  acknowledged(key: Key, effect: Effect, doubtful: number | undefined): void {
+  /** A replica has stored this tombstone. */
+  deleted(key: Key, { vnode, counter }: Dot): void {
+    const tally = this.#tallyOf(key)
+    if (!tally.tombstones.has(`${vnode}:${counter}`)) tally.deletedAt = tally.attempts
+    tally.tombstones.add(`${vnode}:${counter}`)
+  }
+
+  /** @param position that of the first attempt @param isDoubtful whether an attempt had an unknown outcome */
+  acknowledged(key: Key, effect: Effect, position: number, isDoubtful: boolean): void {
     const member = this.#memberOf(key, effect.member)
     if ('by' in effect) member.sum = (member.sum ?? 0) + effect.by
     else member.value = JSON.stringify(effect.becomes)
     member.changes++
-    if (doubtful !== undefined && effect.member === '' && 'becomes' in effect && effect.becomes === undefined)
-      member.hasLateDelete = true
-    if (doubtful !== undefined) member.doubtful.push({ position: doubtful, by: 'by' in effect ? effect.by : 0 })
+    member.position = position
+    if (!isDoubtful) return
+    if (effect.member === '' && 'becomes' in effect && effect.becomes === undefined) member.hasOpenDelete = true
+    member.doubtful.push({ position, by: 'by' in effect ? effect.by : 0 })
   }
 
   /** The client has stopped without knowing the outcome. */
   abandoned(key: Key, effect: Effect, position: number): void {
     const member = this.#memberOf(key, effect.member)
-    member.isOpen = true
-    if (!('by' in effect)) return
+    if (!('by' in effect)) {
+      member.openValue = { value: JSON.stringify(effect.becomes) }
+      return
+    }
     member.sum ??= 0
     member.open += effect.by
     member.doubtful.push({ position, by: effect.by })
@@ -72,13 +94,13 @@ export class TallyLedger {
 
   /**
    * @param value what a read of the key returned; undefined if it has no value
-   * @param areQuorumsSound false if a replica has lost data, so that an operation may have missed an earlier one
    * @param only the member to check; default: all
    * @returns what is wrong with the value
    */
-  faultsOf(key: Key, value: unknown, areQuorumsSound: boolean, only?: string): readonly string[] {
-    return [...this.#tallyOf(key).members].flatMap(([name, member]) => {
-      const { sum, open, value: expected, changes, isOpen, doubtful } = member
+  faultsOf(key: Key, value: unknown, only?: string): readonly string[] {
+    const { members, deletedAt } = this.#tallyOf(key)
+    return [...members].flatMap(([name, member]) => {
+      const { sum, open, value: expected, changes, openValue, doubtful } = member
       if (only !== undefined && name !== only) return []
       const held = memberIn(value, name)
       const what = name === '' ? 'it' : `its member ${name}`
@@ -89,17 +111,19 @@ export class TallyLedger {
         const most = forgotten.reduce((most, { by }) => most + by, sum + open)
         return count >= sum && count <= most ? [] : [`${what} is ${count}, but ${sum} was acknowledged and ${open} is open`]
       }
-      if (held === undefined && member.hasLateDelete === true) return []
-      if (isOpen || forgotten.length > 0 || (!areQuorumsSound && changes > 1) || JSON.stringify(held) === expected) return []
-      return [
-        `${what} is ${JSON.stringify(held) ?? 'absent'}, but its last acknowledged operation made it ${expected ?? 'absent'}`
-      ]
+      const text: string | undefined = JSON.stringify(held)
+      if (text === expected || (openValue !== undefined && text === openValue.value) || forgotten.length > 0) return []
+      if (held === undefined && member.hasOpenDelete === true && deletedAt >= member.position) return []
+      // An operation that has read a stale record may have missed an earlier one.
+      if (changes > 1 && this.#mayBeStale(key)) return []
+      return [`${what} is ${text ?? 'absent'}, but its last acknowledged operation made it ${expected ?? 'absent'}`]
     })
   }
 
   #tallyOf(key: Key): Tally {
     let tally = this.#tallies.get(key)
-    if (tally === undefined) this.#tallies.set(key, (tally = { attempts: 0, members: new Map() }))
+    if (tally === undefined)
+      this.#tallies.set(key, (tally = { attempts: 0, members: new Map(), tombstones: new Set(), deletedAt: 0 }))
     return tally
   }
 
@@ -107,7 +131,7 @@ export class TallyLedger {
     const { members } = this.#tallyOf(key)
     let member = members.get(name)
     if (member === undefined)
-      members.set(name, (member = { sum: undefined, open: 0, value: undefined, changes: 0, isOpen: false, doubtful: [] }))
+      members.set(name, (member = { sum: undefined, open: 0, value: undefined, changes: 0, position: 0, doubtful: [] }))
     return member
   }
 }

@@ -12,6 +12,8 @@ import { bucketAnnouncer } from './bucket-announcer.ts'
 import { treeOf } from './client-crew.ts'
 import { valuesOf } from '../checks/final-reader.ts'
 import { plainPut } from './plain-put.ts'
+import type { MayBeStale } from '../checks/old-copies.ts'
+import type { WrongClocks } from '../checks/wrong-clocks.ts'
 import type { ReadCheck } from '../checks/read-check.ts'
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts'
 
@@ -102,6 +104,7 @@ const kinds: Readonly<Record<string, Partial<BucketProperties>>> = Object.freeze
   // A higher n would keep hosts from leaving.
   narrow: { n: 2 }
 })
+const votedBucket = 'cleared-votes'
 const keysPerRound = 6
 const dropShare = 0.3
 
@@ -109,23 +112,25 @@ const dropShare = 0.3
 export class ClearCrew {
   readonly #cluster: SimulatedCluster
   readonly #check: ReadCheck
-  readonly #areDisksSound: () => boolean
+  readonly #mayBeStale: MayBeStale
+  readonly #clocks: WrongClocks
   readonly #expected = new Map<Key, Expected>()
   /** Buckets that every host knows to be consistent. */
   readonly #consistent: string[] = []
   #values = 0
 
-  constructor(cluster: SimulatedCluster, check: ReadCheck, areDisksSound: () => boolean) {
+  constructor(cluster: SimulatedCluster, check: ReadCheck, mayBeStale: MayBeStale, clocks: WrongClocks) {
     this.#cluster = cluster
     this.#check = check
-    this.#areDisksSound = areDisksSound
+    this.#mayBeStale = mayBeStale
+    this.#clocks = clocks
   }
 
   start(args: CrewArguments, hasVotes: boolean): void {
     const { simulation } = this.#cluster
     simulation.host('x1').thread('client', { tree: treeOf(scripted, (random: () => number) => this.#rounds(args, random)) })
     if (!hasVotes) return
-    const order = { bucket: 'cleared-votes', hosts: args.hosts(), threads: args.threads }
+    const order = { bucket: votedBucket, hosts: args.hosts(), threads: args.threads }
     const onKnown = (): number => this.#consistent.push(order.bucket)
     simulation.host('x2').thread('client', { tree: treeOf(bucketAnnouncer, { ...order, onKnown }) })
   }
@@ -134,13 +139,14 @@ export class ClearCrew {
     return [...this.#expected.keys()]
   }
 
-  /** @param values what a read returned @param areClocksSound if not, timestamps may decide against a later write */
-  check(key: Key, values: readonly string[], areClocksSound: boolean): void {
+  /** @param values what a read returned */
+  check(key: Key, values: readonly string[]): void {
     const { gone, kept } = this.#expected.get(key) ?? {}
     const has = (value: string): boolean => values.some(text => text.includes(value))
-    if (!this.#areDisksSound() || this.#cluster.hasServedOutdated) return
-    if (gone !== undefined && has(gone)) this.#check.report('I34', key, `the cleared value ${gone} of ${keyText(key)} is back`)
-    if (kept !== undefined && !has(kept) && (areClocksSound || !bucketOf(key).includes('latest')))
+    const isStale = this.#mayBeStale(key)
+    if (gone !== undefined && has(gone) && !isStale)
+      this.#check.report('I34', key, `the cleared value ${gone} of ${keyText(key)} is back`)
+    if (kept !== undefined && !has(kept) && !(isStale && bucketOf(key) === votedBucket))
       this.#check.report('I34', key, `the value ${kept} of ${keyText(key)} is lost, although no clear was meant for it`)
   }
 
@@ -161,6 +167,7 @@ export class ClearCrew {
       }
       yield 1_000 * random()
       const keys = Array.from({ length: keysPerRound }, (_, at) => keyOfText(bucket, at === 0 ? `r${round}` : `r${round}:${at}`))
+      const fromMs = this.#cluster.clock.now()
       const first = yield* this.#write(keys, kind === 'sets', coordinator)
       if (isDrop && kind === bucket) {
         this.#consistent.length = 0
@@ -175,9 +182,14 @@ export class ClearCrew {
         replyTo => ({ kind: 'get', key, options: { sloppy: false }, hops: 0, replyTo })
       ])
       for (const [at, reply] of (reads as readonly (StoreReply | undefined)[]).entries())
-        if (reply?.kind === 'got') this.check(cleared[at]!, valuesOf(reply.siblings), true)
-      for (const [key, value] of yield* this.#write(cleared.slice(0, 3), kind === 'sets' && !isDrop, coordinator))
-        this.#expected.get(key)!.kept = value
+        if (reply?.kind === 'got') this.check(cleared[at]!, valuesOf(reply.siblings))
+      const againMs = this.#cluster.clock.now()
+      const again = yield* this.#write(cleared.slice(0, 3), kind === 'sets' && !isDrop, coordinator)
+      // If the last write wins, a wrong clock may let the tombstone beat a write that has not seen it.
+      const mayLose =
+        this.#clocks.wasAhead({ fromMs, untilMs: againMs }) ||
+        this.#clocks.wasBehind({ fromMs: againMs, untilMs: this.#cluster.clock.now() })
+      if (kind !== 'latest' || !mayLose) for (const [key, value] of again) this.#expected.get(key)!.kept = value
     }
   }
 

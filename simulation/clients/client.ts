@@ -9,6 +9,7 @@ import { decodeSiblings, digestOf } from '../../model/versions/siblings-codec.ts
 import { plainVersions } from '../../model/versions/value-coding.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import { elementsOf } from './elements.ts'
+import type { MayBeStale } from '../checks/old-copies.ts'
 import type { ReadCheck } from '../checks/read-check.ts'
 import {
   type Action,
@@ -81,8 +82,8 @@ export interface ClientArguments {
   /** Mean pause between two operations. */
   readonly pauseMs: number
   readonly operationsMax: number
-  /** Whether earlier quorums still guarantee their reads. They do not after a replica has lost data. */
-  readonly areQuorumsSound: () => boolean
+  /** Omitted: no disk is put back while the client works. */
+  readonly mayBeStale?: MayBeStale
   /** Size limit of a key and its value, in bytes. */
   readonly pairBytesMax: number
   /**
@@ -332,7 +333,8 @@ function got(state: ClientState, bytes: Uint8Array, context: ClientContext): voi
   const { workload } = args
   const siblings = bytes.length === 0 ? undefined : decodeSiblings(bytes)
   const values = siblings === undefined ? [] : plainVersions(live(siblings)).map(version => Buffer.from(version.value).toString())
-  const demands = workload.isStrict && args.areQuorumsSound() ? { acknowledged: state.acknowledged, invariant: 'I10' } : {}
+  const seesAll = workload.isStrict && args.mayBeStale?.(key, state.askedMs) !== true
+  const demands = seesAll ? { acknowledged: state.acknowledged, invariant: 'I10' } : {}
   args.check.read(key, values, demands, args.name)
   const ids = values.map(value => Number.parseInt(value, 10))
   if (action === 'read' || (action === 'remove' && values.length === 0)) return endOperation(state, 'read', context)

@@ -11,10 +11,12 @@ import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { bucketAnnouncer } from './bucket-announcer.ts'
 import { treeOf } from './client-crew.ts'
 import { plainPut } from './plain-put.ts'
+import type { MayBeStale } from '../checks/old-copies.ts'
+import type { Span, WrongClocks } from '../checks/wrong-clocks.ts'
 import type { ReadCheck } from '../checks/read-check.ts'
 import type { SimulatedCluster, StoreWrite } from '../cluster/simulated-cluster.ts'
 
-interface Write {
+export interface Write {
   readonly value: string
   readonly ttlSeconds: number
   readonly startedMs: number
@@ -23,7 +25,7 @@ interface Write {
   /** Whether it only gives the first value of its key another expiry. */
   readonly isTouch: boolean
   /** Set once it is acknowledged; for a touch, only if it found a value. */
-  acknowledged?: { readonly atMs: number; readonly context: CausalContext }
+  acknowledged?: { readonly atMs: number; readonly isStrong: boolean; readonly context: CausalContext }
 }
 
 interface WriterArguments {
@@ -57,15 +59,64 @@ const settingsMax = 10
 /** Includes the longest pause between two attempts at a floor. */
 const erasedMsMax = 420_000
 
+/**
+ * Judges the last read of a key.
+ * @returns the invariant and a text for each violation
+ */
+export function expiryFaults(
+  key: Key,
+  [first, second]: readonly Write[],
+  values: readonly string[],
+  clocks: WrongClocks
+): (readonly [string, string])[] {
+  if (first === undefined) return []
+  const bucket = bucketOf(key)
+  const held = bucket === sets ? values.flatMap(text => JSON.parse(text) as string[]) : values
+  const lasts = (write: Write | undefined): boolean => write?.acknowledged !== undefined && write.ttlSeconds === lastingSeconds
+  const isInTime = second?.acknowledged !== undefined && second.acknowledged.atMs < first.startedMs + first.ttlSeconds * 1_000
+  if (second?.isTouch === true) {
+    // A host whose clock is behind may touch a value that has expired, and is being erased.
+    const mayBeLate = clocks.wasBehind(spanOf(second)) && (!isInTime || clocks.wasBehind(spanOf(first)))
+    const isLost = lasts(second) && !mayBeLate && !held.includes(first.value)
+    return isLost ? [['I32', `the touched value ${first.value} of ${keyText(key)} is lost`]] : []
+  }
+  const isReplaced = second?.seen !== undefined || (second !== undefined && bucket === locks)
+  if (isReplaced && second.acknowledged !== undefined && held.includes(first.value))
+    return [['I12', `the replaced value ${first.value} of ${keyText(key)} is back`]]
+  if (second !== undefined && mayClocksDecide(bucket, first, second, clocks)) return []
+  const isRenewed = bucket === sets && lasts(second) && isInTime
+  const isFirstKept = isRenewed || (lasts(first) && (second === undefined || (bucket === plain && !isReplaced)))
+  return [...(isFirstKept ? [first] : []), ...(lasts(second) ? [second!] : [])]
+    .filter(({ value }) => !held.includes(value))
+    .map(({ value }) => ['I32', `the live value ${value} of ${keyText(key)} is lost`])
+}
+
+/** Whether a wrong clock may have reversed the order of two writes, or let the second take the first for expired. */
+function mayClocksDecide(bucket: string, first: Write, second: Write, clocks: WrongClocks): boolean {
+  const [earlier, later] = [spanOf(first), spanOf(second)]
+  const mayBeReversed = clocks.wasAhead(earlier) || clocks.wasBehind(later)
+  if (bucket === sets) return mayBeReversed || clocks.wasBehind(earlier) || clocks.wasAhead(later)
+  // A write gets a later time than any that its owners hold.
+  return bucket === latest && mayBeReversed && [first, second].some(({ acknowledged }) => acknowledged?.isStrong !== true)
+}
+
+function spanOf({ startedMs, acknowledged }: Write): Span {
+  return { fromMs: startedMs, untilMs: acknowledged?.atMs ?? Number.POSITIVE_INFINITY }
+}
+
 /** A client whose values expire, and the checks that exactly those are erased. */
 export class ExpiryCrew {
   readonly #cluster: SimulatedCluster
   readonly #check: ReadCheck
+  readonly #mayBeStale: MayBeStale
+  readonly #clocks: WrongClocks
   readonly #writes = new Map<Key, Write[]>()
 
-  constructor(cluster: SimulatedCluster, check: ReadCheck) {
+  constructor(cluster: SimulatedCluster, check: ReadCheck, mayBeStale: MayBeStale, clocks: WrongClocks) {
     this.#cluster = cluster
     this.#check = check
+    this.#mayBeStale = mayBeStale
+    this.#clocks = clocks
   }
 
   /** @param hasLocks whether one of the buckets is consistent */
@@ -100,30 +151,12 @@ export class ExpiryCrew {
     for (const [host, key] of this.#left(0)) this.#check.report('I32', key, `${host} still stores the expired ${keyText(key)}`)
   }
 
-  /**
-   * @param values what the last read of the key returned
-   * @param trusts what no fault of the run has broken
-   */
-  check(key: Key, values: readonly string[], trusts: { readonly disks: boolean; readonly clocks: boolean }): void {
-    const [first, second] = this.#writes.get(key) ?? []
-    if (first === undefined || !trusts.disks) return
-    const bucket = bucketOf(key)
-    const held = bucket === sets ? values.flatMap(text => JSON.parse(text) as string[]) : values
-    const lasts = (write: Write | undefined): boolean => write?.acknowledged !== undefined && write.ttlSeconds === lastingSeconds
-    if (second?.isTouch === true) {
-      if (lasts(second) && trusts.clocks && !held.includes(first.value))
-        this.#check.report('I32', key, `the touched value ${first.value} of ${keyText(key)} is lost`)
-      return
-    }
-    const isReplaced = second?.seen !== undefined || (second !== undefined && bucket === locks)
-    if (isReplaced && second.acknowledged !== undefined && held.includes(first.value))
-      this.#check.report('I12', key, `the replaced value ${first.value} of ${keyText(key)} is back`)
-    // In these buckets, timestamps decide between two writes.
-    if (second !== undefined && (bucket === latest || bucket === sets) && !trusts.clocks) return
-    const isRenewed = bucket === sets && lasts(second) && second!.acknowledged!.atMs < first.startedMs + first.ttlSeconds * 1_000
-    const isFirstKept = isRenewed || (lasts(first) && (second === undefined || (bucket === plain && !isReplaced)))
-    for (const { value } of [...(isFirstKept ? [first] : []), ...(lasts(second) ? [second!] : [])])
-      if (!held.includes(value)) this.#check.report('I32', key, `the live value ${value} of ${keyText(key)} is lost`)
+  /** @param values what the last read of the key returned */
+  check(key: Key, values: readonly string[]): void {
+    // Consensus needs owners that remember their votes.
+    if (bucketOf(key) === locks && this.#mayBeStale(key)) return
+    for (const [invariant, text] of expiryFaults(key, this.#writes.get(key) ?? [], values, this.#clocks))
+      this.#check.report(invariant, key, text)
   }
 
   /** Hosts and keys with a value that expires within `withinMs`, or with nothing but the tombstone of one. */
@@ -163,7 +196,7 @@ const writer: Behaviour<WriterState, WriterMessage, WriterArguments, undefined> 
       const [key, write] = state.sent[context.correlation - 1] ?? []
       if (key === undefined || write === undefined || write.acknowledged !== undefined) return
       if (write.isTouch && message.digest === undefined) return
-      write.acknowledged = { atMs: context.now(), context: message.context }
+      write.acknowledged = { atMs: context.now(), isStrong: message.strength === 'strong', context: message.context }
       if (writes.get(key)?.length === 1 && context.random() < 0.8)
         context.after(againMsMax * context.random() ** 2, { kind: 'again', key })
     }

@@ -7,6 +7,7 @@ import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { treeOf } from './client-crew.ts'
 import { valuesOf } from '../checks/final-reader.ts'
 import { plainPut } from './plain-put.ts'
+import type { MayBeStale } from '../checks/old-copies.ts'
 import type { ReadCheck } from '../checks/read-check.ts'
 import type { Simulation } from '../simulation.ts'
 
@@ -49,7 +50,7 @@ interface ClientArguments {
   /** No request starts after this time. */
   readonly untilMs: number
   readonly pauseMs: number
-  readonly areQuorumsSound: () => boolean
+  readonly mayBeStale: MayBeStale
   readonly events: Map<Key, SetEvent[]>
   readonly check: ReadCheck
 }
@@ -109,7 +110,7 @@ const client: Behaviour<ClientState, ClientMessage, ClientArguments, undefined> 
   },
 
   receive(state, message, context) {
-    const { events, check, areQuorumsSound, untilMs, pauseMs } = state.args
+    const { events, check, mayBeStale, untilMs, pauseMs } = state.args
     if (message.kind === 'next') {
       if (context.now() >= untilMs) return
       context.after(4 * pauseMs * context.random() ** 3, message)
@@ -117,9 +118,13 @@ const client: Behaviour<ClientState, ClientMessage, ClientArguments, undefined> 
     }
     const event = state.sent[context.correlation - 1]
     if (event === undefined) return
-    if (message.kind === 'written')
-      event.acknowledged ??= { atMs: context.now(), isStrong: message.strength === 'strong', context: message.context }
-    if (message.kind !== 'got' || message.strength !== 'strong' || !areQuorumsSound()) return
+    const isStale = mayBeStale(event.key, event.startedMs)
+    if (message.kind === 'written') {
+      // A set replaces only what its quorum knows.
+      const isStrong = message.strength === 'strong' && !(isStale && event.kind === 'set')
+      event.acknowledged ??= { atMs: context.now(), isStrong, context: message.context }
+    }
+    if (message.kind !== 'got' || message.strength !== 'strong' || isStale) return
     for (const text of setFaults(events.get(event.key)!, valuesOf(message.siblings), event.startedMs))
       check.report('I35', event.key, `${keyText(event.key)}: ${text}`)
   }

@@ -25,7 +25,6 @@ export interface TallyArguments {
   readonly untilMs: number
   /** Mean pause between two operations. */
   readonly pauseMs: number
-  readonly areQuorumsSound: () => boolean
   readonly report: (key: Key, text: string) => void
 }
 
@@ -205,19 +204,19 @@ function ask(state: TallyState, context: TallyContext): void {
 }
 
 function acknowledged(state: TallyState, operation: Operation, value: Uint8Array | undefined, context: TallyContext): void {
-  const { ledger, areQuorumsSound, report } = state.args
+  const { ledger, report } = state.args
   const { key, body, effect, isDoubtful, position } = operation
   if (!operation.isAcknowledged) {
-    ledger.acknowledged(key, effect, isDoubtful ? position : undefined)
+    ledger.acknowledged(key, effect, position!, isDoubtful)
     operation.isAcknowledged = true
     if (body !== undefined && state.done.push(operation) > doneMax) state.done.shift()
   }
-  if (value !== undefined && 'becomes' in effect && areQuorumsSound()) {
+  if (value !== undefined && 'becomes' in effect) {
     const shown: unknown = JSON.parse(Buffer.from(value).toString())
-    const faults = ledger.faultsOf(key, shown, true, effect.member)
+    const faults = ledger.faultsOf(key, shown, effect.member)
     // A key without a value answers with null or false.
     const mayBeAbsent = shown === null || shown === false
-    if (!mayBeAbsent || ledger.faultsOf(key, undefined, true, effect.member).length > 0)
+    if (!mayBeAbsent || ledger.faultsOf(key, undefined, effect.member).length > 0)
       for (const text of faults) report(key, `after ${JSON.stringify(body)}, ${text}`)
   }
   goOn(state, context)

@@ -1,8 +1,11 @@
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
-import type { Key } from '../../model/key.ts'
+import { bucketOf, type Key } from '../../model/key.ts'
 import { mergeableTypes } from '../../model/mergeable/bucket-type.ts'
+import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { treeOf } from './client-crew.ts'
+import type { MayBeStale } from '../checks/old-copies.ts'
+import type { StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { ReadCheck } from '../checks/read-check.ts'
 import type { Simulation } from '../simulation.ts'
 import { type TallyArguments, tallyBuckets, tallyClient } from './tally-client.ts'
@@ -12,10 +15,16 @@ const clients = 3
 /** The bucket types are set this many times, in case a host is down. */
 const attemptsMax = 10
 const retryMs = 1_000
+/** The clients delete only keys of these buckets. */
+const deletedBuckets: readonly string[] = [tallyBuckets.register, tallyBuckets.flag]
 
 /** Clients that change values of the mergeable types, and the check of the final values. */
 export class TallyCrew {
-  readonly #ledger = new TallyLedger()
+  readonly #ledger: TallyLedger
+
+  constructor(mayBeStale: MayBeStale) {
+    this.#ledger = new TallyLedger(mayBeStale)
+  }
 
   start(simulation: Simulation, args: Omit<TallyArguments, 'name' | 'ledger' | 'report'>, check: ReadCheck): void {
     const report = (key: Key, text: string): void => check.report('I5', key, text)
@@ -30,10 +39,16 @@ export class TallyCrew {
     return this.#ledger.keys
   }
 
-  check(key: Key, values: readonly string[], areQuorumsSound: boolean, check: ReadCheck): void {
+  /** Call with each write to a store. */
+  wrote({ key, record }: StoreWrite): void {
+    if (record === undefined || !deletedBuckets.includes(bucketOf(key))) return
+    for (const version of decodeSiblings(record).versions) if (version.tombstone) this.#ledger.deleted(key, version)
+  }
+
+  check(key: Key, values: readonly string[], check: ReadCheck): void {
     if (values.length > 1) return check.report('I5', key, `it has ${values.length} values, but operations merge`)
     const value: unknown = values[0] === undefined ? undefined : JSON.parse(values[0])
-    for (const text of this.#ledger.faultsOf(key, value, areQuorumsSound)) check.report('I5', key, text)
+    for (const text of this.#ledger.faultsOf(key, value)) check.report('I5', key, text)
   }
 
   #setTypes(simulation: Simulation, hosts: () => readonly string[], attemptsLeft: number): void {

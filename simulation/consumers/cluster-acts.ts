@@ -1,9 +1,11 @@
+import { keyOfText } from '../../model/key.ts'
 import type { Random } from '../../runtime/random.ts'
+import { includes, recordOn } from '../checks/replica-check.ts'
 import { pick, shuffled } from '../operator/act.ts'
 import type { ClientProcess } from '../programs/client-process.ts'
 import { settle } from '../programs/settling.ts'
 import type { MachineSnapshot } from '../cluster/simulated-cluster.ts'
-import { type ConsumerWorld, reconnectMs } from './consumer-world.ts'
+import { type ConsumerWorld, followedBucket, reconnectMs } from './consumer-world.ts'
 import type { Follower } from './follower.ts'
 import type { WriteLedger } from './write-ledger.ts'
 
@@ -66,9 +68,9 @@ export class ClusterActs {
   /** A machine dies, and the cluster takes it out by itself. */
   async heal(): Promise<void> {
     const [host = ''] = this.#some(false)
+    this.#doubtLoneWrites(host)
     this.#crash([host], true)
     this.#world.lost.add(host)
-    this.#world.hasLostDisk = true
     await this.settle(host)
   }
 
@@ -76,11 +78,11 @@ export class ClusterActs {
   async wipe(): Promise<void> {
     const world = this.#world
     const [host = ''] = this.#some(false)
+    this.#doubtLoneWrites(host)
     this.#crash([host], true)
     world.say(`${host} loses its disk`)
     world.cluster.wipe(host)
-    world.hasLostDisk = true
-    world.hasLostReplicas ||= world.scenario.n === 1
+    if (world.scenario.n === 1) world.replicasLostUntilMs = Number.POSITIVE_INFINITY
     await this.#startLater([host])
   }
 
@@ -91,7 +93,7 @@ export class ClusterActs {
     for (const host of hosts) this.stop(host)
     for (const host of hosts) world.cluster.restore(host, snapshots.get(host)!)
     world.say('all hosts are put back')
-    world.hasLostDisk = world.hasLostReplicas = true
+    world.replicasLostUntilMs = Number.POSITIVE_INFINITY
     await this.#startLater(hosts)
   }
 
@@ -127,13 +129,27 @@ export class ClusterActs {
     const world = this.#world
     await settle(world, this.#operator, gone)
     world.calmSinceMs = world.nowMs
-    if (world.hasLostReplicas) this.#ledger.doubtAll()
+    if (world.isLosingReplicas) {
+      this.#ledger.doubtAll()
+      world.replicasLostUntilMs = world.nowMs + reconnectMs
+    }
     for (const follower of this.#followers)
       follower.disconnectedUntilMs = Math.min(follower.disconnectedUntilMs, world.nowMs + reconnectMs)
   }
 
   #some(all: boolean): string[] {
     return shuffled(this.#world.hosts, this.#dice).slice(0, all ? undefined : 1)
+  }
+
+  /** Call before the host's disk is lost. */
+  #doubtLoneWrites(host: string): void {
+    const { cluster, hosts } = this.#world
+    const others = hosts.filter(name => name !== host).map(name => cluster.machine(name).disk)
+    for (const name of this.#ledger.keys.keys()) {
+      const key = keyOfText(followedBucket, name)
+      const record = recordOn(cluster.machine(host).disk, key)
+      if (record !== undefined && !others.some(disk => includes(recordOn(disk, key), record))) this.#ledger.doubt(name)
+    }
   }
 
   #begin(text: string): void {
@@ -158,7 +174,7 @@ export class ClusterActs {
     for (const host of hosts) {
       world.say(`${host} starts`)
       world.cluster.start(host)
-      if (world.hasLostReplicas) this.#ledger.doubtAll()
+      if (world.isLosingReplicas) this.#ledger.doubtAll()
       await world.pause(this.#dice.next() * 1_000)
     }
     await this.settle()

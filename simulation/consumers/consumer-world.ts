@@ -20,10 +20,8 @@ export class ConsumerWorld extends ProgramWorld {
   hostEvents = 0
   /** Until when the last split of the network has an effect. */
   splitUntilMs = Number.NEGATIVE_INFINITY
-  /** Whether a host's disk is gone for good. */
-  hasLostDisk = false
-  /** Whether all replicas of some keys were lost. */
-  hasLostReplicas = false
+  /** Until when a loss of all replicas of some keys has an effect; infinite until the cluster has settled. */
+  replicasLostUntilMs = Number.NEGATIVE_INFINITY
   /** What the run asks of all consumers. When it is `steady` or `ending`, they drop their habits. */
   phase: 'usual' | 'quick' | 'rush' | 'away' | 'stalled' | 'steady' | 'ending' = 'usual'
 
@@ -32,6 +30,10 @@ export class ConsumerWorld extends ProgramWorld {
     const { seed, hosts, threads, placement, periods, events } = scenario
     super({ seed, hosts, threads, placement, periods, ...(events.includes('heal') && { healAfterMs }) }, followedBucket, onLine)
     this.scenario = scenario
+  }
+
+  get isLosingReplicas(): boolean {
+    return this.replicasLostUntilMs === Number.POSITIVE_INFINITY
   }
 
   get allowsHabits(): boolean {

@@ -49,8 +49,8 @@ export class ProgressCheck {
   /** A consumer was told of a gap. */
   gap(why: string): void {
     this.#noteLimits()
-    const { nowMs, hasLostReplicas } = this.#world
-    if (hasLostReplicas || this.#pastLimitsMs >= this.#caughtUp.atMs - positionAgeMs) return
+    const { nowMs, replicasLostUntilMs } = this.#world
+    if (Math.max(replicasLostUntilMs, this.#pastLimitsMs) >= this.#caughtUp.atMs - positionAgeMs) return
     const text = `${this.follower.plan.name} got a gap, though it was up to date ${Math.round(nowMs - this.#caughtUp.atMs)} ms before`
     this.#world.report(promised.gap, undefined, `${text}, and no replicas are lost: ${why}`)
   }
@@ -67,7 +67,7 @@ export class ProgressCheck {
   differences(bucket: ReadonlyMap<string, readonly number[]>): string[] {
     const { copy, overwritten } = this.follower
     const isExcused = (key: string): boolean => {
-      if (this.#world.hasLostDisk && this.#ledger.last(key)?.fate === 'indeterminate') return true
+      if (this.#ledger.isStranded(key)) return true
       // The consumer finished too late, and ended before it could tell a host.
       const late = overwritten.get(key)
       return late !== undefined && !late.process.isAlive && late.process.core.feedAnsweredMs < late.end!.atMs

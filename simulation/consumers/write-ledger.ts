@@ -12,6 +12,8 @@ export interface Write {
   /** `strong`: acknowledged by a quorum of owners. `weak`: acknowledged otherwise, or its replicas may be lost. */
   fate: 'open' | 'strong' | 'weak' | 'refused' | 'indeterminate'
   endedMs: number
+  /** Whether it was the last write when a disk was lost that alone had some version of the key. */
+  mayBeLost?: true
 }
 
 /**
@@ -45,6 +47,19 @@ export class WriteLedger {
       .get(key)!
       .slice(version - 1)
       .some(({ op, fate }) => op !== 'set' && fate !== 'refused')
+  }
+
+  /** A disk is lost that alone had some version of the key. */
+  doubt(key: string): void {
+    const last = this.last(key)
+    if (last !== undefined) last.mayBeLost = true
+  }
+
+  /** Whether an indeterminate write may have gone with a disk, and no acknowledged one has followed it. */
+  isStranded(key: string): boolean {
+    const writes = this.keys.get(key) ?? []
+    const acknowledged = writes.findLastIndex(({ fate }) => fate === 'strong' || fate === 'weak')
+    return writes.slice(acknowledged + 1).some(({ mayBeLost }) => mayBeLost)
   }
 
   /** All replicas of some keys are lost, so no write so far is certain to stay. */

@@ -1,7 +1,7 @@
 import type { ChangeOrder, ChangeReply, GossipMessage, PlanReply } from '../../actors/membership/gossip-protocol.ts'
 import { refTo, addressOf, type Message, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { healAfterMsOf } from '../../model/moves/healing.ts'
-import { systemKeysEnd } from '../../model/key.ts'
+import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { ringMembers } from '../../model/membership/membership.ts'
 import { isHealing } from '../../model/moves/ring-change.ts'
@@ -19,10 +19,17 @@ export const nobody: Ref<ChangeReply> = refTo(addressOf(threadAddressOf('operato
 
 const noPlanReply = nobody as Ref<never> as Ref<PlanReply>
 
+/** Data that a machine is about to lose: its whole disk, unless `key` is set. */
+export interface Loss {
+  readonly machine: Machine
+  /** The key of a record that is damaged. */
+  readonly key?: Key
+  /** The old copy that replaces the disk. */
+  readonly snapshot?: MachineSnapshot
+}
+
 /** Injects planned faults into a cluster, and ends them. */
 export class FaultInjector {
-  /** Whether a replica has lost acknowledged data, or cannot read it. */
-  hasLostData = false
   readonly #cluster: SimulatedCluster
   readonly #chance: Random
   /** Number of current faults that keep each host from running. */
@@ -30,13 +37,15 @@ export class FaultInjector {
   readonly #paused = new Map<string, number>()
   readonly #cuts = new Map<string, number>()
   readonly #onFault: (text: string) => void
+  readonly #onLoss: (loss: Loss) => void
   readonly #plans: PlanOperator
   #buckets: readonly string[] = []
 
-  constructor(cluster: SimulatedCluster, tell: (text: string) => void = () => {}) {
+  constructor(cluster: SimulatedCluster, tell: (text: string) => void = () => {}, onLoss: (loss: Loss) => void = () => {}) {
     this.#cluster = cluster
     this.#chance = cluster.random.fork('faults')
     this.#onFault = tell
+    this.#onLoss = onLoss
     this.#plans = new PlanOperator(cluster, this.#chance.fork('plans'), (host, order) =>
       this.order(host, { kind: 'plan', order, replyTo: noPlanReply })
     )
@@ -209,7 +218,7 @@ export class FaultInjector {
     return {
       begin: () => {
         if (this.#cluster.isGone(host) || this.#isOnlyOwner(host)) return
-        this.hasLostData = true
+        this.#onLoss({ machine: this.#cluster.machine(host) })
         this.#stop(host, true)
         this.#cluster.wipe(host)
       },
@@ -378,7 +387,7 @@ export class FaultInjector {
     })
     const putBack = (): void => {
       if (backup === undefined || cluster.isGone(host) || this.#isOnlyOwner(host)) return
-      this.hasLostData = true
+      this.#onLoss({ machine: cluster.machine(host), snapshot: backup })
       cluster.kill(host, true)
       cluster.restore(host, backup)
     }
@@ -408,8 +417,9 @@ export class FaultInjector {
   /** Damages random records of users on the disk. */
   #corrupt(host: string, records: number): void {
     if (this.#isOnlyOwner(host)) return
-    const { disk } = this.#cluster.machine(host)
-    const found: { partition: number; key: string }[] = []
+    const machine = this.#cluster.machine(host)
+    const { disk } = machine
+    const found: { partition: number; key: Key }[] = []
     for (const partition of disk.partitions()) {
       for (const key of disk.pairs(partition)?.keys() ?? []) if (key > systemKeysEnd) found.push({ partition, key })
     }
@@ -417,8 +427,8 @@ export class FaultInjector {
     for (let count = 0; count < records && found.length > 0; count++) {
       const [hit] = found.splice(this.#chance.below(found.length), 1)
       if (hit === undefined) return
-      this.hasLostData = true
-      disk.corrupt(hit.partition, hit.key as never)
+      this.#onLoss({ machine, key: hit.key })
+      disk.corrupt(hit.partition, hit.key)
     }
   }
 }
