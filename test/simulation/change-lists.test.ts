@@ -100,7 +100,9 @@ for (const [n, type] of [[1], [2], [3], [3, 'consistent']] as const) {
         rig.leave(host)
       }
       rig.wait(20_000)
-      t.same([rig.follow(), rig.ledger.gaps], [['delete old1', 'expire short', ...putsOf(names)], 0])
+      // The rig reads a key without a value, on which the owners of a consistent bucket may have to vote.
+      const changes = rig.follow().filter(change => type === undefined || change !== 'delete probe')
+      t.same([changes, rig.ledger.gaps], [['delete old1', 'expire short', ...putsOf(names)], 0])
       rig.follow()
       t.ok(rig.position.length < 400, `the marks of the former hosts are dropped: ${rig.position.length} characters`)
     }

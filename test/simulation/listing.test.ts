@@ -127,15 +127,13 @@ t.test(
     for (const { partition, key } of old) disk.corrupt(partition, key)
     t.same(await all(site, bucket.keys()), names)
     site.wait(5_000)
-    t.ok(
-      old.some(({ partition, key }) => !disk.isCorrupt(partition, key)),
-      'what the listing met is repaired'
-    )
+    const repaired = old.findIndex(({ partition, key }) => !disk.isCorrupt(partition, key))
+    t.not(repaired, -1, 'what the listing met is repaired')
 
     await site.admin('h1', 'bucket-set', { bucket: 'b', properties: { merge: 'joined' } })
     site.store.resolver<string>('joined', both => both.toSorted().join())
-    await site.during(bucket.put(names[0]!, 'other', { w: 3 }))
-    t.same(await values(), expected.with(0, 'new,other'))
+    await site.during(bucket.put(names[repaired]!, 'other', { w: 3 }))
+    t.same(await values(), expected.with(repaired, 'new,other'))
     t.same(cluster.crashes, [])
   }
 )
