@@ -184,7 +184,7 @@ export type VnodeReply =
       readonly durability: Durability
       /** Set if a part of the record was purged here and therefore not stored: the floor that covers it. */
       readonly purged?: VersionVector | undefined
-      /** Set if a version here was kept against the incoming one, or beside it: its timestamp. See `rivalStampOf`. */
+      /** Set if a version here stays beside the incoming one, or has a stamp that it has to exceed. See `rivalStampOf`. */
       readonly newerMs?: number | undefined
     }
   | Failed

@@ -3,7 +3,7 @@ import { type Fault, fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
-import { emptySiblings } from '../../model/versions/siblings.ts'
+import { emptySiblings, type Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/versions/siblings-codec.ts'
 import { epochOf, uidOf, type VersionVector } from '../../model/versions/version-vector.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
@@ -46,8 +46,10 @@ import { VnodeTree } from './repair/vnode-tree.ts'
 import { VnodeVoter } from './writes/vnode-voter.ts'
 import { conditionFault } from './writes/write-condition.ts'
 import {
+  quorumRecordOf,
   rivalStampOf,
   mintedStampOf,
+  withQuorumRecord,
   withVersion,
   writtenContext,
   isCrowded,
@@ -93,6 +95,9 @@ const beginsEpoch = fault(
   'this host has lost a write and is starting a new epoch: try again, or use another host',
   { outcome: 'refused' }
 )
+const readIsPurged = fault('unavailable', 'a value that this request has read was deleted and purged meanwhile: try again', {
+  outcome: 'refused'
+})
 
 /**
  * One replica of one partition: merges incoming records with its own, mints dots and stores the result.
@@ -296,11 +301,13 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
   if (!dots.hasNoGaps && local.context.cloud.length / 2 > limits.brokenEpochDotsMax)
     return refuse(message.replyTo, beginsEpoch, context)
+  const admitted = state.floors.isAny ? admittedWrite(state, message, local) : message
+  if (admitted === undefined) return refuse(message.replyTo, readIsPurged, context)
   const counter = dots.next()
   const { value, contentType, expiresMs, tombstone } = message
   const modifiedMs = isErased(message) ? message.modifiedMs : mintedStampOf(message.modifiedMs, local, message.resolver)
   const sibling = { vnode: dots.vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
-  const resolved = withVersion(message, local, sibling, dots.hasNoGaps, context)
+  const resolved = withVersion(admitted, local, sibling, dots.hasNoGaps, context)
   if ('code' in resolved) return refuse(message.replyTo, resolved, context)
   const siblings = encodeSiblings(resolved)
   const sizeBefore = sizeOf(local, before?.length ?? 0)
@@ -324,6 +331,17 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   })
 }
 
+/**
+ * What a write has read comes from other replicas, and may be late like any message.
+ * @returns undefined if it has a value that was purged here
+ */
+function admittedWrite({ floors }: VnodeState, message: Write, local: Siblings): Write | undefined {
+  const known = quorumRecordOf(message)
+  if (known === undefined) return message
+  const taken = floors.admitRead(message.key, local, known)
+  return taken === known ? message : taken && withQuorumRecord(message, taken)
+}
+
 function replicate(state: VnodeState, message: Replicate, context: VnodeContext): void {
   const before = read(state, message.key, context, true)
   let incoming = message.siblings
@@ -344,7 +362,7 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   if (before === undefined && outline.dots.length === 0) return context.send<VnodeReply>(message.replyTo, stored.flushed)
   const merged = mergedBytes(before, incoming, message.resolver, outline)
   state.writes++
-  const newerMs = rivalStampOf(merged, incoming, message.resolver)
+  const newerMs = rivalStampOf(before, merged, incoming, message.resolver)
   const { key, durability } = message
   const isPlain = purged === undefined && newerMs === undefined
   const reply: VnodeReply = isPlain ? stored[durability] : { kind: 'stored', durability, purged, newerMs }

@@ -1,5 +1,6 @@
 import type { Ref } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
+import { covers as isSeen } from '../../../model/causal-context.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { admitted, type Floor, stripped } from '../../../model/deletes/floor.ts'
 import { hintsStart, standInIdOf } from '../../../model/repair/hint.ts'
@@ -204,6 +205,21 @@ export class VnodeFloors {
     }
     if (taken !== incoming) reached('a floor refuses a part of a record')
     if (this.#prepared !== undefined && taken !== undefined) noteReceived(this.#prepared.received, local ?? emptySiblings, taken)
+    return taken
+  }
+
+  /**
+   * As `admit`, for the record that a write has read from a quorum.
+   * @returns `known` without the tombstones that were purged here; undefined if one of its values was
+   */
+  admitRead(key: Key, local: Siblings, known: Siblings): Siblings | undefined {
+    const floor = this.vectorFor(key)
+    const taken = floor === undefined ? known : (admitted(floor, local, known, undefined) ?? emptySiblings)
+    if (taken !== known && known.versions.some(version => !version.tombstone && !hasVersion(taken, version))) return undefined
+    if (this.#prepared === undefined) return taken
+    // The read of a busy key is always outdated, which must not stop every floor.
+    const unseen = taken.versions.filter(({ vnode, counter }) => !isSeen(local.context, vnode, counter))
+    noteReceived(this.#prepared.received, local, { ...taken, versions: unseen })
     return taken
   }
 

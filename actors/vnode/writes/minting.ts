@@ -8,9 +8,11 @@ import { applied, nothingToRenew } from '../../../model/mergeable/apply.ts'
 import {
   contextAfterWrite,
   contextForClient,
+  isStampOfTouch,
   keptBy,
   merge,
   newest,
+  newestFirst,
   renewed,
   type Sibling,
   type Siblings,
@@ -90,22 +92,35 @@ export function mintedStampOf(modifiedMs: number, known: Siblings, resolver: Res
 }
 
 /**
- * After a merge, finds a version that the sender has not seen. If the last write wins, it has won over the incoming one.
- * Otherwise it stays as a sibling.
+ * After a merge, finds a version that the sender has to reckon with: one that it has not seen and that stays as a sibling, or one
+ * that its stamp has to exceed if the last write wins.
  * @returns its timestamp; undefined if there is none
  */
-export function rivalStampOf(merged: Uint8Array, incoming: Uint8Array, resolver: Resolver): number | undefined {
+export function rivalStampOf(
+  before: Uint8Array | undefined,
+  merged: Uint8Array,
+  incoming: Uint8Array,
+  resolver: Resolver
+): number | undefined {
+  if (before === undefined) return undefined
+  if (resolver === 'last-write-wins') return stampToExceed(newest(decodeSiblings(before)), newest(decodeSiblings(incoming)))
   if (merged === incoming) return undefined
-  if (resolver !== 'last-write-wins') {
-    const { versions } = decodeSiblings(merged)
-    const seen = contextOfBytes(incoming)
-    return versions.length < 2 ? undefined : versions.find(({ vnode, counter }) => !covers(seen, vnode, counter))?.modifiedMs
-  }
-  const won = newest(decodeSiblings(merged))
-  const received = newest(decodeSiblings(incoming))
-  if (won === undefined || received === undefined || (won.vnode === received.vnode && won.counter === received.counter))
+  const { versions } = decodeSiblings(merged)
+  const seen = contextOfBytes(incoming)
+  return versions.length < 2 ? undefined : versions.find(({ vnode, counter }) => !covers(seen, vnode, counter))?.modifiedMs
+}
+
+/**
+ * A write needs a later millisecond than the version that it meets, even if it replaces that. Otherwise the copy that a touch makes
+ * of that version would win, and so would the tombstone of its erasure.
+ */
+function stampToExceed(held: Sibling | undefined, received: Sibling | undefined): number | undefined {
+  if (held === undefined || received === undefined || (held.vnode === received.vnode && held.counter === received.counter))
     return undefined
-  return won.modifiedMs
+  if (newestFirst(held, received) < 0) return held.modifiedMs
+  if (isStampOfTouch(received.modifiedMs) || Math.floor(held.modifiedMs) < Math.floor(received.modifiedMs)) return undefined
+  // The loser of a tie may be made again as well, and the two must not tie once more.
+  return held.modifiedMs + 1
 }
 
 const forgottenDots = fault(
@@ -118,6 +133,17 @@ const unknownDots = fault(
   'the context refers to writes that this host never made: read the key again and send the context of that read',
   { outcome: 'refused' }
 )
+
+/** What a write has read from a quorum, and merges into this replica. */
+export function quorumRecordOf({ update, renews, unexpired }: Write): Siblings | undefined {
+  return update?.known ?? renews ?? unexpired
+}
+
+export function withQuorumRecord(message: Write, known: Siblings): Write {
+  const { update, renews } = message
+  if (update !== undefined) return { ...message, update: { ...update, known } }
+  return renews === undefined ? { ...message, unexpired: known } : { ...message, renews: known }
+}
 
 /**
  * Adds the version of a write to what this replica holds, as an owner or as a stand-in.

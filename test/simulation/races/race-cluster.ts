@@ -1,6 +1,7 @@
 import type { StoreReply, StoreRequest } from '../../../actors/coordinator/coordinator-protocol.ts'
 import { periodDefaults, type Periods } from '../../../actors/ring/periods.ts'
 import { actorOf, addressOf, hostOf, type Ref, refTo, threadAddressOf } from '../../../bus/bus.ts'
+import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import { ballotOf, compareBallots, isIntent } from '../../../model/consistent/ballot.ts'
 import { type Key, keyOfText, lockBucket } from '../../../model/key.ts'
 import { decodeSiblingsOrEmpty } from '../../../model/versions/siblings-codec.ts'
@@ -16,6 +17,8 @@ export interface RaceSetting {
   readonly hosts?: number
   /** Whether the keys are locks; default false. */
   readonly hasLocks?: boolean
+  /** Default: those of a consistent bucket. */
+  readonly properties?: Partial<BucketProperties>
 }
 
 /** A request on its way. */
@@ -42,7 +45,7 @@ const caller: Behaviour<object, StoreReply, undefined, Call> = {
 /** Floors are always due, so that one can begin at any line. Exchanges are never due by themselves. */
 export const racePeriods: Periods = { ...periodDefaults, floors: { roundMs: 10, pauseMsMax: 10 }, haste: 1e-5, settleMs: 5 }
 
-/** Real hosts with one partition of a consistent bucket, which repair and purge only when they are told to. */
+/** Real hosts with one partition of a bucket, which repair and purge only when they are told to. */
 export class RaceCluster {
   readonly cluster: SimulatedCluster
   readonly rules = new MessageRules()
@@ -54,11 +57,12 @@ export class RaceCluster {
   #mayPurge = false
   #calls = 0
 
-  constructor({ hosts = 3, hasLocks = false }: RaceSetting) {
+  constructor({ hosts = 3, hasLocks = false, properties = { type: 'consistent' } }: RaceSetting) {
     const weather = { delayMinMs: 0.2, delayMaxMs: 0.2 }
     const options = { seed: 1, hosts, threads: 1, partitions: 1, weather, isRepairing: true, periods: racePeriods }
-    const { cluster, client } = servingCluster({ replicas: hosts, defaults: { type: 'consistent' }, ...options })
+    const { cluster, client } = servingCluster({ replicas: hosts, defaults: properties, ...options })
     this.cluster = cluster
+    cluster.clock.hasWholeWallMs = properties.type !== 'consistent'
     this.#client = client
     this.#bucket = hasLocks ? lockBucket : 'races'
     cluster.simulation.watch(seen => this.#note(seen))

@@ -1,5 +1,5 @@
 /**
- * Scripts for races between the hosts of a consistent bucket, after the interaction tests of etcd's raft. A script has one command
+ * Scripts for races between the hosts of a bucket, after the interaction tests of etcd's raft. A script has one command
  * a line, and `#` begins a comment. After each command, 10 ms pass: enough for every vote that no rule keeps from its owner.
  *
  * Requests. The named host decides, whether or not it is the first owner. The reply has to be `written` unless `→` names another:
@@ -24,6 +24,7 @@
  *     failing h1              its disk fails writes that the store has taken
  *     hanging h1              its disk does not answer
  *     sound h1                ends these three
+ *     ahead h1 2s             its clock, from now on
  *     kill h1
  *     wait 30s
  *
@@ -155,6 +156,8 @@ class ScriptRun {
           slowMs
         })
       }
+      case 'ahead':
+        return race.cluster.host(first).skew(msOf(others[0] ?? ''))
       case 'kill':
         return race.cluster.kill(first, false)
       case 'wait':
