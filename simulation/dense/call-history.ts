@@ -34,6 +34,8 @@ export interface Write extends Call, Intent {
   lastMs: number
   attempts: number
   isDoubtful: boolean
+  /** Whether its coordinator has written it a second time. A write that has seen only the first version leaves the second. */
+  isRewritten: boolean
 }
 
 export interface Read extends Call {
@@ -80,7 +82,15 @@ export class CallHistory {
 
   begin(client: string, key: Key, intent: Intent): Write {
     const event = this.#events.begin(key, intent.kind === 'delete' ? 'delete' : 'put', intent.seen, false)
-    const write = { ...intent, ...this.#callOf(client), event, lastMs: Number.POSITIVE_INFINITY, attempts: 0, isDoubtful: false }
+    const write = {
+      ...intent,
+      ...this.#callOf(client),
+      event,
+      lastMs: Number.POSITIVE_INFINITY,
+      attempts: 0,
+      isDoubtful: false,
+      isRewritten: false
+    }
     this.#byId[event.id] = write
     this.#byKey.set(key, [...this.writesTo(key), write])
     return write
@@ -104,7 +114,8 @@ export class CallHistory {
   /** @param ids the values that the read has shown @param next the write that has made this read first */
   endRead(read: Read, key: Key, ids: readonly number[], isStrong: boolean, next?: Write): void {
     read.isStrong = isStrong
-    this.#check.read(key, ids.map(String), {}, read.reader)
+    const writtenOnce = ids.filter(id => this.#byId[id]?.isRewritten !== true)
+    this.#check.read(key, writtenOnce.map(String), {}, read.reader)
     const shown = `${read.reader} sees [${ids.join()}] of ${keyText(key)}`
     for (const value of this.writesTo(key)) {
       if (value.kind !== 'put') continue
@@ -141,7 +152,7 @@ export class CallHistory {
       earlier.isStrong &&
       later.isStrong &&
       earlier.dc === later.dc &&
-      !this.#world.isRolledBack(earlier.event.key)
+      !this.#world.isRolledBack(earlier.event.key, undefined, later.endedMs)
     )
   }
 
@@ -155,7 +166,7 @@ export class CallHistory {
     const remover = writes.find(
       write =>
         this.#mustSee(read, write) &&
-        (hasSeen(write, value) || (aimsAt(write, value) && this.follows(write, value))) &&
+        ((hasSeen(write, value) && !value.isRewritten) || (aimsAt(write, value) && this.follows(write, value))) &&
         !this.#rules.mayReturn(value, write, writes)
     )
     if (remover !== undefined) {

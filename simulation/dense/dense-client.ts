@@ -7,8 +7,9 @@ import type { DenseCall } from './dense-subject.ts'
 
 export interface DenseClientArguments extends Pick<DenseScenario, 'pauseMs' | 'requestMs' | 'rivalShare'> {
   readonly hosts: () => readonly string[]
-  /** @returns undefined once the load is over */
+  /** @returns undefined if the client skips its turn */
   readonly nextCall: () => DenseCall | undefined
+  readonly isOver: () => boolean
 }
 
 type ClientMessage = StoreReply | { readonly kind: 'next' } | { readonly kind: 'give-up' }
@@ -45,9 +46,10 @@ export const denseClient: Behaviour<ClientState, ClientMessage, DenseClientArgum
 }
 
 function begin(state: ClientState, context: ClientContext): void {
-  const { nextCall, rivalShare, requestMs } = state.args
+  const { isOver, nextCall, rivalShare, requestMs } = state.args
+  if (isOver()) return
   const call = nextCall()
-  if (call === undefined) return
+  if (call === undefined) return pause(state, context)
   const hosts = state.args.hosts()
   const thread = threadAddressOf(hosts[Math.floor(context.random() * hosts.length)]!, 'data-0')
   // A request that has been forwarded this often is decided where it arrives, as when hosts disagree on who is reachable.
@@ -63,5 +65,9 @@ function end(state: ClientState, reply: StoreReply | undefined, context: ClientC
   state.open = undefined
   context.cancel(open.giveUp)
   open.call.ended(reply)
+  pause(state, context)
+}
+
+function pause(state: ClientState, context: ClientContext): void {
   context.after(2 * state.args.pauseMs * context.random(), { kind: 'next' })
 }

@@ -18,6 +18,7 @@ import { treeOf } from '../clients/client-crew.ts'
 import { type Machine, SimulatedCluster, type StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
 import { FaultInjector, nobody } from '../faults/fault-injector.ts'
+import type { PlannedFault } from '../faults/fault-plan.ts'
 import { NeverRests } from '../simulation.ts'
 import { denseClient, type DenseClientArguments, replyMsMax } from './dense-client.ts'
 import { DenseFeed } from './dense-feed.ts'
@@ -65,6 +66,8 @@ const calmPeriods: Periods = {
 }
 const formMsMax = 60_000
 const healMsMax = 120_000
+/** Until the other hosts have told a host that its disk is old, its ring may still look stable. */
+const noticeMs = 1_000
 const readMsMax = 30_000
 /** A store refuses writes, or takes them, for this long at a time. */
 const busyMs = 25
@@ -83,8 +86,8 @@ class DenseRun implements DenseWorld {
   readonly #rings = new Map<string, RingNews>()
   readonly #keys = new Set<Key>()
   readonly #violations: Violation[] = []
-  /** The keys whose changes an old disk has undone, by its machine. */
-  readonly #rolledBack = new Map<Machine, Set<Key>>()
+  /** The disks that go back, each with the keys whose changes that undoes. */
+  readonly #restores: readonly (Extract<PlannedFault, { kind: 'restore' }> & { readonly undone: Set<Key> })[]
   #feed: DenseFeed | undefined
   #loadFromMs = Number.POSITIVE_INFINITY
   #calls = 0
@@ -92,6 +95,7 @@ class DenseRun implements DenseWorld {
   constructor(scenario: DenseScenario, onLine: ((line: string) => void) | undefined) {
     const { seed, hosts, datacenters, partitions, isCold, encodes, delayMaxMs } = scenario
     this.scenario = scenario
+    this.#restores = scenario.faults.flatMap(fault => (fault.kind === 'restore' ? { ...fault, undone: new Set<Key>() } : []))
     this.say = onLine && (line => onLine(`${(this.cluster.clock.now() / 1000).toFixed(4)} ${line}`))
     this.cluster = new SimulatedCluster({
       ...{ seed, hosts, datacenters, partitions, isCold, threads: 1, placement: 'teams', encode: encodes },
@@ -143,8 +147,9 @@ class DenseRun implements DenseWorld {
     return `dc${this.scenario.kind === 'consistent' ? 1 : 1 + (Number(client.slice(1)) % this.scenario.datacenters)}`
   }
 
-  isRolledBack(key: Key, machine?: Machine): boolean {
-    return [...this.#rolledBack].some(([each, keys]) => (machine ?? each) === each && keys.has(key))
+  isRolledBack(key: Key, machine?: Machine, byMs = Number.POSITIVE_INFINITY): boolean {
+    const untilMs = Math.min(byMs, this.cluster.clock.now()) - this.#loadFromMs
+    return this.#restores.some(({ host, atMs, undone }) => atMs <= untilMs && (machine?.name ?? host) === host && undone.has(key))
   }
 
   expiresIn(ms: number): void {
@@ -171,21 +176,14 @@ class DenseRun implements DenseWorld {
     const key = isHint ? keyOfHint(write.key) : write.key
     if (bucketOf(key) === this.bucket) {
       this.say?.(`  ${isHint ? 'hint' : 'disk'} ${machine.name} ${keyText(key)} ${recordText(record)}`)
-      if (this.#willBeUndone(machine)) this.#rolledBack.set(machine, (this.#rolledBack.get(machine) ?? new Set<Key>()).add(key))
+      const sinceMs = this.cluster.clock.now() - this.#loadFromMs
+      for (const { host, atMs, ageMs, undone } of this.#restores)
+        if (host === machine.name && sinceMs > atMs - ageMs - commitMs && sinceMs <= atMs) undone.add(key)
     }
     if (write.key <= systemKeysEnd) return this.#subject.noted?.(write)
     if (bucketOf(key) !== this.bucket) return
     this.#late.happened(record === undefined ? 'purge' : 'write')
     this.#subject.wrote(write)
-  }
-
-  /** Whether the machine's disk will go back to a time before a write that its store takes now. */
-  #willBeUndone({ name }: Machine): boolean {
-    const sinceMs = this.cluster.clock.now() - this.#loadFromMs
-    return this.scenario.faults.some(
-      fault =>
-        fault.kind === 'restore' && fault.host === name && sinceMs > fault.atMs - fault.ageMs - commitMs && sinceMs <= fault.atMs
-    )
   }
 
   #saw(seen: SeenMessage): void {
@@ -230,10 +228,11 @@ class DenseRun implements DenseWorld {
     this.#late.begin(name => cluster.machines.some(machine => machine.name === name))
     this.#injector.schedule(scenario.faults.map(fault => ({ ...fault, atMs: fromMs + fault.atMs })))
     const { pauseMs, requestMs, rivalShare, loadMs } = scenario
+    const isOver = (): boolean => clock.now() - fromMs >= loadMs
     for (let number = 1; number <= scenario.clients; number++) {
       const name = `c${number}`
       const [hosts, nextCall] = [() => this.#hostsFor(name), () => this.#nextCall(name, clock.now() - fromMs)]
-      const args: DenseClientArguments = { pauseMs, requestMs, rivalShare, hosts, nextCall }
+      const args: DenseClientArguments = { pauseMs, requestMs, rivalShare, hosts, nextCall, isOver }
       simulation.host(name).thread('client', { tree: treeOf(denseClient, args) })
     }
     this.#subject.begin?.()
@@ -250,6 +249,7 @@ class DenseRun implements DenseWorld {
     this.#injector.heal()
     simulation.run(clock.now() + requestMs + replyMsMax)
     Object.assign(this.#periods, calmPeriods)
+    for (const { atMs } of this.#restores) if (atMs > loadMs) simulation.run(fromMs + atMs + noticeMs)
   }
 
   #hostsFor(client: string): readonly string[] {
@@ -258,14 +258,14 @@ class DenseRun implements DenseWorld {
   }
 
   #nextCall(client: string, sinceMs: number): DenseCall | undefined {
-    const { keys, keyMs, loadMs } = this.scenario
-    if (sinceMs >= loadMs) return undefined
+    const { keys, keyMs } = this.scenario
     // The keys are left one after the other.
     const place = this.dice.below(keys)
     const key = keyOfText(this.bucket, `k${place}-${Math.floor(sinceMs / keyMs + place / keys)}`)
     this.#keys.add(key)
-    this.#calls++
-    return this.#subject.call(client, key)
+    const call = this.#subject.call(client, key)
+    if (call !== undefined) this.#calls++
+    return call
   }
 
   /** Before any read can repair them, the replicas have to become equal, and to lose what is deleted. */

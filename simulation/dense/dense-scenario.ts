@@ -19,7 +19,7 @@ const shapes = {
 export type Shape = keyof typeof shapes
 
 /** The shares for buckets without votes, whose writes may go through hints. */
-const unvotedShares: Readonly<Record<Shape, number>> = { three: 9, 'stand-ins': 5, sole: 1, join: 2, leave: 1, datacenters: 1 }
+const unvotedShares: Readonly<Record<Shape, number>> = { three: 15, 'stand-ins': 6, sole: 1, join: 2, leave: 1, datacenters: 1 }
 
 /** Names a run. */
 export interface DenseSeed {
@@ -90,53 +90,99 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
     ...{ seed, kind, shape, hosts, datacenters, n, loadMs },
     isFollowed: random.fork('feed').next() < (shape === 'join' || shape === 'leave' ? 0.5 : 0.15),
     partitions: oneOf(dice, partitions),
-    periods: drawPeriods(random.fork('periods')),
+    periods: drawPeriods(random.fork('periods'), isVoted, hasStandIns),
     delayMaxMs: oneOf(dice, [0.3, 1, 3]),
     isCold: dice.next() < 0.15,
     encodes: dice.next() < 0.1,
-    clients: 2 + dice.below(3),
-    pauseMs: oneOf(dice, isVoted ? [5, 15, 15, 50] : [10, 20, 20, 50]),
-    requestMs: oneOf(dice, hasStandIns ? [50, 150, 400] : [20, 50, 150, 400]),
+    clients: (isVoted ? 2 : 3) + dice.below(3),
+    pauseMs: oneOf(dice, isVoted ? [5, 15, 15, 50] : [8, 15, 15, 30]),
+    requestMs: oneOf(dice, isVoted ? [20, 50, 150, 400] : [50, 150, 400, 400]),
     rivalShare: oneOf(dice, isVoted ? [0.1, 0.5, 1, 1] : [0, 0.1, 0.3]),
     keys: oneOf(dice, [1, 1, 2, 4]),
     keyMs: oneOf(dice, [150, 400, 900]),
-    rules: [...drawLateRules(random.fork('rules'), isVoted), ...(hasStandIns ? drawHintRules(random.fork('hints')) : [])],
-    busyShare: oneOf(dice, [0, 0.15, 0.3]),
+    rules: [
+      ...(isVoted ? drawLateRules(random.fork('rules'), true) : drawUnvotedRules(random.fork('rules'))),
+      ...(hasStandIns ? drawHintRules(random.fork('hints')) : [])
+    ],
+    busyShare: oneOf(dice, isVoted ? [0, 0.15, 0.3] : [0, 0.1, 0.25]),
     slowShare: oneOf(random.fork('slow disks'), shape === 'sole' ? [0.1, 0.3] : [0, 0, 0, 0.1]),
     faults: [
       ...drawRingChanges(random.fork('ring'), shape, names),
-      ...drawShortFaults(random.fork('faults'), names, loadMs, hasStandIns ? 2 * faultShare : faultShare),
+      ...drawShortFaults(random.fork('faults'), names, loadMs, isVoted ? faultShare : faultShare / 2),
+      ...(isVoted ? [] : drawOutages(random.fork('outages'), names, loadMs)),
       ...(isVoted || hosts === 1 ? [] : drawWrongHosts(random.fork('wrong hosts'), names, loadMs, n))
     ]
   }
 }
 
-function drawPeriods(dice: Random): Periods {
+function drawPeriods(dice: Random, isVoted: boolean, hasStandIns: boolean): Periods {
   const roundMs = oneOf(dice, [10, 20, 40])
   return {
     floors: { roundMs, pauseMsMax: roundMs },
-    haste: oneOf(dice, [20, 100, 200, 400]),
+    haste: oneOf(dice, hasStandIns ? [200, 400] : [20, 100, 200, 400]),
     snapshotMs: oneOf(dice, [1, 10, 30]),
     settleMs: oneOf(dice, [1, 1, 10]),
-    eraserMs: oneOf(dice, [20, 100, 1_000]),
-    graceMs: oneOf(dice, [1, 50, 500])
+    eraserMs: oneOf(dice, isVoted ? [20, 100, 1_000] : [20, 20, 100]),
+    graceMs: oneOf(dice, isVoted ? [1, 50, 500] : [1, 1, 50])
   }
 }
 
-/** Owners that do not answer get stand-ins. If they do so often, hints never run out, and no floor is proved. */
+/**
+ * The steps of requests without votes. Handoffs, floors and the eraser send most of these kinds too, and would wait out the run
+ * for a lost one. So only those that `mayBeLost` are; the others go missing at busy stores and in outages.
+ */
+const unvotedSteps = [
+  { kinds: ['replicate', 'replicate-list'], mayBeLost: false },
+  { kinds: ['replicate', 'replicate-list', 'hint'], mayBeLost: false },
+  { kinds: ['replicate-list', 'hint'], mayBeLost: true },
+  { kinds: ['stored', 'list-done'], mayBeLost: false },
+  { kinds: ['compare', 'compare-list'], mayBeLost: false },
+  { kinds: ['record', 'same'], mayBeLost: false },
+  { kinds: ['record', 'same', 'list-done'], mayBeLost: false }
+]
+
+function drawUnvotedRules(dice: Random): LateRule[] {
+  const rules = drawLateRules(dice, false)
+  if (dice.next() < 0.15) return rules
+  const isOfRequests = ({ kinds }: LateRule): boolean => kinds.some(kind => ['replicate-list', 'stored', 'same'].includes(kind))
+  const ofRequests = Array.from({ length: 1 + dice.below(2) }, (): LateRule => {
+    const { kinds, mayBeLost } = oneOf(dice, unvotedSteps)
+    return {
+      kinds,
+      strikes: oneOf(dice, ['message', 'request', 'link', 'link'] as const),
+      share: oneOf(dice, [0.15, 0.3, 0.5]),
+      lostShare: mayBeLost ? oneOf(dice, [0.3, 1]) : 0,
+      heldMsMax: oneOf(dice, [60, 150, 400]),
+      awaits: oneOf(dice, [undefined, 'purge', 'purge', 'floor', 'expiry', 'write'] as const)
+    }
+  })
+  return [...ofRequests, ...rules.filter(rule => !isOfRequests(rule))]
+}
+
+/** Owners that answer late get stand-ins. If many do, hints never run out, and no floor is proved. */
 function drawHintRules(dice: Random): LateRule[] {
-  const rule = {
-    strikes: oneOf(dice, ['message', 'request', 'link'] as const),
-    heldMsMax: oneOf(dice, [150, 400]),
-    awaits: oneOf(dice, [undefined, 'purge', 'floor'] as const)
-  }
+  const strikes = oneOf(dice, ['request', 'link'] as const)
+  const rule = { strikes, lostShare: 0, awaits: oneOf(dice, [undefined, 'purge', 'floor'] as const) }
   return [
-    { kinds: ['replicate', 'replicate-list'], share: oneOf(dice, [0.03, 0.1, 0.25]), lostShare: oneOf(dice, [0, 1]), ...rule },
-    { kinds: ['hint'], share: oneOf(dice, [0, 0.3]), lostShare: 0, ...rule }
+    { kinds: ['replicate', 'replicate-list'], share: oneOf(dice, [0.02, 0.05, 0.1]), heldMsMax: 150, ...rule },
+    { kinds: ['hint'], share: oneOf(dice, [0, 0.5]), heldMsMax: 400, ...rule }
   ]
 }
 
-/** A host with a wrong clock, or with an old copy of its disk. The copy is too recent for the other hosts to notice. */
+/** One host dies again and again, or stands still. */
+function drawOutages(dice: Random, names: readonly string[], loadMs: number): PlannedFault[] {
+  const host = oneOf(dice, names)
+  const kind = oneOf(dice, ['kill', 'power', 'pause'] as const)
+  const count = oneOf(dice, [0, 0, 0, 0, 2, 5])
+  return Array.from({ length: count }, (_, at) => ({
+    kind,
+    host,
+    atMs: (at * loadMs) / count + dice.below(200),
+    lastsMs: oneOf(dice, [5, 80])
+  }))
+}
+
+/** A host with a wrong clock, or with an old copy of its disk. The other hosts notice that only if the copy is seconds old. */
 function drawWrongHosts(dice: Random, names: readonly string[], loadMs: number, n: number): PlannedFault[] {
   const faults: PlannedFault[] = []
   if (dice.next() < 0.2) {
@@ -145,9 +191,12 @@ function drawWrongHosts(dice: Random, names: readonly string[], loadMs: number, 
     faults.push({ kind: 'skew', host: oneOf(dice, names), offsetMs, atMs, lastsMs: dice.below(loadMs - atMs) })
   }
   if (dice.next() < 0.15 && n > 1) {
-    const ageMs = oneOf(dice, [50, 200, 800])
+    const ageMs = oneOf(dice, [100, 400, 800])
     const times = { atMs: ageMs + dice.below(loadMs / 2), lastsMs: oneOf(dice, [5, 50]) }
     faults.push({ kind: 'restore', host: oneOf(dice, names), ageMs, ...times })
+  } else if (dice.next() < 0.08 && n > 1) {
+    const ageMs = 12_000
+    faults.push({ kind: 'restore', host: oneOf(dice, names), ageMs, atMs: ageMs + dice.below(loadMs), lastsMs: 5 })
   }
   return faults
 }

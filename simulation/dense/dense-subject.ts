@@ -19,7 +19,7 @@ export interface DenseWorld {
   ownersOf(key: Key): readonly Machine[] | undefined
   datacenterOf(client: string): string
   /** Whether an old disk has undone a change of the key, or of a hint for it. @param machine default: any */
-  isRolledBack(key: Key, machine?: Machine): boolean
+  isRolledBack(key: Key, machine?: Machine, byMs?: number): boolean
   /** Notes that a value is due to expire after this time, so that held messages can wait for it. */
   expiresIn(ms: number): void
   report(invariant: string, key: Key | undefined, text: string): void
@@ -41,8 +41,8 @@ export interface DenseSubject {
   begin?(): void
   /** Whether that is still at work. */
   readonly isBusy?: boolean
-  /** Draws a client's next call. */
-  call(client: string, key: Key): DenseCall
+  /** Draws a client's next call. @returns undefined to leave the key alone */
+  call(client: string, key: Key): DenseCall | undefined
   /** Sees each change of a record of the bucket, on any host. */
   wrote(write: StoreWrite): void
   /** Sees each change of what a vnode keeps for itself, such as floors and hints. */
@@ -59,11 +59,6 @@ export interface DenseSubject {
 export const commitMs = 2
 /** A time to live that is longer than any run. */
 export const lastingMs = 3_600_000
-
-/** If an id has lost a write, its tombstones stay for minutes. */
-export function mayKeepTombstones({ scenario }: DenseWorld): boolean {
-  return scenario.faults.some(({ kind }) => kind === 'disk-full' || kind === 'disk-failing')
-}
 
 /** What a machine's disk holds of a key. */
 export function recordOn({ disk }: Machine, key: Key, partitions: number): Uint8Array | undefined {

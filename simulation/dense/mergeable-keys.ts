@@ -50,11 +50,12 @@ export class MergeableKeys extends UnvotedKeys {
     this.#idShare = oneOf(dice, [0, 0, 0.3, 1])
   }
 
-  call(client: string, key: Key): DenseCall {
+  call(client: string, key: Key): DenseCall | undefined {
     const { dice } = this.world
     const retried = this.#retried.get(client)
     if (retried !== undefined) return this.#operate(client, retried, true)
-    const name = oneOf(dice, this.#mix)
+    const name = this.drawCall(key, this.#mix)
+    if (name === undefined) return undefined
     const counts = this.#type === 'map' ? dice.next() < 0.5 : this.#type === 'counter'
     const increments = this.#increments.get(key) ?? []
     if (name === 'delete' || name === 'touch') return this.#writeWhole(client, key, name)

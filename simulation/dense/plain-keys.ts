@@ -1,9 +1,12 @@
+import type { Write as VnodeWrite } from '../../actors/vnode/vnode-protocol.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
-import { type Key, keyText } from '../../model/key.ts'
-import { contextForClient, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
-import { decodeSiblingsOrEmpty, digestOf } from '../../model/versions/siblings-codec.ts'
 import { hexOf } from '../../model/hex-word.ts'
+import { bucketOf, type Key, keyText } from '../../model/key.ts'
+import { contextForClient, live, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
+import { decodeSiblings, decodeSiblingsOrEmpty, digestOf } from '../../model/versions/siblings-codec.ts'
+import type { StoreWrite } from '../cluster/simulated-cluster.ts'
+import type { SeenMessage } from '../cluster/watched-system.ts'
 import type { Write } from './call-history.ts'
 import { oneOf } from './dense-scenario.ts'
 import type { DenseCall, DenseWorld } from './dense-subject.ts'
@@ -28,6 +31,8 @@ export class PlainKeys extends UnvotedKeys {
   readonly #mix: readonly CallName[]
   /** By client and key. */
   readonly #known = new Map<string, Known>()
+  /** The writes whose values a store has taken. */
+  readonly #stored = new Set<Write>()
 
   constructor(world: DenseWorld, resolver: BucketProperties['resolver']) {
     super(world)
@@ -38,8 +43,9 @@ export class PlainKeys extends UnvotedKeys {
     this.#mix = ['get', ...this.drawMix(callNames, adding, oneOf(dice, ['delete', 'delete-seen'] as const))]
   }
 
-  call(client: string, key: Key): DenseCall {
-    const name = oneOf(this.world.dice, this.#mix)
+  call(client: string, key: Key): DenseCall | undefined {
+    const name = this.drawCall(key, this.#mix)
+    if (name === undefined) return undefined
     const known = this.#known.get(`${client} ${key}`)
     const isConditional = name === 'swap' || name === 'delete-if'
     const needsContext = isConditional || name === 'update' || name === 'delete-seen'
@@ -79,6 +85,21 @@ export class PlainKeys extends UnvotedKeys {
     this.#known.set(`${client} ${key}`, { context: contextForClient(siblings), seen, read })
   }
 
+  override saw(seen: SeenMessage): void {
+    super.saw(seen)
+    if (seen.message.kind !== 'write') return
+    const { key, value, tombstone } = seen.message as VnodeWrite
+    if (tombstone || value.length === 0 || bucketOf(key) !== this.world.bucket) return
+    const write = this.history.write(idOf({ value }))!
+    write.isRewritten = this.#stored.has(write) && write.replacesAll
+  }
+
+  override wrote(write: StoreWrite): void {
+    super.wrote(write)
+    if (write.record === undefined) return
+    for (const version of live(decodeSiblings(write.record))) this.#stored.add(this.history.write(idOf(version))!)
+  }
+
   protected idsIn(_key: Key, values: readonly string[]): number[] {
     return values.map(Number)
   }
@@ -107,6 +128,6 @@ export class PlainKeys extends UnvotedKeys {
   }
 }
 
-function idOf({ value }: Sibling): number {
+function idOf({ value }: Pick<Sibling, 'value'>): number {
   return Number(Buffer.from(value).toString())
 }

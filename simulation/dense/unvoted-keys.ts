@@ -1,4 +1,5 @@
 import type { DeleteRequest, PutRequest, StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { FloorReply } from '../../actors/vnode/deletes/floor-protocol.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { nextExpiryOf } from '../../model/deletes/erasure.ts'
 import { type Key, keyText } from '../../model/key.ts'
@@ -11,7 +12,7 @@ import type { StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
 import { CallHistory, type ValueRules, type Write } from './call-history.ts'
 import { oneOf } from './dense-scenario.ts'
-import { type DenseCall, type DenseSubject, type DenseWorld, lastingMs, mayKeepTombstones } from './dense-subject.ts'
+import { type DenseCall, type DenseSubject, type DenseWorld, lastingMs } from './dense-subject.ts'
 import { recordText } from './dense-trace.ts'
 import { PrefixClears } from './prefix-clears.ts'
 import { ReplicaProof } from './replica-proof.ts'
@@ -27,6 +28,13 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
   readonly #ttlsMs: readonly number[]
   /** How far a host's clock may be off, and the millisecond to which hosts round. */
   readonly #slackMs: number
+  /** Share of the calls with which a key begins to rest. */
+  readonly #restShare: number
+  /** Share of the turns in which a resting key is read. A read repairs what background work would otherwise meet. */
+  readonly #restingReadShare: number
+  /** The counter that each id has last reported for a floor. It is 0 for minutes after the id has lost a write or handed it over. */
+  readonly #guarded = new Map<number, number>()
+  readonly #restsUntilMs = new Map<Key, number>()
 
   constructor(world: DenseWorld) {
     const { dice, scenario } = world
@@ -34,12 +42,14 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
     this.#clears = new PrefixClears(world)
     this.history = new CallHistory(world, this.#clears, this)
     this.#proof = new ReplicaProof(world, (key, version, record) => this.replaced(key, version, record))
-    const briefMs = oneOf(dice, [15, 40, 100])
+    this.#restShare = oneOf(dice, [0.03, 0.15, 0.3])
+    this.#restingReadShare = oneOf(dice, [0, 0, 0.5])
+    const briefMs = oneOf(dice, [20, 40, 80])
     this.#ttlsMs = oneOf(dice, [[0], [0], [0, briefMs], [briefMs, briefMs, lastingMs], [briefMs, 3 * briefMs]])
     this.#slackMs = scenario.faults.reduce((sum, fault) => sum + (fault.kind === 'skew' ? Math.abs(fault.offsetMs) : 0), 1)
   }
 
-  abstract call(client: string, key: Key): DenseCall
+  abstract call(client: string, key: Key): DenseCall | undefined
   abstract mayHaveEnded(value: Write, writes: readonly Write[]): boolean
   abstract mayReturn(value: Write, remover: Write | undefined, writes: readonly Write[]): boolean
   /** The ids of the writes that these values show. */
@@ -65,14 +75,18 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
 
   saw(seen: SeenMessage): void {
     this.#proof.saw(seen)
+    const reply = seen.message as FloorReply
+    if (reply.kind !== 'floor-guarded') return
+    for (let at = 0; at < reply.ids.length; at += 2) this.#guarded.set(reply.ids[at]!, reply.ids[at + 1]!)
   }
 
   leftoverIn(siblings: Siblings): string | undefined {
-    const { versions } = siblings
+    const { context, versions } = siblings
     if (nextExpiryOf(siblings) < this.world.cluster.clock.wallMs() + lastingMs / 2) return 'a value that has expired'
     // The ids of operations stay for minutes.
-    const mayStay = versions.some(version => !version.tombstone || holdsLog(version)) || mayKeepTombstones(this.world)
-    return mayStay ? undefined : 'its tombstones'
+    if (versions.some(version => !version.tombstone || holdsLog(version))) return undefined
+    const isHeldBack = [...context.vector, ...context.cloud].some((id, at) => at % 2 === 0 && this.#guarded.get(id) === 0)
+    return isHeldBack ? undefined : 'its tombstones'
   }
 
   check(key: Key, values: readonly string[], readMs: number): void {
@@ -81,9 +95,21 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
   }
 
   /** The calls of a run, each as often as its weight says. Keys have to end in some way, or nothing would be purged. */
-  protected drawMix<Name extends string>(names: readonly Name[], adding: Name, ending: Name): readonly Name[] {
+  protected drawMix<Name extends string>(names: readonly Name[], adding: Name, ending: Name): readonly (Name | 'touch')[] {
     const weighted = names.flatMap(name => Array<Name>(oneOf(this.world.dice, [0, 0, 1, 3])).fill(name))
-    return [adding, adding, ...(this.#ttlsMs.length === 1 ? [ending, ending] : []), ...weighted]
+    return [adding, adding, ...(this.#ttlsMs.length === 1 ? [ending, ending] : (['touch'] as const)), ...weighted]
+  }
+
+  /** A key that is written all the time is never erased or purged. So now and then it is deleted or touched, and then at most read for a while. */
+  protected drawCall<Name extends string>(key: Key, mix: readonly Name[]): Name | 'get' | 'touch' | 'delete' | undefined {
+    const { dice, cluster } = this.world
+    const nowMs = cluster.clock.now()
+    if (nowMs >= (this.#restsUntilMs.get(key) ?? 0)) {
+      if (dice.next() >= this.#restShare) return oneOf(dice, mix)
+      this.#restsUntilMs.set(key, nowMs + oneOf(dice, [80, 160]))
+      return this.#ttlsMs.length > 1 && dice.next() < 0.6 ? 'touch' : 'delete'
+    }
+    return dice.next() < this.#restingReadShare ? 'get' : undefined
   }
 
   protected drawTtlMs(isTouch = false): number {
