@@ -39,6 +39,8 @@ export class RingWatch {
   readonly #values = new Map<string, readonly Holders[]>()
   /** For each ring, the uids of the hosts that are ready for it. */
   readonly #ready = new Map<string, Set<number>>()
+  /** For each host and arrival, the ring that the host has been asked to fetch for. */
+  readonly #futures = new Map<string, string>()
   /** The transfer that each host has reported last. It repeats that report without fetching again. */
   readonly #arrivals = new Map<string, string>()
   /** Pairs of a host's uid and that of a member which it has seen go. */
@@ -93,6 +95,8 @@ export class RingWatch {
     const voter = { self, view, voting, present, terms: `${self.incarnation} ${voting} ${view.barred}` }
     this.#voters.set(name, voter)
     this.#names.set(self.uid, name)
+    const attempt = `${name} ${arrivalOf(view.epoch, view.moving)}`
+    if (view.moving !== 0 && !this.#futures.has(attempt)) this.#futures.set(attempt, ringText(view, view.future))
     if (this.#isOver) return
     const staleRead = this.checkReads?.(self, view)
     if (staleRead !== undefined) this.#report('I10', staleRead)
@@ -147,12 +151,15 @@ export class RingWatch {
   /** The host has fetched what it gains, and so holds each value of its sources. */
   #arrived(name: string, arrival: string): void {
     const voter = this.#voters.get(name)
-    if (voter === undefined || arrival !== arrivalOf(voter.view.epoch, voter.view.moving)) return
+    if (voter === undefined) return
     const { self, view } = voter
+    const ring = ringText(view, view.future)
+    // While a host may not begin another transfer, its earlier one goes on. That counts if the future ring is still the same.
+    const isPresent = arrival === arrivalOf(view.epoch, view.moving)
+    if (!isPresent && this.#futures.get(`${name} ${arrival}`) !== ring) return
     const transfer = `${self.incarnation} ${arrival}`
     if (this.#arrivals.get(name) === transfer) return
     this.#arrivals.set(name, transfer)
-    const ring = ringText(view, view.future)
     const ready = [self, ...view.hosts.filter(isLost)].map(({ uid }) => uid)
     this.#ready.set(ring, new Set([...(this.#ready.get(ring) ?? []), ...ready]))
     for (let partition = 0; partition < view.partitions; partition++) {
