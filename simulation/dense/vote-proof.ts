@@ -35,6 +35,8 @@ export class VoteProof {
   readonly #asked = new Map<string, { readonly request: VoteMessage; readonly ballot: Ballot }>()
   /** The highest ballot that an owner has voted for, by owner, ring and key. */
   readonly #promised = new Map<string, Ballot>()
+  /** The ballots that an owner has flushed, until a purge passes them. */
+  readonly #flushed = new Map<Key, Set<Ballot>>()
   /** In the order of their ballots. */
   readonly #proposals = new Map<Key, Proposal[]>()
 
@@ -48,6 +50,9 @@ export class VoteProof {
     if (asked === undefined || from === undefined || asked.ballot.round === 0) return
     this.#checkPromise(hostOf(from), asked.request, asked.ballot)
     this.#countVote(hostOf(from), asked.request.key, asked.ballot)
+    const { kind, key } = asked.request
+    if (kind === 'vote' && this.#world.ownersOf(key) !== undefined)
+      this.#flushed.set(key, (this.#flushed.get(key) ?? new Set()).add(asked.ballot))
   }
 
   wrote({ machine, key, before, record }: StoreWrite): void {
@@ -64,12 +69,25 @@ export class VoteProof {
       if (kept!.round < promised!.round) this.#report(key, `an owner's round never falls, but ${change()}`)
       return
     }
+    this.#checkPurge(machine.name, key, before!)
     // An owner forgets no promise and no delete while another owner holds a value below it.
     const highest = highestOf(decodeSiblings(before!).versions)
     for (const owner of owners) {
       const theirs = valueIn(recordOn(owner, key, this.#world.scenario.partitions))
       if (owner !== machine && theirs?.tombstone === false && isBelow(theirs, highest))
         this.#report(key, `${change()} while ${owner.name} holds a value of round ${ballotOf(theirs).round}`)
+    }
+  }
+
+  /** A purge waits until its record has seen every lower version that an owner has flushed, so that the floor refuses their copies. */
+  #checkPurge(owner: string, key: Key, record: Uint8Array): void {
+    const { context, versions } = decodeSiblings(record)
+    const flushed = this.#flushed.get(key) ?? new Set()
+    for (const ballot of flushed) {
+      if (compareBallots(ballot, ballotOf(highestOf(versions)!)) > 0) continue
+      flushed.delete(ballot)
+      if (!covers(context, ballot.vnode, ballot.counter))
+        this.#report(key, `${owner} purges ${recordText(record)}, which has not seen a version of round ${ballot.round}`)
     }
   }
 
