@@ -139,7 +139,7 @@ export class FloorRound {
   *#stepsOfFloor(): Steps<RoundEnd> {
     const before = yield* this.#readRoots('before')
     const { minting } = yield* this.#guard()
-    const prepared = yield* this.#prepare(before)
+    const prepared = yield* this.#prepare(before, minting)
     const { roots, unsettled } = yield* this.#compareOwners()
     const witnesses = prepared.map(
       ({ floor }, at): FloorWitness => ({ floor, seen: roots[at]!.seen, seenBefore: before[at]!.seen })
@@ -212,11 +212,12 @@ export class FloorRound {
     return !ownersOfAll(view, partition, Math.max(...classesIn(classes))).some(({ name }) => name === host)
   }
 
-  *#prepare(before: readonly TreeRoot[]): Steps<readonly Prepared[]> {
+  *#prepare(before: readonly TreeRoot[], minting: readonly number[]): Steps<readonly Prepared[]> {
     const { n } = this.task
+    // A client's context may have any counter, so only `minting` keeps the bound below the dots that are still to come.
     const bound = provenFloor(
       before.map(({ seen }) => ({ floor: [], seen, seenBefore: seen })),
-      []
+      minting
     )
     const replies = yield* this.#ask('prepare', this.#owners, replyTo => ({ kind: 'prepare-floor', n, bound, replyTo }))
     return replies.every(reply => reply.kind === 'floor-prepared') ? replies : yield* this.#stop('unexpected reply')

@@ -23,6 +23,7 @@ type Given = { readonly [P in Phase]?: Readonly<Record<string, object | 'silent'
   readonly hasGaps?: true
   /** Whether each reply arrives again as a refusal. */
   readonly repeats?: true
+  readonly showsBound?: true
 }
 
 /** What a case leaves out must not happen. */
@@ -30,6 +31,7 @@ interface Outcome {
   readonly stopsIn?: Phase
   readonly waitsIn?: Phase
   readonly raised?: VersionVector
+  readonly bound?: VersionVector | undefined
   readonly sweeps?: true
 }
 
@@ -68,10 +70,12 @@ function outcomeOf(given: Given): Outcome {
     if (change !== 'silent') reply({ ...usual[phase], ...change })
     if (given.repeats) reply(failed)
   }
+  const prepare = sent.map(({ message }) => message).find(message => message.kind === 'prepare-floor')
   const raise = sent.map(({ message }) => message).find(message => message.kind === 'raise-floor')
   return {
     ...(round.end === undefined ? { waitsIn: round.phase } : round.end.why !== '' && { stopsIn: round.phase }),
     ...(raise && { raised: raise.floor }),
+    ...(given.showsBound && { bound: prepare?.bound }),
     ...(sent.some(({ message }) => message.kind === 'sweep') && { sweeps: true })
   }
 }
@@ -96,6 +100,10 @@ table('guard', {
   'a host has strays of the class → no floor': [{ guard: { h3: { hasStrays: true } } }, { stopsIn: 'guard' }],
   'a host refuses → no floor': [{ guard: { h4: failed } }, { stopsIn: 'guard' }],
   'a host is silent → the round waits': [{ guard: { h4: 'silent' } }, { waitsIn: 'guard' }],
+  'a context has a counter that is still to come → votes for it stay possible': [
+    { guard: { h4: { ids: [id, 6] } }, showsBound: true },
+    { ...purgesTo(6), bound: [id, 6] }
+  ],
   'the id still mints → the floor ends at its counter': [{ guard: { h4: { ids: [id, 6] } } }, purgesTo(6)]
 })
 
