@@ -95,11 +95,11 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
     isCold: dice.next() < 0.15,
     encodes: dice.next() < 0.1,
     clients: (isVoted ? 2 : 3) + dice.below(3),
-    pauseMs: oneOf(dice, isVoted ? [5, 15, 15, 50] : [8, 15, 15, 30]),
+    pauseMs: oneOf(dice, isVoted ? [5, 15, 15, 50] : [6, 10, 20, 20]),
     requestMs: oneOf(dice, isVoted ? [20, 50, 150, 400] : [50, 150, 400, 400]),
     rivalShare: oneOf(dice, isVoted ? [0.1, 0.5, 1, 1] : [0, 0.1, 0.3]),
-    keys: oneOf(dice, [1, 1, 2, 4]),
-    keyMs: oneOf(dice, [150, 400, 900]),
+    keys: oneOf(dice, isVoted ? [1, 1, 2, 4] : [1, 2, 4, 6]),
+    keyMs: oneOf(dice, isVoted ? [150, 400, 900] : [100, 200, 600]),
     rules: [
       ...(isVoted ? drawLateRules(random.fork('rules'), true) : drawUnvotedRules(random.fork('rules'))),
       ...(hasStandIns ? drawHintRules(random.fork('hints')) : [])
@@ -119,7 +119,7 @@ function drawPeriods(dice: Random, isVoted: boolean, hasStandIns: boolean): Peri
   const roundMs = oneOf(dice, [10, 20, 40])
   return {
     floors: { roundMs, pauseMsMax: roundMs },
-    haste: oneOf(dice, hasStandIns ? [200, 400] : [20, 100, 200, 400]),
+    haste: oneOf(dice, hasStandIns ? [200, 400] : isVoted ? [20, 100, 200, 400] : [20, 20, 100, 400]),
     snapshotMs: oneOf(dice, [1, 10, 30]),
     settleMs: oneOf(dice, [1, 1, 10]),
     eraserMs: oneOf(dice, isVoted ? [20, 100, 1_000] : [20, 20, 100]),

@@ -45,7 +45,14 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
     this.#restShare = oneOf(dice, [0.03, 0.15, 0.3])
     this.#restingReadShare = oneOf(dice, [0, 0, 0.5])
     const briefMs = oneOf(dice, [20, 40, 80])
-    this.#ttlsMs = oneOf(dice, [[0], [0], [0, briefMs], [briefMs, briefMs, lastingMs], [briefMs, 3 * briefMs]])
+    this.#ttlsMs = oneOf(dice, [
+      [0],
+      [0],
+      [0, briefMs],
+      [briefMs, briefMs, lastingMs],
+      [briefMs, briefMs],
+      [briefMs, 3 * briefMs]
+    ])
     this.#slackMs = scenario.faults.reduce((sum, fault) => sum + (fault.kind === 'skew' ? Math.abs(fault.offsetMs) : 0), 1)
   }
 
@@ -113,7 +120,8 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
   }
 
   protected drawTtlMs(isTouch = false): number {
-    const ttlMs = oneOf(this.world.dice, this.#ttlsMs)
+    const { dice } = this.world
+    const ttlMs = oneOf(dice, this.#ttlsMs) * (isTouch ? oneOf(dice, [1, 4]) : 1)
     if (ttlMs > 0 && ttlMs < lastingMs) this.world.expiresIn(ttlMs)
     return isTouch ? ttlMs || lastingMs : ttlMs
   }
