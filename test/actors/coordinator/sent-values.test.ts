@@ -63,6 +63,7 @@ t.test('sent values: one of them is present after all → what it meant for each
     decided,
     value: undefined,
     isChange,
+    isExpired: false,
     refusal: undefined
   })
   const values = new SentValues()
