@@ -39,7 +39,8 @@ export function admitted(
     return true
   })
   if (purged === 0) return incoming
-  if (purged === incoming.versions.length) return undefined
+  // Tombstones whose context has more than the floor cannot be purged by their sender, so the replicas would differ for ever.
+  if (purged === incoming.versions.length) return purgedValues > 0 || isPurgeable(floor, incoming) ? undefined : incoming
   // An intent or a delete with a ballot may outrank the rest. Its context alone would erase it from the other owners too.
   const versions = incoming.versions.filter((version, index) => !isPurged[index] || (version.tombstone && hasBallot(version)))
   if (versions.length === incoming.versions.length) return incoming

@@ -53,7 +53,8 @@ t.test('I12: floor: a covered version that the replica lacks → refused; nothin
   fc.assert(
     fc.property(vectors, records, (floor, incoming) => {
       const taken = admitted(floor, undefined, incoming, undefined)
-      return (taken?.versions ?? []).every(({ vnode, counter }) => !covers(floor, vnode, counter))
+      const staysForEver = incoming.versions.every(({ tombstone }) => tombstone) && !isPurgeable(floor, incoming)
+      return staysForEver || (taken?.versions ?? []).every(({ vnode, counter }) => !covers(floor, vnode, counter))
     })
   )
   t.equal(admitted([3, 6], undefined, siblings([version(3, 6)]), undefined), undefined)
@@ -264,6 +265,13 @@ t.test(
     )
   }
 )
+
+t.test('I9: floor: a purged tombstone has won against a later write on another owner → it is taken again', async t => {
+  const winner = siblings([tombstone(3, 4)], [3, 4, 5, 2])
+  t.equal(admitted([3, 6], siblings([version(5, 2)]), winner, [3, 6]), winner)
+  t.equal(admitted([3, 6], undefined, winner, [3, 6]), winner)
+  t.equal(admitted([3, 6, 5, 2], undefined, winner, [3, 6]), undefined)
+})
 
 t.test('I5: floor: a covered value arrives beside a purged tombstone → kept if it is known here, or was lost here', async t => {
   const value = version(3, 4)

@@ -1,5 +1,6 @@
 // test: quick
 import t, { type Test } from 'tap'
+import { hostOf } from '../../bus/bus.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { isDeleted } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
@@ -258,3 +259,24 @@ t.test('tombstones: one host leads 256 partitions that all have some → each pa
   t.ok(cluster.simulation.runUntil(() => tombstonesOf(cluster) === 0, 90_000, 1_000))
   calm(t, cluster)
 })
+
+t.test(
+  'I9: last-write-wins: a put loses to a tombstone that only one owner still has → the owners become equal, and purge',
+  async t => {
+    const { cluster, client } = servingCluster({ seed: 3, hosts: 3, ...quick, defaults: { resolver: 'last-write-wins' } })
+    const key = keyOfText('default', 'stamped ahead')
+    const holders = (): string[] =>
+      cluster.machines.filter(({ disk }) => [...disk.partitions()].some(at => disk.pairs(at)?.has(key))).map(({ name }) => name)
+    cluster.host('h1').skew(600_000)
+    t.equal(client.put('h1', key, 'first')?.kind, 'written')
+    t.equal(client.delete('h1', key)?.kind, 'written')
+    const spared = cluster.machines.find(({ name }) => name !== 'h1')!.name
+    cluster.network.intercept((_, { to, message }) => message.kind === 'sweep' && hostOf(to.address) === spared)
+    t.ok(cluster.simulation.runUntil(() => holders().join() === spared, 10_000))
+    // The owner with the tombstone answers last, so the put is not made again with a later stamp.
+    cluster.network.intercept(from => hostOf(from) === spared)
+    t.equal(client.put('h3', key, 'second')?.kind, 'written')
+    cluster.network.intercept(undefined)
+    t.ok(cluster.simulation.runUntil(() => holders().length === 0, 180_000, 500))
+  }
+)
