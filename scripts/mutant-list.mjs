@@ -53,9 +53,7 @@ export const mutants = {
   // An answer relies on an expiry without a vote.
   'unvoted-expiry': {
     kind: 'consistent',
-    edits: [
-      ['actors/coordinator/votes/proposer-rules.ts', ' || (facts.isNewlyExpired && !facts.isSoleOwner && !facts.isLock)', '']
-    ]
+    edits: [['actors/coordinator/votes/proposer-rules.ts', ' || (facts.isNewlyExpired && mayMissRenewal)', '']]
   },
   // An owner forgets its promises once repair has dropped their intent.
   'repaired-promise': {

@@ -202,7 +202,8 @@ function dataThreadsOption(): Option {
 function denseOption(): Option {
   const text = `make short runs instead, in which purges, expiries and repairs meet requests: all, or any of ${denseKinds.join(', ')}`
   return new Option('--dense [KINDS]', text).preset('all').argParser(names => {
-    if (names === 'none') throw new InvalidArgumentError(`Expected all, or any of ${denseKinds.join(', ')}.`)
+    const isKnown = names === 'all' || names.split(',').every(word => denseKinds.some(kind => kind === word.trim()))
+    if (!isKnown) throw new InvalidArgumentError(`Expected all, or any of ${denseKinds.join(', ')}.`)
     return kindsOf(denseKinds, names)
   })
 }

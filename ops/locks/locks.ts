@@ -94,7 +94,7 @@ async function lockNamed(core: StoreCore, access: Access, key: Key): Promise<Loc
   return {
     name: keyBytesOf(key).toString('utf8'),
     holder,
-    expires_in_ms: Math.ceil(held.expiresMs - nowMs),
+    expires_in_ms: Math.max(1, Math.ceil(held.expiresMs - nowMs)),
     fence,
     age_ms: Math.max(0, Math.floor(nowMs) - timeOfStamp(fence))
   }

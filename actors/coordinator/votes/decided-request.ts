@@ -50,7 +50,7 @@ export function effectsOf(requests: readonly DecidedRequest[], before: Sibling |
   })
 }
 
-function hasExpired(value: Sibling | undefined, wallMs: number): boolean {
+export function hasExpired(value: Sibling | undefined, wallMs: number): boolean {
   return value !== undefined && !value.tombstone && value.expiresMs !== 0 && value.expiresMs <= wallMs
 }
 

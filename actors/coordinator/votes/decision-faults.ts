@@ -1,12 +1,12 @@
 import { type Fault, fault } from '../../../model/fault.ts'
 import { quorumOf } from '../../../model/quorum.ts'
 import type { ReplicaSet } from '../../ring/ring-index.ts'
-import type { ReplicaSlots } from '../replica-slots.ts'
+import type { VoteRound } from './vote-round.ts'
 
 /** Too few owners have voted. Fallbacks cannot stand in for them. */
-export function tooFewVotes({ present, verdict }: ReplicaSlots, set: ReplicaSet): Fault {
+export function tooFewVotes({ slots: { present, verdict }, storeFault }: VoteRound, set: ReplicaSet): Fault {
   const { needed, acknowledgements: answered } = present
-  if (answered < needed || verdict === 'met') return votesFault(needed, answered, set)
+  if (answered < needed || verdict === 'met') return votesFault(needed, answered, set, storeFault)
   const detail = "the ring is changing, and too few of the key's future owners voted: try again, or see carillon status"
   return fault('quorum_unavailable', detail, { needed, answered })
 }
@@ -16,11 +16,12 @@ export function noOwner(set: ReplicaSet): Fault {
   return votesFault(quorumOf(set.present), 0, set)
 }
 
-function votesFault(needed: number, answered: number, { present: n, replicas }: ReplicaSet): Fault {
+function votesFault(needed: number, answered: number, { present: n, replicas }: ReplicaSet, storeFault?: Fault): Fault {
   const away = replicas.filter(({ isReachable }) => !isReachable).map(({ host }) => `${host.name} (${host.state})`)
   const detail =
     `the bucket is consistent, so the request needs the votes of ${needed} of the key's ${n} owners, and ${answered} voted` +
     (away.length === 0 ? '' : `; away: ${away.join(', ')}`) +
+    (storeFault === undefined ? '' : `; an owner has failed with ${storeFault.code}`) +
     '. Use a host that reaches most of the others, or try again'
   return fault('quorum_unavailable', detail, { needed, answered })
 }

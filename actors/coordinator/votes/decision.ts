@@ -13,7 +13,7 @@ import { CorruptRecord } from '../../../storage/record-store.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import type { CoordinatorContext, CoordinatorState, Route } from '../coordinator-state.ts'
 import { routeBy } from '../request-route.ts'
-import type { DecidedRequest } from './decided-request.ts'
+import { type DecidedRequest, hasExpired } from './decided-request.ts'
 import { contentionTimeout, damaged, overtaken, ringChangeTimeout, tooFewVotes, tooLate } from './decision-faults.ts'
 import { DecisionPause, pauseEndMs } from './decision-pause.ts'
 import { DecisionRequests } from './decision-requests.ts'
@@ -62,6 +62,8 @@ export class Decision implements Proposer {
   #ballot: Ballot = noBallot
   /** The intent or value with that ballot. A confirmation sends none. */
   #proposed: Uint8Array = noRecord
+  /** Whether the last value had expired when it was sent. */
+  #isProposedExpired = false
 
   constructor(requests: readonly DecidedRequest[], route: Route) {
     this.#key = requests[0]!.request.key
@@ -160,7 +162,7 @@ export class Decision implements Proposer {
     // These three take a look-up, which is skipped if no row needs them.
     const isNewlyExpired = isApplied && this.#requests.isExpired && !state.decisions.expiries.has(this.#key, ballot)
     const wroteLast = (isChange || isNewlyExpired) && !isLock && this.#wroteLast(held, state, context)
-    const isDiskSound = isChange && isSoleOwner && this.#isDiskSound(context)
+    const isDiskSound = (isChange || isNewlyExpired) && isSoleOwner && this.#isDiskSound(context)
     switch (firstPhase({ hasValueInDoubt, isOpen, isChange, isNewlyExpired, wroteLast, isLock, isSoleOwner, isDiskSound })) {
       case 'confirming':
         return this.#ask('confirming', ballot, noRecord, state, context)
@@ -266,6 +268,7 @@ export class Decision implements Proposer {
     const counter = dots.next()
     const { value, contentType, modifiedMs, expiresMs, tombstone } =
       after ?? neverWritten(this.#isLock ? round : context.wallMs())
+    this.#isProposedExpired = expiresMs !== 0 && hasExpired(after, context.wallMs())
     const version = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
     const record = encodeSiblings(withValue(this.#known, round, version, dots.hasNoGaps))
     this.#ask(phase, { round, vnode, counter }, record, state, context)
@@ -307,7 +310,7 @@ export class Decision implements Proposer {
     const { partition } = this.#route
     state.decisions.settled.counted(this.#key, fate === 'chosen' && slots.is(slots.ownSlot, 'answered'), context.resources.dots)
     if (fate === 'chosen') {
-      state.decisions.expiries.chosen(this.#key, this.#ballot, this.#requests.isExpired)
+      state.decisions.expiries.chosen(this.#key, this.#ballot, this.#isProposedExpired)
       // This host's replica noted the value as owed when it voted.
       state.senders.send(this.#key, partition, this.#proposed, undefined, context)
     }
@@ -317,10 +320,10 @@ export class Decision implements Proposer {
 
   /** Refuses the requests that get no further attempt, and pauses for the others. */
   #giveUpAttempt(next: 'pausing' | 'failed', votes: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
-    const { result, hasAbstained, slots } = votes
+    const { result, hasAbstained } = votes
     const untilMs = pauseEndMs(this.#attempts++, context)
     if (result === 'outvoted') this.#timeoutFault = hasAbstained ? ringChangeTimeout : contentionTimeout
-    const why = result === 'outvoted' ? this.#timeoutFault : tooFewVotes(slots, this.#route.set)
+    const why = result === 'outvoted' ? this.#timeoutFault : tooFewVotes(votes, this.#route.set)
     if (next === 'failed') this.#requests.refuseAll(why, state, context)
     else this.#requests.refuseDue(untilMs, why, state, context)
     if (this.#requests.isEmpty) return this.#end('failed', state, context)

@@ -46,9 +46,10 @@ export function firstPhase(facts: AttemptFacts): VotingPhase {
   if (facts.hasValueInDoubt) return 'announcing'
   // "Repair may copy versions at any time": a value below an intent is not trusted, since a later one may have been chosen.
   if (facts.isOpen) return 'announcing'
-  // "Expiry": the value is written again, to outrank a renewal that only a minority has. A confirmation is enough for a sole owner,
-  // which would hold that renewal, and for a lock, whose renewals have an intent.
-  const needsVote = facts.isChange || (facts.isNewlyExpired && !facts.isSoleOwner && !facts.isLock)
+  // "Expiry": the value is written again, to outrank a renewal that a confirmation would miss. A sole owner holds each renewal,
+  // unless its disk has failed to write it. Among several owners, the renewal of a lock has an intent.
+  const mayMissRenewal = facts.isSoleOwner ? !facts.isDiskSound : !facts.isLock
+  const needsVote = facts.isChange || (facts.isNewlyExpired && mayMissRenewal)
   // "Repair may copy versions at any time": a read trusts a majority of equal versions, if none has a higher intent.
   if (!needsVote) return 'confirming'
   // "Without an intent": the next dot follows the chosen value directly. A lock needs a new round, which is its fence.

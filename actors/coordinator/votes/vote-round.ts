@@ -1,6 +1,7 @@
 import type { Ref, UndeliveredReason } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
 import { roundsId } from '../../../model/consistent/ballot.ts'
+import type { Fault } from '../../../model/fault.ts'
 import type { Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { counterOf } from '../../../model/versions/version-vector.ts'
@@ -59,6 +60,8 @@ export class VoteRound implements RequestInFlight {
   hasAbstained = false
   /** Whether the store of an owner has refused the record, and certainly has not kept it. */
   isRefusedByStore = false
+  /** Why an owner could not store the record, if that is so. */
+  storeFault: Fault | undefined
 
   constructor(options: VoteTerms) {
     const { id, set, needed, startedMs, trace } = options
@@ -109,6 +112,7 @@ export class VoteRound implements RequestInFlight {
         this.#abstained(slot, nowMs)
         break
       default:
+        if (reply.kind === 'failed') this.storeFault = reply.fault
         this.isRefusedByStore ||= reply.kind === 'failed' && reply.fault.outcome === 'refused'
         this.slots.failed(slot, nowMs, reply.kind === 'failed' ? reply.fault.detail : reply.kind)
     }

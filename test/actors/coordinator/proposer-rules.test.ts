@@ -48,7 +48,14 @@ const beginnings: readonly (readonly [setting: string, facts: Partial<AttemptFac
   ['nothing changes', { isChange: false, isNewlyExpired: false, ...closed }, 'confirming'],
   ['the value that this host wrote has expired', { wroteLast: true, ...sharedExpiry }, 'writing'],
   ['another value has expired', { wroteLast: false, ...sharedExpiry }, 'announcing'],
-  ['the value of a sole owner has expired', { isSoleOwner: true, ...expiry }, 'confirming'],
+  ['the value of a sole owner has expired', { ...alone, ...expiry }, 'confirming'],
+  [
+    'the value that a sole owner wrote has expired, on a doubtful disk',
+    { wroteLast: true, isLock: false, ...aloneOnBadDisk, ...expiry },
+    'writing'
+  ],
+  ['another value has expired there', { wroteLast: false, isLock: false, ...aloneOnBadDisk, ...expiry }, 'announcing'],
+  ['a lock has expired there', { isLock: true, ...aloneOnBadDisk, ...expiry }, 'announcing'],
   ['a lock has expired', { isSoleOwner: false, isLock: true, ...expiry }, 'confirming'],
   ['a change of the value that this host wrote', { wroteLast: true, isLock: false, ...change }, 'writing'],
   ['a change of another value', { isSoleOwner: false, ...takeover }, 'announcing'],

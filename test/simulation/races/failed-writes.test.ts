@@ -89,3 +89,36 @@ t.test(
     expect k absent
   `)
 )
+
+t.test(
+  'race: a get of an expired value is decided together with a put that times out → the new value gets its own vote at its expiry',
+  race(`
+    put h1 k a ttl=1s
+    wait 1s
+    hold *→h1 voted
+    start get h1 k
+    # These two wait, and are decided together.
+    start get h1 k
+    start put h1 k b ttl=3s within=150ms
+    hold h1→* value
+    deliver *→h1 voted
+    finish h1 → absent
+    wait 150ms
+    deliver all
+    finish h1 → absent
+    finish h1 → indeterminate quorum_unavailable | indeterminate timeout
+    get h1 k → b
+    # A renewal reaches only h3.
+    full h1
+    drop h1→h2 value
+    touch h1 k ttl=900s within=100ms → indeterminate quorum_unavailable | indeterminate timeout
+    sound h1
+    allow all
+    wait 3s
+    drop h1→h3 *
+    delete h1 k
+    allow all
+    repair
+    expect k absent
+  `)
+)
