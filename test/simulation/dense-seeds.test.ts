@@ -42,7 +42,7 @@ t.test('carillon simulate --dense: an unknown kind, or an option that the seed d
   ] as const) {
     const terminal = new TestTerminal()
     t.equal(await run(terminal, 'simulate', ...words), 2)
-    t.match(terminal.err, why)
+    t.ok(why.test(terminal.err), terminal.err)
   }
 })
 
