@@ -3,6 +3,7 @@
 const floor = 'model/deletes/floor.ts'
 const held = 'model/consistent/held.ts'
 const decision = 'actors/coordinator/votes/decision.ts'
+const floorRound = 'actors/repair/floors/floor-round.ts'
 const voter = 'actors/vnode/writes/vnode-voter.ts'
 
 const isBehind = 'const isBehind = records.some(({ context }) => !hasSeenAll(own.context, context))'
@@ -64,6 +65,26 @@ export const mutants = {
   'late-loser': {
     kind: 'consistent',
     edits: [[floor, isBehind, `${isBehind} && ${holdOtherVersions}`]]
+  },
+  // A floor covers the writes that are in flight during its round.
+  'hasty-floor': {
+    kind: 'plain',
+    edits: [[floorRound, 'witnesses, [...minting, ...unsettled])', 'witnesses, minting)']]
+  },
+  // A floor is proved while a host keeps hints.
+  'floor-over-hints': {
+    kind: 'plain',
+    edits: [[floorRound, 'if (reply.hints) return', 'if (false) return']]
+  },
+  // The eraser ignores a touch that only other owners have.
+  'erased-renewal': {
+    kind: 'plain',
+    edits: [['actors/repair/erasure/key-erasure.ts', 'return !isRenewed', 'return true']]
+  },
+  // An operation brings back what it has read before a purge.
+  'purged-read': {
+    kind: 'mergeable',
+    edits: [['actors/vnode/vnode.ts', 'state.floors.isAny ? admittedWrite(state, message, local) : message', 'message']]
   }
 }
 

@@ -147,7 +147,13 @@ export class ReplicaProof {
     const wallMs = this.#world.cluster.clock.wallMs()
     const standing = this.#byKey.get(key)!.filter(({ heirs }) => heirs === undefined)
     const expiredOf = (versions: readonly Sibling[]): readonly Sibling[] => expiredVersions({ ...before, versions }, wallMs)
+    const records = (this.#world.ownersOf(key) ?? []).flatMap(
+      owner => recordOn(owner, key, this.#world.scenario.partitions) ?? []
+    )
     const promised = standing.flatMap(({ latest, acknowledged }) => {
+      // A touch that an owner has may still be acknowledged.
+      if (!isEntry(latest) && records.some(record => versionAt(decodeSiblings(record), latest)?.modifiedMs === latest.modifiedMs))
+        return latest
       const own = versionAt(before, latest)
       return own !== undefined && isLater(own, acknowledged) ? own : (acknowledged ?? [])
     })
