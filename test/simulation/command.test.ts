@@ -43,13 +43,13 @@ t.test('simulate: by default teams and drawn periods; a stored scenario without 
     t.equal(await run(terminal, 'simulate', ...words, '--json'), 0)
     return JSON.parse(terminal.out).trace_hash
   }
-  const drawn = drawScenario({ seed: 6, hosts: 4, minutes: 0.05, clients: 2, faults: [] })
+  const drawn = drawScenario({ seed: 5, hosts: 4, minutes: 0.05, clients: 2, faults: [] })
   const { placement, periods, ...earlier } = drawn
   t.equal(placement, 'teams')
   t.ok(periods!.floors.roundMs < periodDefaults.floors.roundMs)
   const file = join(folder, 'earlier.json')
   writeFileSync(file, JSON.stringify(earlier))
-  const flags = ['--seed', '6', ...calm, '--hosts', '4']
+  const flags = ['--seed', '5', ...calm, '--hosts', '4']
   const stored = await hashOf('--scenario', file)
   t.equal(await hashOf(...flags, '--placement', 'spread', '--periods', 'product'), stored)
   t.not(await hashOf(...flags, '--placement', 'spread'), stored)
