@@ -9,7 +9,7 @@ import { quorumOf } from '../../model/quorum.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { Machine, MachineSnapshot, SimulatedCluster, StoreWrite } from '../cluster/simulated-cluster.ts'
-import { includes, recordOn } from './replica-check.ts'
+import { includes, recordOn } from './stored-record.ts'
 
 /** Whether an old copy of a disk may have answered for the key at some time since `sinceMs`; default: ever. */
 export type MayBeStale = (key: Key, sinceMs?: number) => boolean

@@ -1,10 +1,8 @@
 import { type BucketTable, entryOf, replicaCountsOf } from '../../actors/ring/bucket-table.ts'
 import { ownersOf, type RingView } from '../../actors/ring/ring-view.ts'
 import { bucketOf, type Key, keyText, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
-import { relation } from '../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { plainVersions } from '../../model/versions/value-coding.ts'
-import type { VirtualDisk } from '../../storage/simulated/virtual-disk.ts'
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts'
 import { siblingsText } from './store-check.ts'
 
@@ -82,15 +80,6 @@ export function resizingBuckets({ present }: SimulatedCluster): string[] {
 function nOf({ present }: SimulatedCluster, key: Key, replicas: number): number {
   const table: BucketTable = present[0]?.saved?.table ?? {}
   return replicaCountsOf(entryOf(table, bucketOf(key)), replicas)[0]!
-}
-
-export function recordOn(disk: VirtualDisk, key: Key): Uint8Array | undefined {
-  return disk.partitions().flatMap(partition => disk.pairs(partition)?.get(key) ?? [])[0]
-}
-
-/** Whether a record has seen all of another. */
-export function includes(record: Uint8Array | undefined, other: Uint8Array): boolean {
-  return record !== undefined && ['after', 'equal'].includes(relation(decodeSiblings(record), decodeSiblings(other)))
 }
 
 /** Records are canonical: equal siblings have equal bytes after decompression. */

@@ -4,7 +4,7 @@ import type { Member } from '../../model/membership/membership.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
 import type { Machine, SimulatedCluster, StoreWrite } from '../cluster/simulated-cluster.ts'
-import { recordOn } from './replica-check.ts'
+import { recordOn } from './stored-record.ts'
 
 /**
  * Finds writes that went with their host: a removed host minted them or a lost record held them, and no present host has seen them.

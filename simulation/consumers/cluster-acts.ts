@@ -1,6 +1,6 @@
 import { keyOfText } from '../../model/key.ts'
 import type { Random } from '../../runtime/random.ts'
-import { includes, recordOn } from '../checks/replica-check.ts'
+import { includes, recordOn } from '../checks/stored-record.ts'
 import { pick, shuffled } from '../operator/act.ts'
 import type { ClientProcess } from '../programs/client-process.ts'
 import { settle } from '../programs/settling.ts'

@@ -2,7 +2,7 @@ import t from 'tap'
 import { emptyContext } from '../../model/causal-context.ts'
 import { bucketOf, type Key, keyOfText } from '../../model/key.ts'
 import { OldCopies } from '../../simulation/checks/old-copies.ts'
-import { includes, recordOn } from '../../simulation/checks/replica-check.ts'
+import { includes, recordOn } from '../../simulation/checks/stored-record.ts'
 import { StrandedWrites } from '../../simulation/checks/stranded-writes.ts'
 import { TallyLedger } from '../../simulation/checks/tally-ledger.ts'
 import { WrongClocks } from '../../simulation/checks/wrong-clocks.ts'
@@ -18,7 +18,7 @@ const all = { level: 'all' } as const
 
 /** Three hosts. Since the snapshot of h1, all have got a write of `shared`, and all but h3 one of `lagging`. */
 function putBack(isNoticed: boolean) {
-  let onWrite = (_: StoreWrite): void => {}
+  let onWrite: (write: StoreWrite) => void = () => {}
   const { cluster, client } = servingCluster({ seed: 1, hosts: 3, partitions: 8, onWrite: write => onWrite(write) })
   const copies = new OldCopies(cluster)
   onWrite = write => copies.wrote(write)

@@ -3,7 +3,7 @@ import t from 'tap'
 import { ringOf } from '../../model/ring/ring.ts'
 import { hintsOnDisk } from '../../simulation/checks/hint-check.ts'
 import { crashesOf } from './exchange-cluster.ts'
-import { keys, partitions, PlansRig } from './plans-cluster.ts'
+import { keys, PlansRig } from './plans-cluster.ts'
 
 t.test('I5, I18: 5 hosts, one leaves → it exits, and the others have its data', async t => {
   const rig = new PlansRig(1, 5)
