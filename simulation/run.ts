@@ -159,6 +159,7 @@ class Run {
       if (!this.#oldCopies.hasServedOldRing) this.#check.report(invariant, undefined, text)
     })
     this.#cluster.simulation.watch(seen => {
+      this.#oldCopies.see(seen)
       this.#rings.see(seen)
       observer.onMessage?.(seen)
     })

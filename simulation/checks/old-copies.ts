@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
 import { entryOf, replicaCountsOf } from '../../actors/ring/bucket-table.ts'
 import { preferenceOf } from '../../actors/ring/ring-view.ts'
+import { hostOf, threadOf } from '../../bus/bus.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import { membersIn } from '../../model/ring/datacenter.ts'
 import { changesOf, membershipEpoch } from '../../model/moves/ring-change.ts'
@@ -9,6 +10,7 @@ import { quorumOf } from '../../model/quorum.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import type { Machine, MachineSnapshot, SimulatedCluster, StoreWrite } from '../cluster/simulated-cluster.ts'
+import type { SeenMessage } from '../cluster/watched-system.ts'
 import { includes, recordOn } from './stored-record.ts'
 
 /** Whether an old copy of a disk may have answered for the key at some time since `sinceMs`; default: ever. */
@@ -39,6 +41,8 @@ interface OldCopy {
  * serves unnoticed, and lacks something that a quorum could miss. An empty disk or a damaged record answers no read, and excuses none.
  */
 export class OldCopies {
+  /** Whether a host has used a ring although it had forgotten a change of it, or its promise to one. */
+  hasServedOldRing = false
   readonly #cluster: SimulatedCluster
   readonly #copies: OldCopy[] = []
 
@@ -72,9 +76,13 @@ export class OldCopies {
       return hasOldRing || buckets.has(bucketOf(key)) || (keys.get(key)?.repairedMs ?? -1) >= sinceMs
     }) && this.#cluster.hasServedOutdated
 
-  /** Whether a host has served that had forgotten a change of the ring, or its promise to one. */
-  get hasServedOldRing(): boolean {
-    return this.#copies.some(({ hasOldRing }) => hasOldRing) && this.#cluster.hasServedOutdated
+  /** Call with each message of the cluster. A host hands out its ring only once it takes its disk for current. */
+  see({ to, message }: SeenMessage): void {
+    if (message.kind !== 'ring' || !to.address.endsWith('.transfer-agent')) return
+    const host = hostOf(threadOf(to.address))
+    this.hasServedOldRing ||= this.#copies.some(
+      ({ machine, uid, hasOldRing }) => hasOldRing && machine.name === host && machine.uid === uid
+    )
   }
 
   #forgotten({ dc, disk }: Machine, saved: ClusterState, snapshot: MachineSnapshot): Map<Key, Forgotten> {
