@@ -47,7 +47,7 @@ t.test('recording a host at work → no request fails, and a replay decides the 
 })
 
 t.test('recording under every kind of fault → a replay decides the same', async t => {
-  const { file } = recordedRun({ seed: 5, faults: faultKinds, placement: 'spread', periods: 'product' })
+  const { file } = recordedRun({ seed: 5, faults: faultKinds })
   const { differences, violations, steps } = replayed(file, storeProgram())
   t.strictSame(differences, [])
   t.strictSame(violations, [])

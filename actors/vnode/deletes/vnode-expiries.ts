@@ -3,17 +3,17 @@ import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { readIfSound } from '../../../storage/record-store.ts'
 import { bucketsWith, recordsIn } from '../scans/chosen-keys.ts'
 import type { ErasureList } from '../shared/erasure-lists.ts'
-import { Expiries, roomFor } from '../shared/expiries.ts'
+import { roomFor } from '../shared/expiries.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { BeginExpiries, ExpiryMessage, ExpiryUpdate } from './expiry-protocol.ts'
 
 /** Changes the partition's list of expiring keys, as the eraser asks. */
 export function keepExpiries(partition: number, message: ExpiryMessage, context: VnodeContext): void {
   if (message.kind === 'begin-expiries') return begin(partition, message, context)
-  const { byPartition } = context.resources.shared.erasable
-  const list = byPartition.get(partition)
+  const { erasable } = context.resources.shared
+  const list = erasable.get(partition)
   if (list === undefined) return
-  if (message.kind === 'drop-expiries') byPartition.delete(partition)
+  if (message.kind === 'drop-expiries') erasable.drop(partition)
   else if (message.kind === 'update-expiries') update(list, message, context)
   else if (message.updates === list.updates) list.scannedMs = context.now()
 }
@@ -27,11 +27,7 @@ function begin(partition: number, { byMs, lists, replyTo }: BeginExpiries, conte
   const expiring = bucketsWith('expiring', summary)
   const buckets = firstMs <= byMs ? expiring : undefined
   const room = roomFor(recordsIn(expiring, summary), lists, settings.keyListBytes)
-  shared.erasable.byPartition.set(partition, {
-    expiries: new Expiries(room, buckets === undefined ? firstMs : undefined),
-    scannedMs: buckets === undefined ? Number.NEGATIVE_INFINITY : undefined,
-    updates: 0
-  })
+  shared.erasable.begin(partition, room, buckets === undefined ? firstMs : undefined)
   context.send(replyTo, { kind: 'expiries-begun', buckets })
 }
 
