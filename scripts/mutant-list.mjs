@@ -85,6 +85,51 @@ export const mutants = {
   'purged-read': {
     kind: 'mergeable',
     edits: [['actors/vnode/vnode.ts', 'state.floors.isAny ? admittedWrite(state, message, local) : message', 'message']]
+  },
+  // An owner confirms a value that it has not flushed.
+  'unflushed-confirmation': {
+    kind: 'consistent',
+    edits: [['actors/vnode/writes/vnode-voter.ts', '!isOpen && store.isSettled(this.#partition, key) && ', '!isOpen && ']]
+  },
+  // A host writes without an intent on top of its own value that no majority voted for.
+  'unchosen-base': {
+    kind: 'consistent',
+    edits: [['actors/coordinator/votes/decision-queue.ts', ' && !this.#unsettled.has(key)', '']]
+  },
+  // A record that was purged and written again counts as proof that a value in doubt had no effect.
+  'purged-proof': {
+    kind: 'consistent',
+    edits: [['actors/coordinator/votes/sent-values.ts', 'covers(context, this.#before.vnode, this.#before.counter)', 'true']]
+  },
+  // A floor covers counters that the owners saw only after the hosts were asked.
+  'floor-over-new-ids': {
+    kind: 'plain',
+    edits: [['model/deletes/floor.ts', 'counterOf(seen, vnode), counterOf(seenBefore, vnode))', 'counterOf(seen, vnode))']]
+  },
+  // A stand-in still claims all its earlier dots after it has delivered and erased their hint.
+  'forgetful-stand-in': {
+    kind: 'plain',
+    edits: [
+      ['actors/vnode/repair/vnode-hints.ts', 'counterSeen(decodeSiblings(record).context, standInIdOf(dots.vnode)) > 0', 'false']
+    ]
+  },
+  // A hint is erased on delivery although a later write was merged into it meanwhile.
+  'erased-hint': { kind: 'plain', edits: [['actors/vnode/repair/vnode-hints.ts', 'digestOf(record) !== digest', 'false']] },
+  // The eraser erases an expired value while a hint holds the touch that renewed it.
+  'erased-hinted-renewal': {
+    kind: 'plain',
+    edits: [['actors/repair/erasure/key-erasure.ts', 'if (hasHints) return', 'if (false) return']]
+  },
+  // The tombstone of an expired value is stamped with the time of erasure.
+  'late-erasure-stamp': {
+    kind: 'last-write-wins',
+    edits: [
+      [
+        'model/deletes/erasure.ts',
+        'newest(siblings)!.modifiedMs + stampStepMs',
+        'Math.max(byMs, newest(siblings)!.modifiedMs + stampStepMs)'
+      ]
+    ]
   }
 }
 

@@ -4,7 +4,7 @@ import { autoscaler } from '../../actors/moves/autoscaler.ts'
 import type { ScaleSettings } from '../../actors/moves/autoscaler-protocol.ts'
 import type { WorkBehaviours } from '../../actors/repair/work/work-keeper.ts'
 import { type FloorSettings, periodDefaults, type Periods } from '../../actors/ring/periods.ts'
-import type { RunPort, SystemResources } from '../../actors/ring/system-resources.ts'
+import type { GossipSettings, RunPort, SystemResources } from '../../actors/ring/system-resources.ts'
 import { dataTree, systemTree, workBehaviours } from '../../actors/tree.ts'
 import { type ThreadResources, storeResources, type HostRoom } from '../../actors/vnode/shared/store-resources.ts'
 import { wireCodecs } from '../../actors/wire.ts'
@@ -64,6 +64,8 @@ export interface SimulationOptions {
   readonly workBehaviours?: WorkBehaviours
   /** Default: the product's own. Hosts read each member whenever they need it, so a run may change them. */
   readonly periods?: Periods | undefined
+  /** Default: the product's own. Like `periods`, a run may change them. */
+  readonly gossip?: GossipSettings
   /** Short for `periods` that differ from the product's only in these. */
   readonly floors?: FloorSettings
   /** See `StoreSettings`. With a small budget, few keys overflow the lists. */
@@ -458,6 +460,7 @@ export class SimulatedCluster {
         })
       },
       periods: this.#periods,
+      ...(this.#options.gossip && { gossip: this.#options.gossip }),
       ...(this.#options.autoscale === undefined ? {} : { autoscale: this.#options.autoscale })
     })
     this.host(machine.name).thread('system', { resources, tree: this.#options.systemTree ?? systemTree(this.#behaviours()) })

@@ -2,6 +2,7 @@ import { isStable, ownersOfAll } from '../../actors/ring/floor-owners.ts'
 import { periodDefaults, type Periods } from '../../actors/ring/periods.ts'
 import type { RingNews } from '../../actors/ring/ring-news.ts'
 import { hostsOfAll } from '../../actors/ring/ring-view.ts'
+import { gossipDefaults } from '../../actors/ring/system-resources.ts'
 import { hostOf, refTo } from '../../bus/bus.ts'
 import { BrokenInvariant } from '../../model/assertion.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
@@ -64,6 +65,7 @@ const calmPeriods: Periods = {
   eraserMs: 250,
   graceMs: 500
 }
+const quickProbes = { periodMs: 25, probeTimeoutMs: 10 }
 const formMsMax = 60_000
 const healMsMax = 120_000
 /** Until the other hosts have told a host that its disk is old, its ring may still look stable. */
@@ -79,6 +81,7 @@ class DenseRun implements DenseWorld {
   readonly dice: DenseWorld['dice']
   readonly say: DenseWorld['say']
   readonly #periods = { ...calmPeriods }
+  readonly #gossip = { ...gossipDefaults }
   readonly #injector: FaultInjector
   readonly #late: LateMessages
   readonly #subject: DenseSubject
@@ -101,6 +104,7 @@ class DenseRun implements DenseWorld {
       ...{ seed, hosts, datacenters, partitions, isCold, threads: 1, placement: 'teams', encode: encodes },
       weather: { delayMinMs: 0.1, delayMaxMs },
       periods: this.#periods,
+      gossip: this.#gossip,
       onWrite: write => (write.record === write.before ? undefined : this.#wrote(write))
     })
     this.cluster.clock.hasWholeWallMs = scenario.kind !== 'consistent'
@@ -220,8 +224,9 @@ class DenseRun implements DenseWorld {
     const { cluster, scenario } = this
     const { simulation, clock } = cluster
     Object.assign(this.#periods, scenario.periods)
+    if (scenario.hasQuickProbes) Object.assign(this.#gossip, quickProbes)
     // The timers of the calm periods run out, and the data threads learn of the bucket.
-    const fromMs = clock.now() + calmPeriods.floors.roundMs
+    const fromMs = clock.now() + (scenario.hasQuickProbes ? gossipDefaults.periodMs : calmPeriods.floors.roundMs)
     if (scenario.isFollowed) this.#feed = new DenseFeed(this, () => this.#hostsFor('c0'))
     simulation.run(fromMs)
     this.#loadFromMs = fromMs
@@ -249,6 +254,7 @@ class DenseRun implements DenseWorld {
     this.#injector.heal()
     simulation.run(clock.now() + requestMs + replyMsMax)
     Object.assign(this.#periods, calmPeriods)
+    Object.assign(this.#gossip, gossipDefaults)
     for (const { atMs } of this.#restores) if (atMs > loadMs) simulation.run(fromMs + atMs + noticeMs)
   }
 

@@ -44,6 +44,8 @@ export interface DenseScenario extends DenseSeed {
   /** Whether a consumer follows the bucket's feed. */
   readonly isFollowed: boolean
   readonly periods: Periods
+  /** Whether hosts probe each other so often that they notice the short outages, and replace the owners that are away. */
+  readonly hasQuickProbes: boolean
   readonly delayMaxMs: number
   readonly isCold: boolean
   readonly encodes: boolean
@@ -84,12 +86,14 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
   const { hosts, datacenters, partitions } = shapes[shape]
   const loadMs = isVoted ? 3_000 : 2_000
   const names = Array.from({ length: hosts * datacenters }, (_, at) => `h${at + 1}`)
-  const n = isVoted ? 3 : oneOf(random.fork('n'), hosts === 3 ? [3, 3, 3, 3, 2, 2, 1] : [3, 3, 3, 3, 2])
+  const hasQuickProbes = (shape === 'three' || shape === 'stand-ins') && random.fork('probes').next() < (isVoted ? 0.08 : 0.25)
+  const ns = hasQuickProbes ? [1, 1, 1, 2, hosts - 1] : hosts === 3 ? [3, 3, 3, 3, 2, 2, 1] : [3, 3, 3, 3, 2]
+  const n = isVoted ? 3 : oneOf(random.fork('n'), ns)
   const hasStandIns = !isVoted && hosts > n
   return {
-    ...{ seed, kind, shape, hosts, datacenters, n, loadMs },
+    ...{ seed, kind, shape, hosts, datacenters, n, loadMs, hasQuickProbes },
     isFollowed: random.fork('feed').next() < (shape === 'join' || shape === 'leave' ? 0.5 : 0.15),
-    partitions: oneOf(dice, partitions),
+    partitions: oneOf(dice, hasQuickProbes && !isVoted ? [4] : partitions),
     periods: drawPeriods(random.fork('periods'), isVoted, hasStandIns),
     delayMaxMs: oneOf(dice, [0.3, 1, 3]),
     isCold: dice.next() < 0.15,
@@ -99,18 +103,19 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
     requestMs: oneOf(dice, isVoted ? [20, 50, 150, 400] : [50, 150, 400, 400]),
     rivalShare: oneOf(dice, isVoted ? [0.1, 0.5, 1, 1] : [0, 0.1, 0.3]),
     keys: oneOf(dice, isVoted ? [1, 1, 2, 4] : [1, 2, 4, 6]),
-    keyMs: oneOf(dice, isVoted ? [150, 400, 900] : [100, 200, 600]),
+    keyMs: oneOf(dice, hasQuickProbes ? [600, loadMs] : isVoted ? [150, 400, 900] : [100, 200, 600]),
     rules: [
       ...(isVoted ? drawLateRules(random.fork('rules'), true) : drawUnvotedRules(random.fork('rules'))),
       ...(hasStandIns ? drawHintRules(random.fork('hints')) : [])
     ],
-    busyShare: oneOf(dice, isVoted ? [0, 0.15, 0.3] : [0, 0.1, 0.25]),
+    busyShare: oneOf(dice, hasQuickProbes ? [0, 0, 0.1] : isVoted ? [0, 0.15, 0.3] : [0, 0.1, 0.25]),
     slowShare: oneOf(random.fork('slow disks'), shape === 'sole' ? [0.1, 0.3] : [0, 0, 0, 0.1]),
     faults: [
       ...drawRingChanges(random.fork('ring'), shape, names),
       ...drawShortFaults(random.fork('faults'), names, loadMs, isVoted ? faultShare : faultShare / 2),
       ...(isVoted ? [] : drawOutages(random.fork('outages'), names, loadMs)),
-      ...(isVoted || hosts === 1 ? [] : drawWrongHosts(random.fork('wrong hosts'), names, loadMs, n))
+      ...(hasQuickProbes ? drawSplits(random.fork('splits'), names, loadMs) : []),
+      ...(isVoted || hosts === 1 || hasQuickProbes ? [] : drawWrongHosts(random.fork('wrong hosts'), names, loadMs, n))
     ]
   }
 }
@@ -165,8 +170,20 @@ function drawHintRules(dice: Random): LateRule[] {
   const rule = { strikes, lostShare: 0, awaits: oneOf(dice, [undefined, 'purge', 'floor'] as const) }
   return [
     { kinds: ['replicate', 'replicate-list'], share: oneOf(dice, [0.02, 0.05, 0.1]), heldMsMax: 150, ...rule },
-    { kinds: ['hint'], share: oneOf(dice, [0, 0.5]), heldMsMax: 400, ...rule }
+    { kinds: ['hint'], share: oneOf(dice, [0, 0.5]), heldMsMax: 400, ...rule },
+    { kinds: ['hints', 'hint-delivered'], share: oneOf(dice, [0, 0.8]), heldMsMax: 250, ...rule }
   ]
+}
+
+/** The network splits again and again. Clients reach both sides. */
+function drawSplits(dice: Random, names: readonly string[], loadMs: number): PlannedFault[] {
+  const everyMs = oneOf(dice, [300, 500])
+  const suspects = dice.next() < 0.6 ? [oneOf(dice, names)] : names
+  return Array.from({ length: Math.floor(loadMs / everyMs) }, (_, at) => {
+    const apart = [oneOf(dice, suspects), ...(dice.next() < 0.3 ? [oneOf(dice, names)] : [])]
+    const groups = [names.filter(name => apart.includes(name)), names.filter(name => !apart.includes(name))]
+    return { kind: 'partition', groups, isOneWay: false, atMs: at * everyMs, lastsMs: everyMs * (0.4 + 0.25 * dice.next()) }
+  })
 }
 
 /** One host dies again and again, or stands still. */

@@ -10,6 +10,7 @@ import type { SeenMessage } from '../cluster/watched-system.ts'
 import type { Write } from './call-history.ts'
 import { oneOf } from './dense-scenario.ts'
 import type { DenseCall, DenseWorld } from './dense-subject.ts'
+import { StandInProof } from './stand-in-proof.ts'
 import { UnvotedKeys, type WriteFields } from './unvoted-keys.ts'
 
 const callNames = ['get', 'put', 'update', 'set', 'create', 'swap', 'touch', 'delete', 'delete-seen', 'delete-if'] as const
@@ -28,6 +29,7 @@ interface Known {
 export class PlainKeys extends UnvotedKeys {
   readonly properties: Partial<BucketProperties>
   readonly #lastWins: boolean
+  readonly #standIns: StandInProof
   readonly #mix: readonly CallName[]
   /** By client and key. */
   readonly #known = new Map<string, Known>()
@@ -38,6 +40,7 @@ export class PlainKeys extends UnvotedKeys {
     super(world)
     const { dice } = world
     this.properties = { resolver }
+    this.#standIns = new StandInProof(world)
     this.#lastWins = resolver === 'last-write-wins'
     const adding = oneOf(dice, ['put', 'update', 'set'] as const)
     this.#mix = ['get', ...this.drawMix(callNames, adding, oneOf(dice, ['delete', 'delete-seen'] as const))]
@@ -87,11 +90,17 @@ export class PlainKeys extends UnvotedKeys {
 
   override saw(seen: SeenMessage): void {
     super.saw(seen)
+    this.#standIns.saw(seen)
     if (seen.message.kind !== 'write') return
     const { key, value, tombstone } = seen.message as VnodeWrite
     if (tombstone || value.length === 0 || bucketOf(key) !== this.world.bucket) return
     const write = this.history.write(idOf({ value }))!
     write.isRewritten = this.#stored.has(write) && write.replacesAll
+  }
+
+  override noted(write: StoreWrite): void {
+    super.noted(write)
+    this.#standIns.wrote(write)
   }
 
   override wrote(write: StoreWrite): void {

@@ -14,6 +14,7 @@ import { CallHistory, type ValueRules, type Write } from './call-history.ts'
 import { oneOf } from './dense-scenario.ts'
 import { type DenseCall, type DenseSubject, type DenseWorld, lastingMs } from './dense-subject.ts'
 import { recordText } from './dense-trace.ts'
+import { GuardProof } from './guard-proof.ts'
 import { PrefixClears } from './prefix-clears.ts'
 import { ReplicaProof } from './replica-proof.ts'
 
@@ -24,6 +25,7 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
   protected readonly history: CallHistory
   readonly #clears: PrefixClears
   readonly #proof: ReplicaProof
+  readonly #guards: GuardProof
   /** The times to live from which each write draws; 0: none. */
   readonly #ttlsMs: readonly number[]
   /** How far a host's clock may be off, and the millisecond to which hosts round. */
@@ -42,6 +44,7 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
     this.#clears = new PrefixClears(world)
     this.history = new CallHistory(world, this.#clears, this)
     this.#proof = new ReplicaProof(world, (key, version, record) => this.replaced(key, version, record))
+    this.#guards = new GuardProof(world)
     this.#restShare = oneOf(dice, [0.03, 0.15, 0.3])
     this.#restingReadShare = oneOf(dice, [0, 0, 0.5])
     const briefMs = oneOf(dice, [20, 40, 80])
@@ -73,15 +76,17 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
   }
 
   wrote(write: StoreWrite): void {
-    this.#proof.wrote(write)
+    this.noted(write)
   }
 
   noted(write: StoreWrite): void {
     this.#proof.wrote(write)
+    this.#guards.wrote(write)
   }
 
   saw(seen: SeenMessage): void {
     this.#proof.saw(seen)
+    this.#guards.saw(seen)
     const reply = seen.message as FloorReply
     if (reply.kind !== 'floor-guarded') return
     for (let at = 0; at < reply.ids.length; at += 2) this.#guarded.set(reply.ids[at]!, reply.ids[at + 1]!)

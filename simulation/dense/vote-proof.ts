@@ -3,7 +3,7 @@ import { hostOf, type Ref } from '../../bus/bus.ts'
 import { type Ballot, ballotOf, compareBallots, isIntent, noBallot } from '../../model/consistent/ballot.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import { covers } from '../../model/causal-context.ts'
-import { type Key, keyText } from '../../model/key.ts'
+import { type Key, keyText, partitionOf, positionOf } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { Sibling } from '../../model/versions/siblings.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
@@ -51,6 +51,7 @@ export class VoteProof {
     this.#checkPromise(hostOf(from), asked.request, asked.ballot)
     this.#countVote(hostOf(from), asked.request.key, asked.ballot)
     const { kind, key } = asked.request
+    if (kind === 'confirm') this.#checkFlushed(hostOf(from), key, asked.ballot)
     if (kind === 'vote' && this.#world.ownersOf(key) !== undefined)
       this.#flushed.set(key, (this.#flushed.get(key) ?? new Set()).add(asked.ballot))
   }
@@ -77,6 +78,18 @@ export class VoteProof {
       if (owner !== machine && theirs?.tombstone === false && isBelow(theirs, highest))
         this.#report(key, `${change()} while ${owner.name} holds a value of round ${ballotOf(theirs).round}`)
     }
+  }
+
+  /** A value counts only when flushed. */
+  #checkFlushed(owner: string, key: Key, ballot: Ballot): void {
+    const { cluster, scenario } = this.#world
+    const record = cluster
+      .machine(owner)
+      .disk.flushedPairs(partitionOf(positionOf(key), scenario.partitions))
+      ?.get(key)
+    const value = valueIn(record)
+    if (value === undefined || compareBallots(ballotOf(value), ballot) < 0)
+      this.#report(key, `${owner} confirms a value of round ${ballot.round}, but has only flushed ${recordText(record)}`)
   }
 
   /** A purge waits until its record has seen every lower version that an owner has flushed, so that the floor refuses their copies. */

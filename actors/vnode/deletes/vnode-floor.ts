@@ -128,6 +128,7 @@ export class VnodeFloors {
       this.#learn(purgesUnder(vector, purges))
       const own = this.#kept.find(kept => kept.n === n)
       const isSame = own !== undefined && classesHash(own.classes) === classesHash(classes)
+      if (own !== undefined && !descends(own.vector, vector)) reached('an intake changes a floor')
       const completion = all.expect()
       this.#enforce(
         own,

@@ -4,7 +4,6 @@ import { bucketOf, type Key, systemKeysEnd } from '../../../model/key.ts'
 import type { Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { limits } from '../../../model/limits.ts'
-import { reached } from '../../../model/rare-branches.ts'
 import { CorruptRecord } from '../../../storage/record-store.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import { mergedBytes } from '../writes/merged-bytes.ts'
@@ -143,10 +142,7 @@ export class VnodeIntake {
     if (after === undefined) this.#floors.beginIntake(intake, message.floors)
     const current = this.#floors.intake
     if (current?.isAt(intake, after ?? systemKeysEnd) !== true) return context.send(replyTo, lost)
-    if (!current.areKept(message.floors)) {
-      reached('a floor changes during an intake')
-      return context.send(replyTo, lost)
-    }
+    if (!current.areKept(message.floors)) return context.send(replyTo, lost)
     if (sameRoot !== undefined && !hasRoot(context.resources.store, this.#partition, sameRoot))
       return context.send(replyTo, changed)
     const { own, pairs } = sameRoot === undefined ? this.#pageOf(message, context) : this.#firstRecord(context)

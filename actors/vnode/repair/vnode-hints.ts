@@ -12,6 +12,7 @@ import {
 } from '../../../model/repair/hint.ts'
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
+import { reached } from '../../../model/rare-branches.ts'
 import { emptySiblings, merge, newest, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { type Completion, CorruptRecord, type Durability, type StorePage } from '../../../storage/record-store.ts'
@@ -84,6 +85,7 @@ export class VnodeHints {
     const known = own === undefined ? local : merge(decodeSiblings(own), local)
     const unmet = conditionFault(message.condition, known, context.wallMs())
     if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
+    reached('a stand-in mints a write')
     const vnode = standInIdOf(dots.vnode)
     const counter = dots.next()
     const { value, contentType, expiresMs, tombstone } = message
@@ -235,8 +237,9 @@ export class VnodeHints {
     const { store, dots } = context.resources
     const hintKey = hintKeyOf(target, key)
     const record = this.#readable(hintKey, context)
+    if (record === undefined) return
     // A later write was merged into the hint; it has to be delivered too.
-    if (record === undefined || digestOf(record) !== digest) return
+    if (digestOf(record) !== digest) return reached('a hint changes during its delivery')
     if (counterSeen(decodeSiblings(record).context, standInIdOf(dots.vnode)) > 0) this.#hints.isComplete = false
     const done = this.#change(hintKey, context, (why, isScanned) => {
       if (why === undefined && isScanned) this.#ledger.found(this.#hints, target)
