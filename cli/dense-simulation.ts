@@ -4,7 +4,13 @@ import { keyText } from '../model/key.ts'
 import { rareBranches } from '../model/rare-branches.ts'
 import { JobPool } from '../runtime/threads/job-pool.ts'
 import { type DenseOutcome, runDense } from '../simulation/dense/dense-run.ts'
-import { type DenseKind, type DenseSeed, denseSeedsOf, drawDenseScenario } from '../simulation/dense/dense-scenario.ts'
+import {
+  type DenseKind,
+  denseKinds,
+  type DenseSeed,
+  denseSeedsOf,
+  drawDenseScenario
+} from '../simulation/dense/dense-scenario.ts'
 import { youngHeapMbMax } from '../simulation/seed-pool.ts'
 import { interruptible } from './interruption.ts'
 import { CommandFailure, type Terminal } from './terminal.ts'
@@ -16,6 +22,9 @@ export interface DenseFlags {
   readonly trace?: string
   readonly json?: boolean
 }
+
+/** A search of this size, with all kinds, has failed if it misses a rare branch. */
+const completeRunsMin = 3_000
 
 /** `carillon simulate --dense`: names the seeds that fail, and says how often the runs have reached each rare branch. */
 export async function simulateDense(terminal: Terminal, [from, to]: readonly [number, number], flags: DenseFlags): Promise<void> {
@@ -51,6 +60,9 @@ export async function simulateDense(terminal: Terminal, [from, to]: readonly [nu
       `${summary}. Replay the first with: carillon simulate --dense ${first.kind} --seed ${first.seed} --trace run.txt`
     )
   if (sums.runs < total) throw new CommandFailure(`interrupted after ${sums.runs} of ${total} runs`)
+  const missed = rareBranches.filter(branch => branches[branch] === 0)
+  if (missed.length > 0 && total >= completeRunsMin && denseKinds.every(kind => flags.dense.includes(kind)))
+    throw new CommandFailure(`${total} runs say nothing about these branches, since none has reached them: ${missed.join('; ')}`)
 }
 
 async function runAll(

@@ -73,16 +73,19 @@ const parts = {
     about: '200 fresh seeds of each kind of simulation, or those that CARILLON_CI_SEEDS names',
     isScheduled: true,
     commands: [
-      '--dense',
       '--minutes 0.25',
       '--placement teams --hosts 6..9 --minutes 0.25',
       '--slow-scans --hosts 3 --minutes 0.25 --pause 400',
       '--consumers --placement teams',
       '--jobs',
       '--slow-hosts'
-    ].map(kind => `build/deploy/carillon.js simulate ${kind} ${kind === '--dense' ? '' : '--data-threads 1..8 '}--seeds ${seeds}`)
+    ].map(kind => `build/deploy/carillon.js simulate ${kind} --data-threads 1..8 --seeds ${seeds}`)
   },
-  mutants: { about: 'the dense runs find each old fault again', isScheduled: true, commands: ['scripts/mutants.mjs'] },
+  dense: {
+    about: '3,000 fresh dense runs, and the old faults that they have to find again',
+    isScheduled: true,
+    commands: [`build/deploy/carillon.js simulate --dense --seed ${firstSeed} --runs 3000`, 'scripts/mutants.mjs']
+  },
   'ring-changes': {
     about: 'each fault at each step of each kind of ring change',
     isScheduled: true,

@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [soak, seeds, mutants, ring-changes, all-frameworks, nats-outages, guest]
+        part: [soak, seeds, dense, ring-changes, all-frameworks, nats-outages, guest]
     uses: ./.github/workflows/part.yml
     with:
       part: ${{ matrix.part }}

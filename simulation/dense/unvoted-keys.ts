@@ -28,6 +28,8 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
   readonly #guards: GuardProof
   /** The times to live from which each write draws; 0: none. */
   readonly #ttlsMs: readonly number[]
+  /** Whether brief values last until the eraser's next second, since it takes them only then. */
+  readonly #endsWithSeconds: boolean
   /** How far a host's clock may be off, and the millisecond to which hosts round. */
   readonly #slackMs: number
   /** Share of the calls with which a key begins to rest. */
@@ -56,6 +58,7 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
       [briefMs, briefMs],
       [briefMs, 3 * briefMs]
     ])
+    this.#endsWithSeconds = dice.fork('seconds').next() < 0.5
     this.#slackMs = scenario.faults.reduce((sum, fault) => sum + (fault.kind === 'skew' ? Math.abs(fault.offsetMs) : 0), 1)
   }
 
@@ -125,10 +128,13 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
   }
 
   protected drawTtlMs(isTouch = false): number {
-    const { dice } = this.world
-    const ttlMs = oneOf(dice, this.#ttlsMs) * (isTouch ? oneOf(dice, [1, 4]) : 1)
-    if (ttlMs > 0 && ttlMs < lastingMs) this.world.expiresIn(ttlMs)
-    return isTouch ? ttlMs || lastingMs : ttlMs
+    const { dice, cluster } = this.world
+    const drawnMs = oneOf(dice, this.#ttlsMs) * (isTouch ? oneOf(dice, [1, 4]) : 1)
+    if (drawnMs === 0 || drawnMs >= lastingMs) return isTouch ? drawnMs || lastingMs : drawnMs
+    const leftMs = 1_000 - (cluster.clock.wallMs() % 1_000)
+    const ttlMs = this.#endsWithSeconds ? Math.max(drawnMs, isTouch ? leftMs + drawnMs : leftMs - drawnMs) : drawnMs
+    this.world.expiresIn(ttlMs)
+    return ttlMs
   }
 
   /** The earliest time at which a host may take the write's time to live for over. */
