@@ -24,7 +24,8 @@ export class DenseFeed {
   check(finals: ReadonlyMap<Key, readonly string[]>): void {
     const missed = (): [Key, string][] =>
       [...finals].flatMap(([key, values]): [Key, string][] => {
-        const text = this.#ledger.faultOf(key, values)
+        // A write that only an old disk had taken may have reached the consumer before that disk went back.
+        const text = this.#ledger.faultOf(key, values, () => this.#world.isRolledBack(key))
         return text === undefined ? [] : [[key, text]]
       })
     if (!this.#world.cluster.simulation.runUntil(() => missed().length === 0, catchUpMsMax, 100))

@@ -86,6 +86,9 @@ export class ReplicaProof {
     const owners = isHint ? undefined : this.#world.ownersOf(key)
     if (owners?.includes(write.machine) !== true || this.#world.isRolledBack(key, write.machine)) return
     if (write.record === undefined && before.versions.every(({ tombstone }) => tombstone)) this.#checkPurge(write, before, owners)
+    // A host that joins copies what an old disk holds, if that has gone unnoticed.
+    const { scenario, cluster } = this.#world
+    if (cluster.machines.indexOf(write.machine) >= scenario.hosts * scenario.datacenters && this.#world.isRolledBack(key)) return
     const returned = after.versions.find(version => this.#byDot.get(idOf(version))!.isPurged && !hasVersion(before, version))
     if (returned !== undefined)
       this.#report(
