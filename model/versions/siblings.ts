@@ -284,3 +284,16 @@ function isLive(version: Sibling, nowMs: number | undefined): boolean {
 export function keptBy(resolver: BucketProperties['resolver'], siblings: Siblings): Siblings {
   return resolver === 'last-write-wins' ? resolveLastWriteWins(siblings) : siblings
 }
+
+/**
+ * As `merge`, for a bucket with this resolver. If the last write wins, each side may have dropped the other's version: one by its
+ * stamp, and the other through a write that had seen it, but got an earlier stamp from a wrong clock. Nothing would remain then. The
+ * version that has only lost by its stamp stays, which is the older of the two.
+ */
+export function mergeBy(resolver: BucketProperties['resolver'], a: Siblings, b: Siblings): Siblings {
+  const merged = merge(a, b)
+  if (merged.versions.length > 0 || resolver !== 'last-write-wins') return merged
+  const [ours, theirs] = [winnerOf(a), winnerOf(b)]
+  if (ours === undefined || theirs === undefined) return merged
+  return { context: merged.context, versions: [newestFirst(ours, theirs) > 0 ? ours : theirs] }
+}

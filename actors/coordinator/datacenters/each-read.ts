@@ -1,6 +1,6 @@
 import { refTo, type UndeliveredReason } from '../../../bus/bus.ts'
 import type { Fault } from '../../../model/fault.ts'
-import { merge } from '../../../model/versions/siblings.ts'
+import { mergeBy } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { gotFrom, startRead } from '../reads/client-read.ts'
 import type { Acknowledgement, CoordinatorMessage, GetReply } from '../coordinator-protocol.ts'
@@ -137,11 +137,14 @@ class EachRead implements RequestInFlight, GetConsumer {
     const ours = this.#ours
     if (this.#isAnswered || ours === undefined || this.#theirs.includes(undefined)) return
     this.#end(state)
+    const { resolver } = this.#routed.route.properties
     let { siblings } = ours
     for (const their of this.#theirs) {
       if (their === undefined || their.siblings.length === 0) continue
       siblings =
-        siblings.length === 0 ? their.siblings : encodeSiblings(merge(decodeSiblings(siblings), decodeSiblings(their.siblings)))
+        siblings.length === 0
+          ? their.siblings
+          : encodeSiblings(mergeBy(resolver, decodeSiblings(siblings), decodeSiblings(their.siblings)))
     }
     const differed = ours.differed || !Buffer.from(siblings).equals(ours.siblings)
     const result = { hasSloppyDatacenter: this.#theirs.some(their => their?.strength === 'sloppy'), ...ours, siblings, differed }

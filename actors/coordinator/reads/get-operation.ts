@@ -1,7 +1,7 @@
 import type { UndeliveredReason } from '../../../bus/bus.ts'
 import type { Fault } from '../../../model/fault.ts'
 import { type Floor, type FloorAnswer, withoutPurged } from '../../../model/deletes/floor.ts'
-import { keptBy, merge, relation, type Siblings } from '../../../model/versions/siblings.ts'
+import { keptBy, mergeBy, relation, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import {
   type CoordinatorContext,
@@ -313,9 +313,10 @@ export class GetOperation implements RequestInFlight {
   }
 
   #merge(): Siblings {
+    const { resolver } = this.#routed.route.properties
     let merged = decodeSiblingsOrEmpty(this.#first)
-    for (const bytes of this.#theirs?.values() ?? []) merged = merge(merged, decodeSiblingsOrEmpty(bytes))
-    return keptBy(this.#routed.route.properties.resolver, merged)
+    for (const bytes of this.#theirs?.values() ?? []) merged = mergeBy(resolver, merged, decodeSiblingsOrEmpty(bytes))
+    return keptBy(resolver, merged)
   }
 
   /** Runs when all replies are in or the read has timed out. Sends stale replicas what they lack (read repair). */

@@ -3,7 +3,7 @@ import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import { hintsEnd, hintsStart, keyOfHint, targetOfHint } from '../../../model/repair/hint.ts'
 import { bucketOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
-import { emptySiblings, keptBy, merge } from '../../../model/versions/siblings.ts'
+import { emptySiblings, keptBy, mergeBy } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
 import { type BucketTable, defaultsIn, propertiesOf } from '../../ring/bucket-table.ts'
@@ -162,7 +162,7 @@ function* stepsOfRepair(
 function mergedRecordOf(replies: readonly VnodeReply[], { resolver }: BucketProperties): Uint8Array {
   let known = emptySiblings
   for (const reply of replies)
-    if (reply.kind === 'record' && reply.siblings.length > 0) known = merge(known, decodeSiblings(reply.siblings))
+    if (reply.kind === 'record' && reply.siblings.length > 0) known = mergeBy(resolver, known, decodeSiblings(reply.siblings))
   return known === emptySiblings ? nothing : encodeSiblings(keptBy(resolver, known))
 }
 

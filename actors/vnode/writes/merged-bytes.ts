@@ -1,5 +1,5 @@
 import { withoutOutranked } from '../../../model/consistent/held.ts'
-import { keptBy, merge, type Siblings } from '../../../model/versions/siblings.ts'
+import { keptBy, mergeBy, type Siblings } from '../../../model/versions/siblings.ts'
 import {
   decodeSiblings,
   encodeSiblings,
@@ -27,7 +27,7 @@ export function mergedBytes(
   if (isOne && holdsAllOf(outline, before)) return incoming
   const ours = decodeSiblings(before)
   const theirs: Siblings = decodeSiblings(incoming)
-  const merged = withoutOutranked(merge(ours, theirs))
+  const merged = withoutOutranked(mergeBy(resolver, ours, theirs))
   const resolved = keptBy(resolver, merged)
   if (resolved === theirs) return incoming
   return resolved === ours ? before : encodeSiblings(resolved)

@@ -3,10 +3,10 @@ import { covers, descends } from '../../../model/causal-context.ts'
 import { isIntent } from '../../../model/consistent/ballot.ts'
 import { nextExpiryOf } from '../../../model/deletes/erasure.ts'
 import { bucketOf, type Key } from '../../../model/key.ts'
-import { hasVersion } from '../../../model/versions/siblings.ts'
+import { hasVersion, merge } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, haveEqualHeaders, outlineOf, type SiblingsOutline } from '../../../model/versions/siblings-codec.ts'
 import type { Completion, Durability } from '../../../storage/record-store.ts'
-import { entryOf, replicaCountsOf } from '../../ring/bucket-table.ts'
+import { entryOf, propertiesOf, replicaCountsOf } from '../../ring/bucket-table.ts'
 import { ownersOf } from '../../ring/ring-view.ts'
 import type { ChangeList, NotedWrite } from '../changes/change-list.ts'
 import { isNotedErasure } from '../changes/change-lists.ts'
@@ -65,7 +65,7 @@ export class VnodeRecords {
     const { store, shared } = context.resources
     if (before !== undefined && haveEqualHeaders(before, after)) return store.write(this.#partition, key, after, durability, done)
     const outline = commit.outline ?? outlineOf(after)
-    if (costlyAssertions.areOn) assertFollows(commit, outline)
+    if (costlyAssertions.areOn) assertFollows(commit, outline, context)
     const list = shared.changes.listOfKey(key, context)
     const noted = list === undefined || origin === 'upkeep' ? undefined : this.#note(list, commit, outline, done, context)
     if (noted?.isTaken === false || !store.write(this.#partition, key, after, durability, noted?.expect() ?? done)) return false
@@ -127,12 +127,15 @@ export class VnodeRecords {
   }
 }
 
-function assertFollows({ before, after, origin }: Commit, outline: SiblingsOutline): void {
+function assertFollows({ before, after, origin, key }: Commit, outline: SiblingsOutline, { resources }: VnodeContext): void {
   assert(outline.dots.join() === outlineOf(after).dots.join(), 'the outline of a commit is that of its record')
   // What upkeep drops is covered by a floor from then on.
   if (before === undefined || origin === 'upkeep') return
   const [earlier, later] = [decodeSiblings(before), decodeSiblings(after)]
   assert(descends(later.context, earlier.context), 'a record never forgets what it has seen')
+  const { resolver } = propertiesOf(resources.shared.ring.news?.table ?? {}, bucketOf(key), resources.settings.defaults)
+  // One that has only lost by its stamp may: see `mergeBy`.
+  if (resolver === 'last-write-wins' && merge(earlier, later).versions.length === 0) return
   assert(
     later.versions.every(version => hasVersion(earlier, version) || !covers(earlier.context, version.vnode, version.counter)),
     'a version that was replaced never comes back'

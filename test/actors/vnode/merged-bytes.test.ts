@@ -1,8 +1,9 @@
 import t from 'tap'
 import { mergedBytes } from '../../../actors/vnode/writes/merged-bytes.ts'
 import { type CausalContext, emptyContext, withCounter, withDot } from '../../../model/causal-context.ts'
-import { merge, relation, resolveLastWriteWins, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
+import { merge, mergeBy, relation, resolveLastWriteWins, type Sibling, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings, holdsAllOf, outlineOf } from '../../../model/versions/siblings-codec.ts'
+import { siblings as recordOf, version } from '../../model/records.ts'
 import fc from '../../properties.ts'
 
 /** A dot never names two values, so the whole version is derived from it. */
@@ -41,7 +42,7 @@ const pair = fc.oneof(
 t.test('merged bytes: any two records → the encoding of their merge, with the bucket’s resolver applied', async () => {
   fc.assert(
     fc.property(pair, fc.constantFrom('siblings' as const, 'last-write-wins' as const), ([ours, theirs], resolver) => {
-      const merged = merge(ours, theirs)
+      const merged = mergeBy(resolver, ours, theirs)
       const wanted = encodeSiblings(resolver === 'siblings' ? merged : resolveLastWriteWins(merged))
       return Buffer.from(mergedBytes(encodeSiblings(ours), encodeSiblings(theirs), resolver)).equals(wanted)
     }),
@@ -88,3 +89,29 @@ t.test('outlines: any record with a damaged byte → what decoding it finds, or 
   )
   t.pass()
 })
+
+t.test(
+  'I5: last-write-wins: each replica has dropped the version of the other → the one that lost by its stamp stays',
+  async t => {
+    const [ahead, between] = [version(3, 1, { modifiedMs: 900 }), version(5, 1, { modifiedMs: 200 })]
+    // Its writer had read the first, but its host lacked that, and its clock is behind.
+    const behind = recordOf([version(8, 1, { modifiedMs: 100 })], [3, 1, 8, 1])
+    const merged = (a: Uint8Array, b: Uint8Array): Uint8Array => mergedBytes(a, b, 'last-write-wins')
+    const [a, b, c] = [recordOf([ahead]), recordOf([between]), behind].map(record => encodeSiblings(record)) as [
+      Uint8Array,
+      Uint8Array,
+      Uint8Array
+    ]
+    const [first, second] = [merged(a, b), merged(c, b)]
+    const results = [
+      merged(first, second),
+      merged(second, first),
+      merged(merged(first, second), first),
+      merged(merged(first, second), c)
+    ]
+    t.strictSame(
+      results.map(record => decodeSiblings(record).versions.map(({ vnode }) => vnode)),
+      [[5], [5], [5], [5]]
+    )
+  }
+)
