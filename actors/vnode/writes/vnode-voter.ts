@@ -140,7 +140,10 @@ function isSameRecord(held: Uint8Array | undefined, basis: Uint8Array): boolean 
 function assertMayVote(before: Uint8Array, proposed: Uint8Array, after: Uint8Array): void {
   const highestIn = (record: Uint8Array): Ballot => heldIn(decodeSiblings(record)).ballot
   assert(compareBallots(highestIn(proposed), highestIn(before)) >= 0, 'an owner never votes below a ballot that it holds')
-  assert(compareBallots(highestIn(after), highestIn(proposed)) === 0, 'an owner stores the ballot that it votes for')
+  const [asked, stored] = [heldIn(decodeSiblings(proposed)), highestIn(after)]
+  // If its host's later value has covered a late intent, only the round is stored.
+  const isStored = asked.isOpen ? stored.round === asked.ballot.round : compareBallots(stored, asked.ballot) === 0
+  assert(isStored, 'an owner stores the ballot that it votes for')
 }
 
 const nothingHeld = Object.freeze({ ballot: noBallot, isOpen: false })

@@ -82,6 +82,10 @@ const dropsIntent = [promises, replicate(proposal(2, 8, idB))]
 table('voter, repair has dropped an intent', {
   'a lower round → outvoted': [[...dropsIntent, vote(proposal(2, 9, idB, proposal(2, 8, idB)))], { ...outvoted(3), kept: [8] }],
   'the round of the intent → outvoted': [[...dropsIntent, vote(proposal(3, 9))], outvoted(3)],
+  'the intent itself comes late → its round is kept': [
+    [replicate(proposal(2, 8, idB)), promises, vote(proposal(3, 9))],
+    outvoted(3)
+  ],
   'a confirmation of the value → outvoted': [[...dropsIntent, confirm(2, 8, idB)], outvoted(3)],
   'a higher round → voted': [[...dropsIntent, vote(proposal(4, 9))], { ...voted, kept: [9] }]
 })
