@@ -54,7 +54,7 @@ const pointsMaxDefault = 1_000_000
  * @see Wing, Gong: Testing and Verifying Concurrent Objects (1993); Lowe: Testing for Linearizability (2017)
  */
 export function linearizability(operations: readonly KeyOperation[], pointsMax = pointsMaxDefault): Verdict {
-  const sorted = withInferredOutcomes(operations).sort((a, b) => a.calledMs - b.calledMs)
+  const sorted = withInferredOutcomes(withoutLateExpiries(operations)).sort((a, b) => a.calledMs - b.calledMs)
   const known = sorted.filter(({ returnedMs }) => returnedMs !== Number.POSITIVE_INFINITY)
   const unknown = sorted.filter(({ returnedMs }) => returnedMs === Number.POSITIVE_INFINITY)
   const search = new Search(known, unknown)
@@ -78,6 +78,12 @@ export function linearizability(operations: readonly KeyOperation[], pointsMax =
     stack.push(...search.after(point))
   }
   return { result: 'violated', stuckAt: search.next(furthest).map(index => known[index]!) }
+}
+
+/** An expiry after the last answer explains nothing, and would only keep operations from being interchangeable. */
+function withoutLateExpiries(operations: readonly KeyOperation[]): KeyOperation[] {
+  const lastMs = operations.reduce((last, { returnedMs }) => (Number.isFinite(returnedMs) ? Math.max(last, returnedMs) : last), 0)
+  return operations.map(({ expires, ...rest }) => (expires === undefined || expires[0] > lastMs ? rest : { ...rest, expires }))
 }
 
 /**
@@ -155,6 +161,7 @@ class Search {
       (left.length === 0 || operation.kind === 'touch' || (left.length === 1 && operation === this.#known[left[0]!]))
     const untilMs = Math.min(...next.map(index => this.#known[index]!.returnedMs))
     const points: Point[] = []
+    const tried = new Set<string>()
     for (const [index, operation] of this.#unknown.entries()) {
       if (operation.calledMs > untilMs) break
       if (point.unknown.includes(index) || !mayCome(operation)) continue
@@ -164,7 +171,11 @@ class Search {
         this.#observed.has(after.value) ||
         after.expires !== undefined ||
         next.some(each => takesEffect(this.#known[each]!, after) && !takesEffect(this.#known[each]!, content))
-      if (isUseful) points.push({ ...point, unknown: withNumber(point.unknown, index), content: after })
+      // Operations that leave the same behind are interchangeable, so only the first is tried.
+      const result = `${operation.kind} ${operation.expected} ${after.value === null || this.#observed.has(after.value) ? after.value : ''} ${after.expires?.join()}`
+      if (!isUseful || tried.has(result)) continue
+      tried.add(result)
+      points.push({ ...point, unknown: withNumber(point.unknown, index), content: after })
     }
     if (left.length === 0 && content.expires !== undefined && content.expires[0] <= untilMs)
       points.push({ ...point, content: absent })

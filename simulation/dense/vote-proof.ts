@@ -1,3 +1,4 @@
+import type { Got } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { VoteMessage } from '../../actors/vnode/writes/vote-protocol.ts'
 import { hostOf, type Ref } from '../../bus/bus.ts'
 import { type Ballot, ballotOf, compareBallots, isIntent, noBallot } from '../../model/consistent/ballot.ts'
@@ -17,6 +18,7 @@ interface Proposal {
   readonly ballot: Ballot
   /** null for a delete. */
   readonly value: string | null
+  readonly sentMs: number
   readonly voters: Set<string>
   isChosen: boolean
 }
@@ -35,7 +37,9 @@ export class VoteProof {
   readonly #asked = new Map<string, { readonly request: VoteMessage; readonly ballot: Ballot }>()
   /** The highest ballot that an owner has voted for, by owner, ring and key. */
   readonly #promised = new Map<string, Ballot>()
-  /** The ballots that an owner has flushed, until a purge passes them. */
+  /** The highest ballot that any host has erased. */
+  readonly #purged = new Map<Key, Ballot>()
+  /** The ballots that an owner has flushed. */
   readonly #flushed = new Map<Key, Set<Ballot>>()
   /** In the order of their ballots. */
   readonly #proposals = new Map<Key, Proposal[]>()
@@ -46,6 +50,7 @@ export class VoteProof {
 
   saw({ from, to, message }: SeenMessage): void {
     if (message.kind === 'vote' || message.kind === 'confirm') this.#noteAsked(message as VoteMessage)
+    if (message.kind === 'got' && (message as Got).isExpired === true) this.#checkExpiry(message as Got)
     const asked = message.kind === 'voted' ? this.#asked.get(idOf(to)) : undefined
     if (asked === undefined || from === undefined || asked.ballot.round === 0) return
     this.#checkPromise(hostOf(from), asked.request, asked.ballot)
@@ -58,6 +63,7 @@ export class VoteProof {
 
   wrote({ machine, key, before, record }: StoreWrite): void {
     if (record !== undefined) this.#checkContext(key, record)
+    const passed = record === undefined && before !== undefined ? this.#takeFlushed(key, before) : []
     const owners = before === undefined ? undefined : this.#world.ownersOf(key)
     if (owners?.includes(machine) !== true) return
     const [held, after] = [valueIn(before), valueIn(record)]
@@ -70,7 +76,7 @@ export class VoteProof {
       if (kept!.round < promised!.round) this.#report(key, `an owner's round never falls, but ${change()}`)
       return
     }
-    this.#checkPurge(machine.name, key, before!)
+    this.#checkPurge(machine.name, key, before!, passed)
     // An owner forgets no promise and no delete while another owner holds a value below it.
     const highest = highestOf(decodeSiblings(before!).versions)
     for (const owner of owners) {
@@ -78,6 +84,16 @@ export class VoteProof {
       if (owner !== machine && theirs?.tombstone === false && isBelow(theirs, highest))
         this.#report(key, `${change()} while ${owner.name} holds a value of round ${ballotOf(theirs).round}`)
     }
+  }
+
+  /** An answer that relies on an expiry rests on a vote from after it, unless the key has had a sole owner. */
+  #checkExpiry({ siblings }: Got): void {
+    if (this.#world.scenario.hosts === 1) return
+    const { value, expiresMs } = decodeSiblings(siblings).versions[0]!
+    const text = Buffer.from(value).toString()
+    for (const [key, proposals] of this.#proposals)
+      if (proposals.some(each => each.value === text) && proposals.every(({ sentMs }) => sentMs < expiresMs))
+        this.#report(key, `a get finds the value ${text} expired, although no host has asked for a vote since`)
   }
 
   /** A value counts only when flushed. */
@@ -93,15 +109,22 @@ export class VoteProof {
   }
 
   /** A purge waits until its record has seen every lower version that an owner has flushed, so that the floor refuses their copies. */
-  #checkPurge(owner: string, key: Key, record: Uint8Array): void {
-    const { context, versions } = decodeSiblings(record)
-    const flushed = this.#flushed.get(key) ?? new Set()
-    for (const ballot of flushed) {
-      if (compareBallots(ballot, ballotOf(highestOf(versions)!)) > 0) continue
-      flushed.delete(ballot)
-      if (!covers(context, ballot.vnode, ballot.counter))
-        this.#report(key, `${owner} purges ${recordText(record)}, which has not seen a version of round ${ballot.round}`)
-    }
+  #checkPurge(owner: string, key: Key, record: Uint8Array, passed: readonly Ballot[]): void {
+    const { context } = decodeSiblings(record)
+    const unseen = passed.find(({ vnode, counter }) => !covers(context, vnode, counter))
+    if (unseen !== undefined)
+      this.#report(key, `${owner} purges ${recordText(record)}, which has not seen a version of round ${unseen.round}`)
+  }
+
+  /** The flushed ballots that the purge of this record is the first to pass. */
+  #takeFlushed(key: Key, record: Uint8Array): Ballot[] {
+    const highest = ballotOf(highestOf(decodeSiblings(record).versions)!)
+    const earlier = this.#purged.get(key) ?? noBallot
+    if (compareBallots(highest, earlier) <= 0) return []
+    this.#purged.set(key, highest)
+    return [...(this.#flushed.get(key) ?? [])].filter(
+      each => compareBallots(each, earlier) > 0 && compareBallots(each, highest) <= 0
+    )
   }
 
   #noteAsked(request: VoteMessage): void {
@@ -111,7 +134,7 @@ export class VoteProof {
     const proposals = this.#proposals.get(request.key) ?? []
     if (version === undefined || isIntent(version) || proposals.some(each => compareBallots(each.ballot, ballot) === 0)) return
     const value = version.tombstone ? null : Buffer.from(version.value).toString()
-    proposals.push({ ballot, value, voters: new Set(), isChosen: false })
+    proposals.push({ ballot, value, sentMs: this.#world.cluster.clock.wallMs(), voters: new Set(), isChosen: false })
     this.#proposals.set(
       request.key,
       proposals.sort((a, b) => compareBallots(a.ballot, b.ballot))

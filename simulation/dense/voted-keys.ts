@@ -38,7 +38,7 @@ const noBytes = new Uint8Array(0)
 
 /** Rivals on the keys of a consistent bucket. Each key's history must be linearizable, and its votes must follow the proof. */
 export class VotedKeys implements DenseSubject {
-  readonly properties = { type: 'consistent' } as const
+  readonly properties = { type: 'consistent', home: 'dc1' } as const
   readonly #world: DenseWorld
   readonly #histories: KeyHistories
   readonly #proof: VoteProof
@@ -59,7 +59,7 @@ export class VotedKeys implements DenseSubject {
     const briefMs = oneOf(dice, [15, 40, 100])
     this.#ttlsMs = oneOf(dice, [[0], [0], [0], [0, briefMs], [briefMs, briefMs, lastingMs]])
     // Keys have to end in some way, or nothing would be purged.
-    const ending: readonly CallName[] = this.#ttlsMs.length === 1 ? ['delete', 'delete'] : ['get']
+    const ending: readonly CallName[] = this.#ttlsMs.length === 1 ? ['delete', 'delete'] : ['get', 'get', 'touch']
     this.#mix = ['get', oneOf(dice, ['put', 'create'] as const), ...ending, ...weighted]
   }
 

@@ -57,10 +57,10 @@ t.test('carillon simulate --dense: an unknown kind, or an option that the seed d
   }
 })
 
-t.test('I31: dense runs: no answer votes on an expiry → reported', async t => {
+t.test('I56: dense runs: no answer votes on an expiry → reported', async t => {
   t.capture(VotedExpiries.prototype, 'has', () => true)
   const isFound = [...denseSeedsOf(['consistent'], 1, 100)].some(seed =>
-    runDenseSeed(seed).violations.some(({ invariant }) => invariant === 'I31')
+    runDenseSeed(seed).violations.some(({ invariant }) => invariant === 'I56')
   )
   t.ok(isFound)
 })
