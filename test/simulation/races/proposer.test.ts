@@ -180,7 +180,8 @@ t.test(
     sound h1
     finish h1 → written
     finish h1 → a
-    votes h1 → intent value intent confirm confirm intent value
+    # The votes on the two keys may come in either order.
+    votes h1 → intent value intent confirm confirm intent value | intent value intent confirm intent confirm value
   `)
 )
 
