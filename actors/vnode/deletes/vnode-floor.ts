@@ -295,6 +295,8 @@ export class VnodeFloors {
   }
 
   #prepare(n: number, replyTo: FloorRef, context: VnodeContext): void {
+    // A round sweeps without a raise if all owners report the floor, so a reported floor has to be durable.
+    if (this.isWriting) return refuse(replyTo, unflushed, context)
     const { failures } = context.resources.store
     const token = `${context.incarnation}-${++this.#prepares}`
     this.#prepared = { token, failures, received: new Map() }
@@ -375,6 +377,7 @@ export class VnodeFloors {
 const outdated = fault('unavailable', 'another floor round or a restart has replaced this one: start over', {
   outcome: 'refused'
 })
+const unflushed = fault('unavailable', 'an earlier floor is not flushed yet: start over', { outcome: 'refused' })
 const changed = fault('unavailable', 'a record arrived or was lost that the floor does not allow for: start over', {
   outcome: 'refused'
 })

@@ -93,6 +93,10 @@ table('floor, raise', {
 const obsolete = { replies: [{ kind: 'obsolete', floor }], kept: [] }
 table('floor, admit', {
   'a covered version → obsolete': [[...raised, replicate(value(5))], obsolete],
+  'the floor is not flushed yet → it is not reported to the next round': [
+    [prepare, unflushed(raise(floor)), unflushed(prepare)],
+    failed('unavailable')
+  ],
   'the floor is not flushed yet → it holds already': [[prepare, unflushed(raise(floor)), replicate(value(5))], { kept: [] }],
   'a version above it → stored': [[...raised, replicate(value(6))], { ...stored, kept: [6] }],
   'a covered version that is here → stored': [[replicate(value(5)), ...raised, replicate(value(5))], { ...stored, kept: [5] }],
