@@ -61,6 +61,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'model/repair/summary.ts': own,
   'runtime/random.ts': own,
   'simulation/clients/expiry-crew.ts': own,
+  'simulation/dense/mergeable-keys.ts': own,
   'simulation/operator/operator.ts': own,
   'simulation/operator/site.ts': own,
   'simulation/programs/client-process.ts': own,

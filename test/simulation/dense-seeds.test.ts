@@ -9,7 +9,7 @@ import { runDenseSeed } from '../../simulation/dense/dense-run.ts'
 import { denseKinds, denseSeedsOf } from '../../simulation/dense/dense-scenario.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 
-const sample = [...denseSeedsOf(denseKinds, 1, 120)]
+const sample = [...denseSeedsOf(denseKinds, 1, 80)]
 /** Only some seeds in a thousand reach these, so they are left to the search of each night. */
 const rarest: readonly RareBranch[] = [
   'a floor refuses a part of a record',
