@@ -22,9 +22,9 @@ export interface WireRange {
  * 16: buckets have jobs. 17: hosts know the envelope of jobs. 18: exchanges have windows.
  * 19: an operator can end all lists of changes, and new clusters have teams, so they never use an earlier version.
  * 20: the steps of a floor name what they apply to, and a consistent read says whether its value had expired. Hosts of an earlier
- * version ignore both.
+ * version ignore both. 21: changes of the ring are checked for room, and for a newcomer's zone and datacenter.
  */
-export const wireRange: WireRange = Object.freeze({ least: 3, most: 20 })
+export const wireRange: WireRange = Object.freeze({ least: 3, most: 21 })
 
 /** First version in which a joining host that was suspected begins a new epoch. */
 export const wireOfAttempts = 4
@@ -120,6 +120,9 @@ export const wireOfDatacenterRepairs = 19
 
 /** First version in which a retry or cancellation of all jobs can be limited to the parked or the failing ones. */
 export const wireOfJobStates = 19
+
+/** First version in which changes of the ring are checked for room, and for a newcomer's zone and datacenter. */
+export const wireOfCheckedChanges = 21
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
