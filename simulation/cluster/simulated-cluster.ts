@@ -28,6 +28,7 @@ import { MemoryStore } from '../../storage/simulated/memory-store.ts'
 import { type DiskSnapshot, VirtualDisk } from '../../storage/simulated/virtual-disk.ts'
 import { memoryMembership, memorySettings } from './memory-host.ts'
 import type { SimulatedHost } from './simulated-host.ts'
+import { inspectorTree, SizedDisk } from './sized-disk.ts'
 import { Simulation } from '../simulation.ts'
 import { storedForm } from '../clients/stored-forms.ts'
 import type { Placement } from '../../model/ring/teams.ts'
@@ -79,6 +80,8 @@ export interface SimulationOptions {
   readonly autoscale?: ScaleSettings
   /** Default 0: the cluster does not heal. */
   readonly healAfterMs?: number
+  /** Setting `storage.highWater` of hosts whose disks have a size (`resize`); default 0, as in the product. */
+  readonly diskHighWater?: number
   /** The actors of each system thread; default: the product's own. */
   readonly systemTree?: SupervisorSpec
   /** Whether a system thread stands still while a slow disk saves its members, as a real one does; default false. */
@@ -108,6 +111,8 @@ export interface Machine {
   readonly disk: VirtualDisk
   /** What the host's data threads know of its disk's high-water mark. */
   readonly room: HostRoom
+  /** Its host's setting `storage.highWater`; set once the disk has a size. */
+  highWater?: number
   saved: ClusterState | undefined
   identity: IdentityFile | undefined
   runs: RunHistory
@@ -278,6 +283,29 @@ export class SimulatedCluster {
   #startThreads(machine: Machine): void {
     this.#startSystem(machine)
     for (let thread = 0; thread < this.#threadsOf(machine); thread++) this.#startData(machine, thread)
+    this.#watchDisk(machine)
+  }
+
+  /**
+   * Gives a machine's disk a size, whether or not its host runs. From then on the host has a main thread that watches the disk.
+   * @param highWater the host's setting; default: that of the cluster
+   */
+  resize(name: string, bytes: number, highWater = this.machine(name).highWater ?? this.#options.diskHighWater ?? 0): void {
+    const machine = this.machine(name)
+    machine.disk.bytes = bytes
+    machine.highWater = highWater
+    if (machine.isRunning) this.#watchDisk(machine)
+  }
+
+  #watchDisk(machine: Machine): void {
+    const { highWater, disk, room } = machine
+    if (highWater === undefined) return
+    const host = this.host(machine.name)
+    Object.assign(host.threads.get('system')!.system.resources as SystemResources, { diskHighWater: highWater })
+    const watch = host.threads.get('main')?.system.resources as SizedDisk | undefined
+    if (watch?.highWater === highWater) return watch.measure()
+    host.endThread('main')
+    host.thread('main', { resources: clock => new SizedDisk(disk, room, highWater, clock), tree: inspectorTree })
   }
 
   /** Stops the host cleanly, like SIGTERM. A thread with writes in flight ends as if it were killed. */
@@ -460,6 +488,7 @@ export class SimulatedCluster {
         })
       },
       periods: this.#periods,
+      ...(machine.highWater !== undefined && { diskHighWater: machine.highWater }),
       ...(this.#options.gossip && { gossip: this.#options.gossip }),
       ...(this.#options.autoscale === undefined ? {} : { autoscale: this.#options.autoscale })
     })

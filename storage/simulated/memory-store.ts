@@ -158,7 +158,8 @@ export class MemoryStore implements RecordStore {
     if (this.#disk.slowMs === Number.POSITIVE_INFINITY) return this.#disk.afterDelay(this.#options.schedule, () => this.#commit())
     const batch = this.#gathering
     this.#gathering = []
-    if (this.#disk.full || this.#disk.failing) return this.#refuse(batch)
+    const isFull = !this.#disk.hasRoomFor(batch)
+    if (isFull || this.#disk.failing) return this.#refuse(batch, isFull)
     this.#disk.write(batch)
     this.#committed = batch
     for (const entry of batch) {
@@ -187,7 +188,7 @@ export class MemoryStore implements RecordStore {
   }
 
   /** Refuses the batch and all later entries, since they may build on it. */
-  #refuse(batch: Entry[]): void {
+  #refuse(batch: Entry[], isFull: boolean): void {
     const entries = [...batch, ...this.#gathering]
     this.failures++
     this.#gathering = []
@@ -198,7 +199,7 @@ export class MemoryStore implements RecordStore {
       if (entry.previous?.completion === undefined) entry.previous = undefined
       this.#unsettled.undo(entry)
     }
-    const why = this.#disk.full
+    const why = isFull
       ? fault('storage_full', 'the simulated disk is full', { outcome: 'refused' })
       : fault('storage_failed', 'the simulated disk fails', { outcome: 'refused' })
     for (const entry of entries) {

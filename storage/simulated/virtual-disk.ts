@@ -34,7 +34,13 @@ export class VirtualDisk {
   readonly #summaries = new Map<number, Summary>()
   /** The sorted keys of visible partitions, until one is added or erased. */
   readonly #sorted = new WeakMap<ReadonlyMap<Key, Uint8Array>, readonly Key[]>()
-  /** Simulates a full disk: writes and erasures fail, reads work. */
+  /** Bytes of the visible keys and records. */
+  #dataBytes = 0
+  /** Size of the disk. It may be set below `dataBytes`, which loses nothing. */
+  bytes = Number.POSITIVE_INFINITY
+  /** Called after each write. */
+  onWritten: (() => void) | undefined
+  /** Simulates a full disk, whatever its size: writes and erasures fail, reads work. */
   full = false
   /** Simulates a failing disk: writes fail. */
   failing = false
@@ -51,6 +57,19 @@ export class VirtualDisk {
     this.#storedForm = storedForm
   }
 
+  get dataBytes(): number {
+    return this.#dataBytes
+  }
+
+  get freeBytes(): number {
+    return Math.max(0, this.bytes - this.#dataBytes)
+  }
+
+  /** As in a commit log, changes need room before they free any. So a disk without free bytes refuses erasures too. */
+  hasRoomFor(changes: readonly Change[]): boolean {
+    return !this.full && changes.reduce((sum, { key, record }) => sum + key.length + (record?.length ?? 0), 0) <= this.freeBytes
+  }
+
   write(changes: readonly Change[]): void {
     for (const given of changes) {
       const { partition, key, record } = given
@@ -59,9 +78,11 @@ export class VirtualDisk {
       this.#count(change)
       const pairs = this.pairs(partition)
       if (pairs !== undefined && (record === undefined || !pairs.has(key))) this.#sorted.delete(pairs)
+      this.#dataBytes += bytesOf(key, change.record) - bytesOf(key, pairs?.get(key))
       apply(this.#visible, change)
       this.#corrupt.get(change.partition)?.delete(change.key)
     }
+    this.onWritten?.()
   }
 
   /** Call before the change is applied. */
@@ -142,7 +163,7 @@ export class VirtualDisk {
       this.#count(undone)
       apply(this.#visible, undone)
     }
-    this.#visible = copyOf(this.#flushed)
+    this.#show(copyOf(this.#flushed))
     this.incarnation++
   }
 
@@ -154,7 +175,7 @@ export class VirtualDisk {
   /** Replaces the disk with an empty one. */
   wipe(): void {
     this.#flushed = new Map()
-    this.#visible = new Map()
+    this.#show(new Map())
     this.#cached = []
     this.#corrupt = new Map()
     this.#summaries.clear()
@@ -173,11 +194,17 @@ export class VirtualDisk {
   /** Reverts the disk to a snapshot. Stores that are open on it are cut off. Summaries are lost, as after an earlier release. */
   restore(snapshot: DiskSnapshot): void {
     this.#flushed = copyOf(snapshot.pairs)
-    this.#visible = copyOf(snapshot.pairs)
+    this.#show(copyOf(snapshot.pairs))
     this.#cached = []
     this.#corrupt = new Map()
     this.#summaries.clear()
     this.incarnation++
+  }
+
+  #show(pairs: Pairs): void {
+    this.#visible = pairs
+    this.#dataBytes = 0
+    for (const records of pairs.values()) for (const [key, record] of records) this.#dataBytes += bytesOf(key, record)
   }
 
   /** Corrupts one stored record until it is written again. */
@@ -190,6 +217,10 @@ export class VirtualDisk {
   isCorrupt(partition: number, key: Key): boolean {
     return this.#corrupt.size > 0 && this.#corrupt.get(partition)?.has(key) === true
   }
+}
+
+function bytesOf(key: Key, record: Uint8Array | undefined): number {
+  return record === undefined ? 0 : key.length + record.length
 }
 
 function apply(pairs: Pairs, change: Change): void {
