@@ -1,4 +1,7 @@
-import type { Placement } from './ring/teams.ts'
+import { isGone, type Member } from './membership/membership.ts'
+import { doubtfulZoneOf } from './membership/misplacement.ts'
+import { freeSeat } from './ring/seat.ts'
+import { defaultZone, type Placement } from './ring/teams.ts'
 
 /** The settings that decide where data lies. A restart moves no data, so the ring keeps its own values of them. */
 export interface KeptSettings {
@@ -34,4 +37,25 @@ export function overruledSettings(
       remedy: `set ${name} to ${kept[name]} for the next start, or ${ways[name](host, wanted)}`
     }
   })
+}
+
+/**
+ * The stored row of a host that restarts with this zone. The only host of a datacenter has every partition in any zone, so it takes
+ * the new one. It never takes the default, which a forgotten setting or an embedded store gives it.
+ */
+export function withZoneIfAlone(stored: Member, members: readonly Member[], zone: string): Member {
+  if (zone === stored.zone || zone === defaultZone || stored.standing !== 'up') return stored
+  const takesPart = ({ uid, dc, state, isWaiting }: Member): boolean =>
+    uid !== stored.uid && dc === stored.dc && !isGone(state) && isWaiting !== true
+  if (members.some(takesPart)) return stored
+  return { ...stored, zone, seat: stored.seat === undefined ? undefined : freeSeat([], stored) }
+}
+
+/**
+ * Whether a newcomer that waits because of its zone has restarted with another. It needs a new identity for that: the others may
+ * have put the old one on the ring meanwhile.
+ */
+export function correctsZone(stored: Member, members: readonly Member[], zone: string): boolean {
+  if (stored.isWaiting !== true || isGone(stored.state) || zone === stored.zone || zone === defaultZone) return false
+  return doubtfulZoneOf(stored, members) !== undefined
 }

@@ -1,4 +1,5 @@
 import { isDoubted, isGone, type Member, ringMembers, withState } from '../../model/membership/membership.ts'
+import { doubtfulZoneOf, misplacementText } from '../../model/membership/misplacement.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
 import { ticketOf } from '../../model/moves/ring-change.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
@@ -39,6 +40,7 @@ export function knockAtDoor(state: GossipState, context: GossipContext): void {
   }
   const isOverdue = context.now() - state.knockedMs > patiencePeriods * context.resources.gossip.periodMs
   if (isOverdue) letSelfIn(state, context)
+  if (state.isSettled) explainWaiting(state, context)
   if (state.cluster !== undefined && !state.isFounder && (state.isSettled || !isOverdue)) return
   context.signal(everybody, {
     kind: 'gossip-hello',
@@ -48,6 +50,21 @@ export function knockAtDoor(state: GossipState, context: GossipContext): void {
     run: claimOf(state, context),
     isKnock: true
   })
+}
+
+/** Logs why this host waits. It can tell that only once it knows the members. */
+function explainWaiting(state: GossipState, context: GossipContext): void {
+  const self = selfOf(state, context)
+  if (self.isWaiting !== true) return
+  const misplacement = doubtfulZoneOf(self, state.members.members)
+  if (!isFirst(state, `waiting ${misplacement?.kind}`)) return
+  if (misplacement === undefined)
+    return context.log.info(
+      { name: self.name },
+      'this host is waiting for permission to join: run carillon join NAME, then carillon commit'
+    )
+  const { detail, remedy } = misplacementText(misplacement)
+  context.log.warn({ name: self.name, zone: self.zone, zones: misplacement.expected }, `${detail}: ${remedy}`)
 }
 
 /**
@@ -120,7 +137,8 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
   const { table, cluster } = state
   // A host that lost its disk need not wait: its place is reserved, or it was let in before.
   const wasLetIn = holders.some(holder => holder.isWaiting !== true) || isBackAfterHealing(member, rest)
-  const waits = !wasLetIn && (member.asksFirst === true || others.some(each => each.asksFirst === true && !isGone(each.state)))
+  const asksFirst = member.asksFirst === true || others.some(each => each.asksFirst === true && !isGone(each.state))
+  const waits = !wasLetIn && (asksFirst || doubtfulZoneOf(member, others) !== undefined)
   context.signal(gossipAgentOf(member.name), {
     kind: 'gossip-welcome',
     cluster,
@@ -180,11 +198,6 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
   const { seat: _, ...rest } = withState(self, 'joining')
   const { ticket, weight = self.weight, place, waits } = message
   const came = { ...(place === undefined ? {} : { place }), ...(waits === true ? { isWaiting: true } : {}) }
-  if (waits === true)
-    context.log.info(
-      { name: self.name },
-      'this host is waiting for permission to join: run carillon join NAME, then carillon commit'
-    )
   const joining: Member = {
     ...rest,
     ...came,
@@ -246,12 +259,17 @@ export function settleNames(state: GossipState, context: GossipContext): void {
   publishSoon(state, context)
 }
 
-/** Whether this host has had time to learn what each owner knows. One that is cut off may miss that a spare has got a place. */
+/**
+ * Whether this host has had time to learn what most owners know, and the others are down. One that is cut off may miss that a spare
+ * has got a place. That takes the promise of each owner that is not declared dead, so a majority would know of it.
+ */
 function hearsOwners(state: GossipState, context: GossipContext): boolean {
   const sinceMs = context.now() - learningPeriods * context.resources.gossip.periodMs
-  return ringMembers(ringRowsOf(state)).every(
-    owner => !isDoubted(owner.state) && (state.heard.get(owner.uid)?.reachedSinceMs ?? Number.POSITIVE_INFINITY) <= sinceMs
+  const owners = ringMembers(ringRowsOf(state))
+  const unheard = owners.filter(
+    owner => isDoubted(owner.state) || (state.heard.get(owner.uid)?.reachedSinceMs ?? Number.POSITIVE_INFINITY) > sinceMs
   )
+  return unheard.length === 0 || (unheard.every(owner => owner.state === 'down') && 2 * unheard.length < owners.length)
 }
 
 /** A host cannot probe its former identities, and trusts the others. If none of them runs, it considers them down by itself. */

@@ -1,5 +1,6 @@
 import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import type { DegradedMark } from '../../model/membership/disk-health.ts'
+import type { Misplacement } from '../../model/membership/misplacement.ts'
 import { wireOfDegradedHosts, wireRangeOf } from '../../model/wire-version.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
@@ -19,6 +20,10 @@ export type RingKeeperMessage =
   | { readonly kind: 'mark-over'; readonly thread: ThreadAddress }
   /** Timer: that host no longer counts as back from a full memory. */
   | { readonly kind: 'return-over'; readonly uid: number }
+  /** From the gossip agent, each time that it refuses a host for its datacenter. */
+  | { readonly kind: 'turned-away'; readonly misplacement: Misplacement }
+  /** Timer: that host has stopped asking to be let in. */
+  | { readonly kind: 'knock-over'; readonly host: string }
   /** From the gossip agent, whenever its view has changed. */
   | {
       readonly kind: 'members'

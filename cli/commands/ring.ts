@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { percentOf } from '../../api/wording.ts'
 import { matesOf } from '../../model/ring/mates.ts'
 import type { RingShown } from '../../ops/cluster/cluster.ts'
-import { matesShown, matesText } from '../../ops/cluster/mates-text.ts'
+import { matesShown, matesText, placementText } from '../../ops/cluster/mates-text.ts'
 import { describeRing } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
@@ -21,8 +21,8 @@ export function define(command: Command, terminal: Terminal): void {
       if (flags.json === true) {
         await terminal.output.write(jsonLine(cluster, { ...ring, mates: Object.fromEntries(matesOf(ring.owners)) }))
       } else {
-        const { epoch, partitions, replicas, placement = 'spread' } = ring
-        const head = `epoch ${epoch}, ${partitions} partitions, ${replicas} replicas each, placement ${placement}\n\n`
+        const { epoch, partitions, replicas } = ring
+        const head = `epoch ${epoch}, ${partitions} partitions, ${replicas} replicas each, placement ${placementText(ring)}\n\n`
         await terminal.output.write(
           head + (await (flags.all === true ? preferenceTable(terminal, ring) : shareTable(terminal, ring)))
         )

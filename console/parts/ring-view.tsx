@@ -1,6 +1,7 @@
 import { useContext, useEffect, useRef, useState } from 'preact/hooks'
 import { bytesText } from '../../api/wording.ts'
 import type { ClusterShown, PlaceShown, RingShown } from '../../ops/cluster/cluster.ts'
+import { placementText } from '../../ops/cluster/mates-text.ts'
 import type { MovesShown } from '../../ops/plans/moves.ts'
 import { encodedKey } from '../model/key-name.ts'
 import { firstPlace, mayUse } from '../model/rights.ts'
@@ -91,6 +92,7 @@ export function RingView({ cluster }: { readonly cluster: ClusterShown }) {
             </ul>
             <MoveProgress {...moving} />
             <Legend hosts={drawn} reachable={reachable} chosen={chosen} choose={choose} />
+            <p>Placement: {placementText(ring.value ?? {})}.</p>
             <MatesView owners={owners} chosen={highlighted} />
             <small>
               Each slice is a partition and each band one of its owners, the first outermost.

@@ -1,4 +1,5 @@
 import { type Member, ringMembers } from '../membership/membership.ts'
+import { misplacedMembersOf } from '../membership/misplacement.ts'
 import type { RingOptions } from '../ring/ring.ts'
 import { inOrder } from './host-order.ts'
 import type { KnownLayouts } from './layout.ts'
@@ -188,8 +189,10 @@ function pendingChoice(settings: AutoscaleSettings, before: AutoscaleMemory, see
   // The pause starts when the change ends.
   if (unsettled !== undefined) return { why: unsettled, memory: { ...reset, restUntilMs } }
   if (wanted === undefined || count === wanted.hosts) return undefined
-  if (count < wanted.hosts && waiting.length > 0 && atMs >= vetoed.joinUntilMs) {
-    const started = waiting.slice(0, wanted.hosts - count)
+  // Only an operator can say that such a zone is meant.
+  const misplaced = misplacedMembersOf(seen.ring?.members ?? [])
+  const started = waiting.filter(name => !misplaced.some(({ host }) => host === name)).slice(0, Math.max(0, wanted.hosts - count))
+  if (started.length > 0 && atMs >= vetoed.joinUntilMs) {
     const why = `${wanted.hosts} hosts are wanted, and ${started.join(', ')} ${started.length === 1 ? 'has' : 'have'} started`
     const { joinAtMs = atMs + gatherMs } = wanted
     if (count + started.length < wanted.hosts && atMs < joinAtMs)

@@ -14,6 +14,11 @@ export type Placement = (typeof placements)[number]
 /** The zone of a host that was given none. */
 export const defaultZone = 'zone1'
 
+/** Whether the default zone would stand out among these. Beside `zone2` and `zone3`, it is a name like any other. */
+export function isUnnamedAmong(zones: readonly string[]): boolean {
+  return zones.some(zone => !/^zone[0-9]+$/.test(zone))
+}
+
 /** What the seat of a newcomer depends on, besides the members. */
 export interface SeatingRules {
   /** N: distinct hosts for each partition. */
@@ -30,6 +35,13 @@ export function markIn(hosts: readonly Seated[], zone: string): SeatMark {
   return hosts.some(host => host.zone === zone && markOfSeat(host.seat) === 'within') ? 'within' : 'none'
 }
 
+/** Whether the owners of one datacenter form teams now, which the setting alone does not say. */
+export function formTeams(owners: readonly Seated[], { placement, replicas }: SeatingRules): boolean {
+  const marks = [...new Set(owners.map(({ zone }) => zone))].map(zone => markIn(owners, zone))
+  if (placement !== 'teams' || marks.includes('spread')) return false
+  return owners.length <= replicas || marks.length === replicas || (marks.length === 1 && marks[0] === 'within')
+}
+
 /** The rows that a seat stands for. Hosts that were seated before their zone got the mark `within` are its first team. */
 export function rowsUnder(mark: SeatMark, seat: number): SeatRows {
   const rows = rowsOfSeat(seat)
@@ -44,27 +56,42 @@ export function seated<M extends Member>(members: readonly Member[], newcomers: 
   const hasTeams = rules.placement === 'teams'
   const owners = ringMembers(members.filter(({ dc }) => dc === newcomers[0]?.dc))
   const earlier = [...(hasTeams ? owners : members)]
+  const staying = [...stayingOf(owners, newcomers), ...newcomers]
   return newcomers.map(newcomer => {
-    const mark = hasTeams ? markFor(newcomer.zone, owners, newcomers, rules.replicas) : 'none'
+    const mark = hasTeams ? markFor(newcomer.zone, { owners, newcomers, staying }, rules.replicas) : 'none'
     const row = { ...newcomer, seat: seatWith(mark, earlier, newcomer, rules.replicas) }
     earlier.push(row)
     return row
   })
 }
 
+/** The owners that are not leaving, neither now nor later in a plan that is committed or brings these newcomers in. */
+function stayingOf(owners: readonly Member[], newcomers: readonly Member[]): readonly Member[] {
+  const isNew = ({ uid }: { readonly uid: number }): boolean => newcomers.some(newcomer => newcomer.uid === uid)
+  const changes = owners.flatMap(({ plan }) =>
+    plan !== undefined && (plan.isCommitted || plan.changes.some(isNew)) ? plan.changes : []
+  )
+  const isToLeave = ({ uid }: Member): boolean => changes.some(change => change.kind === 'leave' && change.uid === uid)
+  return owners.filter(owner => owner.standing !== 'leaving' && !isToLeave(owner))
+}
+
+/** The hosts of a ring that grows. `staying` has the newcomers, and the owners that will remain. */
+type Growth = Readonly<Record<'owners' | 'newcomers' | 'staying', readonly Member[]>>
+
 /**
  * A ring chooses its mark when it outgrows N hosts. Until then each host has every partition, so the choice moves none. All later
- * hosts inherit the mark. So at most N hosts lack it, and no leave takes it from a larger ring.
+ * hosts inherit the mark. So at most N hosts lack it, and no leave takes it from a larger ring. Since the choice is for good, it
+ * ignores what will pass: hosts that leave, and the default zone beside N named ones.
  */
-function markFor(zone: string, owners: readonly Member[], newcomers: readonly Member[], replicas: number): SeatMark {
+function markFor(zone: string, { owners, newcomers, staying }: Growth, replicas: number): SeatMark {
   if (owners.length > replicas || owners.some(({ seat }) => markOfSeat(seat) !== 'none')) return markIn(owners, zone)
-  const hosts = [...owners, ...newcomers]
-  const zones = new Set(hosts.map(host => host.zone)).size
-  if (hosts.length <= replicas || zones === replicas) return 'none'
+  const zones = [...new Set(staying.map(host => host.zone))]
+  if (owners.length + newcomers.length <= replicas || zones.length === replicas) return 'none'
+  if (zones.length === replicas + 1 && zones.includes(defaultZone) && isUnnamedAmong(zones)) return 'none'
   // Here, teams would move up to twice the necessary partitions at each change.
-  if (zones > replicas || hosts.some(({ weight }) => weight !== hosts[0]!.weight)) return 'spread'
+  if (zones.length > replicas || staying.some(({ weight }) => weight !== staying[0]!.weight)) return 'spread'
   // If the zones have names, the hosts of further zones may follow.
-  return zones === 1 && zone === defaultZone ? 'within' : 'none'
+  return zones.length === 1 && zone === defaultZone ? 'within' : 'none'
 }
 
 function seatWith(mark: SeatMark, earlier: readonly Member[], host: Member, replicas: number): number | undefined {

@@ -16,3 +16,16 @@ export function matesText({ count, names }: MatesShown): string {
   if (count === 0) return 'no host'
   return `${names.join(', ')}${count > names.length ? ` and ${count - names.length} more` : ''}`
 }
+
+/** The placement that applies to a ring, and the setting if that differs. Earlier releases tell only the setting. */
+export function placementText({
+  placement = 'spread',
+  placement_in_effect: inEffect = placement
+}: {
+  readonly placement?: string
+  readonly placement_in_effect?: string
+}): string {
+  return inEffect === placement
+    ? placement
+    : `${inEffect} (set to ${placement}, but these hosts form none: see docs/zones.md#teams)`
+}
