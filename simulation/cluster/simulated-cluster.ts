@@ -27,13 +27,14 @@ import { HostIdentity, type IdentityFile } from '../../storage/directory/host-id
 import { MemoryStore } from '../../storage/simulated/memory-store.ts'
 import { type DiskSnapshot, VirtualDisk } from '../../storage/simulated/virtual-disk.ts'
 import { memoryMembership, memorySettings } from './memory-host.ts'
+import { type SaveOptions, simulatedClusterFile } from './simulated-cluster-file.ts'
 import type { SimulatedHost } from './simulated-host.ts'
 import { inspectorTree, SizedDisk } from './sized-disk.ts'
 import { Simulation } from '../simulation.ts'
 import { storedForm } from '../clients/stored-forms.ts'
 import type { Placement } from '../../model/ring/teams.ts'
 
-export interface SimulationOptions {
+export interface SimulationOptions extends SaveOptions<Machine> {
   readonly seed: number
   /** Number of hosts in each datacenter. */
   readonly hosts: number
@@ -84,10 +85,6 @@ export interface SimulationOptions {
   readonly diskHighWater?: number
   /** The actors of each system thread; default: the product's own. */
   readonly systemTree?: SupervisorSpec
-  /** Whether a system thread stands still while a slow disk saves its members, as a real one does; default false. */
-  readonly blocksOnSave?: boolean
-  /** Called whenever a host has saved its members. */
-  readonly onSave?: (machine: Machine) => void
 }
 
 export interface StoreWrite {
@@ -452,7 +449,7 @@ export class SimulatedCluster {
   #startSystem(machine: Machine): void {
     const { name, dc } = machine
     const { partitions = this.#options.partitions ?? 16, defaults, ...own } = machine.settings ?? {}
-    const resources = (): SystemResources => ({
+    const resources = (clock: HostClock): SystemResources => ({
       clusterName: 'simulated',
       ...memoryMembership(
         { name, uid: machine.uid, dc, threads: this.threads, version: machine.version ?? versionWithRange('0'), ...own },
@@ -465,15 +462,7 @@ export class SimulatedCluster {
       ...(machine.asksFirst && machine.saved === undefined && machine.uid < uidAfterWipe ? { asksFirst: true } : {}),
       foundsDatacenter: machine.founds,
       defaults: this.#defaults(machine),
-      clusterFile: {
-        load: () => machine.saved,
-        save: state => {
-          machine.saved = state
-          this.#options.onSave?.(machine)
-          if (this.#options.blocksOnSave === true && machine.disk.slowMs > 0)
-            this.host(name).block('system', done => machine.disk.afterDelay((ms, work) => this.clock.after(ms, work), done))
-        }
-      },
+      clusterFile: simulatedClusterFile(machine, clock, this.#options),
       run: this.#runPortOf(machine),
       epochs: this.#processes.get(machine)!.identity,
       healAfterMs: machine.healAfterMs ?? this.#options.healAfterMs ?? 0,

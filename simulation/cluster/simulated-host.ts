@@ -125,20 +125,6 @@ export class SimulatedHost {
     this.#world.network.resume(this.name)
   }
 
-  /** Stops one thread, as a synchronous call does. @param wait calls back when the call returns */
-  block(name: string, wait: (done: () => void) => void): void {
-    const running = this.threads.get(name)
-    if (running === undefined || running.clock.paused) return
-    const { network } = this.#world
-    running.clock.pause()
-    network.block(running.system.thread)
-    wait(() => {
-      if (this.threads.get(name) !== running) return
-      if (!this.#isPaused) running.clock.resume()
-      network.unblock(running.system.thread)
-    })
-  }
-
   /** Sets the wall clock ahead of the others by this much, or behind if negative. The monotonic clock is not affected. */
   skew(offsetMs: number): void {
     this.#wallOffsetMs = offsetMs
