@@ -9,13 +9,14 @@ import { interruptible } from './interruption.ts'
 import { repairAfterLoss } from './job-repairs.ts'
 import { refuseUnused, withCluster, type AdminFlags, type WaitFlags, addAdminOptions, addWaitOptions } from './options.ts'
 import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
-import { stageChange } from './text/plan-text.ts'
+import { ignoreRoomHelp, stageChange } from './text/plan-text.ts'
 import { jsonLine } from './text/silent-host.ts'
 
 interface Flags extends AdminFlags, WaitFlags {
   readonly abort?: boolean
   readonly now?: boolean
   readonly acceptLoss?: boolean
+  readonly ignoreRoom?: boolean
   readonly datacenter?: string
 }
 
@@ -46,6 +47,7 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
   command.option('--abort', change.abort)
   if (change.now !== undefined) command.option('--now', change.now)
   if (change.acceptLoss !== undefined) command.option('--accept-loss', change.acceptLoss)
+  command.option('--ignore-room', ignoreRoomHelp)
   addWaitOptions(command, 'wait until the change is complete, and report what it waits for', withinSecondsDefault)
   addAdminOptions(command).action((named: string | undefined, flags: Flags) => {
     const { datacenter } = flags
@@ -56,12 +58,15 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
     if (flags.wait !== true && datacenter === undefined) refuseUnused(command, ['--within'], 'without --wait')
     if (flags.abort === true) refuseUnused(command, ['--wait'], 'with --abort')
     if (flags.acceptLoss === true) refuseUnused(command, ['--abort'], 'with --accept-loss')
+    if (flags.abort === true) refuseUnused(command, ['--ignore-room'], 'with --abort')
+    if (datacenter !== undefined) refuseUnused(command, ['--ignore-room'], 'with --datacenter')
     const host = named ?? ''
     return withCluster(terminal, flags, async cluster => {
       if (datacenter !== undefined) return removeDatacenter(terminal, flags, cluster, datacenter)
       if (change.now !== undefined && flags.now !== true) {
         if (flags.wait === true || flags.abort === true)
           throw new UsageError('--wait and --abort need --now: for a staged change use carillon commit --wait or carillon abort')
+        refuseUnused(command, ['--ignore-room'], 'without --now: give it to carillon commit')
         return stageChange(terminal, flags, cluster, { change: 'leave', host })
       }
       const ask = (order: ChangeOrder) => requestChange(cluster, change, host, order, flags)
@@ -98,13 +103,13 @@ async function requestChange(
   { request, done }: HostChange,
   host: string,
   order: ChangeOrder,
-  { timeout: timeoutMs, acceptLoss }: Flags
+  { timeout: timeoutMs, acceptLoss, ignoreRoom }: Flags
 ): Promise<ChangeShown> {
   try {
     return await askAdmin(
       cluster,
       request,
-      { host, order, ...(acceptLoss === true && { accept_loss: true }) },
+      { host, order, ...(acceptLoss === true && { accept_loss: true }), ...(ignoreRoom === true && { ignore_room: true }) },
       timeoutMs,
       'stands'
     )

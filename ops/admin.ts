@@ -302,11 +302,11 @@ export class Admin {
    * Makes a host leave. It gives up its place on the ring once others have its data, hands over its hints, and exits.
    * `give-up` cancels this until the host has given up its place.
    */
-  async leave(host: string, order: ChangeOrder): Promise<ChangeShown> {
+  async leave(host: string, order: ChangeOrder, ignoresRoom = false): Promise<ChangeShown> {
     const name = this.hostNamed(host)
     if (hostsOfAll(this.#view()).some(one => one.name === name && one.state === 'down'))
       throw badRequest(`${name} is down: start it so that it can leave, or remove it (carillon remove ${name})`)
-    return this.#change(name, { kind: 'leave', order })
+    return this.#change(name, { kind: 'leave', order, ignoresRoom })
   }
 
   /**
@@ -314,8 +314,8 @@ export class Admin {
    * not come back.
    * @param acceptsLoss removes it even if writes may be lost, or fewer hosts remain than a bucket has replicas
    */
-  remove(host: string, order: ChangeOrder, acceptsLoss = false): Promise<ChangeShown> {
-    return this.#change(this.#host, { kind: 'remove', name: host, order, acceptsLoss })
+  remove(host: string, order: ChangeOrder, acceptsLoss = false, ignoresRoom = false): Promise<ChangeShown> {
+    return this.#change(this.#host, { kind: 'remove', name: host, order, acceptsLoss, ignoresRoom })
   }
 
   async #change(host: string, message: WithoutReply<GossipMessage>): Promise<ChangeShown> {

@@ -124,3 +124,6 @@ export function takingNumbers<P extends Parameters>(parameters: P): P {
   })
   return Object.fromEntries(Object.entries(parameters).map(([name, each]) => [name, lenient(each)])) as P
 }
+
+/** The override of every change that moves data. */
+export const ignoreRoom = parameter.flag('Begin even if the disks are expected to lack room for the change')

@@ -17,7 +17,8 @@ import { announceMark } from './ring-keeper-protocol.ts'
 import { clocksOf, observeClock } from './gossip-clocks.ts'
 import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
-import { healingRound, observeHealing, takeDisk } from './gossip-healing.ts'
+import { healingRound, observeHealing } from './gossip-healing.ts'
+import { measureDisk, takeDisk } from './gossip-room.ts'
 import { refusesAsGone, takeLeave, takeRemove, takeRemoveDatacenter } from './gossip-orders.ts'
 import { takePlanOrder } from './gossip-plan-orders.ts'
 import {
@@ -170,7 +171,8 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     logged: new Set(),
     absences: new Map(),
     isClockApart: false,
-    healing: { countedMs: context.now(), downMs: new Map(), postponement: { id: 0, passedMs: 0 }, nextDiskMs: 0 },
+    healing: { countedMs: context.now(), downMs: new Map(), postponement: { id: 0, passedMs: 0 } },
+    room: { nextMs: 0 },
     figures: figuresOf(context)
   }
 }
@@ -384,6 +386,7 @@ function round(state: GossipState, context: GossipContext): void {
     if (context.now() > state.startedMs) probeRound(state, state.heartbeat, context)
     settleNames(state, context)
     reportSlowNetwork(state, context)
+    measureDisk(state, context)
     healingRound(state, context)
     drain(state, context)
     sayFarewell(state, context)

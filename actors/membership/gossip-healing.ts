@@ -1,9 +1,6 @@
-import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { countedIn, healAfterMsOf, type HealingVerdict, judgeHealing, postponementIn } from '../../model/moves/healing.ts'
-import { keptFreeBytes } from '../../model/load/high-water.ts'
 import { removalCommandOf } from '../../model/moves/lost-hosts.ts'
-import type { DiskFacts } from '../../model/machine-facts.ts'
 import { type HealingTerms, isGone } from '../../model/membership/membership.ts'
 import { planIn } from '../../model/moves/plan.ts'
 import { wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
@@ -12,16 +9,11 @@ import { hostsNeeded, postponedMsOf, takeRingEvent } from './gossip-changes.ts'
 import type { HealingStatus } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, ringRowsOf, selfOf, speaks } from './gossip-state.ts'
-import type { HostMessage, HostReply } from './host-protocol.ts'
 
 /* Counts for how long members are down, and carries out what `judgeHealing` decides. See docs/decisions/0055-healing.md. */
 
 /** A round counts for at most this many periods. If it took longer, this host was paused, and has observed nothing. */
 const roundPeriodsMax = 10
-/** Time between two measurements of the disk, while a member is down. */
-const diskPeriodMs = 60_000
-/** A measurement without a reply is repeated after this time. */
-const diskRetryMs = 2_000
 /** An abort postpones healing for this long, or for `healAfterMs` if that is longer. */
 const abortedMsMin = 3_600_000
 
@@ -45,8 +37,6 @@ export function healingRound(state: GossipState, context: GossipContext): void {
   const counted = state.down.size === 0 || !isOnAnywhere(state) ? [] : countedIn(ringRowsOf(state))
   healing.downMs = new Map(counted.map(({ uid }) => [uid, (healing.downMs.get(uid) ?? -passedMs) + passedMs]))
   countPostponement(state, passedMs, context)
-  if (counted.length > 0) measureDisk(state, context)
-  else healing.nextDiskMs = 0
   const verdict = verdictOf(state, context)
   const status = healingStatusOf(state, context, verdict)
   if (status?.host !== undefined && status.text !== healing.status?.text)
@@ -58,7 +48,7 @@ export function healingRound(state: GossipState, context: GossipContext): void {
 }
 
 function isOnAnywhere({ members }: GossipState): boolean {
-  return members.members.some(({ healing }) => healing !== undefined)
+  return members.members.some(({ healing }) => (healing?.afterMs ?? 0) > 0 || healing?.postponement !== undefined)
 }
 
 function announceSetting(state: GossipState, context: GossipContext): void {
@@ -70,7 +60,7 @@ function announceSetting(state: GossipState, context: GossipContext): void {
 }
 
 /** Earlier releases would drop the terms from the row, and so never agree on its digest. */
-function announce(state: GossipState, terms: Partial<HealingTerms>, context: GossipContext): void {
+export function announce(state: GossipState, terms: Partial<HealingTerms>, context: GossipContext): void {
   if (!speaks(state, wireOfJointJoinsAndHealing)) return
   const self = selfOf(state, context)
   setSelf(state, { ...self, healing: { afterMs: 0, ...self.healing, ...terms } }, context)
@@ -99,21 +89,6 @@ export function postponeHealing(state: GossipState, ms: number, context: GossipC
 /** Keeps an aborted plan from coming straight back. */
 export function postponeAfterAbort(state: GossipState, context: GossipContext): void {
   postponeHealing(state, Math.max(abortedMsMin, healAfterMsOf(ringRowsOf(state))), context)
-}
-
-function measureDisk(state: GossipState, context: GossipContext): void {
-  if (context.resources.diskHighWater === undefined || context.now() < state.healing.nextDiskMs) return
-  state.healing.nextDiskMs = context.now() + diskRetryMs
-  const inspector = refTo<HostMessage>(addressOf(threadAddressOf(context.host, 'main'), 'host'))
-  context.send(inspector, { kind: 'describe-machine', replyTo: context.replyRef<HostReply>(state.nextSequence++) }, diskRetryMs)
-}
-
-export function takeDisk(state: GossipState, disk: DiskFacts, context: GossipContext): void {
-  const { bytes, used_bytes: used, data_bytes: files = 0, data_free_bytes: reusable = 0 } = disk
-  if (bytes === 0 || isGone(selfOf(state, context).state)) return
-  state.healing.nextDiskMs = context.now() + diskPeriodMs
-  const room = bytes - used + reusable - keptFreeBytes(context.resources.diskHighWater ?? 0, bytes)
-  announce(state, { disk: { dataBytes: Math.max(0, files - reusable), roomBytes: Math.max(0, Math.floor(room)) } }, context)
 }
 
 function verdictOf(state: GossipState, { resources }: GossipContext): HealingVerdict | undefined {

@@ -6,6 +6,8 @@ import { isDoubted, isGone, type Member, successorOf, ringMembers } from '../../
 import { planIn } from '../../model/moves/plan.ts'
 import { beingRemoved, type Change, changesOf, possibleWitnessesOf, promisedChanges } from '../../model/moves/ring-change.ts'
 import { copying, tooFew, unready, unseen, whyNotLeave } from '../../model/moves/readiness.ts'
+import { diskOf, outlookOf, whyNoRoom } from '../../model/moves/room.ts'
+import { levelOf } from '../../model/load/high-water.ts'
 import { supportOf } from '../../model/moves/step/draft.ts'
 import { expelledRow } from '../../model/moves/step/transitions.ts'
 import { hasVotes } from '../ring/bucket-table.ts'
@@ -32,23 +34,43 @@ export function refusesAsGone(
 }
 
 /** Starts or cancels the departure of this host. */
-export function takeLeave(state: GossipState, { order, replyTo }: Gossip<'leave'>, context: GossipContext): void {
+export function takeLeave(state: GossipState, message: Gossip<'leave'>, context: GossipContext): void {
+  const { order, ignoresRoom = false, replyTo } = message
   const self = selfOf(state, context)
-  const why = order === 'begin' ? beginLeave(state, self, context) : order === 'give-up' ? stay(state, self, context) : undefined
+  const why =
+    order === 'begin' ? beginLeave(state, ignoresRoom, context) : order === 'give-up' ? stay(state, self, context) : undefined
   if (why === undefined) replyWithStatus(state, self.uid, replyTo, context)
   else refuse(replyTo, why, context)
 }
 
-function beginLeave(state: GossipState, self: Member, context: GossipContext): Fault | undefined {
+function beginLeave(state: GossipState, ignoresRoom: boolean, context: GossipContext): Fault | undefined {
+  const self = selfOf(state, context)
   if (self.standing === 'joining') return fault('bad_request', `${self.name} is still joining: wait until it is up`)
   if (self.standing !== 'up') return undefined
   if (state.cluster === undefined || !state.isSettled)
     return fault('unavailable', `${self.name} does not know the other hosts yet: try again`)
-  const why = whyNotLeave(self, ringRowsOf(state), hostsNeeded(state))
+  const why =
+    whyNotLeave(self, ringRowsOf(state), hostsNeeded(state)) ?? (ignoresRoom ? undefined : whyNoRoomWithout(state, self))
   if (why !== undefined) return why
   takeRingEvent(state, { kind: 'leave' }, context)
   publish(state, context)
   return undefined
+}
+
+/** The hosts that are on their way out already count as gone too. */
+function whyNoRoomWithout(state: GossipState, subject: Member): Fault | undefined {
+  const members = ringRowsOf(state)
+  const removed = beingRemoved(members)
+  const going = members.filter(each => each !== subject && (each.standing === 'leaving' || removed.has(each.uid)))
+  if (state.cluster === undefined || !isOwner(subject, members)) return undefined
+  const turn = [...going, subject].map(({ uid }) => ({ kind: 'remove', uid }) as const)
+  const { name } = subject
+  const [change, remedy] =
+    subject.state === 'down'
+      ? ['removal', `Start a host with --newcomers wait, and run carillon replace ${name} NEW and carillon commit`]
+      : ['leave', 'Add a host first']
+  const override = 'or enlarge the disks, or delete keys. To begin all the same, add --ignore-room'
+  return whyNoRoom(outlookOf([turn], members, state.cluster), `the ${change} of ${name}`, `${remedy}; ${override}`)
 }
 
 function stay(state: GossipState, self: Member, context: GossipContext): Fault | undefined {
@@ -69,7 +91,7 @@ function isStartedByPlan(state: GossipState, { planned }: Member): boolean {
 
 /** Starts or cancels the removal of a host that is down for good. */
 export function takeRemove(state: GossipState, message: Gossip<'remove'>, context: GossipContext): void {
-  const { name, order, acceptsLoss = false, replyTo } = message
+  const { name, order, acceptsLoss = false, ignoresRoom = false, replyTo } = message
   const { members } = state.members
   const self = selfOf(state, context)
   const subject = subjectNamed(name, members)
@@ -98,7 +120,9 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
     takeRingEvent(state, { kind: 'revoke-death', subject }, context)
   } else if (order === 'begin') {
     const why =
-      whyNotDead(subject, members) ?? (responsible === self ? undefined : whyNotRemove(state, self, subject, acceptsLoss))
+      whyNotDead(subject, members) ??
+      (responsible === self ? undefined : whyNotRemove(state, self, subject, acceptsLoss)) ??
+      (ignoresRoom || responsible === self ? undefined : whyNoRoomWithout(state, subject))
     if (why !== undefined) return refuse(replyTo, why, context)
     const remover = responsible ?? removerOf(ringRowsOf(state), self, subject)
     if (remover === undefined) return refuse(replyTo, noOwnerRuns, context)
@@ -251,13 +275,19 @@ export function waitsOfChange(state: GossipState, member: Member, own: Change | 
     // Once all have their data, only their promises are missing.
     const late = copying(own, members).length > 0 ? copying(own, members) : unready(own, members)
     const awaited = new Set([...late, ...missedIn(members).filter(member => member === own.by)])
-    return [...awaited].map(each => waitFor(state, each, 'does not have its new data yet'))
+    return [...awaited].map(each => waitFor(state, each, lackOfData(each)))
   }
   if (member.standing !== 'drained' || isGone(member.state)) return []
   const late = unseen(members).map(each => waitFor(state, each, 'does not use the new ring yet'))
   return late.length > 0 || state.drain.hints === 0
     ? late
     : [`${state.drain.hints} hints on ${member.name} are not delivered yet`]
+}
+
+function lackOfData(member: Member): string {
+  const disk = diskOf(member)
+  if (disk === undefined || levelOf(disk) !== 'exhausted') return 'does not have its new data yet'
+  return 'has no room for its new data (enlarge its disk, delete keys, or abort the change)'
 }
 
 /** What a change waits for before its turn: the change ahead of it, and the hosts that hold that one up. */

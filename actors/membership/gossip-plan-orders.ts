@@ -3,11 +3,12 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { removalCommandOf } from '../../model/moves/lost-hosts.ts'
 import { isDoubted, isGone, type Member } from '../../model/membership/membership.ts'
-import { planIn, progressOf, turnsIn } from '../../model/moves/plan.ts'
+import { planIn, progressOf, turnsIn, turnsLeft } from '../../model/moves/plan.ts'
 import { type PlanSetting, whyNotPlanned } from '../../model/moves/plan-rules.ts'
 import { beingRemoved, changesOf, ticketOf } from '../../model/moves/ring-change.ts'
 import type { Plan, StagedChange } from '../../model/moves/staged-plan.ts'
 import { whyNotLeave } from '../../model/moves/readiness.ts'
+import { outlookOf, whyNoRoom } from '../../model/moves/room.ts'
 import { without } from '../../model/moves/step/transitions.ts'
 import { hostsNeeded, takeRingEvent } from './gossip-changes.ts'
 import { healingStatusOf, postponeAfterAbort, postponeHealing } from './gossip-healing.ts'
@@ -102,12 +103,12 @@ function carryOut(
       const changes = plan.changes.filter(change => !isDone(state, change))
       const why = whyNotPlanned(changes, settingOf(state))
       if (why !== undefined) return why
-      context.log.info({ plan: plan.id, changes: changes.length }, 'committed a plan')
       const isUrgent = (change: StagedChange): number => deadIn(state, change).length
-      keep({
-        isCommitted: true,
-        changes: changes.length === 0 ? plan.changes : changes.sort((a, b) => isUrgent(b) - isUrgent(a))
-      })
+      changes.sort((a, b) => isUrgent(b) - isUrgent(a))
+      const full = order.ignoresRoom === true ? undefined : whyNoRoomFor(state, self, { ...plan, changes })
+      if (full !== undefined) return full
+      context.log.info({ plan: plan.id, changes: changes.length }, 'committed a plan')
+      keep({ isCommitted: true, changes: changes.length === 0 ? plan.changes : changes })
       for (const subject of changes.flatMap(change => deadIn(state, change)))
         takeRingEvent(state, { kind: 'declare-dead', subject, order: 'replace' }, context)
       return undefined
@@ -135,6 +136,16 @@ function carryOut(
       if (plan.by === 'healing') postponeAfterAbort(state, context)
       return undefined
   }
+}
+
+/** Checked at the commit, not for each staged change: three newcomers may fit where one does not. */
+function whyNoRoomFor(state: GossipState, keeper: Member, plan: Plan): Fault | undefined {
+  const members = ringRowsOf(state)
+  const remedy =
+    plan.by === undefined
+      ? 'Enlarge the disks, delete keys, or run carillon abort and add hosts first. To begin all the same, run carillon commit --ignore-room'
+      : 'Enlarge the disks, or delete keys'
+  return state.cluster && whyNoRoom(outlookOf(turnsLeft({ keeper, plan }, members), members, state.cluster), 'the plan', remedy)
 }
 
 /** The dead host that a change replaces, if any. Such changes go first, since a dead host cannot take data over. */
@@ -216,6 +227,8 @@ function submit(
   if (why !== undefined) return why
   const id = ticketOf(ringRowsOf(state))
   const submitted: Plan = { id, isCommitted: true, isPaused: false, bytesPerSecond: 0, changes, by: 'autoscaler' }
+  const full = whyNoRoomFor(state, self, submitted)
+  if (full !== undefined) return full
   setSelf(state, { ...self, plan: submitted }, context)
   context.log.info({ plan: id, changes: wanted }, 'committed a plan by the autoscaler')
   return undefined
@@ -292,6 +305,8 @@ function waitsOfStaged(state: GossipState, turn: StagedChange): readonly string[
   if (member === undefined) return []
   if (progressOf(turn, members) === 'waiting') {
     if (isDoubted(member.state)) return [waitFor(state, member, '')]
+    if (member.healing?.disk?.hold !== undefined)
+      return [`${member.name} has run out of room (enlarge its disk, or run carillon abort)`]
     const why = turn.kind === 'leave' ? whyNotLeave(member, members, hostsNeeded(state))?.detail : undefined
     return [why ?? `${member.name} is about to start`]
   }

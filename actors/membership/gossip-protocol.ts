@@ -198,7 +198,7 @@ export type GossipMessage =
   /** From a coordinator of this host: saves the datacenter that decides locks. There is no reply. */
   | { readonly kind: 'save-lock-home'; readonly home: string }
   /** Makes this host give up its place on the ring, hand over its data, and stop. The reply is `change-told` or `refused`. */
-  | { readonly kind: 'leave'; readonly order: ChangeOrder; readonly replyTo: Ref<ChangeReply> }
+  | { readonly kind: 'leave'; readonly order: ChangeOrder; readonly ignoresRoom?: boolean; readonly replyTo: Ref<ChangeReply> }
   /** Removes a dead host; forwarded to the host that is already responsible for it. The reply is the same as for `leave`. */
   | {
       readonly kind: 'remove'
@@ -206,6 +206,7 @@ export type GossipMessage =
       readonly order: ChangeOrder
       /** The operator accepts that writes may be lost, and that fewer hosts may remain than a bucket has replicas. */
       readonly acceptsLoss?: boolean
+      readonly ignoresRoom?: boolean
       readonly isPassedOn?: true
       readonly replyTo: Ref<ChangeReply>
     }
@@ -216,7 +217,7 @@ export type GossipMessage =
   /** Asks how far the hosts' wall clocks are apart. The reply is `clocks`. */
   | { readonly kind: 'describe-clocks'; readonly replyTo: Ref<ClocksReply> }
   | DescribeReach
-  /** From the inspector of this host, while a member is down. */
+  /** From the inspector of this host, which this agent asks for its disk. */
   | { readonly kind: 'host-machine'; readonly machine: MachineFacts }
   /** From the data threads of this host while it is drained: the hints that they still have. */
   | HintsListed
@@ -286,7 +287,9 @@ export type WantedChange =
 
 /** What an operator, or the autoscaler, wants of the plan. */
 export type PlanOrder =
-  | { readonly what: 'tell' | 'commit' | 'pause' | 'resume' | 'abort' }
+  | { readonly what: 'tell' | 'pause' | 'resume' | 'abort' }
+  /** `ignoresRoom`: the plan begins even if the disks are expected to lack room for it. */
+  | { readonly what: 'commit'; readonly ignoresRoom?: boolean }
   | { readonly what: 'stage'; readonly change: WantedChange }
   /** From the autoscaler on the same host: creates and commits a plan with these changes, unless there is a plan already. */
   | { readonly what: 'submit'; readonly changes: readonly WantedChange[] }

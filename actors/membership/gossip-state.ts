@@ -174,6 +174,7 @@ export interface GossipState {
   /** Whether this host's wall clock was too far from the others at the last check. */
   isClockApart: boolean
   readonly healing: HealingCount
+  readonly room: RoomWatch
   readonly figures: GossipFigures
 }
 
@@ -184,9 +185,16 @@ export interface HealingCount {
   /** For how long each member has been down without a break, by uid. */
   downMs: Map<number, number>
   postponement: { readonly id: number; readonly passedMs: number }
-  nextDiskMs: number
   /** As of the last round. */
   status?: HealingStatus | undefined
+}
+
+/** See `gossip-room.ts`. */
+export interface RoomWatch {
+  /** When the disk is measured again. */
+  nextMs: number
+  /** Set once the disk has run full during a join: the space that it had, and the plan of that attempt, or 0. */
+  overflow?: { readonly spaceBytes: number; readonly plan: number } | undefined
 }
 
 /** Removals of bucket properties, by how long this host has known them. */

@@ -5,12 +5,14 @@ import type { Brief } from '../../model/membership/member-list.ts'
 import {
   type Death,
   deathOrders,
+  type DiskUse,
   type HealingTerms,
   type HostState,
   hostStates,
   type Joiner,
   type Member,
   saysMore,
+  sizeFigures,
   standings
 } from '../../model/membership/membership.ts'
 import { planOfText, planText } from '../../model/moves/staged-plan.ts'
@@ -28,6 +30,8 @@ const flagAsksFirst = 2
 const flagHealed = 4
 const hasPostponement = 1
 const hasDisk = 2
+const hasSize = 4
+const hasHold = 8
 const isEpoch = /^[0-9a-f]{8}$/
 /** Minimum sizes of a brief, a beat and a row. A message that claims more of them than would fit is invalid. */
 const briefBytesMin = 11
@@ -189,8 +193,9 @@ function readDeath(reader: Reader): Death {
 }
 
 function writeHealing({ afterMs, postponement, disk }: HealingTerms, writer: Writer): void {
-  writer.u8((postponement === undefined ? 0 : hasPostponement) | (disk === undefined ? 0 : hasDisk))
-  for (const figure of [afterMs, postponement?.id, postponement?.ms, disk?.dataBytes, disk?.roomBytes])
+  const sizeFlags = disk?.size === undefined ? 0 : hasSize | (disk.hold === undefined ? 0 : hasHold)
+  writer.u8((postponement === undefined ? 0 : hasPostponement) | (disk === undefined ? 0 : hasDisk) | sizeFlags)
+  for (const figure of [afterMs, postponement?.id, postponement?.ms, disk?.dataBytes, disk?.roomBytes, ...sizeFigures(disk)])
     if (figure !== undefined) writer.varint(figure)
 }
 
@@ -199,7 +204,16 @@ function readHealing(reader: Reader): HealingTerms {
   return {
     afterMs: reader.varint(),
     ...((flags & hasPostponement) === 0 ? {} : { postponement: { id: reader.varint(), ms: reader.varint() } }),
-    ...((flags & hasDisk) === 0 ? {} : { disk: { dataBytes: reader.varint(), roomBytes: reader.varint() } })
+    ...((flags & hasDisk) === 0 ? {} : { disk: readDisk(flags, reader) })
+  }
+}
+
+function readDisk(flags: number, reader: Reader): DiskUse {
+  return {
+    dataBytes: reader.varint(),
+    roomBytes: reader.varint(),
+    ...((flags & hasSize) !== 0 && { size: { bytes: reader.varint(), freeBytes: reader.varint(), keptBytes: reader.varint() } }),
+    ...((flags & hasHold) !== 0 && { hold: { uid: reader.varint(), plan: reader.varint() } })
   }
 }
 

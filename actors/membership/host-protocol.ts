@@ -1,4 +1,5 @@
-import type { Ref } from '../../bus/bus.ts'
+import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
+import type { Context } from '../../runtime/actor.ts'
 import type { AuditCheck, AuditFound, AuditQuery } from '../../model/audit/audit-note.ts'
 import type { LoadSample } from '../../model/autoscale/load.ts'
 import type { BusyNames } from '../../model/busiest/load-history.ts'
@@ -217,4 +218,14 @@ export interface ProfilePiece {
   /** Size of the whole file. */
   readonly size: number
   readonly bytes: Uint8Array
+}
+
+/** Asks this host's inspector for its disk, among other facts. The reply is `host-machine`. */
+export function askForMachine(
+  correlation: number,
+  timeoutMs: number,
+  context: Pick<Context, 'host' | 'send' | 'replyRef'>
+): void {
+  const inspector = refTo<HostMessage>(addressOf(threadAddressOf(context.host, 'main'), 'host'))
+  context.send(inspector, { kind: 'describe-machine', replyTo: context.replyRef<HostReply>(correlation) }, timeoutMs)
 }

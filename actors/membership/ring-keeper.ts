@@ -151,9 +151,15 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     hosts: hosts.map(host => {
       // A host whose place another has taken gets no more writes, so it must not serve reads either.
       if (displaced.has(host.uid))
-        return hostViewOf({ ...host, standing: 'drained', seenState: host.seenState === 'up' ? 'leaving' : host.seenState })
-      if (host.isReplaced) return { ...hostViewOf(host), successor: hosts.find(({ name }) => name === host.name)!.uid }
-      return hostViewOf(closing !== '' && host.uid === context.resources.self.uid ? { ...host, standing: 'drained' } : host)
+        return hostViewOf(
+          { ...host, standing: 'drained', seenState: host.seenState === 'up' ? 'leaving' : host.seenState },
+          hosts
+        )
+      if (host.isReplaced) return { ...hostViewOf(host, hosts), successor: hosts.find(({ name }) => name === host.name)!.uid }
+      return hostViewOf(
+        closing !== '' && host.uid === context.resources.self.uid ? { ...host, standing: 'drained' } : host,
+        hosts
+      )
     }),
     owners: isSame && state.view !== undefined ? state.view.owners : ringAt('present'),
     future: isSame && state.view !== undefined ? state.view.future : moving === 0 ? [] : ringAt(isStalled ? 'present' : 'future'),
@@ -219,7 +225,7 @@ function datacenterViewOf(state: KeeperState, dc: string, members: readonly Seen
   const epoch = membershipEpoch(members)
   const before = state.others.find(other => other.dc === dc)
   const isSame = before?.epoch === epoch && before.hosts.every(({ uid }, index) => uid === hosts[index]?.uid)
-  const views = hosts.map(hostViewOf)
+  const views = hosts.map(host => hostViewOf(host, hosts))
   const isMoving = changesOf(members).length > 0
   if (isSame && before.hosts.length === hosts.length) return { dc, epoch, hosts: views, owners: before.owners, isMoving }
   const uidOf = new Map(ringMembers(members).map(member => [member.name, member.uid] as const))
@@ -241,7 +247,8 @@ function viewNameOf({ name, uid, isReplaced }: SeenMember): string {
   return isReplaced ? `${name.slice(0, nameCharactersMax - 9)}-${hexWord(uid)}` : name
 }
 
-function hostViewOf(member: SeenMember): HostView {
+function hostViewOf(member: SeenMember, hosts: readonly SeenMember[]): HostView {
+  const { size, dataBytes = 0, hold } = member.healing?.disk ?? {}
   const { uid, incarnation, standing, dc, zone, weight, threads, pid, http, nats, version } = member
   const { isBack, isDirect, isReplaced, isRemoving, seen, arrived } = member
   return {
@@ -265,6 +272,8 @@ function hostViewOf(member: SeenMember): HostView {
     seen,
     arrived,
     ...(member.isWaiting === true ? { isWaiting: true } : {}),
+    ...(hold && member.isWaiting === true && { waitsForRoomAt: (hosts.find(each => each.uid === hold.uid) ?? member).name }),
+    ...(size && { disk: { dataBytes, ...size } }),
     ...(decodeSeen(member) === 'aside' ? { isAside: true } : {})
   }
 }

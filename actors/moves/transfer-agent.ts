@@ -5,11 +5,13 @@ import type { Fault } from '../../model/fault.ts'
 import { mix32 } from '../../model/hash.ts'
 import { groupBucket, type Key, pointerBucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import type { DiskFacts } from '../../model/machine-facts.ts'
 import { arrivalOf } from '../../model/moves/ring-change.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import type { ListsAdopted } from '../feed/list-protocol.ts'
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
+import { askForMachine, type HostReply } from '../membership/host-protocol.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import { bucketsWithJobs, type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
 import { basisOfCopies, gainsOf, isCovered, isLostSource, mayCopy } from '../ring/gained-partitions.ts'
@@ -28,6 +30,7 @@ import { ListMoves } from './list-moves.ts'
 import { TransferBudget } from './transfer-budget.ts'
 import { type TransferCheckReply, type CheckDue, TransferChecks } from './transfer-check.ts'
 import type { TransferQuestion, TransferStatus } from './transfer-protocol.ts'
+import { roomPeriodMs, TransferRoom } from './transfer-room.ts'
 
 /** The transfer of one partition from one source. */
 interface Run {
@@ -65,6 +68,8 @@ type TransferMessage =
   | RenewRing
   | RunDue
   | { readonly kind: 'go-on' }
+  | { readonly kind: 'measure-room' }
+  | Extract<HostReply, { kind: 'host-machine' }>
   | TransferCheckReply
   | CheckDue
   | ListsAdopted
@@ -98,6 +103,9 @@ interface TransferState {
   readonly budget: TransferBudget
   /** Whether a timer is set for when the budget allows the next page. */
   isHeld: boolean
+  readonly room: TransferRoom
+  /** Whether a timer is set for the next measurement of the disk. */
+  isMeasuring: boolean
   /** Number of small pages in a row. */
   smallPages: number
 }
@@ -137,6 +145,8 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
       hasArrived: false,
       budget: new TransferBudget(),
       isHeld: false,
+      room: new TransferRoom(context.resources.diskHighWater),
+      isMeasuring: false,
       smallPages: 0
     }
   },
@@ -167,6 +177,13 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
       }
       case 'go-on':
         state.isHeld = false
+        return read(state, context)
+      case 'measure-room':
+        state.isMeasuring = false
+        if (state.active.size === 0) state.room.expire()
+        return read(state, context)
+      case 'host-machine':
+        takeRoom(state, message.machine.disk, context)
         return read(state, context)
       case 'check':
         return runChecks(state, context)
@@ -333,13 +350,15 @@ function fetch(state: TransferState, run: Run, context: TransferContext): void {
 
 /** Requests the pages that are due, within the budget. Limits the requests to each thread, which also has clients to serve. */
 function read(state: TransferState, context: TransferContext): void {
+  if (state.active.size > 0) measureRoom(state, context)
   const asked = new Map<string, number>()
-  for (const { step, thread = '' } of state.active.values())
-    if (step === 'reading') asked.set(thread, (asked.get(thread) ?? 0) + 1)
+  const reading = [...state.active.values()].filter(({ step }) => step === 'reading')
+  for (const { thread = '' } of reading) asked.set(thread, (asked.get(thread) ?? 0) + 1)
   for (const run of state.active.values()) {
     if (run.step !== 'due') continue
     const waitMs = state.budget.waitMs(context.now())
     if (waitMs > 0) return hold(state, waitMs, context)
+    if (!state.room.allows(reading.length)) return
     const source = sourceOf(state, run)
     // The source has left the cluster: the next view of the ring starts a new plan.
     if (source === undefined) continue
@@ -347,10 +366,28 @@ function read(state: TransferState, context: TransferContext): void {
     const reads = asked.get(thread) ?? 0
     if (reads >= limits.transferReadsMax * widthOf(state)) continue
     asked.set(thread, reads + 1)
+    reading.push(run)
     run.step = 'reading'
     run.thread = thread
     askFor(source, run, state, context)
   }
+}
+
+function measureRoom(state: TransferState, context: TransferContext): void {
+  if (state.isMeasuring || !state.room.isMeasured) return
+  state.isMeasuring = true
+  askForMachine(0, roomPeriodMs, context)
+  context.after(roomPeriodMs, { kind: 'measure-room' })
+}
+
+function takeRoom({ room }: TransferState, disk: DiskFacts, context: TransferContext): void {
+  const wasExhausted = room.isExhausted
+  room.measured(disk)
+  if (wasExhausted || !room.isExhausted) return
+  context.metrics.counter('transfer_out_of_room_total', 'Times that a transfer had to wait for room on this host’s disk').add()
+  const text =
+    'the disk has no room for further partitions, so the move waits: enlarge the disk, delete keys, or abort the change'
+  context.log.error({ bytes: disk.bytes, used: disk.used_bytes }, text)
 }
 
 /** Waits until the budget allows the next page. A paused plan needs no timer: the ring reports when it resumes. */
@@ -390,6 +427,7 @@ function replied(state: TransferState, run: Run, reply: VnodeReply, context: Tra
       state.pairs += reply.whole
       state.smallPages = reply.bytes < smallPageBytes ? state.smallPages + 1 : 0
       state.budget.moved(reply.bytes, context.now())
+      state.room.moved(reply.bytes)
       run.step = undefined
       return watch(run, context)
     case 'taken':

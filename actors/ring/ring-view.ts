@@ -1,5 +1,6 @@
 import type { Address, ThreadAddress } from '../../bus/bus.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
+import type { DiskSize } from '../../model/load/high-water.ts'
 import type { DegradedMark } from '../../model/membership/disk-health.ts'
 import type { HostState, Standing } from '../../model/membership/membership.ts'
 
@@ -39,6 +40,10 @@ export interface HostView {
   readonly arrived: string
   /** Whether it is waiting for permission to join. It owns nothing, and no other host waits for it. */
   readonly isWaiting?: boolean
+  /** Set if it waits only for room: the name of the host whose disk is too small for its join, usually its own. */
+  readonly waitsForRoomAt?: string
+  /** Its disk as last announced, with the bytes of its own data. Not set while a host runs 0.6.0 or an earlier release. */
+  readonly disk?: DiskSize & { readonly dataBytes: number }
   /** Whether it is starting, stopping or bypassed. It still gets writes as a replica, but no request that other hosts can answer. */
   readonly isAside?: boolean
   /** Set while its disk is slow or hangs, or its network is slow. */

@@ -18,7 +18,10 @@ interface Flags extends ConnectionFlags {
   readonly timeout: number
   readonly json?: boolean
   readonly yes?: boolean
+  readonly ignoreRoom?: boolean
 }
+
+const ignoreRoomHelp = 'raise n even if the disks are expected to lack room for the further copies'
 
 /** `bucket get NAME`, `bucket set NAME PROPERTY=VALUE…`, `bucket reset NAME [PROPERTY…]` and `bucket drop NAME`. */
 export function define(command: Command, terminal: Terminal): void {
@@ -42,10 +45,11 @@ export function define(command: Command, terminal: Terminal): void {
       'PROPERTY=VALUE...',
       propertyRows.map(({ name, type }) => (hintOf(type) === '' ? name : `${name} (${hintOf(type)})`)).join(', ')
     )
+    .option('--ignore-room', ignoreRoomHelp)
   addConnectionOptions(set.addOption(timeoutOption())).action((bucket: string, words: string[], flags: Flags) => {
     const properties = propertiesOf(words)
     return withCluster(terminal, { ...flags, mayCreate: true }, async cluster =>
-      print(terminal, flags, await cluster.admin('bucket-set', { bucket, properties }, flags.timeout))
+      print(terminal, flags, await cluster.admin('bucket-set', { bucket, properties, ...overrideOf(flags) }, flags.timeout))
     )
   })
   const reset = command
@@ -54,13 +58,14 @@ export function define(command: Command, terminal: Terminal): void {
     .description('Reset the named properties of a bucket, or all of them, to the cluster’s defaults. The stored values stay.')
     .argument('NAME', 'name of the bucket', bucketName)
     .argument('[PROPERTY...]', `${propertyNames.join(', ')}; default: all`)
+    .option('--ignore-room', ignoreRoomHelp)
   addConnectionOptions(reset.addOption(timeoutOption())).action((bucket: string, names: string[], flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const properties = Object.fromEntries(names.map(name => [name, null]))
       const reply =
         names.length === 0
-          ? await cluster.admin('bucket-remove', { bucket }, flags.timeout)
-          : await cluster.admin('bucket-set', { bucket, properties }, flags.timeout)
+          ? await cluster.admin('bucket-remove', { bucket, ...overrideOf(flags) }, flags.timeout)
+          : await cluster.admin('bucket-set', { bucket, properties, ...overrideOf(flags) }, flags.timeout)
       await print(terminal, flags, reply)
     })
   )
@@ -75,6 +80,11 @@ export function define(command: Command, terminal: Terminal): void {
       await confirm(terminal, `Delete the bucket ${bucket} with all its keys?`, `the bucket ${bucket} was not dropped`)
     await deleteKeys(terminal, flags, bucket, (admin, options) => dropBucket(admin, bucket, options))
   })
+}
+
+/** Hosts of earlier releases refuse a member that they do not know. */
+function overrideOf({ ignoreRoom }: Flags): { ignore_room?: true } {
+  return ignoreRoom === true ? { ignore_room: true } : {}
 }
 
 /** Whole numbers become numbers, the rest stays text. The cluster validates the values. */

@@ -9,10 +9,10 @@ import { describeCluster } from '../connection/cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'
 import { refuseUnused, withCluster, type AdminFlags, type WaitFlags, addAdminOptions, addWaitOptions } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
-import { briefPlan, changeText, describePlan, orderPlan, printBrief } from '../text/plan-text.ts'
+import { briefPlan, changeText, describePlan, ignoreRoomHelp, orderPlan, printBrief } from '../text/plan-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
-type Flags = AdminFlags & WaitFlags
+type Flags = AdminFlags & WaitFlags & { readonly ignoreRoom?: boolean }
 
 type Change = PlanBrief['changes'][number]
 
@@ -30,14 +30,19 @@ warns that nothing was staged, and --json adds already: true, with 0 moved. In s
 /** With `--wait`, exits with status 1 if a change did not complete. */
 export function define(command: Command, terminal: Terminal): void {
   command.description('Carry out the staged changes in the order in which they were staged. Consecutive joins run together.')
+  command.option('--ignore-room', ignoreRoomHelp)
   addWaitOptions(command, 'wait until the plan is complete, and report what it waits for', withinSecondsDefault)
   addAdminOptions(command).action((flags: Flags) => {
     if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
     return withCluster(terminal, flags, async cluster => {
       if (flags.wait === true) return commitAndWait(terminal, flags, cluster)
-      return printBrief(terminal, flags, cluster, await orderPlan(cluster, 'commit', {}, flags.timeout))
+      return printBrief(terminal, flags, cluster, await orderCommit(flags, cluster))
     })
   })
+}
+
+function orderCommit({ ignoreRoom, timeout }: Flags, cluster: Cluster): Promise<PlanBrief | null> {
+  return orderPlan(cluster, 'commit', ignoreRoom === true ? { ignore_room: true } : {}, timeout)
 }
 
 async function commitAndWait(terminal: Terminal, flags: Flags, cluster: Cluster): Promise<void> {
@@ -69,7 +74,7 @@ async function commitAndWait(terminal: Terminal, flags: Flags, cluster: Cluster)
 /** @returns the running plan, or only the changes of one that has just ended */
 async function commit(flags: Flags, cluster: Cluster, before: PlanBrief | null): Promise<PlanBrief | Pick<PlanBrief, 'changes'>> {
   try {
-    return (await orderPlan(cluster, 'commit', {}, flags.timeout)) ?? { changes: before?.changes ?? [] }
+    return (await orderCommit(flags, cluster)) ?? { changes: before?.changes ?? [] }
   } catch (error) {
     if (!(error instanceof StoreError) || error.code !== 'not_found') throw error
     // The answering host may not have heard of the end yet.

@@ -3,6 +3,7 @@ import { bytesText, counted, percentOf, printable, durationText } from '../../ap
 import { matesText } from '../../ops/cluster/mates-text.ts'
 import type { AdminRequest } from '../../ops/operations.ts'
 import { healingText } from '../../ops/plans/healing-text.ts'
+import { lackOfRoomText } from '../../ops/plans/room-text.ts'
 import type { HealingShown, Outlook, PlanBrief, PlanShown } from '../../ops/plans/plan.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { askAdmin } from '../connection/cluster-shapes.ts'
@@ -14,6 +15,8 @@ import { labelled } from './wrapping.ts'
 
 /** Computing a plan's effect queries every partition that moves, so it takes longer than other requests. */
 const planTimeoutMsMin = 20_000
+
+export const ignoreRoomHelp = 'begin even if the disks are expected to lack room; the move waits if one runs full'
 
 export async function describePlan(cluster: Cluster, timeoutMs: number): Promise<Outlook<PlanShown>> {
   const { plan, healing, ended } = await askAdmin(cluster, 'plan', {}, planTimeoutMs(timeoutMs), 'plan')
@@ -104,6 +107,12 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
     percentOf(load.share_after)
   ])
   const mates = plan.loads.flatMap(mateRows)
+  const disks = (plan.disks ?? []).map(disk => [
+    disk.host,
+    bytesText(disk.bytes),
+    ...[disk.used_before, disk.used_at_most, disk.used_after, disk.high_water].map(share => percentOf(share))
+  ])
+  const lack = lackOfRoomText(plan)
   const margin = plan.quorum_margin
   const marginText = `${counted(margin, 'replica')} beyond a quorum at the worst moment`
   const lines = [
@@ -112,6 +121,7 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
     await tableOf(output, ['CHANGE', 'STANDS', 'REPLICAS', 'BYTES', 'TIME', 'MARGIN'], steps),
     await tableOf(output, ['HOST', 'REPLICAS', 'AFTER', 'SHARE', 'AFTER'], loads),
     ...(mates.length === 0 ? [] : [await tableOf(output, ['HOST', 'WHEN', 'SHARES DATA WITH'], mates)]),
+    ...(disks.length === 0 ? [] : [await tableOf(output, ['HOST', 'DISK', 'USED', 'AT MOST', 'AFTER', 'MARK'], disks)]),
     labelled(
       output,
       'to move   ',
@@ -130,11 +140,17 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
         )
       : labelled(output, 'margin    ', marginText),
     ...(plan.warning === undefined ? [] : [painted(output, 'red', labelled(output, 'warning   ', plan.warning))]),
+    ...(lack === undefined ? [] : [painted(output, 'red', labelled(output, 'no room   ', lack))]),
     ...plan.waits_for.map(text => labelled(output, 'waiting   ', text)),
-    ...(plan.state === 'staged' ? ['', 'Run carillon commit to carry it out, or carillon abort to drop it.'] : [])
+    ...(plan.state === 'staged' ? ['', lack === undefined ? nextSteps.fitting : nextSteps.tooLarge] : [])
   ]
   await output.write(`${lines.join('\n')}\n`)
 }
+
+const nextSteps = Object.freeze({
+  fitting: 'Run carillon commit to carry it out, or carillon abort to drop it.',
+  tooLarge: 'Make room and run carillon commit, or run carillon abort. carillon commit --ignore-room begins all the same.'
+})
 
 function mateRows({ host, mates_before: before, mates_after: after }: PlanShown['loads'][number]): string[][] {
   if (before === undefined || after === undefined) return []

@@ -1,7 +1,8 @@
 import { bytesText, percentOf } from '../../api/wording.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { MoveShown } from '../../ops/plans/moves.ts'
-import type { ChangeStaged, PlanShown, StepShown } from '../../ops/plans/plan.ts'
+import type { ChangeStaged, DiskShown, PlanShown, StepShown } from '../../ops/plans/plan.ts'
+import { lackOfRoomText } from '../../ops/plans/room-text.ts'
 import { changeWords, marginWords } from '../model/plan-words.ts'
 import { movesBetween, reachableHosts } from '../model/ring-layout.ts'
 import { counted, durationText, grouped, visible } from '../model/text.ts'
@@ -31,6 +32,20 @@ const loadColumns: readonly SortedColumn<Load>[] = [
   loadColumn('After', load => load.replicas_after, grouped),
   loadColumn('Share now', load => load.share_before, percentOf),
   loadColumn('Share after', load => load.share_after, percentOf)
+]
+
+function diskColumn(heading: string, by: (disk: DiskShown) => number, kind: 'number' | 'wide number'): SortedColumn<DiskShown> {
+  const isTooHigh = (disk: DiskShown): boolean => !disk.fits && by(disk) > disk.high_water
+  return { heading, kind, by, cell: disk => <span class={isTooHigh(disk) ? 'failure' : ''}>{percentOf(by(disk))}</span> }
+}
+
+const diskColumns: readonly SortedColumn<DiskShown>[] = [
+  { heading: 'Disk of', by: ({ host }) => host, cell: ({ host }) => <HostName name={host} /> },
+  { heading: 'Size', kind: 'wide number', by: ({ bytes }) => bytes, cell: ({ bytes }) => bytesText(bytes) },
+  diskColumn('Used now', disk => disk.used_before, 'number'),
+  diskColumn('At most', disk => disk.used_at_most, 'wide number'),
+  diskColumn('After', disk => disk.used_after, 'number'),
+  diskColumn('High-water mark', disk => disk.high_water, 'wide number')
 ]
 
 function stepColumn(heading: string, by: (step: StepShown) => number, text: (value: number) => string): SortedColumn<ChangeRow> {
@@ -68,6 +83,8 @@ export function PlanView({ plan, cluster, moves }: PlanProps) {
     step: steps.find(each => each.host === change.host && each.change === change.change)
   }))
   const loads = plan.loads.toSorted((one, other) => Math.abs(gainOf(other)) - Math.abs(gainOf(one)))
+  const disks = (plan.disks ?? []).toSorted((one, other) => other.used_at_most - one.used_at_most)
+  const lack = lackOfRoomText(plan)
   return (
     <>
       <p>
@@ -79,6 +96,9 @@ export function PlanView({ plan, cluster, moves }: PlanProps) {
             : ''}
         <span class={margin < 0 ? 'failure' : ''}>{marginWords(margin)}</span>
       </p>
+      {lack !== undefined && (
+        <p class="failure">There is too little room: {visible(lack)}. Enlarge the disks, delete keys, or add hosts first.</p>
+      )}
       {waits.length > 0 && <p class="muted">Waiting: {visible(waits.toSorted().slice(0, waitsShown).join('; '))}.</p>}
       <div class="plan">
         <BeforeAndAfter plan={plan} cluster={cluster} moves={moves} />
@@ -95,6 +115,7 @@ export function PlanView({ plan, cluster, moves }: PlanProps) {
         </div>
       </div>
       <SortedTable columns={changeColumns} rows={rows} keyOf={({ turn }) => turn} noun="change" />
+      {disks.length > 0 && <SortedTable columns={diskColumns} rows={disks} keyOf={({ host }) => host} noun="disk" />}
       <PlanButtons plan={plan} words={changes.map(changeWords)} />
       <SortedTable columns={loadColumns} rows={loads} keyOf={({ host }) => host} noun="host" />
     </>
@@ -138,6 +159,7 @@ function amountWords({
 
 function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words: readonly string[] }) {
   const { state, quorum_margin: margin } = plan
+  const lack = lackOfRoomText(plan)
   const sendCommand = async (what: string): Promise<void> => {
     await post(`${planPath}/${what}`)
     refresh(planPath)
@@ -146,7 +168,12 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
   return (
     <p class="buttons">
       {state === 'staged' && (
-        <ConfirmButton label="Commit the plan" isPrimary act={() => sendCommand('commit')}>
+        <ConfirmButton
+          label={lack === undefined ? 'Commit the plan' : 'Commit without room'}
+          isPrimary={lack === undefined}
+          isDanger={lack !== undefined}
+          act={() => sendCommand(lack === undefined ? 'commit' : 'commit?ignore_room=true')}
+        >
           <p>This happens in order, with consecutive joins together:</p>
           <ul>
             {words.map((text, index) => (
@@ -156,6 +183,9 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
           <p>
             {amountWords(plan)} {marginWords(margin)}
           </p>
+          {lack !== undefined && (
+            <p class="failure">As estimated, {visible(lack)}. Clients could then only read and delete, until you abort it.</p>
+          )}
           {plan.warning !== undefined && <p class="failure">{visible(plan.warning)}.</p>}
         </ConfirmButton>
       )}

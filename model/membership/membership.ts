@@ -1,3 +1,4 @@
+import type { DiskSize } from '../load/high-water.ts'
 import { type Plan, planText } from '../moves/staged-plan.ts'
 
 export const hostStates = Object.freeze(['joining', 'up', 'leaving', 'suspect', 'down', 'left', 'removed'] as const)
@@ -34,14 +35,26 @@ export interface DiskUse {
   readonly dataBytes: number
   /** What still fits below the high-water mark. */
   readonly roomBytes: number
+  /** Only set if all members check changes for room. */
+  readonly size?: DiskSize | undefined
+  /** Only set together with `size`. */
+  readonly hold?: RoomHold | undefined
 }
 
-/** What a host contributes to the decision to heal. */
+/** Why a newcomer waits although it wants to join. */
+export interface RoomHold {
+  /** The host whose disk has too little room: the newcomer, or an owner that would gain partitions. */
+  readonly uid: number
+  /** Id of the plan that lets it join; 0 if it joins by itself. */
+  readonly plan: number
+}
+
+/** What a host contributes to the decision to heal. Its disk also decides whether other changes fit. */
 export interface HealingTerms {
   /** Its setting `healAfterMs`. */
   readonly afterMs: number
   readonly postponement?: Postponement | undefined
-  /** Measured only while a member is down. */
+  /** Releases up to 0.6.0 measure it only while a member is down. */
   readonly disk?: DiskUse | undefined
 }
 
@@ -260,7 +273,14 @@ export function changeWords(member: Partial<Member>): readonly unknown[] {
 function healingWords({ healing, isHealed = false }: Partial<Member>): readonly unknown[] {
   if (healing === undefined && !isHealed) return []
   const { afterMs, postponement, disk } = healing ?? {}
-  return [isHealed, afterMs, postponement?.id, postponement?.ms, disk?.dataBytes, disk?.roomBytes]
+  return [isHealed, afterMs, postponement?.id, postponement?.ms, disk?.dataBytes, disk?.roomBytes, ...sizeFigures(disk)]
+}
+
+/** The figures of a disk that earlier releases do not know. */
+export function sizeFigures(disk: DiskUse | undefined): readonly number[] {
+  const { size, hold } = disk ?? {}
+  if (size === undefined) return []
+  return [size.bytes, size.freeBytes, size.keptBytes, ...(hold === undefined ? [] : [hold.uid, hold.plan])]
 }
 
 /** Whether a row has any of the fields that were added with plans, or later. */

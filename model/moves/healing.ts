@@ -1,5 +1,5 @@
 import type { RingOptions } from '../ring/ring.ts'
-import { type Inheritance, inheritanceOf } from './inheritance.ts'
+import { inheritanceOf, replicaBytesOf } from './inheritance.ts'
 import { isOwner } from './lost-hosts.ts'
 import { type DiskUse, isDoubted, isGone, type Member, type Postponement, successorOf } from '../membership/membership.ts'
 import { namedIn, planIn } from './plan.ts'
@@ -171,13 +171,6 @@ function changeFor(subject: Member, { members, replicaCounts, shape }: HealingFa
     heir => gained.has(heir.name) && !hasRoom(heir.healing?.disk, replicaBytes * gained.get(heir.name)!, isDue)
   )
   return full.length > 0 ? `there is too little room on ${namesOf(full)}, and ${lack}` : { kind: 'remove', uid }
-}
-
-/** Mean size of a partition's replica at the hosts that have measured their disks. */
-function replicaBytesOf(hosts: readonly Member[], owned: Inheritance['owned']): number {
-  const measured = hosts.filter(({ healing }) => healing?.disk !== undefined)
-  const replicas = measured.reduce((sum, { name }) => sum + (owned.get(name) ?? 0), 0)
-  return measured.reduce((sum, { healing }) => sum + healing!.disk!.dataBytes, 0) / Math.max(1, replicas)
 }
 
 /** A host has until healing is due to measure its disk. */

@@ -28,6 +28,14 @@ export function inheritanceOf({ uid }: Member, members: readonly Member[], shape
   return inheritance
 }
 
-function countsOf(names: readonly string[]): Map<string, number> {
+/** Mean size of a partition's replica at the hosts that have measured their disks. */
+export function replicaBytesOf(hosts: readonly Member[], owned: Inheritance['owned']): number {
+  const measured = hosts.filter(({ healing }) => healing?.disk !== undefined)
+  const replicas = measured.reduce((sum, { name }) => sum + (owned.get(name) ?? 0), 0)
+  return measured.reduce((sum, { healing }) => sum + healing!.disk!.dataBytes, 0) / Math.max(1, replicas)
+}
+
+/** How often each name occurs. */
+export function countsOf(names: readonly string[]): Map<string, number> {
   return new Map([...groupedBy(names, name => name)].map(([name, { length }]) => [name, length]))
 }

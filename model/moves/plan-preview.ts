@@ -46,15 +46,13 @@ export type PreviewOptions = Omit<RingOptions, 'when'>
 /** Previews the remaining changes of a plan from the membership rows alone, so that all hosts with the same rows agree. */
 export function previewOf(kept: KeptPlan, members: readonly Member[], options: PreviewOptions): Preview {
   const reachableHosts = reachable(members)
-  let rows = atTurn(members, undefined)
-  const before = ringOf(rows, options)
-  let ring = before
+  const turns = turnsLeft(kept, members)
+  const rings = ringsAlong(turns, members, options)
+  const before = rings[0]!
   let least = marginOf(before, reachableHosts)
   const steps: Step[] = []
-  for (const [turn, changes] of turnsLeft(kept, members).entries()) {
-    const known = options.placement === 'teams' ? [...seatedJoiners(changes, rows, members, options), ...members] : members
-    const next = changes.reduce((each, change) => afterChange(change, withNewcomer(change, each, known)), rows)
-    const after = ringOf(next, options)
+  for (const [turn, changes] of turns.entries()) {
+    const [ring, after] = [rings[turn]!, rings[turn + 1]!]
     const margin = Math.min(
       marginOf(ring, reachableHosts),
       marginOf(after, reachableHosts),
@@ -66,10 +64,25 @@ export function previewOf(kept: KeptPlan, members: readonly Member[], options: P
     for (const [at, change] of changes.entries())
       steps.push({ change, turn, gains: gains.filter(({ host }) => Math.max(0, names.indexOf(host)) === at), margin })
     least = Math.min(least, margin)
-    rows = next
-    ring = after
   }
-  return { before, after: ring, loads: loadsOf(before, ring), steps, margin: least }
+  const after = rings.at(-1)!
+  return { before, after, loads: loadsOf(before, after), steps, margin: least }
+}
+
+/** The present ring, and then the ring after each turn. */
+export function ringsAlong(
+  turns: readonly (readonly StagedChange[])[],
+  members: readonly Member[],
+  options: PreviewOptions
+): Ring[] {
+  let rows = atTurn(members, undefined)
+  const rings = [ringOf(rows, options)]
+  for (const changes of turns) {
+    const known = options.placement === 'teams' ? [...seatedJoiners(changes, rows, members, options), ...members] : members
+    rows = changes.reduce((each, change) => afterChange(change, withNewcomer(change, each, known)), rows)
+    rings.push(ringOf(rows, options))
+  }
+  return rings
 }
 
 /** The hosts that join in one turn, with the seats that they will take then. */

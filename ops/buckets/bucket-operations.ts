@@ -8,7 +8,7 @@ import { keyEncodings } from '../../api/key-text.ts'
 import type { Admin } from '../admin.ts'
 import { nextCursor, type Paged, pageOf } from '../list-page.ts'
 import { type Effect, httpOperation, operation, route } from '../operation.ts'
-import { pageCursor, parameter } from '../parameter.ts'
+import { ignoreRoom, pageCursor, parameter } from '../parameter.ts'
 import { keyPartOf, type Members, textOf, valid } from '../../api/request-members.ts'
 import { json, schema } from '../schema.ts'
 import type { BucketSizes } from './bucket-sizes.ts'
@@ -133,18 +133,21 @@ export const bucketOperations = {
     tag: 'buckets',
     right: 'operator',
     effect: 'changes',
-    parameters: { bucket: bucketName, properties: changedProperties },
-    handle: async (admin, { bucket, properties }) => ({ bucket, ...(await admin.buckets.set(bucket, properties)) }),
+    parameters: { bucket: bucketName, properties: changedProperties, ignore_room: ignoreRoom },
+    handle: async (admin, { bucket, properties, ignore_room }) => ({
+      bucket,
+      ...(await admin.buckets.set(bucket, properties, ignore_room))
+    }),
     routes: [
       route({
         route: 'PUT /api/v1/buckets/:bucket',
-        parameters: { bucket: bucketName, properties: changedProperties },
+        parameters: { bucket: bucketName, properties: changedProperties, ignore_room: ignoreRoom },
         body: { schema: object(changeSchemas), read: propertiesIn },
         reply: json('All properties after the change', { ...propertySchemas, resizing }),
-        errors: [400],
-        handle: async (admin, { bucket, properties }) => ({
+        errors: [400, 507],
+        handle: async (admin, { bucket, properties, ignore_room }) => ({
           bucket,
-          ...(await admin.buckets.set(bucket, withoutName(properties, bucket)))
+          ...(await admin.buckets.set(bucket, withoutName(properties, bucket), ignore_room))
         })
       })
     ]
@@ -154,17 +157,21 @@ export const bucketOperations = {
     tag: 'buckets',
     right: 'operator',
     effect: 'changes',
-    parameters: { bucket: bucketName },
-    handle: async (admin, { bucket }) => ({ bucket, ...(await admin.buckets.reset(bucket)) }),
+    parameters: { bucket: bucketName, ignore_room: ignoreRoom },
+    handle: async (admin, { bucket, ignore_room }) => ({ bucket, ...(await admin.buckets.reset(bucket, ignore_room)) }),
     routes: [
       route({
         route: 'DELETE /api/v1/buckets/:bucket',
         summary: "Reset a bucket's properties to the cluster's defaults; the stored values stay unless drop is true",
-        parameters: { bucket: bucketName, drop: parameter.flag('Delete all keys too; needs the right to write them') },
+        parameters: {
+          bucket: bucketName,
+          drop: parameter.flag('Delete all keys too; needs the right to write them'),
+          ignore_room: ignoreRoom
+        },
         reply: { status: 204, description: 'The bucket has no properties of its own any more' },
-        errors: [400, 503],
-        handle(admin, { bucket, drop }, { sender, isAwaited }) {
-          if (!drop) return admin.buckets.reset(bucket)
+        errors: [400, 503, 507],
+        handle(admin, { bucket, drop, ignore_room }, { sender, isAwaited }) {
+          if (!drop) return admin.buckets.reset(bucket, ignore_room)
           const why = needRefusal(sender, 'drop', { bucket, prefix: '' })
           if (why !== undefined) throw errorOf(fault('forbidden', why))
           return admin.clears.run({ bucket, prefix: 'drop', cursor: undefined, isAwaited })

@@ -27,6 +27,7 @@ import { hasKeys } from '../../api/listing/bucket-contents.ts'
 import { answered } from '../host-questions.ts'
 import { type BucketSizes, sizesOfBuckets } from './bucket-sizes.ts'
 import { isKnownToAll, misfitOf, unconfirmedFault, notYetConsistent, withoutHome } from './consistent-bucket.ts'
+import { whyNoRoomForN } from './resize-room.ts'
 
 /** The progress of a change of n. */
 export interface ResizeShown {
@@ -65,6 +66,8 @@ const spreadMsMax = 2_000
 const spreadPauseMs = 20
 /** The wait if nothing changes. Another caller may just have made the change, but a silent host must not hold up this one. */
 const repeatMsMax = 250
+/** How long buckets are counted to see whether a higher n fits. */
+const countMsMax = 2_000
 
 /** Properties of buckets. Every method may reject with a `StoreError`. */
 export class BucketAdmin {
@@ -102,7 +105,7 @@ export class BucketAdmin {
    * @param input raw user input
    * @returns all properties after the change
    */
-  async set(bucket: string, input: unknown): Promise<BucketShown> {
+  async set(bucket: string, input: unknown, ignoresRoom = false): Promise<BucketShown> {
     checkBucket(bucket, ordinaryBucketFault)
     const { table, defaults, view } = await this.#describe()
     const before = chosenProperties(entryOf(table, bucket), defaults)
@@ -129,7 +132,7 @@ export class BucketAdmin {
       if (notYet !== undefined) throw errorOf(notYet)
       await this.#checkType(bucket, before, hostsOfAll(view))
     }
-    if (all.n !== before.n) await this.#checkResize(bucket, hostsOfAll(view))
+    if (all.n !== before.n) await this.#checkResize(bucket, all.n, ignoresRoom)
     const becomesConsistent = properties.type === 'consistent' && before.type !== 'consistent'
     const home = becomesConsistent ? { home: view.hosts[0]!.dc } : {}
     await this.#change({
@@ -155,8 +158,12 @@ export class BucketAdmin {
     }
   }
 
-  /** @throws {StoreError} some hosts would hide the bucket's keys if its n changed */
-  async #checkResize(bucket: string, hosts: readonly HostView[]): Promise<void> {
+  /** @throws {StoreError} some hosts would hide the bucket's keys if its n changed, or lack the room for them */
+  async #checkResize(bucket: string, n: number, ignoresRoom: boolean): Promise<void> {
+    const cluster = await this.#describe()
+    const hosts = hostsOfAll(cluster.view)
+    const full = ignoresRoom ? undefined : await whyNoRoomForN(cluster, bucket, n, () => this.sizes(countMsMax))
+    if (full !== undefined) throw errorOf(full)
     if ((wireSpoken(hosts.map(({ version }) => version)) ?? 0) >= wireOfResizes || !(await this.#hasKeys(bucket))) return
     throw badRequest(
       `the bucket ${bucket} has keys, and some hosts run a release that cannot change its n: upgrade all hosts first`
@@ -256,14 +263,14 @@ export class BucketAdmin {
    * Resets all properties of a bucket to the cluster's defaults, and returns the defaults. The bucket keeps its values.
    * Idempotent.
    */
-  async reset(bucket: string): Promise<BucketShown> {
+  async reset(bucket: string, ignoresRoom = false): Promise<BucketShown> {
     checkBucket(bucket, ordinaryBucketFault)
     const { table, defaults, view } = await this.#describe()
     const before = chosenProperties(entryOf(table, bucket), defaults)
     const misfit = misfitOf({ properties: {}, cleared: ['type'] }, before, view)
     if (misfit !== undefined) throw errorOf(misfit)
     if (isMergeable(before.type)) await this.#checkType(bucket, before, hostsOfAll(view))
-    if (before.n !== defaults.n) await this.#checkResize(bucket, hostsOfAll(view))
+    if (before.n !== defaults.n) await this.#checkResize(bucket, defaults.n, ignoresRoom)
     await this.removeProperties(bucket)
     return this.#shownAfter(bucket, view)
   }

@@ -1,8 +1,9 @@
 import type { ChangeOrder } from '../../actors/membership/gossip-protocol.ts'
 import { limits } from '../../model/limits.ts'
 import { badRequest } from '../../api/client/errors.ts'
+import type { Admin } from '../admin.ts'
 import { operation, type Route, route } from '../operation.ts'
-import { type Parameter, parameter } from '../parameter.ts'
+import { ignoreRoom, type Parameter, parameter } from '../parameter.ts'
 import { textOf } from '../../api/request-members.ts'
 import { json, schema } from '../schema.ts'
 import type { Outlook, PlanBrief, PlanShown } from './plan.ts'
@@ -14,7 +15,7 @@ const errors = [400, 404]
 const changes = ['join', 'leave', 'replace', 'weight'] as const
 const orders = ['begin', 'give-up', 'tell'] as const
 
-function planOrder(what: 'commit' | 'pause' | 'resume' | 'abort', summary: string, ...routes: readonly Route[]) {
+function planOrder(what: 'pause' | 'resume' | 'abort', summary: string, ...routes: readonly Route[]) {
   return operation({
     summary,
     route: `POST /api/v1/plan/${what}`,
@@ -37,7 +38,9 @@ const changeOrder: Parameter<ChangeOrder | undefined, ChangeOrder> = {
   }
 }
 
+const leaveParameters = { ignore_room: ignoreRoom }
 const removalParameters = {
+  ...leaveParameters,
   accept_loss: parameter.flag('Remove the host even if writes may be lost, or fewer hosts remain than a bucket has replicas')
 }
 
@@ -45,7 +48,9 @@ const removalParameters = {
 function hostChange(change: 'leave' | 'remove', path: string, summary: string, summaries: Readonly<Record<ChangeOrder, string>>) {
   const host = parameter.requiredText('Name of the host')
   // A leave loses nothing, and so has no such parameter.
-  const confirmation = (change === 'remove' ? removalParameters : {}) as typeof removalParameters
+  const confirmation = (change === 'remove' ? removalParameters : leaveParameters) as typeof removalParameters
+  const carryOut = (admin: Admin, name: string, order: ChangeOrder, ignoresRoom: boolean, acceptsLoss: boolean) =>
+    change === 'leave' ? admin.leave(name, order, ignoresRoom) : admin.remove(name, order, acceptsLoss, ignoresRoom)
   const routeOf = (method: 'POST' | 'DELETE' | 'GET', order: ChangeOrder, description: string, status?: number) =>
     route({
       route: `${method} /api/v1/hosts/:host/${path}`,
@@ -53,15 +58,15 @@ function hostChange(change: 'leave' | 'remove', path: string, summary: string, s
       ...(change === 'remove' && { notes: 'If the removal may lose writes, the reply also has a `warning`.' }),
       parameters: { host, ...((order === 'begin' ? confirmation : {}) as typeof confirmation) },
       reply: json(description, { host: text(), stands: text(), waits_for: texts() }, status),
-      errors,
-      handle: (admin, values) => admin[change](values.host, order, values.accept_loss)
+      errors: order === 'begin' ? [...errors, 507] : errors,
+      handle: (admin, values) => carryOut(admin, values.host, order, values.ignore_room, values.accept_loss)
     })
   return operation({
     summary: `${summary}, without a plan (\`order\` is begin, give-up or tell)`,
     right: 'operator',
     effect: ({ order }) => (order === 'tell' ? 'reads' : 'changes'),
     parameters: { host, order: changeOrder, ...confirmation },
-    handle: (admin, values) => admin[change](values.host, values.order, values.accept_loss),
+    handle: (admin, values) => carryOut(admin, values.host, values.order, values.ignore_room, values.accept_loss),
     routes: [
       routeOf('POST', 'begin', 'Started', 202),
       routeOf('DELETE', 'give-up', 'Cancelled'),
@@ -109,7 +114,17 @@ export const planOperations = {
     errors,
     handle: async (admin, _, { body }) => ({ plan: await admin.plans.stage(body) })
   }),
-  'plan.commit': planOrder('commit', 'Carry out the staged changes in order'),
+  'plan.commit': operation({
+    summary: 'Carry out the staged changes in order',
+    notes: 'A plan that the disks have no room for is refused with 507, and stays staged.',
+    route: 'POST /api/v1/plan/commit',
+    right: 'operator',
+    effect: 'changes',
+    parameters: { ignore_room: ignoreRoom },
+    reply: planReply(),
+    errors: [...errors, 507],
+    handle: async (admin, values) => ({ plan: await admin.plans.order({ what: 'commit', ignoresRoom: values.ignore_room }) })
+  }),
   'plan.pause': planOrder('pause', 'Pause the plan: no change begins and no data is fetched until it is resumed'),
   'plan.resume': planOrder('resume', 'Resume the paused plan'),
   'plan.abort': planOrder(

@@ -6,8 +6,10 @@ import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { lossOf } from '../../model/moves/lost-hosts.ts'
 import type { Member } from '../../model/membership/membership.ts'
-import { planIn, type Progress, progressOf, turnsOf } from '../../model/moves/plan.ts'
+import { planIn, type Progress, progressOf, turnsLeft, turnsOf } from '../../model/moves/plan.ts'
 import { type Gain, type Preview, previewOf } from '../../model/moves/plan-preview.ts'
+import { type DiskOutlook, fits, outlookOf } from '../../model/moves/room.ts'
+import { usedShareOf } from '../../model/load/high-water.ts'
 import type { StagedChange } from '../../model/moves/staged-plan.ts'
 import { matesOf } from '../../model/ring/mates.ts'
 import { isWholeNumber } from '../../model/value-checks.ts'
@@ -76,7 +78,22 @@ export interface StepShown {
   readonly quorum_margin: number
 }
 
+/** A host's disk. Shares are of its size, and exceed 1 if the data does not fit at all. */
+export interface DiskShown {
+  readonly host: string
+  readonly bytes: number
+  readonly used_before: number
+  /** The most that the plan needs: a host deletes what it no longer owns only at the end. */
+  readonly used_at_most: number
+  readonly used_after: number
+  readonly high_water: number
+  /** If false for any disk, the commit is refused unless it has `ignore_room`. */
+  readonly fits: boolean
+}
+
 export interface PlanShown extends PlanBrief {
+  /** Estimates for a staged plan. Not set once it runs, and empty while a host runs 0.6.0 or an earlier release. */
+  readonly disks?: readonly DiskShown[]
   /** Partition replicas of each host and their share of all, now and after the plan. */
   readonly loads: readonly {
     readonly host: string
@@ -187,7 +204,12 @@ export class PlanAdmin {
       sizesOf(this.#core, view, table, partitions, this.#timeoutMs),
       transfersOf(this.#core, view.hosts, this.#timeoutMs)
     ])
-    return { ...brief, ...figuresOf(reply, preview, sizes, transfers, brief.throttle) }
+    const disks = kept.plan.isCommitted ? undefined : outlookOf(turnsLeft(kept, reply.members), reply.members, reply.cluster)
+    return {
+      ...brief,
+      ...figuresOf(reply, preview, sizes, transfers, brief.throttle),
+      ...(disks && { disks: disks.map(diskShown) })
+    }
   }
 }
 
@@ -226,6 +248,23 @@ function changeShown(change: StagedChange, members: readonly Member[]): ChangeSt
   }
 }
 
+function round(share: number): number {
+  return Math.round(share * 10_000) / 10_000
+}
+
+function diskShown(outlook: DiskOutlook): DiskShown {
+  const { host, disk, peakBytes, netBytes } = outlook
+  return {
+    host,
+    bytes: disk.bytes,
+    used_before: round(usedShareOf(disk)),
+    used_at_most: round(usedShareOf(disk, peakBytes)),
+    used_after: round(usedShareOf(disk, netBytes)),
+    high_water: round(1 - disk.keptBytes / disk.bytes),
+    fits: fits(outlook)
+  }
+}
+
 function figuresOf(
   { members }: PlanState,
   { steps, loads, margin, before, after }: Preview,
@@ -261,7 +300,6 @@ function figuresOf(
     )
   const [allBefore, allAfter] = [total(before), total(after)]
   const [matesBefore, matesAfter] = [matesOf(before.owners), matesOf(after.owners)]
-  const round = (share: number) => Math.round(share * 10_000) / 10_000
   return {
     loads: loads.map(load => ({
       host: load.host,

@@ -1,5 +1,5 @@
 import { assert } from '../../assertion.ts'
-import { type Death, isGone, type Member } from '../../membership/membership.ts'
+import { type Death, isGone, type Member, type RoomHold } from '../../membership/membership.ts'
 import { deathIn, isFreeToRemove, isOwner } from '../lost-hosts.ts'
 import { isCompleted, planIn, progressOf, turnsIn } from '../plan.ts'
 import { whyNotLeave } from '../readiness.ts'
@@ -117,6 +117,7 @@ function beginPlanned(draft: Draft): void {
   const { plan } = kept
   const turn = turnsIn(kept, members).find(({ uid }) => uid === self.uid)
   if (turn === undefined || progressOf(turn, members, plan) !== 'waiting') return
+  if (turn.kind === 'join' && self.healing?.disk?.hold !== undefined) return
   if (turn.kind === 'weight' && !isFreeToRemove(self)) return
   if (turn.kind === 'leave' && (self.standing !== 'up' || whyNotLeave(self, members, draft.hostsNeeded) !== undefined)) return
   const replaced = turn.kind === 'replace' ? draft.row(turn.replaced) : undefined
@@ -197,4 +198,20 @@ export function heal(draft: Draft, subject: Member, change: StagedChange): void 
   if (change.kind !== 'remove') return
   begin(draft, change, id)
   listDead(draft, subject, 'heal')
+}
+
+/** A newcomer without room drops out of its join, as after an abort. */
+export function holdForRoom(draft: Draft, hold: RoomHold | undefined, resumes: boolean): void {
+  const { healing } = draft.self
+  assert(healing?.disk?.size !== undefined, 'a host judges its room only after it has announced its disk')
+  draft.write({ ...draft.self, healing: { ...healing, disk: { ...healing.disk, hold } } })
+  const role = roleOf(draft.self)
+  if (hold !== undefined && role === 'joining') {
+    cancel(draft, 'join')
+    const text = 'this host waits, since a disk has too little room for its join: enlarge that disk, or start further hosts'
+    draft.log('warn', text, { member: draft.row(hold.uid)?.name })
+  } else if (hold === undefined && resumes && role === 'waiting') {
+    begin(draft, { kind: 'join' })
+    draft.log('info', 'the disks have room now, and this host joins')
+  }
 }

@@ -1,5 +1,5 @@
 import { assert } from '../../assertion.ts'
-import { displacedOf, isGone, type Member, ringMembers, withState } from '../../membership/membership.ts'
+import { displacedOf, isGone, type Member, ringMembers, type RoomHold, withState } from '../../membership/membership.ts'
 import { isListed, joinedGroupOf } from '../joint-join.ts'
 import { deathIn, isOwner } from '../lost-hosts.ts'
 import { copying, haveAllSeen, isStalled, isToBeRefilled, paceOf, unready, unseen } from '../readiness.ts'
@@ -25,7 +25,7 @@ import {
 import type { StagedChange } from '../staged-plan.ts'
 import { Draft, type StepInput, type StepOutput } from './draft.ts'
 import { prepareNewcomer } from './newcomer.ts'
-import { beginOrdered, cancelVoid, declareDead, dropObsoletePlan, heal, revokeDeath } from './orders.ts'
+import { beginOrdered, cancelVoid, declareDead, dropObsoletePlan, heal, holdForRoom, revokeDeath } from './orders.ts'
 import { begin, cancel, drain, end, namesakesOf, removedRow, renewed, restart, without, withoutRemoval } from './transitions.ts'
 
 /*
@@ -60,6 +60,8 @@ export type RingEvent =
   | { readonly kind: 'revoke-death'; readonly subject: Member }
   /** `judgeHealing` has chosen this host to act. */
   | { readonly kind: 'heal'; readonly subject: Member; readonly change: StagedChange }
+  /** This newcomer lacks room, or no longer does. `resumes`: it then joins without a plan. */
+  | { readonly kind: 'room'; readonly hold: RoomHold | undefined; readonly resumes: boolean }
 
 /** Where a host stands in the change in progress, and what it does if the leader dies there. */
 export type FollowerPhase =
@@ -138,6 +140,8 @@ function takeNote(draft: Draft, event: Exclude<RingEvent, { kind: 'advance' }>):
       return revokeDeath(draft, event.subject.uid)
     case 'heal':
       return heal(draft, event.subject, event.change)
+    case 'room':
+      return holdForRoom(draft, event.hold, event.resumes)
   }
 }
 

@@ -1,0 +1,111 @@
+import { type DiskSize, diskSizeOf, levelOf } from '../../model/load/high-water.ts'
+import type { DiskFacts } from '../../model/machine-facts.ts'
+import { type DiskUse, isGone, type Member, type RoomHold } from '../../model/membership/membership.ts'
+import { needsSeat } from '../../model/moves/joint-join.ts'
+import { planIn } from '../../model/moves/plan.ts'
+import { isUnfounded } from '../../model/moves/readiness.ts'
+import { diskOf, obstacleToJoin } from '../../model/moves/room.ts'
+import { wireOfCheckedChanges } from '../../model/wire-version.ts'
+import { takeRingEvent } from './gossip-changes.ts'
+import { announce } from './gossip-healing.ts'
+import { type GossipContext, type GossipState, ringRowsOf, selfOf, speaks } from './gossip-state.ts'
+import { askForMachine } from './host-protocol.ts'
+
+/* Keeps the figures of this host's disk in its row, and holds its join back while they leave no room. */
+
+/** Time between two measurements. A newcomer measures in every round, since its disk fills quickly. */
+const diskPeriodMs = 2_000
+/** Each announcement makes all hosts compare and save their rows. So figures have to change by this share of the scarcest room. */
+const stepShareOfRoom = 0.02
+/** The smallest such step, as a share of this host's disk or of its data, whichever gives less. */
+const stepShareMin = 0.005
+/** A newcomer whose disk ran full tries again once it has this many times the space. */
+const retryFactor = 1.1
+
+/** Called in each round. A lone host has no change to check. */
+export function measureDisk(state: GossipState, context: GossipContext): void {
+  const self = selfOf(state, context)
+  if (!state.isSettled || isGone(self.state)) return
+  const disk = self.healing?.disk
+  // A member has gone back to a release that would drop these figures from the row, and so never agree on its digest.
+  if (disk?.size !== undefined && !speaks(state, wireOfCheckedChanges))
+    announce(state, { disk: { dataBytes: disk.dataBytes, roomBytes: disk.roomBytes } }, context)
+  if (context.resources.diskHighWater === undefined || state.present < 2 || context.now() < state.room.nextMs) return
+  state.room.nextMs = context.now() + (self.standing === 'joining' && self.isWaiting !== true ? 0 : diskPeriodMs)
+  askForMachine(state.nextSequence++, diskPeriodMs, context)
+}
+
+export function takeDisk(state: GossipState, facts: DiskFacts, context: GossipContext): void {
+  const self = selfOf(state, context)
+  if (facts.bytes === 0 || isGone(self.state)) return
+  const size = diskSizeOf(facts, context.resources.diskHighWater ?? 0)
+  const dataBytes = Math.max(0, (facts.data_bytes ?? 0) - (facts.data_free_bytes ?? 0))
+  const before = self.healing?.disk
+  const disk: DiskUse = {
+    dataBytes,
+    roomBytes: Math.max(0, size.freeBytes - size.keptBytes),
+    ...(speaks(state, wireOfCheckedChanges) && { size, hold: before?.hold })
+  }
+  if (before === undefined || differs(before, disk, stepBytesOf(state, size, dataBytes))) announce(state, { disk }, context)
+  if (disk.size !== undefined) judgeJoin(state, size, size.freeBytes + dataBytes, context)
+}
+
+function stepBytesOf(state: GossipState, { bytes }: DiskSize, dataBytes: number): number {
+  const rooms = ringRowsOf(state).flatMap(({ state, healing }) => (isGone(state) ? [] : (healing?.disk?.roomBytes ?? [])))
+  return Math.max(stepShareOfRoom * Math.min(...rooms), stepShareMin * Math.min(bytes, dataBytes))
+}
+
+function differs(a: DiskUse, b: DiskUse, stepBytes: number): boolean {
+  if ((a.size && levelOf(a.size)) !== (b.size && levelOf(b.size))) return true
+  return Math.abs(a.dataBytes - b.dataBytes) > stepBytes || Math.abs(a.roomBytes - b.roomBytes) > stepBytes
+}
+
+/**
+ * Writes need a quorum of the future owners too, so a newcomer without room has to stay out of the join. A host that takes over a
+ * place is needed there, and is only one owner of each partition. It waits in its transfer instead, and so does a founder.
+ * @param spaceBytes what the disk can hold of this host's data
+ */
+function judgeJoin(state: GossipState, size: DiskSize, spaceBytes: number, context: GossipContext): void {
+  const self = selfOf(state, context)
+  const members = ringRowsOf(state)
+  const held = self.healing?.disk?.hold
+  const isJoining = needsSeat(self, members) && self.isWaiting !== true
+  if (!isJoining && held === undefined) return
+  const plan = planOfJoin(self, members)
+  const { room } = state
+  if (isJoining && levelOf(size) === 'exhausted') room.overflow = { spaceBytes, plan }
+  else if (room.overflow?.plan !== plan || spaceBytes > retryFactor * room.overflow.spaceBytes) room.overflow = undefined
+  // An aborted plan leaves its newcomers waiting like spares.
+  const isWanted = needsSeat(self, members) && (isJoining || plan !== 0 || held?.plan === 0)
+  const uid = isWanted && !isUnfounded(state.members.members, state.dc) ? hostWithoutRoom(state, self, plan) : undefined
+  const hold: RoomHold | undefined = uid === undefined ? undefined : { uid, plan }
+  if (hold?.uid === held?.uid && hold?.plan === held?.plan && !(isJoining && hold !== undefined)) return
+  if (hold !== undefined && isJoining)
+    context.metrics.counter('joins_held_for_room_total', 'Times that this host dropped out of a join for lack of room').add()
+  takeRingEvent(state, { kind: 'room', hold, resumes: isWanted && plan === 0 }, context)
+}
+
+/** The id of the committed plan that lets this host join; 0 if there is none. */
+function planOfJoin({ uid }: Member, members: readonly Member[]): number {
+  const plan = planIn(members)?.plan
+  return plan?.isCommitted === true && plan.changes.some(change => change.uid === uid) ? plan.id : 0
+}
+
+/** The estimate does not apply to a plan, which had it at its commit or overrode it. */
+function hostWithoutRoom(state: GossipState, self: Member, plan: number): number | undefined {
+  if (state.room.overflow !== undefined) return self.uid
+  const members = ringRowsOf(state).filter(member => !isGone(member.state))
+  if (plan !== 0 || state.cluster === undefined || hasAmpleRoom(members)) return undefined
+  const wantsToJoin = ({ state, isWaiting, healing }: Member): boolean =>
+    state === 'joining' && (isWaiting !== true || healing?.disk?.hold !== undefined)
+  const newcomers = members.filter(each => each === self || (needsSeat(each, members) && wantsToJoin(each)))
+  const obstacle = obstacleToJoin(self, newcomers, ringRowsOf(state), state.cluster)
+  return obstacle && members.find(member => member.name === obstacle.host && diskOf(member) === obstacle.disk)?.uid
+}
+
+/** Whether each disk could take the data of all. That saves computing rings, which is slow in a large cluster. */
+function hasAmpleRoom(members: readonly Member[]): boolean {
+  const disks = members.flatMap(({ healing }) => healing?.disk ?? [])
+  const allBytes = disks.reduce((sum, { dataBytes }) => sum + dataBytes, 0)
+  return disks.every(({ roomBytes }) => roomBytes >= allBytes)
+}

@@ -1,0 +1,52 @@
+import { limits } from '../../model/limits.ts'
+import { diskSizeOf, movableBytesOf } from '../../model/load/high-water.ts'
+import type { DiskFacts } from '../../model/machine-facts.ts'
+
+/** Time between two measurements of the disk. By then the table has most of what was fetched after the one before. */
+export const roomPeriodMs = 1_000
+/** The share of its room that a host fills between two measurements. A record takes space in the log, and more in the table. */
+const shareAtOnce = 0.25
+
+/** Keeps a transfer from filling the disk. Each measurement allows a part of what is left, so the transfer slows down and stops. */
+export class TransferRoom {
+  readonly #highWater: number | undefined
+  #allowedBytes: number
+  #isExhausted = false
+
+  /** @param highWater the setting `storage.highWater`; undefined if there is no disk to measure */
+  constructor(highWater: number | undefined) {
+    this.#highWater = highWater
+    this.#allowedBytes = highWater === undefined ? Number.POSITIVE_INFINITY : 0
+  }
+
+  get isMeasured(): boolean {
+    return this.#highWater !== undefined
+  }
+
+  /** Whether the last measurement found only the room that deletes need. */
+  get isExhausted(): boolean {
+    return this.#isExhausted
+  }
+
+  measured(facts: DiskFacts): void {
+    const movableBytes = facts.bytes === 0 ? Number.POSITIVE_INFINITY : movableBytesOf(diskSizeOf(facts, this.#highWater ?? 0))
+    this.#allowedBytes = shareAtOnce * movableBytes
+    this.#isExhausted = movableBytes <= 0
+  }
+
+  /** No page is allowed until the next measurement. */
+  expire(): void {
+    if (this.isMeasured) this.#allowedBytes = 0
+    this.#isExhausted = false
+  }
+
+  /** Whether a further page may be requested. @param inFlight pages that have not arrived yet */
+  allows(inFlight: number): boolean {
+    return this.#allowedBytes > inFlight * limits.parcelBytes
+  }
+
+  /** Counts a page that has arrived. */
+  moved(bytes: number): void {
+    this.#allowedBytes -= bytes
+  }
+}
