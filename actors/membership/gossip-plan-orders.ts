@@ -11,6 +11,7 @@ import { whyNotLeave } from '../../model/moves/readiness.ts'
 import { outlookOf, whyNoRoom } from '../../model/moves/room.ts'
 import { without } from '../../model/moves/step/transitions.ts'
 import { hostsNeeded, takeRingEvent } from './gossip-changes.ts'
+import { needlessSelvesOf } from './gossip-former-selves.ts'
 import { healingStatusOf, postponeAfterAbort, postponeHealing } from './gossip-healing.ts'
 import { waitFor, waitsOfChange } from './gossip-orders.ts'
 import { type Gossip, gossipAgentOf, type PlanOrder, type PlanReply, type WantedChange } from './gossip-protocol.ts'
@@ -177,6 +178,8 @@ function stage(
     )
   const change = changeOf(state, wanted)
   if ('code' in change) return change
+  for (const subject of needlessSelvesOf(state, change))
+    takeRingEvent(state, { kind: 'declare-dead', subject, order: 'replace' }, context)
   const changes = [...(plan?.changes ?? []).filter(staged => isOpen(state, staged)), change]
   const why = whyNotPlanned(changes, settingOf(state))
   if (why !== undefined) return why

@@ -140,6 +140,8 @@ export type SwimMessage =
       readonly formerly: number
       readonly run?: RunClaim | undefined
       readonly isKnock?: true
+      /** Whether it is set up to found its datacenter. Releases up to 0.6.0 do not say. */
+      readonly foundsDatacenter?: boolean | undefined
     }
   /** Judges the run with the id `run`. The `gist` lets hosts of earlier releases take it for plain gossip. */
   | {

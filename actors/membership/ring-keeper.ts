@@ -7,6 +7,7 @@ import { degradedText, isOfDisk, isSameMark } from '../../model/membership/disk-
 import { displacedOf, isGone, ringMembers } from '../../model/membership/membership.ts'
 import { atTurn, boundEpochOf, changesOf, decodeSeen, isOrphaned, membershipEpoch } from '../../model/moves/ring-change.ts'
 import { ringOf } from '../../model/ring/ring.ts'
+import { formTeams } from '../../model/ring/teams.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import { blockedJoinText } from '../ring/blocked-join.ts'
 import { type BucketTable, defaultsIn } from '../ring/bucket-table.ts'
@@ -16,6 +17,7 @@ import { markLeaseMs, type RingKeeperMessage, ringLeaseMs } from './ring-keeper-
 import { revisionOf, type RingNews } from '../ring/ring-news.ts'
 import { type DatacenterView, hostsOfAll, type HostView, type RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
+import { takeKnock, type TurnedAway, turnedAwayOf } from './turned-away.ts'
 
 type Of<K extends RingKeeperMessage['kind']> = Extract<RingKeeperMessage, { kind: K }>
 type KeeperContext = Context<RingKeeperMessage, SystemResources>
@@ -33,6 +35,7 @@ interface KeeperState {
   readonly reports: Map<ThreadAddress, MarkReport & { readonly timer: TimerId }>
   /** By uid: see `withReturns`. */
   readonly returns: Map<number, TimerId>
+  readonly turnedAway: TurnedAway
   cluster: ClusterShape | undefined
   others: readonly DatacenterView[]
   table: BucketTable
@@ -56,6 +59,7 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
       unmarked: undefined,
       reports: new Map(),
       returns: new Map(),
+      turnedAway: new Map(),
       cluster: undefined,
       others: [],
       table: {},
@@ -80,6 +84,9 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
       case 'return-over':
         state.returns.delete(message.uid)
         return publishAgain(state, context)
+      case 'turned-away':
+      case 'knock-over':
+        return takeKnock(state.turnedAway, message, context) ? publishAgain(state, context) : undefined
       case 'subscribe':
         return subscribe(state, message, context)
       case 'describe-cluster':
@@ -170,6 +177,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     ...(pace === undefined ? {} : { pace }),
     ...(message.isUnconfirmed && { isUnconfirmed: message.isUnconfirmed }),
     ...(cluster.placement === 'teams' && { placement: cluster.placement }),
+    ...(formTeams(ringMembers(takingPart), cluster) && { hasTeams: true as const }),
     ...(cluster.foundingHosts === undefined ? {} : { foundingHosts: cluster.foundingHosts }),
     ...(state.others.length === 0 ? {} : { others: state.others }),
     ...(gone.length === 0 ? {} : { gone }),
@@ -280,7 +288,8 @@ function hostViewOf(member: SeenMember, hosts: readonly SeenMember[]): HostView 
 
 /** A subscriber that misses the news gets it when it renews its subscription. */
 function publish(state: KeeperState, unmarked: RingView, context: KeeperContext): void {
-  const view = withMarks(withReturns(unmarked, [...state.returns.keys()]), [...state.reports.values()])
+  const marked = withMarks(withReturns(unmarked, [...state.returns.keys()]), [...state.reports.values()])
+  const view = { ...marked, ...turnedAwayOf(state.turnedAway) }
   warnIfBlocked(state.view, view, context)
   state.unmarked = unmarked
   state.view = view

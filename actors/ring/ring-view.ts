@@ -3,6 +3,7 @@ import { addressOf, threadAddressOf } from '../../bus/bus.ts'
 import type { DiskSize } from '../../model/load/high-water.ts'
 import type { DegradedMark } from '../../model/membership/disk-health.ts'
 import type { HostState, Standing } from '../../model/membership/membership.ts'
+import type { Misplacement } from '../../model/membership/misplacement.ts'
 
 /** What other threads need to know about a host. */
 export interface HostView {
@@ -68,6 +69,8 @@ export interface RingView {
   readonly replicas: number
   /** Not set if the cluster's placement is `spread`. */
   readonly placement?: 'teams'
+  /** Set if the hosts do form teams: see `formTeams`. */
+  readonly hasTeams?: true
   readonly hosts: readonly HostView[]
   readonly owners: readonly (readonly number[])[]
   readonly future: readonly (readonly number[])[]
@@ -96,6 +99,8 @@ export interface RingView {
   readonly lost?: number
   /** Names of the hosts that replicas ignore, see `barredOf`; absent if none. */
   readonly barred?: readonly string[]
+  /** The hosts that ask to be let in, and are refused for their datacenter; absent if none. */
+  readonly turnedAway?: readonly Misplacement[]
 }
 
 /** Limits that an operator has set for the current ring change. */
