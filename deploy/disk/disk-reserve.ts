@@ -57,18 +57,27 @@ export function replaceWithReserve(path: string, content: string, mode?: number)
   try {
     replaceFile(path, content, mode)
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException
-    const reserve = join(dirname(path), reserveName)
-    const keptBytes = sizeOf(reserve) - Buffer.byteLength(content) - marginBytes
-    if ((code !== 'ENOSPC' && code !== 'EDQUOT') || keptBytes < keptBytesMin) throw error
-    truncateSync(reserve, keptBytes)
+    const giveBack = borrowReserve(path, content, error)
     try {
       replaceFile(path, content, mode)
     } finally {
-      // Takes the space of the replaced file before records do.
-      refill(reserve, reserveBytes - keptBytes)
+      giveBack()
     }
   }
+}
+
+/**
+ * Frees room for a file whose save has failed with `error`.
+ * @returns a function that takes the space of the replaced file before records do
+ * @throws `error`, unless the disk is full and the reserve can help
+ */
+export function borrowReserve(path: string, content: string, error: unknown): () => void {
+  const { code } = error as NodeJS.ErrnoException
+  const reserve = join(dirname(path), reserveName)
+  const keptBytes = sizeOf(reserve) - Buffer.byteLength(content) - marginBytes
+  if ((code !== 'ENOSPC' && code !== 'EDQUOT') || keptBytes < keptBytesMin) throw error
+  truncateSync(reserve, keptBytes)
+  return () => void refill(reserve, reserveBytes - keptBytes)
 }
 
 /** @returns whether all bytes were added; if not, the part that did fit stays */
