@@ -74,7 +74,7 @@ export const mutants = {
   // A floor is proved while a host keeps hints.
   'floor-over-hints': {
     kind: 'plain',
-    edits: [[floorRound, 'if (reply.hints) return', 'if (false) return']]
+    edits: [[floorRound, 'if (obstacle !== undefined) return', 'if (false) return']]
   },
   // The eraser ignores a touch that only other owners have.
   'erased-renewal': {
@@ -118,7 +118,7 @@ export const mutants = {
   // The eraser erases an expired value while a hint holds the touch that renewed it.
   'erased-hinted-renewal': {
     kind: 'plain',
-    edits: [['actors/repair/erasure/key-erasure.ts', 'if (hasHints) return', 'if (false) return']]
+    edits: [['actors/repair/erasure/key-erasure.ts', 'if (obstacle !== undefined) return', 'if (false) return']]
   },
   // The tombstone of an expired value is stamped with the time of erasure.
   'late-erasure-stamp': {

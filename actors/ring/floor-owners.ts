@@ -1,5 +1,6 @@
+import type { Obstacle } from '../../model/deletes/hold.ts'
 import { awayOf } from './participants.ts'
-import { type HostView, ownersOf, type RingView } from './ring-view.ts'
+import { type HostView, isReachable, ownersOf, type RingView } from './ring-view.ts'
 
 /** The owners of a partition in all datacenters. Each must know a tombstone before it can be purged. */
 export function ownersOfAll(view: RingView, partition: number, n: number): readonly HostView[] {
@@ -25,4 +26,10 @@ export function leaderOf(view: RingView, partition: number): HostView | undefine
 export function isStable(view: RingView): boolean {
   if ((view.others ?? []).some(({ isMoving, owners }) => isMoving || owners.some(own => own.length === 0))) return false
   return view.moving === 0 && view.future.length === 0 && awayOf(view).length === 0
+}
+
+/** Why a ring is not stable. A host that is away also holds up any change, so it comes first. */
+export function instabilityOf(view: RingView): Obstacle {
+  const away = awayOf(view).find(host => !isReachable(host))
+  return away === undefined ? { cause: 'ring_changing' } : { cause: 'host_away', host: away.name }
 }

@@ -7,6 +7,7 @@ import type { BucketStep } from '../../ops/backup/bucket-restore.ts'
 import { chooseCut } from '../../ops/backup/cut-choice.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
+import { endRestore } from '../../ops/backup/open-restore.ts'
 import { differing, type RestoreOutcome } from '../../ops/backup/restore-outcome.ts'
 import { misfitOf, type NotRestored, type RestoreOptions, RestoreRun } from '../../ops/backup/restore-run.ts'
 import { VerifyRun } from '../../ops/backup/verify-run.ts'
@@ -55,7 +56,7 @@ export function define(command: Command, terminal: Terminal): void {
     .description(
       'Merge a backup into a cluster of any size. Newer writes in the cluster stay, siblings and contexts are preserved, and keys deleted since the backup stay deleted. With --mirror, the cluster ends equal to the backup instead. Run an interrupted restore again to continue it.'
     )
-    .argument('DIR', 'the backup')
+    .argument('[DIR]', 'the backup; --close needs none')
     .option('--cut <ID>', 'backup to restore (default: the latest that holds all buckets, or the one named)')
     .option('--dry-run', 'report what would happen to each record, and write nothing')
     .option('--as-new', 'write keys that were deleted since the backup as new values, unless they have a value now')
@@ -68,17 +69,18 @@ export function define(command: Command, terminal: Terminal): void {
     .option('-b, --bucket <NAME>', 'only this bucket, and no users', bucketName)
     .option('--no-users', 'leave out the users, so that their tokens do not work in this cluster')
     .option('--keep-open', 'keep tombstones, because another backup of the same cluster will be restored next')
-    .option('--close', 'end a restore that was interrupted or kept open, without restoring anything')
+    .option('--close', 'end a restore that was interrupted or kept open, without restoring anything; without DIR, end all')
     .option('--no-verify', 'do not check the whole backup before restoring it')
-  addConnectionOptions(addPaceOptions(command)).action(async (path: string, flags: Flags) => {
-    checkFlags(command, flags)
+  addConnectionOptions(addPaceOptions(command)).action(async (path: string | undefined, flags: Flags) => {
+    checkFlags(command, path, flags)
+    if (path === undefined) return closeOnly(terminal, undefined, flags)
     const directory = new BackupDirectory(path)
     const cut = await cutOf(terminal, directory, flags)
-    const mayCreate = flags.dryRun !== true && flags.close !== true
+    if (flags.close === true) return closeOnly(terminal, cut, flags)
+    const mayCreate = flags.dryRun !== true
     // A cut does not say which size limit its values were written under.
     await withCluster(terminal, { ...flags, mayCreate, newPairBytesMax: limits.pairBytesCeiling }, async cluster => {
       const requests = new CutRequests(cluster)
-      if (flags.close === true) return interruptible(terminal, () => closeOnly(terminal, directory, requests, cut, flags))
       const step = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
         interruptible(terminal, async signal => {
           const result = await work(signal)
@@ -96,7 +98,9 @@ export function define(command: Command, terminal: Terminal): void {
   })
 }
 
-function checkFlags(command: Command, flags: Flags): void {
+function checkFlags(command: Command, path: string | undefined, flags: Flags): void {
+  if (path === undefined && flags.close !== true) throw new UsageError('DIR is missing: name the directory of the backup')
+  if (path === undefined) refuseUnused(command, ['--cut'], 'without DIR')
   if (flags.close === true && (flags.dryRun === true || flags.keepOpen === true || flags.asNew === true))
     throw new UsageError('--close restores nothing: remove --dry-run, --as-new and --keep-open')
   const unusedByClose = ['--bucket', '--no-users', '--no-verify', '--in-flight', '--rate', '--mirror', '--keep-deleted']
@@ -137,16 +141,11 @@ function optionsOf(flags: Flags): RestoreOptions {
   }
 }
 
-async function closeOnly(
-  terminal: Terminal,
-  directory: BackupDirectory,
-  requests: CutRequests,
-  cut: Manifest,
-  flags: Flags
-): Promise<void> {
-  const run = new RestoreRun(requests, directory, terminal.clock, optionsOf(flags), () => {})
-  await run.close(cut)
-  const { unreached } = run
+async function closeOnly(terminal: Terminal, cut: Manifest | undefined, flags: Flags): Promise<void> {
+  let unreached: readonly string[] = []
+  await withCluster(terminal, flags, async cluster => {
+    unreached = await interruptible(terminal, () => endRestore(new CutRequests(cluster), terminal.clock, cut))
+  })
   await terminal.output.write(
     flags.json === true ? `${JSON.stringify({ closed: unreached.length === 0, unreached })}\n` : `${closedText(unreached)}\n`
   )
@@ -296,7 +295,7 @@ function userLines({ restored, known, taken, unneeded }: UsersRestored, would: s
 function closedText(unreached: readonly string[]): string {
   return unreached.length === 0
     ? 'the restore is closed: tombstones can be purged again'
-    : `${unreached.join(', ')} did not learn that the restore is over, so tombstones are still kept: run carillon restore DIR --close`
+    : `${unreached.join(', ')} did not learn that the restore is over, so tombstones are still kept: run carillon restore --close`
 }
 
 const reasons: Partial<Record<RestoreOutcome, string>> = {

@@ -5,7 +5,16 @@ import { hostsOfAll, isReachable, isReachableDirectly } from '../../actors/ring/
 import { threadAddressOf } from '../../bus/bus.ts'
 import { isUserTable } from '../../model/access/user-backup.ts'
 import { fault, isFault } from '../../model/fault.ts'
-import { ordinaryBucketFault, bucketOf, type Key, keyBase64Of, keyFault, keyLengthOf, systemKeysEnd } from '../../model/key.ts'
+import {
+  bucketFault,
+  ordinaryBucketFault,
+  bucketOf,
+  type Key,
+  keyBase64Of,
+  keyFault,
+  keyLengthOf,
+  systemKeysEnd
+} from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { MalformedBytes } from '../../model/versions/dot-codec.ts'
@@ -153,7 +162,9 @@ export class BackupAdmin {
 
   async openRestore(request: Members): Promise<object> {
     const [id, partitions] = [stringOf(request, 'id'), partitionsOf(request)]
-    await openRestore(this.#core, await this.#described(partitions), id, partitions)
+    const bucket = textOf(request, 'bucket')
+    if (bucket !== undefined) valid(bucketFault(bucket))
+    await openRestore(this.#core, await this.#described(partitions), { id, bucket }, partitions)
     return {}
   }
 
@@ -194,7 +205,7 @@ export class BackupAdmin {
   }
 
   async closeRestore(request: Members): Promise<{ readonly unreached: readonly string[] }> {
-    const [id, partitions] = [stringOf(request, 'id'), partitionsOf(request)]
+    const [id, partitions] = [flagOf(request, 'all') ? undefined : stringOf(request, 'id'), partitionsOf(request)]
     const { view } = await this.#described(partitions)
     return { unreached: await closeRestore(this.#core, view, id, partitions) }
   }

@@ -212,13 +212,17 @@ export class CutRequests {
     return reply === undefined ? { held: [], removed: [], in_use: [] } : shaped(reply, 'held', 'restore-history')
   }
 
-  async openRestore(id: string, from: number, count: number): Promise<void> {
-    await this.#cluster.admin('restore-open', { id, from, count }, requestMs)
+  async openRestore(id: string, from: number, count: number, bucket?: string): Promise<void> {
+    await this.#cluster.admin('restore-open', { id, from, count, bucket }, requestMs)
   }
 
-  /** @returns hosts that could not be reached */
-  async closeRestore(id: string, from: number, count: number): Promise<readonly string[]> {
-    const reply = await this.#cluster.admin('restore-close', { id, from, count }, requestMs)
+  /** @param id undefined ends all restores @returns hosts that could not be reached */
+  async closeRestore(id: string | undefined, from: number, count: number): Promise<readonly string[]> {
+    const reply = await this.#cluster.admin(
+      'restore-close',
+      { from, count, ...(id === undefined ? { all: true } : { id }) },
+      requestMs
+    )
     return shaped<{ unreached: string[] }>(reply, 'unreached', 'restore-close').unreached
   }
 

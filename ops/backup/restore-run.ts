@@ -12,6 +12,7 @@ import type { CutBegun } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { type BucketStep, mergeSteps, mirrorSteps, setsProperties, takeStep } from './bucket-restore.ts'
 import { attemptsMax, type CutRequests, pauseBetween, withRetries } from './cut-requests.ts'
+import { closeMarks, endRestore, everywhere, repairJobs } from './open-restore.ts'
 import { BadManifest, type Manifest } from './manifest.ts'
 import { type PartRecord, recordsOfPart } from './part-records.ts'
 import { differing, formOf, isHeld, type RestoredRecord, type RestoreOutcome, type RestoreTerms } from './restore-outcome.ts'
@@ -134,10 +135,11 @@ export class RestoreRun {
     // A cluster that cannot take the users says so before anything is written.
     if (!isDry) await this.#restoreUsers(cut, true)
     const terms = await this.#prepareBuckets(cut, begun, bucket)
-    if (!isDry) await this.#everywhere(begun, (from, count) => this.#requests.openRestore(cut.cluster_id, from, count))
+    const open = (from: number, count: number) => this.#requests.openRestore(cut.cluster_id, from, count, bucket)
+    if (!isDry) await everywhere(this.#clock, begun, open)
     await this.#restoreParts(cut.partitions, partition => this.#recordsOf(cut, partition), terms, signal)
     if (isMirror) await this.#removeSurplus(cut, begun, bucket, terms, signal)
-    if (!isDry && !signal.aborted) await this.#repairJobs(cut, begun, bucket, signal)
+    if (!isDry && !signal.aborted) await repairJobs(this.jobs, [cut, begun], bucket, signal)
     if (signal.aborted) return
     if (!isDry) await this.#restoreGroups(cut, bucket)
     // Last, so that applications do not get in before their data.
@@ -145,15 +147,8 @@ export class RestoreRun {
     // The restore stays open until failed records are retried.
     if (isDry || this.figures.failed > 0) return
     if (this.figures.doubtful === 0) await this.#requests.leaveReceipt(cut, bucket)
-    if (!staysOpen) await this.#close(cut, begun)
+    if (!staysOpen) this.unreached = await closeMarks(this.#requests, this.#clock, begun, cut.cluster_id)
     this.jobs.check()
-  }
-
-  /** It goes by the cluster's records, so it also covers those of an earlier run that was interrupted. */
-  async #repairJobs(cut: Manifest, begun: CutBegun, only: string | undefined, signal?: AbortSignal): Promise<void> {
-    if (![cut, begun].some(({ buckets }) => Object.values(buckets).some(({ jobs }) => jobs === 'on'))) return
-    const buckets = (await this.jobs.buckets()).filter(({ bucket }) => bucket === (only ?? bucket))
-    await this.jobs.run(buckets, signal)
   }
 
   #begin(): Promise<CutBegun> {
@@ -187,25 +182,9 @@ export class RestoreRun {
     return this.#retried(() => this.#requests.restoreUsers(cluster_id, users, isDry))
   }
 
-  /** Ends the restore, complete or not. Floors may be raised again. @throws {WorkFailure} jobs may lack their pointers */
+  /** See `endRestore`. */
   async close(cut: Manifest): Promise<void> {
-    const begun = await this.#retried(() => this.#requests.begin())
-    await this.#repairJobs(cut, begun, cut.bucket ?? undefined)
-    await this.#close(cut, begun)
-    this.jobs.check()
-  }
-
-  async #close({ cluster_id }: Manifest, begun: CutBegun): Promise<void> {
-    const unreached = new Set<string>()
-    await this.#everywhere(begun, async (from, count) => {
-      for (const host of await this.#requests.closeRestore(cluster_id, from, count)) unreached.add(host)
-    })
-    this.unreached = [...unreached].sort()
-  }
-
-  async #everywhere({ partitions }: CutBegun, ask: (from: number, count: number) => Promise<void>): Promise<void> {
-    const count = Math.min(limits.restorePartitionsMax, partitions)
-    for (let from = 0; from < partitions; from += count) await this.#retried(() => ask(from, Math.min(count, partitions - from)))
+    this.unreached = await endRestore(this.#requests, this.#clock, cut)
   }
 
   /** Gives the buckets their properties. @returns the terms for their records, which a host accepts once it knows these */

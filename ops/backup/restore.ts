@@ -17,7 +17,7 @@ import { hasValue } from '../../model/mergeable/folded.ts'
 import { emptySiblings } from '../../model/versions/siblings.ts'
 import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
-import { wireOfAll, wireOfParcels, wireOfRecovery } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfCheckedChanges, wireOfParcels, wireOfRecovery } from '../../model/wire-version.ts'
 import { answered } from '../host-questions.ts'
 import { askVnode, changingHosts, tryVnode } from './backup.ts'
 import { askMs, isQuorum, KeyOwners, storeOwing, tooFew } from './key-owners.ts'
@@ -219,7 +219,7 @@ function writerAmong({ hosts }: RingView, { siblings: { context, versions } }: R
 export async function openRestore(
   core: StoreCore,
   { view, table }: RingKeeperReply,
-  id: string,
+  restore: { readonly id: string; readonly bucket: string | undefined },
   partitions: readonly number[]
 ): Promise<void> {
   const ring = new RingIndex(view, '')
@@ -228,7 +228,9 @@ export async function openRestore(
     partitions.map(async partition => {
       const set = ring.replicasOf(partition, { n })
       const owners = set.replicas.map(({ host }) => host)
-      const replies = await Promise.all(owners.map(host => tryVnode(core, host, partition, { kind: 'open-restore', id }, askMs)))
+      const replies = await Promise.all(
+        owners.map(host => tryVnode(core, host, partition, { kind: 'open-restore', ...restore }, askMs))
+      )
       if (isQuorum(set, index => replies[index]?.kind === 'stored')) return
       throw tooFew(owners, replies, `the restore is not open in partition ${partition}: `)
     })
@@ -237,14 +239,18 @@ export async function openRestore(
 
 /**
  * Ends the restore at every host, as former owners of a partition may know of it, too.
+ * @param id undefined ends all restores, in all datacenters
  * @returns hosts that could not be reached
  */
 export async function closeRestore(
   core: StoreCore,
-  { hosts }: RingView,
-  id: string,
+  view: RingView,
+  id: string | undefined,
   partitions: readonly number[]
 ): Promise<readonly string[]> {
+  const hosts = id === undefined ? hostsOfAll(view) : view.hosts
+  if (id === undefined && wireOfAll(hosts) < wireOfCheckedChanges)
+    throw badRequest('some hosts run a release that closes a restore only by its backup: name that directory, or upgrade them')
   const unreached = new Set<string>()
   const close = async (partition: number, host: HostView): Promise<void> => {
     if (unreached.has(host.name)) return

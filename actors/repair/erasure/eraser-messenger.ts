@@ -6,11 +6,12 @@ import type { ExpiriesBegun } from '../../vnode/deletes/expiry-protocol.ts'
 import { scanSlice, type Slice } from '../../vnode/scans/sliced-scan.ts'
 import type { EraserResources } from '../../vnode/shared/store-resources.ts'
 import type { VnodeReply } from '../../vnode/vnode-protocol.ts'
+import type { ListHolds } from '../hold-protocol.ts'
 import type { Steps } from '../steps.ts'
 
 export type EraserReply = VnodeReply | PutReply | ExpiriesBegun
-/** The replies, and two timers: look for expired values; stop waiting for replies, and take the next step. */
-export type EraserMessage = EraserReply | { readonly kind: 'look' } | { readonly kind: 'step' }
+/** The replies, a question, and two timers: look for expired values; stop waiting for replies, and take the next step. */
+export type EraserMessage = EraserReply | ListHolds | { readonly kind: 'look' } | { readonly kind: 'step' }
 export type EraserContext = Context<EraserMessage, EraserResources>
 
 const askMs = 10_000

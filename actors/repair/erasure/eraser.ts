@@ -1,11 +1,14 @@
+import { Holds } from '../../../model/deletes/hold.ts'
 import type { Behaviour } from '../../../runtime/actor.ts'
 import { untilNextMs } from '../../../runtime/time/clock.ts'
-import type { Counter } from '../../../runtime/metrics/metrics.ts'
+import type { Counter, Gauge } from '../../../runtime/metrics/metrics.ts'
+import type { RingView } from '../../ring/ring-view.ts'
 import type { EraserResources } from '../../vnode/shared/store-resources.ts'
+import { heldSecondsGauge } from '../hold-protocol.ts'
 import type { Steps } from '../steps.ts'
 import { type EraserContext, type EraserMessage, EraserMessenger } from './eraser-messenger.ts'
 import { periodsOf } from '../../ring/periods.ts'
-import { ErasurePass, hasWork, ownVnode, usableRing } from './erasure-pass.ts'
+import { ErasurePass, hasWork, mayHaveExpired, ownVnode, ringObstacleOf, usableRing } from './erasure-pass.ts'
 
 /**
  * Erases expired values in the partitions of its thread that this host owns first. There is one per data thread.
@@ -19,6 +22,8 @@ export const eraser: Behaviour<Eraser, EraserMessage, undefined, EraserResources
   receive(state, message, context) {
     if (message.kind === 'look') state.look(context)
     else if (message.kind === 'step') state.messenger.step(message)
+    else if (message.kind === 'list-holds')
+      context.send(message.replyTo, { kind: 'holds-listed', holds: state.holds.reported(context.now()) })
     else state.messenger.replied(message)
   },
 
@@ -31,8 +36,14 @@ function planLook(context: EraserContext): void {
   context.after(untilNextMs(context.now(), periodsOf(context.resources.settings).eraserMs), { kind: 'look' })
 }
 
+function leads({ hosts, owners }: RingView, partition: number, { host }: EraserContext): boolean {
+  return hosts[owners[partition]?.[0] ?? -1]?.name === host
+}
+
 class Eraser {
   readonly messenger: EraserMessenger
+  readonly holds = new Holds('expiry')
+  readonly #heldSeconds: Gauge
   readonly #erased: Counter
   readonly #postponed: Counter
   readonly #lists: EraserResources['shared']['erasable']
@@ -45,6 +56,7 @@ class Eraser {
     this.messenger = new EraserMessenger(context)
     this.#erased = metrics.counter('expired_erased_total', 'Keys whose expired values were erased')
     this.#postponed = metrics.counter('erasures_postponed_total', 'Times that expired values stayed because a host did not agree')
+    this.#heldSeconds = heldSecondsGauge(metrics, 'expiry')
     this.#lists = resources.shared.erasable
     resources.shared.clock.read(context.wallMs(), context.now())
     planLook(context)
@@ -59,33 +71,54 @@ class Eraser {
     planLook(context)
     context.resources.shared.clock.read(context.wallMs(), context.now())
     this.#planTurns(context)
+    this.#heldSeconds.set(this.holds.seconds(context.now()))
+  }
+
+  /** No pass runs under this ring, so all partitions with expired values wait for it. */
+  #holdAll(view: RingView, context: EraserContext): void {
+    const obstacle = ringObstacleOf(view)
+    for (const partition of context.resources.shared.partitions) {
+      const isHeld =
+        leads(view, partition, context) &&
+        (this.holds.causeOf(partition) === obstacle.cause || mayHaveExpired(partition, context))
+      this.holds.note(partition, isHeld ? obstacle : undefined, context.now())
+    }
   }
 
   #planTurns(context: EraserContext): void {
     const ring = usableRing(context)
-    if (ring === undefined || this.messenger.isBusy) return
-    const { hosts, owners } = ring.view
+    const { news } = context.resources.shared.ring
+    if (ring === undefined) return news && this.#holdAll(news.view, context)
+    if (this.messenger.isBusy) return
     const all = [...context.resources.shared.partitions]
-    const partitions = all.filter(partition => hosts[owners[partition]?.[0] ?? -1]?.name === context.host)
+    const partitions = all.filter(partition => leads(ring.view, partition, context))
     // The lists share one limit, so all of them start over if their number may have changed.
     const startsOver = partitions.join() !== this.#partitions?.join()
     for (const partition of startsOver ? all : [])
       if (this.#lists.listOf(partition) !== undefined) context.send(ownVnode(partition, context), { kind: 'drop-expiries' })
     this.#partitions = partitions
     const turns = partitions.filter(partition => startsOver || hasWork(partition, context))
+    const led = new Set(partitions)
+    for (const partition of all)
+      if (this.holds.causeOf(partition) !== undefined && !(led.has(partition) && mayHaveExpired(partition, context)))
+        this.holds.note(partition, undefined, context.now())
     if (turns.length > 0) this.messenger.carryOut(this.#steps(turns, partitions.length, context))
   }
 
   /** Gives each partition its pass. @param lists number of lists that share the thread's budget */
   *#steps(turns: readonly number[], lists: number, context: EraserContext): Steps {
-    for (const partition of turns) {
+    for (const [at, partition] of turns.entries()) {
       const ring = usableRing(context)
       if (ring === undefined) return
-      const outcome = yield* new ErasurePass({ messenger: this.messenger, partition, ring, erased: this.#erased }).steps(lists)
+      const pass = new ErasurePass({ messenger: this.messenger, partition, ring }, this.#erased)
+      const outcome = yield* pass.steps(lists)
+      this.holds.note(partition, pass.obstacle, context.now())
       if (outcome === 'agreed') this.#isPostponed = false
       else if (outcome === 'postponed') {
         this.#notePostponed(context)
         // The other partitions would wait for the same host.
+        for (const other of turns.slice(at + 1))
+          if (mayHaveExpired(other, context)) this.holds.note(other, pass.obstacle, context.now())
         return
       }
     }

@@ -1,16 +1,19 @@
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../../bus/bus.ts'
-import { agreedTimeOf } from '../../../model/membership/clock-offset.ts'
+import { agreedTimeOf, type HostTime } from '../../../model/membership/clock-offset.ts'
 import { nextExpiryOf } from '../../../model/deletes/erasure.ts'
+import type { Obstacle } from '../../../model/deletes/hold.ts'
 import { type Key, systemKeysEnd } from '../../../model/key.ts'
 import { decodeSiblings, outlineOf } from '../../../model/versions/siblings-codec.ts'
 import { wireOfAll, wireOfErasure } from '../../../model/wire-version.ts'
+import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import type { StorePage } from '../../../storage/record-store.ts'
-import { epochOfAll, isStable } from '../../ring/floor-owners.ts'
+import { epochOfAll, instabilityOf, isStable } from '../../ring/floor-owners.ts'
 import type { BucketChoice } from '../../ring/key-classes.ts'
 import type { RingNews } from '../../ring/ring-news.ts'
 import { participantsOf } from '../../ring/participants.ts'
-import { hostsOfAll, vnodeNameOf } from '../../ring/ring-view.ts'
+import { hostsOfAll, type RingView, vnodeNameOf } from '../../ring/ring-view.ts'
 import type { ExpiryUpdate } from '../../vnode/deletes/expiry-protocol.ts'
+import { obstaclesIn } from '../../vnode/deletes/floor-protocol.ts'
 import type { ExpiringKey } from '../../vnode/shared/expiries.ts'
 import type { VnodeMessage } from '../../vnode/vnode-protocol.ts'
 import { type FloorAgentMessage, floorAgentName } from '../floors/floor-agent-protocol.ts'
@@ -23,6 +26,10 @@ const keysInFlightMax = 128
 const scannedMax = 256
 /** The shortest time between two scans of a partition that has more expiring keys than its list holds. */
 const rescanMs = 30_000
+/** Clocks that delay erasure by more than this are an obstacle. */
+const clockDelayMsMax = 60_000
+
+type NamedTime = HostTime & { readonly host: string }
 
 /**
  * The eraser's work on one partition. Each step reads one page, asks all hosts, or erases one batch. The pass ends early if the
@@ -37,11 +44,27 @@ export class ErasurePass {
   #isPostponed = false
   /** Number of `update-expiries` that the vnode was sent. */
   #updates = 0
+  #held: Obstacle | undefined
+  #failure: Obstacle | undefined
+  #hasErased = false
 
-  constructor(terms: ErasureTerms) {
-    this.#terms = terms
+  constructor(terms: Omit<ErasureTerms, 'report'>, erased: Counter) {
+    const report = {
+      erased: () => {
+        this.#hasErased = true
+        erased.add()
+      },
+      held: (obstacle: Obstacle) => void (this.#held ??= obstacle),
+      failed: (obstacle: Obstacle) => void (this.#failure ??= obstacle)
+    }
+    this.#terms = { report, ...terms }
     this.#messenger = terms.messenger
     this.#context = terms.messenger.context
+  }
+
+  /** Why expired values have stayed; undefined if none has, or if the pass got on with others. */
+  get obstacle(): Obstacle | undefined {
+    return this.#held ?? (this.#hasErased ? undefined : this.#failure)
   }
 
   /** @param lists number of lists that share the thread's budget */
@@ -126,20 +149,34 @@ export class ErasurePass {
   *#askAllHosts(): Steps {
     const { partition, ring } = this.#terms
     const hosts = participantsOf(ring.view)
-    const answers: { wallMs: number; steadyMs: number; hints: boolean }[] = []
-    const onReply = (reply: EraserReply): void => {
-      if (reply.kind === 'floor-guarded' && reply.clock !== undefined) answers.push({ ...reply.clock, hints: reply.hints })
+    const times: NamedTime[] = []
+    const obstacles: Obstacle[] = []
+    let refusal: Obstacle | undefined
+    const onReply = (host: string, reply: EraserReply): void => {
+      if (reply.kind === 'failed') refusal = { cause: 'refused', host, detail: reply.fault.detail }
+      if (reply.kind !== 'floor-guarded' || reply.clock === undefined) return
+      times.push({ host, ...reply.clock })
+      obstacles.push(...obstaclesIn(reply, host))
     }
     const question = { kind: 'ask-guard', epoch: epochOfAll(ring.view), partition } as const
     for (const { name } of hosts) {
       const agent = refTo<FloorAgentMessage>(addressOf(threadAddressOf(name, 'system'), floorAgentName))
-      this.#messenger.ask(agent, replyTo => ({ ...question, replyTo }), onReply)
+      this.#messenger.ask(
+        agent,
+        replyTo => ({ ...question, replyTo }),
+        reply => onReply(name, reply)
+      )
     }
     yield* this.#messenger.endStep()
     const { graceMs } = periodsOf(this.#context.resources.settings)
-    if (answers.length === hosts.length)
-      this.#agreed = { byMs: agreedTimeOf(answers) - graceMs, hasHints: answers.some(({ hints }) => hints) }
-    else if (this.#isSameRing()) this.#isPostponed = true
+    const silent = hosts.find(({ name }) => !times.some(({ host }) => host === name))
+    if (silent === undefined) {
+      this.#agreed = { byMs: agreedTimeOf(times) - graceMs, obstacles }
+      this.#held = clockObstacleOf(times)
+    } else if (this.#isSameRing()) {
+      this.#isPostponed = true
+      this.#held = refusal ?? { cause: 'no_answer', host: silent.name }
+    }
   }
 
   *#erase(batch: readonly ExpiringKey[], agreed: Agreement): Steps {
@@ -168,6 +205,19 @@ export class ErasurePass {
   }
 }
 
+/** Compares with the median, since a single clock that is ahead delays nothing. */
+function clockObstacleOf(times: readonly NamedTime[]): Obstacle | undefined {
+  const sorted = times.toSorted((a, b) => a.wallMs - b.wallMs)
+  const isLate = sorted[sorted.length >> 1]!.wallMs - agreedTimeOf(times) > clockDelayMsMax
+  return isLate ? { cause: 'clock', host: sorted[0]!.host } : undefined
+}
+
+/** Why `usableRing` has none. */
+export function ringObstacleOf(view: RingView): Obstacle {
+  if (!isStable(view)) return instabilityOf(view)
+  return { cause: 'old_release', host: hostsOfAll(view).find(host => wireOfAll([host]) < wireOfErasure)?.name }
+}
+
 /** The ring, if all hosts are up, none is joining or leaving, and all of them know the tombstones of expired values. */
 export function usableRing({ resources }: EraserContext): RingNews | undefined {
   const { news } = resources.shared.ring
@@ -182,6 +232,16 @@ export function ownVnode(partition: number, { thread }: EraserContext): Ref<Vnod
 export function hasWork(partition: number, context: EraserContext): boolean {
   const { erasable } = context.resources.shared
   return needsScan(partition, context) || erasable.due(partition, dueByMs(context), 1).length > 0
+}
+
+/** Whether the partition has expired values, as far as that is known without a scan. */
+export function mayHaveExpired(partition: number, context: EraserContext): boolean {
+  const { store, shared } = context.resources
+  const byMs = dueByMs(context)
+  if (shared.erasable.due(partition, byMs, 1).length > 0) return true
+  const list = shared.erasable.listOf(partition)
+  if (list?.scannedMs !== undefined) return list.horizonMs <= byMs
+  return [...(store.summary(partition)?.buckets.values() ?? [])].some(({ expiresMs }) => expiresMs <= byMs)
 }
 
 /** Values that expired by this time are due, if the other hosts' clocks agree. */

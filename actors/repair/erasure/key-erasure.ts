@@ -2,12 +2,12 @@ import { addressOf, type Ref, refTo } from '../../../bus/bus.ts'
 import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import { heldIn } from '../../../model/consistent/held.ts'
 import { type Erasure, erasureOf } from '../../../model/deletes/erasure.ts'
+import type { Obstacle } from '../../../model/deletes/hold.ts'
 import { bucketOf, type Key } from '../../../model/key.ts'
 import { isEntry } from '../../../model/mergeable/entry.ts'
 import { hasVersion, live, merge, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { reached } from '../../../model/rare-branches.ts'
-import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { readIfSound } from '../../../storage/record-store.ts'
 import type { CoordinatorMessage } from '../../coordinator/coordinator-protocol.ts'
 import { defaultsIn, propertiesOf } from '../../ring/bucket-table.ts'
@@ -22,15 +22,24 @@ export interface ErasureTerms {
   readonly messenger: EraserMessenger
   readonly partition: number
   readonly ring: RingNews
-  readonly erased: Counter
+  readonly report: ErasureReport
 }
 
 /** What all hosts have confirmed. */
 export interface Agreement {
   /** Values that expired by this time may be erased. */
   readonly byMs: number
-  /** Whether a host keeps hints of the partition. */
-  readonly hasHints: boolean
+  /** Hints and restores that may still bring records of the partition. */
+  readonly obstacles: readonly Obstacle[]
+}
+
+/** Tells the pass what becomes of a key. */
+export interface ErasureReport {
+  erased(): void
+  /** The key was not tried. */
+  held(obstacle: Obstacle): void
+  /** The key was tried, but its owners did not agree. That is usual for a busy key. */
+  failed(obstacle: Obstacle): void
 }
 
 /** A key that has expired values. */
@@ -47,7 +56,7 @@ interface DueKey extends ErasureTerms {
 const noBytes = new Uint8Array(0)
 
 /** Begins to erase the expired values of a key. The messenger's `endStep` waits for the rest. */
-export function eraseKey(key: Key, { byMs, hasHints }: Agreement, terms: ErasureTerms): void {
+export function eraseKey(key: Key, { byMs, obstacles }: Agreement, terms: ErasureTerms): void {
   const { partition, ring } = terms
   const { context } = terms.messenger
   const record = readIfSound(context.resources.store, partition, key)
@@ -64,21 +73,30 @@ export function eraseKey(key: Key, { byMs, hasHints }: Agreement, terms: Erasure
   const due: DueKey = { key, siblings, erasure, resolver: properties.resolver, owners, others, ...terms }
   // In a consistent bucket, these versions have lost against a higher ballot.
   if (isVoted) return spread(due, encodeSiblings(erasure.rest), owners)
-  // A touch or an operation that this replica has missed may have renewed the value. It would be in a hint, or at another owner.
-  if (hasHints) return
+  // A touch or an operation that this replica has missed may have renewed the value. It would be in a hint, in a backup
+  // that is being restored, or at another owner.
+  const obstacle = obstacles.find(({ bucket }) => bucket === undefined || bucket === bucketOf(key))
+  if (obstacle !== undefined) return terms.report.held(obstacle)
   let left = others.length
   if (left === 0) return write(due)
   askVnodes(
     due,
     others,
     replyTo => ({ kind: 'compare', key, digest: digestOf(record), replyTo }),
-    reply => (agrees(reply, siblings, erasure, byMs) && --left === 0 ? write(due) : undefined)
+    reply => {
+      if (!agrees(reply, siblings, erasure, byMs)) terms.report.failed({ cause: 'replicas_differ' })
+      else if (--left === 0) write(due)
+    }
   )
 }
 
-function eraseByVote(key: Key, byMs: number, { messenger, erased }: ErasureTerms): void {
+function eraseByVote(key: Key, byMs: number, { messenger, report }: ErasureTerms): void {
   const coordinator = refTo<CoordinatorMessage>(addressOf(messenger.context.thread, 'coordinator'))
-  const onReply = (reply: EraserReply): void => (reply.kind === 'written' ? erased.add() : undefined)
+  const onReply = (reply: EraserReply): void => {
+    if (reply.kind === 'written') report.erased()
+    else if (reply.kind === 'failed')
+      report.failed({ cause: 'refused', host: messenger.context.host, detail: reply.fault.detail })
+  }
   messenger.ask(coordinator, replyTo => ({ kind: 'erase', key, byMs, replyTo }) as const, onReply)
 }
 
@@ -98,18 +116,21 @@ function write(due: DueKey): void {
 
 /** Anti-entropy reaches an owner that misses this. */
 function spread(due: DueKey, siblings: Uint8Array, to: readonly HostView[]): void {
-  const { key, resolver, erased } = due
-  erased.add()
+  const { key, resolver, report } = due
+  report.erased()
   askVnodes(due, to, replyTo => ({ kind: 'replicate', siblings, replyTo, key, resolver, durability: 'committed' }), ignore)
 }
 
 function askVnodes(
-  { messenger, partition }: ErasureTerms,
+  { messenger, partition, report }: ErasureTerms,
   hosts: readonly HostView[],
   message: (replyTo: Ref<VnodeReply>) => VnodeMessage,
   onReply: (reply: EraserReply) => void
 ): void {
-  for (const host of hosts) messenger.ask(refTo<VnodeMessage>(vnodeAddressOf(host, partition)), message, onReply)
+  for (const host of hosts)
+    messenger.ask(refTo<VnodeMessage>(vnodeAddressOf(host, partition)), message, reply =>
+      reply.kind === 'failed' ? report.failed({ cause: 'refused', host: host.name, detail: reply.fault.detail }) : onReply(reply)
+    )
 }
 
 /** Whether the reply of another owner to a `compare` shows that it knows of no renewal. */

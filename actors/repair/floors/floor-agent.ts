@@ -1,15 +1,17 @@
 import { refTo, type Ref } from '../../../bus/bus.ts'
+import { type HoldCause, Holds, type Obstacle } from '../../../model/deletes/hold.ts'
 import { fault } from '../../../model/fault.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
-import type { Counter } from '../../../runtime/metrics/metrics.ts'
+import type { Counter, Gauge } from '../../../runtime/metrics/metrics.ts'
 import { type BucketTable, keyClassesOf } from '../../ring/bucket-table.ts'
+import { heldSecondsGauge, type ListHolds } from '../hold-protocol.ts'
 import { EpochCheck } from './epoch-check.ts'
 import type { FloorAgentMessage, FloorAgentReply } from './floor-agent-protocol.ts'
 import { FloorRound } from './floor-round.ts'
 import { bucketsOfClasses, classesHash, type KeyClasses } from '../../ring/key-classes.ts'
 import { followRing, type RenewRing } from '../../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../../ring/ring-news.ts'
-import { epochOfAll, isStable, leaderOf } from '../../ring/floor-owners.ts'
+import { epochOfAll, instabilityOf, isStable, leaderOf } from '../../ring/floor-owners.ts'
 import { awayOf } from '../../ring/participants.ts'
 import { hostNamed, ownersOf, preferenceOf, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import { periodsOf } from '../../ring/periods.ts'
@@ -18,6 +20,7 @@ import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 
 type AgentMessage =
   | FloorAgentMessage
+  | ListHolds
   | VnodeReply
   | RingNews
   | RenewRing
@@ -33,6 +36,8 @@ interface Led {
   pauseMs: number
   /** Number of tombstones at the last request to the vnode. */
   tombstones: number
+  /** Number of deleted keys that waited for their purge then. */
+  deleted: number
   why: string
   attempt: Attempt | undefined
 }
@@ -44,6 +49,7 @@ interface Attempt {
   purged: number
   /** Why the first round that failed did so; '' if none has. */
   why: string
+  obstacle: Obstacle | undefined
 }
 
 interface AgentState {
@@ -56,7 +62,10 @@ interface AgentState {
   nextRound: number
   nextCorrelation: number
   readonly check: EpochCheck
+  readonly holds: Holds
   readonly proved: Counter
+  readonly heldSeconds: Gauge
+  readonly deleted: Gauge
 }
 
 const wantedCorrelation = 1
@@ -64,6 +73,8 @@ const roundsMax = 4
 const checkAgainMs = 500
 const phaseMs = 15_000
 const sweepMs = 60_000
+/** Obstacles that usually end in all partitions at once. */
+const sharedCauses: ReadonlySet<HoldCause> = new Set(['restore', 'host_away', 'ring_changing', 'hints', 'datacenter_behind'])
 
 /**
  * Proves floors for the partitions of which this host is the first owner, so that their tombstones can be purged. There is one
@@ -88,7 +99,13 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
       waiting: new Map(),
       nextRound: 1,
       nextCorrelation: wantedCorrelation + 1,
+      holds: new Holds('purge'),
       proved,
+      heldSeconds: heldSecondsGauge(context.metrics, 'purge'),
+      deleted: context.metrics.gauge(
+        'tombstones_waiting',
+        'Deleted keys that wait for their purge, counted by their first owner'
+      ),
       check: new EpochCheck(context.resources.epochs)
     }
   },
@@ -111,6 +128,8 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
         return guard(state, message, context)
       case 'describe-floor':
         return context.send<FloorAgentReply>(message.replyTo, described(state, message.partition, context))
+      case 'list-holds':
+        return context.send(message.replyTo, { kind: 'holds-listed', holds: state.holds.reported(context.now()) })
       case 'floor-wanted':
         return wanted(state, message, context)
       default:
@@ -122,7 +141,7 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
     const found = roundThatAsked(state, context)
     if (found === undefined) return
     const [id, round] = found
-    round.abandon(`not reached (${reason})`)
+    round.abandon('no_answer', `not reached (${reason})`)
     settle(state, id, round, context)
   },
 
@@ -141,7 +160,7 @@ function roundMsOf(context: AgentContext): number {
 function takeRing(state: AgentState, view: RingView): void {
   // Rounds in progress assume that the members have not changed.
   if (state.view === undefined || epochOfAll(state.view) !== epochOfAll(view) || !isStable(view)) {
-    for (const round of state.rounds.values()) round.abandon('the ring is changing')
+    for (const round of state.rounds.values()) round.abandon('ring_changing', 'the ring is changing')
     state.waiting.clear()
   }
   state.view = view
@@ -159,14 +178,24 @@ function look(state: AgentState, context: AgentContext): void {
   if (view === undefined || self < 0) return
   retryCheck(state, view, context)
   const nowMs = context.now()
+  const tried = new Set<HoldCause>()
   for (let partition = 0; partition < view.partitions; partition++) {
     if (!leads(view, partition, self)) {
       state.led.delete(partition)
+      state.holds.note(partition, undefined, nowMs)
       continue
     }
     let led = state.led.get(partition)
-    if (led === undefined)
-      state.led.set(partition, (led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, why: '', attempt: undefined }))
+    if (led === undefined) {
+      led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, deleted: 0, why: '', attempt: undefined }
+      state.led.set(partition, led)
+    }
+    // One partition for each obstacle does not pause, so that the agent soon learns when that is gone.
+    const cause = state.holds.causeOf(partition)
+    if (cause !== undefined && sharedCauses.has(cause) && !tried.has(cause)) {
+      tried.add(cause)
+      led.dueMs = nowMs
+    }
     // A partition that is due soon would otherwise wait for almost twice its pause.
     if (led.dueMs > nowMs + roundMsOf(context) / 2) continue
     const host = view.hosts[self]!
@@ -174,6 +203,17 @@ function look(state: AgentState, context: AgentContext): void {
     const replyTo = context.replyRef<VnodeReply>(wantedCorrelation)
     context.send(to, { kind: 'want-floor', classes: classesOf(state, view), replyTo }, phaseMs)
   }
+  state.heldSeconds.set(state.holds.seconds(nowMs))
+  state.deleted.set([...state.led.values()].reduce((sum, { deleted }) => sum + deleted, 0))
+}
+
+/** Notes what keeps the tombstones of a partition. If its earlier obstacle is gone, others that had the same stop pausing. */
+function hold(state: AgentState, partition: number, obstacle: Obstacle | undefined, context: AgentContext): void {
+  const earlier = state.holds.causeOf(partition)
+  // An intent beside a value also asks for rounds, but is not waiting for a purge.
+  state.holds.note(partition, state.led.get(partition)?.deleted === 0 ? undefined : obstacle, context.now())
+  if (earlier === undefined || earlier === obstacle?.cause || !sharedCauses.has(earlier)) return
+  for (const [other, led] of state.led) if (state.holds.causeOf(other) === earlier) led.dueMs = context.now()
 }
 
 /**
@@ -192,15 +232,16 @@ function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wan
   if (view === undefined || led === undefined) return
   if (led.tombstones !== reply.tombstones) led.pauseMs = roundMsOf(context)
   led.tombstones = reply.tombstones
+  led.deleted = reply.waiting ?? led.deleted
   led.dueMs = context.now() + led.pauseMs
   if (reply.classes.length === 0) {
     led.why = ''
-    return
+    return hold(state, reply.partition, undefined, context)
   }
   if (!isStable(view)) {
     const away = awayOf(view).map(host => `${host.name} (${host.state})`)
     led.why = away.length === 0 ? 'the ring is changing' : `hosts are down or suspected: ${away.join(', ')}`
-    return
+    return hold(state, reply.partition, instabilityOf(view), context)
   }
   state.waiting.set(reply.partition, reply.classes)
   startRounds(state, context)
@@ -217,7 +258,7 @@ function startRounds(state: AgentState, context: AgentContext): void {
       [...state.rounds.values()].some(({ task }) => task.partition === partition && task.checked === undefined)
     )
       continue
-    led.attempt = { classes: classes.slice(1), purged: 0, why: '' }
+    led.attempt = { classes: classes.slice(1), purged: 0, why: '', obstacle: undefined }
     startRound(state, view, partition, classes[0]!, context)
   }
   if (view !== undefined) startChecks(state, view, context)
@@ -259,7 +300,7 @@ function watch(id: number, round: FloorRound, context: AgentContext): void {
 function late(state: AgentState, message: Extract<AgentMessage, { kind: 'late' }>, context: AgentContext): void {
   const round = state.rounds.get(message.round)
   if (round === undefined || round.phase !== message.phase) return
-  round.abandon('no answer in time')
+  round.abandon('no_answer', 'no answer in time')
   settle(state, message.round, round, context)
 }
 
@@ -282,7 +323,7 @@ function settle(state: AgentState, id: number, round: FloorRound, context: Agent
   state.rounds.delete(id)
   const { view } = state
   const { partition, n, checked } = round.task
-  const { why, purged } = round.end
+  const { why, obstacle, purged } = round.end
   if (checked !== undefined) {
     if (why !== '') context.log.debug({ partition, n, why }, 'earlier epochs cannot be used again yet')
     state.check.end(id, why === '')
@@ -296,11 +337,13 @@ function settle(state: AgentState, id: number, round: FloorRound, context: Agent
     const { attempt } = led
     attempt.purged += purged
     attempt.why ||= why
+    attempt.obstacle ??= obstacle
     const next = attempt.classes.shift()
     if (next !== undefined && view !== undefined && isStable(view)) return startRound(state, view, partition, next, context)
     const { pauseMsMax, roundMs } = periodsOf(context.resources).floors
     led.attempt = undefined
     led.why = attempt.why
+    hold(state, partition, attempt.obstacle ?? (attempt.purged === 0 ? { cause: 'unproved' } : undefined), context)
     led.pauseMs = attempt.purged > 0 ? roundMs : Math.min(led.pauseMs * 2, pauseMsMax)
     led.dueMs = context.now() + led.pauseMs
   }

@@ -1,6 +1,7 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
 import { type FloorWitness, provenFloor, unsettledIn } from '../../../model/deletes/floor.ts'
+import type { Obstacle } from '../../../model/deletes/hold.ts'
 import type { Key } from '../../../model/key.ts'
 import { MerkleTree } from '../../../model/repair/merkle-tree.ts'
 import { probeKeyOf } from '../../../model/probe-key.ts'
@@ -15,6 +16,7 @@ import { classesHash, classesIn, type KeyClasses } from '../../ring/key-classes.
 import { epochOfAll, ownersOfAll } from '../../ring/floor-owners.ts'
 import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import type { SystemResources } from '../../ring/system-resources.ts'
+import { obstaclesIn } from '../../vnode/deletes/floor-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import { HostRequests, type Steps } from '../steps.ts'
 import { workKeeperOf, type WorkReply } from '../work/work-protocol.ts'
@@ -38,6 +40,8 @@ export interface RoundTask {
 export interface RoundEnd {
   /** Why the round failed; '' if it completed. */
   readonly why: string
+  /** The same as data; undefined if it completed. */
+  readonly obstacle?: Obstacle
   readonly purged: number
 }
 
@@ -62,7 +66,9 @@ const flushedProbe = {
   resolver: 'last-write-wins',
   durability: 'flushed'
 } as const
-const differ = 'the owners differ until an exchange or a write in flight completes'
+type Stop = readonly [Obstacle, why: string]
+const differ: Stop = [{ cause: 'replicas_differ' }, 'the owners differ until an exchange or a write in flight completes']
+const unexpected: Stop = [{ cause: 'refused', detail: 'unexpected reply' }, 'unexpected reply']
 
 /**
  * One attempt to prove a floor for one class of keys in one partition, and to purge what it covers.
@@ -124,16 +130,17 @@ export class FloorRound {
   replied(correlation: number, reply: VnodeReply): void {
     const request = this.#requests.awaited(correlation)
     if (this.#end !== undefined || request === undefined) return
-    if (reply.kind === 'failed') return this.#fail(`${request.host}: ${reply.fault.detail}`)
+    if (reply.kind === 'failed') return this.#fail(refusalBy(request.host, reply.fault.detail))
     if (reply.kind === 'minted') this.#seenByProbe = reply.context.vector
     else request.reply = reply
     this.#proceed()
   }
 
   /** Ends the round after a timeout, or because the ring has changed. */
-  abandon(why: string): void {
+  abandon(cause: 'no_answer' | 'ring_changing', why: string): void {
     const { missing } = this.#requests
-    this.#fail(missing.length === 0 ? why : `${why}: ${missing.join(', ')}`)
+    const host = cause === 'no_answer' ? missing[0] : undefined
+    this.#fail([{ cause, host }, missing.length === 0 ? why : `${why}: ${missing.join(', ')}`])
   }
 
   *#stepsOfFloor(): Steps<RoundEnd> {
@@ -155,7 +162,8 @@ export class FloorRound {
     const { unsettled } = yield* this.#compareOwners()
     if ([...minting, ...unsettled].some((id, at) => at % 2 === 0 && checked.includes(id))) return yield* this.#stop(differ)
     yield* this.#flush()
-    if (counterOf(this.#seenByProbe, ownId) === 0) return yield* this.#stop('this host has lost a write meanwhile')
+    if (counterOf(this.#seenByProbe, ownId) === 0)
+      return yield* this.#stop(refusalBy(this.#context.host, 'it has lost a write meanwhile'))
     return { why: '', purged: 0 }
   }
 
@@ -167,8 +175,8 @@ export class FloorRound {
     for (const [at, reply] of replies.entries()) {
       const { name } = this.#owners[at]!
       const root = reply.kind === 'roots' && reply.classes === hash ? reply.trees.find(tree => tree.n === n) : undefined
-      if (reply.kind !== 'roots' || root === undefined) return yield* this.#stop(`${name} has no tree for these keys`)
-      if (reply.corrupt > 0) return yield* this.#stop(`${name} has damaged records`)
+      if (reply.kind !== 'roots' || root === undefined) return yield* this.#stop(refusalBy(name, 'it has no tree for these keys'))
+      if (reply.corrupt > 0) return yield* this.#stop([{ cause: 'damage', host: name }, `${name} has damaged records`])
       roots.push(root)
     }
     return roots
@@ -189,16 +197,17 @@ export class FloorRound {
     let ownId = 0
     for (const [at, reply] of replies.entries()) {
       const { name } = hosts[at]!
-      if (reply.kind !== 'floor-guarded') return yield* this.#stop('unexpected reply')
-      if (reply.restore === true)
-        return yield* this.#stop(
-          `a restore is open on ${name}: continue it with carillon restore DIR, or abandon it with --close`
-        )
-      if (reply.hints) return yield* this.#stop(`${name} has hints for the partition that are not delivered yet`)
+      if (reply.kind !== 'floor-guarded') return yield* this.#stop(unexpected)
+      // A floor covers all buckets of its class, so a restore of any bucket stops it.
+      const [obstacle] = obstaclesIn(reply, name)
+      if (obstacle !== undefined) return yield* this.#stop([obstacle, transitText(obstacle, name)])
       if (reply.hasStrays === true || (reply.records && this.#ownsNothing(name))) {
         // A record that arrived late would otherwise stay until that host's next regular run.
         context.signal(workKeeperOf(name), { kind: 'run', kinds: ['clear'], replyTo: context.replyRef<WorkReply>(0) })
-        return yield* this.#stop(`${name} still has records of the partition that it no longer owns`)
+        return yield* this.#stop([
+          { cause: 'strays', host: name },
+          `${name} still has records of the partition that it no longer owns`
+        ])
       }
       minting.push(...reply.ids)
       if (name === context.host) ownId = reply.ids[0] ?? 0
@@ -220,7 +229,7 @@ export class FloorRound {
       minting
     )
     const replies = yield* this.#ask('prepare', this.#owners, replyTo => ({ kind: 'prepare-floor', n, bound, replyTo }))
-    return replies.every(reply => reply.kind === 'floor-prepared') ? replies : yield* this.#stop('unexpected reply')
+    return replies.every(reply => reply.kind === 'floor-prepared') ? replies : yield* this.#stop(unexpected)
   }
 
   *#compareOwners(): Steps<EqualOwners> {
@@ -236,7 +245,7 @@ export class FloorRound {
     const changes = yield* this.#ask('snapshot', this.#owners, replyTo => ({ kind: 'snapshot', n, classes, replyTo }))
     const keys = [...new Set(changes.flatMap(reply => (reply.kind === 'changed' ? reply.keys : [])))]
     const snapshots = yield* this.#ask('compare', this.#owners, replyTo => ({ kind: 'read-snapshot', n, keys, replyTo }))
-    if (!snapshots.every(reply => reply.kind === 'snapshot-read')) return yield* this.#stop('unexpected reply')
+    if (!snapshots.every(reply => reply.kind === 'snapshot-read')) return yield* this.#stop(unexpected)
     const roots = snapshots.map(({ root, records }) => rootWithout(root, keys, records))
     if (!areEqual(roots)) {
       if (checked !== undefined) this.#askForExchanges()
@@ -304,14 +313,25 @@ export class FloorRound {
   }
 
   /** Ends the round from within a step. No later step is taken. */
-  *#stop(why: string): Steps<never> {
-    this.#fail(why)
+  *#stop(stop: Stop): Steps<never> {
+    this.#fail(stop)
     for (;;) yield
   }
 
-  #fail(why: string): void {
-    this.#end ??= { why: `${this.#phase}: ${why}`, purged: 0 }
+  #fail([obstacle, why]: Stop): void {
+    this.#end ??= { why: `${this.#phase}: ${why}`, obstacle, purged: 0 }
   }
+}
+
+function refusalBy(host: string, detail: string): Stop {
+  return [{ cause: 'refused', host, detail }, `${host}: ${detail}`]
+}
+
+function transitText({ cause }: Obstacle, host: string): string {
+  if (cause === 'restore')
+    return `a restore is open on ${host}: continue it with carillon restore DIR, or abandon it with --close`
+  if (cause === 'datacenter_behind') return `${host} has writes of the partition that another datacenter lacks`
+  return `${host} has hints for the partition that are not delivered yet`
 }
 
 function areEqual([first, ...others]: readonly TreeRoot[]): boolean {

@@ -2,6 +2,7 @@ import type { Ref } from '../../../bus/bus.ts'
 import type { HostTime } from '../../../model/membership/clock-offset.ts'
 import type { Fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
+import type { Obstacle } from '../../../model/deletes/hold.ts'
 import type { Purges } from '../../../model/deletes/purges.ts'
 import type { VersionVector } from '../../../model/versions/version-vector.ts'
 import type { Durability } from '../../../storage/record-store.ts'
@@ -10,14 +11,23 @@ import type { BucketChoice, KeyClasses } from '../../ring/key-classes.ts'
 /**
  * Messages of a restore from backup, handled by the vnode. A restore is *open* in a partition as long as records of the backup
  * may still arrive. Such records hold events that no store of the cluster has, and that are not obsolete. No floor is raised
- * until the restore is closed.
+ * until the restore is closed, and no expired value of its buckets is erased.
  * @see docs/decisions/0022-backup-and-restore.md
  */
 export type RestoreMessage =
   /** Marks the restore as open. The reply is `stored` once the mark is flushed, or `failed`. */
-  | { readonly kind: 'open-restore'; readonly id: string; readonly replyTo: Ref<Settlement> }
-  /** Marks the restore as completed or abandoned. The reply is `stored`, even if it was not open, or `failed`. */
-  | { readonly kind: 'close-restore'; readonly id: string; readonly replyTo: Ref<Settlement> }
+  | {
+      readonly kind: 'open-restore'
+      readonly id: string
+      /** Undefined if all buckets are restored. Hosts before wire version 21 always assume that. */
+      readonly bucket?: string | undefined
+      readonly replyTo: Ref<Settlement>
+    }
+  /**
+   * Marks the restore as completed or abandoned. The reply is `stored`, even if it was not open, or `failed`. Without an id, hosts
+   * of wire version 21 close all restores.
+   */
+  | { readonly kind: 'close-restore'; readonly id: string | undefined; readonly replyTo: Ref<Settlement> }
   /** The reply is `stored` once the receipt is flushed, or `failed`. Handled by hosts of wire version 12, like the next. */
   | { readonly kind: 'keep-receipt'; readonly cut: string; readonly receipt: CutReceipt; readonly replyTo: Ref<Settlement> }
   /** The reply is `receipts`. */
@@ -109,6 +119,8 @@ export type FloorReply =
       readonly classes: readonly number[]
       /** Number of tombstones received since the vnode started. */
       readonly tombstones: number
+      /** Number of deleted keys that wait for their purge; undefined while the partition is being counted. */
+      readonly waiting?: number | undefined
     }
   /**
    * `ids` lists the ids that mint here. Each has the counter up to which everything it minted is still held or was handed over.
@@ -121,6 +133,8 @@ export type FloorReply =
       readonly hints: boolean
       /** Whether a restore is open, so that records of a backup may still arrive: see `RestoreMessage`. */
       readonly restore?: boolean | undefined
+      /** What makes `hints` true. Missing before wire version 21: see `obstaclesIn`. */
+      readonly obstacles?: readonly Obstacle[] | undefined
       /** Whether there are user records, including damaged ones. */
       readonly records: boolean
       /** Whether there are records of the round's class, although this host does not own them. */
@@ -140,6 +154,13 @@ export type FloorReply =
       readonly purges?: Purges | undefined
     }
   | { readonly kind: 'swept'; readonly partition: number; readonly purged: number; readonly left: number }
+
+/** The records that may still arrive from a host, or at it. An obstacle without a bucket concerns all buckets. */
+export function obstaclesIn(reply: Extract<FloorReply, { kind: 'floor-guarded' }>, host: string): Obstacle[] {
+  const { hints, restore, obstacles } = reply
+  if (obstacles !== undefined) return obstacles.map(obstacle => ({ host, ...obstacle }))
+  return hints ? [{ cause: restore === true ? 'restore' : 'hints', host }] : []
+}
 
 /** Outcome of a change. */
 export type Settlement =

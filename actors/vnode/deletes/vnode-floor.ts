@@ -3,7 +3,7 @@ import { assert } from '../../../model/assertion.ts'
 import { covers as isSeen } from '../../../model/causal-context.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { admitted, type Floor, stripped } from '../../../model/deletes/floor.ts'
-import { hintsStart, standInIdOf } from '../../../model/repair/hint.ts'
+import { hintsEnd, hintsStart, standInIdOf } from '../../../model/repair/hint.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../../model/key.ts'
 import { owedEnd } from '../../../model/repair/owed.ts'
 import { joinPurges, purgedIn, type Purges, purgesUnder } from '../../../model/deletes/purges.ts'
@@ -22,7 +22,7 @@ import type { FloorMessage, FloorReply, Settlement } from './floor-protocol.ts'
 import { FloorIntake, type LookedUpFloor, vectorIn, withLookup } from './kept-floors.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { VnodeRecords } from '../writes/vnode-records.ts'
-import { isRestoreOpen } from '../moves/vnode-restore.ts'
+import { openRestores } from '../moves/vnode-restore.ts'
 
 /** For each vnode id, the lowest counter among the versions received from other replicas since a floor was prepared. */
 export type ReceivedVersions = Map<number, number>
@@ -278,7 +278,10 @@ export class VnodeFloors {
     const { dots, store, shared } = context.resources
     const { pairs, corrupt } = store.scan(this.#partition, hintsStart, 1)
     // Writes owed to another datacenter are stored right after the hints, and are in transit just like them.
-    const hints = (pairs[0]?.key ?? owedEnd) < owedEnd || (corrupt[0] ?? owedEnd) < owedEnd
+    const hasBefore = (end: Key): boolean => (pairs[0]?.key ?? end) < end || (corrupt[0] ?? end) < end
+    const obstacles = openRestores(store, this.#partition)
+    const restore = obstacles.length > 0
+    if (hasBefore(owedEnd)) obstacles.push({ cause: hasBefore(hintsEnd) ? 'hints' : 'datacenter_behind' })
     const has = (buckets: BucketChoice): boolean => firstChosen(store, this.#partition, systemKeysEnd, buckets) !== undefined
     const records = has(allBuckets)
     const hasStrays = strays !== undefined && has(strays)
@@ -287,11 +290,11 @@ export class VnodeFloors {
     const counter = dots.hasNoGaps ? dots.counter : 0
     ids.push(dots.vnode, counter, standInIdOf(dots.vnode), counter)
     for (const { vnode, atMs } of dots.retired) if (context.now() - atMs < retiredMs) ids.push(vnode, 0, standInIdOf(vnode), 0)
-    const restore = isRestoreOpen(store, this.#partition)
     const wallMs = context.wallMs()
     const clock = { wallMs, steadyMs: shared.clock.timeAt(wallMs, context.now()) }
     // Hosts of an earlier release only look at `hints`.
-    return { kind: 'floor-guarded', partition: this.#partition, hints: hints || restore, restore, records, hasStrays, ids, clock }
+    const hints = obstacles.length > 0
+    return { kind: 'floor-guarded', partition: this.#partition, hints, restore, obstacles, records, hasStrays, ids, clock }
   }
 
   #prepare(n: number, replyTo: FloorRef, context: VnodeContext): void {

@@ -131,7 +131,9 @@ export class VnodeSweeper {
         this.#sweep !== undefined && (this.#sweep.buckets !== undefined || this.#sweep.purged > 0)
           ? []
           : [...wanted].sort((a, b) => a - b),
-      tombstones: this.#tombstones
+      tombstones: this.#tombstones,
+      waiting:
+        wanted.size === 0 && this.#left !== undefined ? 0 : context.resources.store.summary(this.#partition)?.total('tombstones')
     })
   }
 

@@ -1,9 +1,10 @@
+import type { Obstacle } from '../../../model/deletes/hold.ts'
 import { fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { emptySiblings } from '../../../model/versions/siblings.ts'
-import { encodeSiblings } from '../../../model/versions/siblings-codec.ts'
-import type { RecordStore } from '../../../storage/record-store.ts'
+import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { readIfSound, type RecordStore } from '../../../storage/record-store.ts'
 import { acknowledge, refuse, SettledWrites } from '../writes/acknowledgement.ts'
 import type { CutReceipt, RestoreMessage } from '../deletes/floor-protocol.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
@@ -16,25 +17,58 @@ const restoresEnd = '\0s' as Key
 const receiptsStart = '\0w' as Key
 const receiptsEnd = '\0x' as Key
 const idPattern = /^[A-Za-z0-9_-]{1,64}$/
-/** The value of a mark: an empty record, so that the repair of damaged records can decode it. */
+/** The value of a receipt, or of the mark for all buckets: an empty record, so that the repair of damaged records can decode it. */
 const mark = encodeSiblings(emptySiblings)
+/** Restores of more buckets than this count as one of all buckets. */
+const markedBucketsMax = 64
+/** Marks that one message closes. There is one for each cluster whose backups were restored. */
+const marksMax = 1_024
 
 /** Keeps the marks of open restores and the receipts of cuts on disk. */
 export function markRestore(partition: number, message: RestoreMessage, context: VnodeContext): void {
   const { store } = context.resources
   if (message.kind === 'list-receipts')
     return context.send(message.replyTo, { kind: 'receipts', receipts: receiptsOf(store, partition, message.cut) })
-  if ('id' in message && !idPattern.test(message.id)) return refuse(message.replyTo, badId, context)
+  if ('id' in message && message.id !== undefined && !idPattern.test(message.id)) return refuse(message.replyTo, badId, context)
   const writes = new SettledWrites(partition, context, why => acknowledge(message.replyTo, why, context))
-  const write = (key: string) => store.write(partition, key as Key, mark, 'flushed', writes.expect())
+  const write = (key: string, record = mark) => store.write(partition, key as Key, record, 'flushed', writes.expect())
   if (message.kind === 'keep-receipt') {
     const kept = keysBetween(store, partition, receiptsStart, receiptsEnd)
     if (kept.length >= limits.receiptsMax) store.erase(partition, kept[0]!, writes.expect())
     const { bucket, needed, lost } = message.receipt
     write(`${receiptsStart}${message.cut}/${bucket}/${needed}/${lost}`)
-  } else if (message.kind === 'open-restore') write(`${restoresStart}${message.id}`)
-  else store.erase(partition, `${restoresStart}${message.id}` as Key, writes.expect())
+  } else if (message.kind === 'open-restore') {
+    const key = `${restoresStart}${message.id}` as Key
+    write(key, widenedMark(store, partition, key, message.bucket))
+  } else {
+    const keys = message.id === undefined ? marksOf(store, partition) : [`${restoresStart}${message.id}` as Key]
+    for (const key of keys) store.erase(partition, key, writes.expect())
+  }
   writes.close()
+}
+
+/** Restores of one cluster's backups share a mark. Its one value lists their buckets. */
+function widenedMark(store: RecordStore, partition: number, key: Key, bucket: string | undefined): Uint8Array {
+  const earlier = marksOf(store, partition).includes(key) ? bucketsMarked(store, partition, key) : []
+  if (bucket === undefined || earlier === undefined) return mark
+  const buckets = [...new Set([...earlier, bucket])]
+  if (buckets.length > markedBucketsMax) return mark
+  const value = Buffer.from(JSON.stringify(buckets))
+  const version = { vnode: 1, counter: 1, value, contentType: '', modifiedMs: 0, expiresMs: 0, tombstone: false }
+  return encodeSiblings({ context: { vector: [1, 1], cloud: [] }, versions: [version] })
+}
+
+/** @returns undefined if the mark is for all buckets, or damaged */
+function bucketsMarked(store: RecordStore, partition: number, key: Key): readonly string[] | undefined {
+  const record = readIfSound(store, partition, key)
+  const value = record && decodeSiblings(record).versions[0]?.value
+  return value && (JSON.parse(Buffer.from(value).toString()) as string[])
+}
+
+/** Includes damaged ones. */
+function marksOf(store: RecordStore, partition: number): Key[] {
+  const { pairs, corrupt } = store.scan(partition, restoresStart, marksMax, restoresEnd)
+  return [...pairs.map(({ key }) => key), ...corrupt]
 }
 
 function receiptsOf(store: RecordStore, partition: number, cut: string): CutReceipt[] {
@@ -49,10 +83,12 @@ function keysBetween(store: RecordStore, partition: number, start: Key, end: Key
   return store.scan(partition, start, limits.receiptsMax, end).pairs.map(({ key }) => key)
 }
 
-/** Whether records of a backup may still arrive in this partition. A damaged mark counts as open. */
-export function isRestoreOpen(store: RecordStore, partition: number): boolean {
-  const { pairs, corrupt } = store.scan(partition, restoresStart, 1)
-  return (pairs[0]?.key ?? restoresEnd) < restoresEnd || (corrupt[0] ?? restoresEnd) < restoresEnd
+/** The buckets of this partition in which records of a backup may still arrive. */
+export function openRestores(store: RecordStore, partition: number): Obstacle[] {
+  return marksOf(store, partition).flatMap(
+    (key): Obstacle[] =>
+      bucketsMarked(store, partition, key)?.map(bucket => ({ cause: 'restore', bucket })) ?? [{ cause: 'restore' }]
+  )
 }
 
 const badId = fault('bad_request', 'the restore id is invalid: use 1 to 64 characters of A-Z a-z 0-9 _ -', { outcome: 'refused' })

@@ -94,7 +94,7 @@ table('guard', {
   'each request gets a second reply → only the first counts': [{ repeats: true }, purgesTo(9)],
   'an owner has hints → no floor': [{ guard: { h2: { hints: true } } }, { stopsIn: 'guard' }],
   'another host has hints → no floor': [{ guard: { h4: { hints: true } } }, { stopsIn: 'guard' }],
-  'a restore is open → no floor': [{ guard: { h2: { restore: true } } }, { stopsIn: 'guard' }],
+  'a restore is open → no floor': [{ guard: { h2: { hints: true, restore: true } } }, { stopsIn: 'guard' }],
   'an owner has records → no obstacle': [{ guard: { h3: { records: true } } }, purgesTo(9)],
   'another host has records → no floor': [{ guard: { h4: { records: true } } }, { stopsIn: 'guard' }],
   'a host has strays of the class → no floor': [{ guard: { h3: { hasStrays: true } } }, { stopsIn: 'guard' }],

@@ -1,0 +1,96 @@
+import { floorAgentName } from '../../actors/repair/floors/floor-agent-protocol.ts'
+import type { HoldsListed } from '../../actors/repair/hold-protocol.ts'
+import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import type { StoreCore } from '../../api/client/store-core.ts'
+import { counted, durationText } from '../../api/wording.ts'
+import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { type DeletionHold, type HoldCause, joinHolds } from '../../model/deletes/hold.ts'
+import { wireOfAll, wireOfCheckedChanges } from '../../model/wire-version.ts'
+import { answered } from '../host-questions.ts'
+
+/** What holds up purges and expiry in all datacenters. Hosts that do not answer, and those of earlier releases, are left out. */
+export async function deletionHoldsOf(core: StoreCore, view: RingView, timeoutMs: number): Promise<DeletionHold[]> {
+  const hosts = hostsOfAll(view).filter(host => isReachable(host) && wireOfAll([host]) >= wireOfCheckedChanges)
+  const replies = await Promise.all(
+    hosts.flatMap(reportersOf).map(to => answered(core.ask<HoldsListed>(refTo(to), { kind: 'list-holds' }, timeoutMs)))
+  )
+  return joinHolds(replies.flatMap(reply => (reply?.kind === 'holds-listed' ? reply.holds : [])))
+}
+
+function reportersOf({ name, threads }: HostView) {
+  const erasers = Array.from({ length: threads }, (_, thread) => addressOf(threadAddressOf(name, `data-${thread}`), 'eraser'))
+  return [addressOf(threadAddressOf(name, 'system'), floorAgentName), ...erasers]
+}
+
+interface HoldWords {
+  readonly why: string
+  readonly remedy: string
+}
+
+type Named = DeletionHold & { readonly host: string }
+
+const wordsByCause: Readonly<Record<HoldCause, (hold: Named) => HoldWords>> = {
+  restore: ({ bucket }) => ({
+    why: `a restore${bucket === undefined ? '' : ` of the bucket ${bucket}`} is open`,
+    remedy: 'if no restore is running, run it again to its end, or give it up with carillon restore --close'
+  }),
+  host_away: ({ host }) => ({
+    why: `${host} is down`,
+    remedy: `start ${host}, or replace or remove it if it will not return`
+  }),
+  ring_changing: () => ({
+    why: 'the ring is changing',
+    remedy: 'wait until the change is complete; carillon plan shows its progress'
+  }),
+  old_release: ({ host }) => ({ why: `${host} runs a release that cannot erase them`, remedy: `upgrade ${host}` }),
+  hints: ({ host }) => ({
+    why: `${host} keeps hints that it has not delivered`,
+    remedy: 'run carillon repair, and check that the hosts which the hints are for take writes'
+  }),
+  datacenter_behind: ({ host }) => ({
+    why: `${host} keeps writes that another datacenter lacks`,
+    remedy: 'let that datacenter catch up, or remove it if it will not return; carillon replication shows what it lacks'
+  }),
+  strays: ({ host }) => ({
+    why: `${host} still has records that it no longer owns`,
+    remedy: `run carillon repair, and check that ${host} reaches the owners, and that they take writes`
+  }),
+  damage: ({ host }) => ({
+    why: `${host} has damaged records`,
+    remedy: `run carillon repair, and replace the disk of ${host} if the damage stays`
+  }),
+  replicas_differ: () => ({ why: 'the replicas differ', remedy: 'run carillon repair' }),
+  clock: ({ host }) => ({
+    why: `the wall clock of ${host} is behind, or has jumped`,
+    remedy: 'synchronise the clocks with NTP; a clock that has jumped is trusted again after an hour'
+  }),
+  no_answer: ({ host }) => ({
+    why: `${host} does not answer in time`,
+    remedy: `check the load, the disk and the network of ${host}`
+  }),
+  refused: ({ host, detail }) => ({
+    why: `${host} refuses a step${detail === undefined ? '' : ` (${detail})`}`,
+    remedy: `check the disk of ${host}, and its log with carillon log`
+  }),
+  unproved: () => ({
+    why: 'the owners cannot prove yet that they know all earlier writes',
+    remedy: 'run carillon repair, and look in carillon log for writes that a disk has refused'
+  })
+}
+
+/** A host of a later release may report a cause that this one does not know. */
+function wordsOf(hold: DeletionHold): HoldWords {
+  if (!Object.hasOwn(wordsByCause, hold.cause)) return { why: `a host reports ${hold.cause}`, remedy: 'ask the newest host' }
+  return wordsByCause[hold.cause]({ ...hold, host: hold.host ?? 'a host' })
+}
+
+/** One sentence for people, without a full stop. */
+export function holdText(hold: DeletionHold): string {
+  const what = hold.work === 'purge' ? 'tombstones' : 'expired values'
+  const where = counted(hold.partitions, 'partition')
+  return `${what} have waited for ${durationText(hold.seconds)} in ${where}, because ${wordsOf(hold).why}`
+}
+
+export function holdRemedy(hold: DeletionHold): string {
+  return wordsOf(hold).remedy
+}
