@@ -81,7 +81,7 @@ export interface SimulationOptions extends SaveOptions<Machine> {
   readonly autoscale?: ScaleSettings
   /** Default 0: the cluster does not heal. */
   readonly healAfterMs?: number
-  /** Setting `storage.highWater` of hosts whose disks have a size (`resize`); default 0, as in the product. */
+  /** Setting `storage.highWater`; 0: the product's default. Omitted: hosts do not watch their disks, and have no main thread. */
   readonly diskHighWater?: number
   /** The actors of each system thread; default: the product's own. */
   readonly systemTree?: SupervisorSpec
@@ -108,8 +108,8 @@ export interface Machine {
   readonly disk: VirtualDisk
   /** What the host's data threads know of its disk's high-water mark. */
   readonly room: HostRoom
-  /** Its host's setting `storage.highWater`; set once the disk has a size. */
-  highWater?: number
+  /** See `SimulationOptions.diskHighWater`. Change it only while its host does not run. */
+  highWater: number | undefined
   saved: ClusterState | undefined
   identity: IdentityFile | undefined
   runs: RunHistory
@@ -133,6 +133,8 @@ export interface Machine {
 
 /** Settings in which a host differs from the simulation's. */
 export interface MachineSettings {
+  /** A mistake: the machine is in `Machine.dc` all the same. */
+  readonly dc?: string
   readonly zone?: string
   readonly weight?: number
   readonly partitions?: number
@@ -237,6 +239,7 @@ export class SimulatedCluster {
       isRunning: false,
       hasLeft: false,
       room: { fullShare: 0 },
+      highWater: this.#options.diskHighWater,
       hasCome,
       asksFirst
     }
@@ -280,29 +283,19 @@ export class SimulatedCluster {
   #startThreads(machine: Machine): void {
     this.#startSystem(machine)
     for (let thread = 0; thread < this.#threadsOf(machine); thread++) this.#startData(machine, thread)
-    this.#watchDisk(machine)
+    this.#startMain(machine)
   }
 
-  /**
-   * Gives a machine's disk a size, whether or not its host runs. From then on the host has a main thread that watches the disk.
-   * @param highWater the host's setting; default: that of the cluster
-   */
-  resize(name: string, bytes: number, highWater = this.machine(name).highWater ?? this.#options.diskHighWater ?? 0): void {
-    const machine = this.machine(name)
-    machine.disk.bytes = bytes
-    machine.highWater = highWater
-    if (machine.isRunning) this.#watchDisk(machine)
-  }
-
-  #watchDisk(machine: Machine): void {
-    const { highWater, disk, room } = machine
+  #startMain({ name, highWater, disk, room }: Machine): void {
     if (highWater === undefined) return
-    const host = this.host(machine.name)
-    Object.assign(host.threads.get('system')!.system.resources as SystemResources, { diskHighWater: highWater })
-    const watch = host.threads.get('main')?.system.resources as SizedDisk | undefined
-    if (watch?.highWater === highWater) return watch.measure()
-    host.endThread('main')
-    host.thread('main', { resources: clock => new SizedDisk(disk, room, highWater, clock), tree: inspectorTree })
+    this.host(name).thread('main', { resources: clock => new SizedDisk(disk, room, highWater, clock), tree: inspectorTree })
+  }
+
+  /** Gives a machine's disk a size, whether or not its host runs. @throws {Error} its host does not watch the disk */
+  resize(name: string, bytes: number): void {
+    const { disk, highWater } = this.machine(name)
+    if (highWater === undefined) throw new Error(`${name} does not watch its disk: set the option diskHighWater`)
+    disk.bytes = bytes
   }
 
   /** Stops the host cleanly, like SIGTERM. A thread with writes in flight ends as if it were killed. */

@@ -14,9 +14,9 @@ const intervalMs = 1_000
  */
 const unmeasuredShareMax = 0.2
 
-/** Watches a simulated disk that has a size, and tells the data threads whether it is above its mark, as `DiskWatch` does. */
+/** Watches a simulated disk, and tells the data threads whether it is above its mark, as `DiskWatch` does. */
 export class SizedDisk {
-  readonly highWater: number
+  readonly #highWater: number
   readonly #disk: VirtualDisk
   readonly #room: HostRoom
   readonly #mark: HighWater
@@ -24,24 +24,25 @@ export class SizedDisk {
 
   /** Measures now, and then for as long as the clock's thread runs. */
   constructor(disk: VirtualDisk, room: HostRoom, highWater: number, clock: Clock) {
-    this.highWater = highWater
+    this.#highWater = highWater
     this.#disk = disk
     this.#room = room
     this.#mark = new HighWater(highWater)
     room.fullShare = 0
     disk.onWritten = () => {
-      if (disk.dataBytes >= this.#measureAtBytes) this.measure()
+      if (disk.dataBytes >= this.#measureAtBytes) this.#measure()
     }
     const tick = (): void => {
-      this.measure()
+      this.#measure()
       clock.after(intervalMs, tick)
     }
     tick()
   }
 
-  measure(): void {
+  #measure(): void {
     const { bytes, freeBytes, dataBytes } = this.#disk
-    this.#measureAtBytes = dataBytes + unmeasuredShareMax * keptFreeBytes(this.highWater, bytes)
+    if (!Number.isFinite(bytes)) return
+    this.#measureAtBytes = dataBytes + unmeasuredShareMax * keptFreeBytes(this.#highWater, bytes)
     const isOver = this.#mark.measure({ bytes, freeBytes })
     if (isOver !== this.#room.fullShare > 0) this.#room.fullShare = isOver ? 1 - freeBytes / bytes : 0
   }
@@ -50,8 +51,10 @@ export class SizedDisk {
     return { data_bytes: this.#disk.dataBytes, data_free_bytes: 0 }
   }
 
+  /** A disk without a size is reported like one that cannot be measured. */
   get facts(): DiskFacts {
     const { bytes, freeBytes } = this.#disk
+    if (!Number.isFinite(bytes)) return { bytes: 0, used_bytes: 0, full_in_seconds: null, ...this.data }
     const refusal = this.#mark.isOver && ({ refuses_writes: true } as const)
     return { bytes, used_bytes: bytes - freeBytes, full_in_seconds: null, ...this.data, ...refusal }
   }
@@ -83,7 +86,7 @@ function descriptionOf({ host, thread, incarnation, resources }: Context<HostMes
   return { kind: 'host-description', host, tree: { name: host, thread, incarnation, ...leaf }, readiness, data: resources.data }
 }
 
-/** The actors of the main thread of a host whose disk has a size. */
+/** The actors of the main thread of a host that watches its disk. */
 export const inspectorTree: SupervisorSpec = {
   type: 'supervisor',
   name: 'main',

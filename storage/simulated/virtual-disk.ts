@@ -38,6 +38,8 @@ export class VirtualDisk {
   #dataBytes = 0
   /** Size of the disk. It may be set below `dataBytes`, which loses nothing. */
   bytes = Number.POSITIVE_INFINITY
+  /** Bytes that other files take. */
+  otherBytes = 0
   /** Called after each write. */
   onWritten: (() => void) | undefined
   /** Simulates a full disk, whatever its size: writes and erasures fail, reads work. */
@@ -62,7 +64,7 @@ export class VirtualDisk {
   }
 
   get freeBytes(): number {
-    return Math.max(0, this.bytes - this.#dataBytes)
+    return Math.max(0, this.bytes - this.otherBytes - this.#dataBytes)
   }
 
   /** As in a commit log, changes need room before they free any. So a disk without free bytes refuses erasures too. */

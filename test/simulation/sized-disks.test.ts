@@ -39,7 +39,7 @@ t.test(
 )
 
 t.test('I3: 3 disks shrink to what they hold → deletes fail too, reads work, and larger disks need no restart', async t => {
-  const { cluster, client } = servingCluster({ seed: 2, hosts: 3, partitions: 8 })
+  const { cluster, client } = servingCluster({ seed: 2, hosts: 3, partitions: 8, diskHighWater: 0 })
   fits(t, client.put('h1', keyAt(0), value, undefined, { replicas: 3 }), { kind: 'written' })
   for (const host of hosts) cluster.resize(host, cluster.machine(host).disk.dataBytes)
   fits(t, client.delete('h1', keyAt(0)), { kind: 'refused', fault: { code: 'storage_full' } })
