@@ -2,6 +2,7 @@ import { isGone, type Member } from './membership/membership.ts'
 import { doubtfulZoneOf } from './membership/misplacement.ts'
 import { freeSeat } from './ring/seat.ts'
 import { defaultZone, type Placement } from './ring/teams.ts'
+import { wireOfCheckedChanges, wireRangeOf } from './wire-version.ts'
 
 /** The settings that decide where data lies. A restart moves no data, so the ring keeps its own values of them. */
 export interface KeptSettings {
@@ -58,4 +59,18 @@ export function withZoneIfAlone(stored: Member, members: readonly Member[], zone
 export function correctsZone(stored: Member, members: readonly Member[], zone: string): boolean {
   if (stored.isWaiting !== true || isGone(stored.state) || zone === stored.zone || zone === defaultZone) return false
   return doubtfulZoneOf(stored, members) !== undefined
+}
+
+/**
+ * A row that the host `self` has heard, with the zone that the ring keeps. An old copy of a directory may make its host believe that
+ * it is alone, and take a new zone. Another owner of that datacenter knows better.
+ * @returns `heard` itself if it is right; otherwise a row that wins over it
+ */
+export function withKeptZone(heard: Member, known: Member | undefined, self: Member): Member {
+  if (known === undefined || known.zone === heard.zone || known.dc !== self.dc) return heard
+  if ([heard, known, self].some(({ standing }) => standing === 'joining')) return heard
+  // Releases up to 0.5.0 take any new zone, and would never accept the correction.
+  if (wireRangeOf(heard.version).most < wireOfCheckedChanges) return heard
+  const { seat: _, ...rest } = heard
+  return { ...rest, zone: known.zone, heartbeat: heard.heartbeat + 1, ...(known.seat !== undefined && { seat: known.seat }) }
 }

@@ -1,5 +1,11 @@
 import { isDoubted, isGone, type Member, ringMembers, withState } from '../../model/membership/membership.ts'
-import { doubtfulZoneOf, misplacementText } from '../../model/membership/misplacement.ts'
+import {
+  differenceOf,
+  doubtfulZoneOf,
+  type Misplacement,
+  misplacementText,
+  unknownDatacenterOf
+} from '../../model/membership/misplacement.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
 import { ticketOf } from '../../model/moves/ring-change.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
@@ -18,6 +24,7 @@ import {
   ringRowsOf,
   selfOf
 } from './gossip-state.ts'
+import { ringKeeperOf } from './ring-keeper-protocol.ts'
 
 /** Approximate number of hosts that reply to a new host. */
 const answersWanted = 4
@@ -48,7 +55,8 @@ export function knockAtDoor(state: GossipState, context: GossipContext): void {
     founded: state.isFounder,
     formerly: state.formerly || (lastNamed(context.host, state.remembered?.members ?? [])?.uid ?? 0),
     run: claimOf(state, context),
-    isKnock: true
+    isKnock: true,
+    foundsDatacenter: context.resources.foundsDatacenter
   })
 }
 
@@ -109,6 +117,8 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
     others.filter(other => other.uid !== member.uid && !isGone(other.state)).map(other => other.version)
   )
   if (incompatibility !== undefined) return turnAway(state, member, 'wire-version', incompatibility, context)
+  const misplacement = mayFound(hello, others) ? undefined : unknownDatacenterOf(member, others)
+  if (misplacement !== undefined) return turnAwayMisplaced(state, member, misplacement, context)
   const refuse = (why: string, holder: Member): void => {
     refused(state, 'name-taken', context)
     if (isFirst(state, `name ${member.uid}`))
@@ -122,7 +132,8 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
       if (holder.uid !== context.resources.self.uid) state.doubts.add(holder.uid)
       return refuse('its name is already in use (it will be let in once the other host is down)', holder)
     }
-    if (holder.dc !== member.dc) return refuse(`its name belongs to a host of datacenter ${holder.dc}`, holder)
+    if (holder.dc !== member.dc)
+      return refuse(`its name belongs to a host of datacenter ${holder.dc}, but its dc is ${member.dc}`, holder)
     if (holder.route !== member.route && holder.uid !== formerly)
       return refuse('its name belongs to a host at another address, which is down', holder)
   }
@@ -151,6 +162,20 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
     waits,
     table
   })
+}
+
+/**
+ * Whether a host may be the first of its datacenter. One that has founded a cluster of its own names no other datacenter, so it can
+ * only return to the one that it was in. Earlier releases do not say what they are set up for, and are let in.
+ */
+function mayFound({ member, founded, foundsDatacenter = true }: Gossip<'gossip-hello'>, others: readonly Member[]): boolean {
+  return founded ? lastNamed(member.name, others)?.dc === member.dc : foundsDatacenter
+}
+
+/** The host keeps asking, so it is let in as soon as the founder of its datacenter is. */
+function turnAwayMisplaced(state: GossipState, member: Member, misplacement: Misplacement, context: GossipContext): void {
+  context.signal(ringKeeperOf(context.thread), { kind: 'turned-away', misplacement })
+  turnAway(state, member, 'datacenter', `${differenceOf(misplacement)}: ${misplacementText(misplacement).remedy}`, context)
 }
 
 /** The latest identity with this name, whether or not it is gone. */

@@ -34,6 +34,15 @@ const emptyPart = /Publish Violation .*Subject "[^"]*\.kv\.[^"]*(?:\.\.[^"]*|\.)
 const keyAdvice =
   'a client sent a key with a leading, trailing or double dot in a subject, which NATS does not deliver: send the key as base64url in the header Carillon-Key'
 
+/** With a gateway, the name of the NATS cluster ends with the datacenter. So gossip never hears of a host with another `dc`. */
+const otherCluster = /cluster name "([^"]*)" does not match "([^"]*)"/
+
+function adviceOn(text: string): string {
+  const [, one, other] = otherCluster.exec(text) ?? []
+  if (one === undefined) return emptyPart.test(text) ? keyAdvice : 'nats-server complains'
+  return `a route between the NATS clusters ${one} and ${other} is refused: give a new host the same cluster and dc as the hosts in its join, and a gateway.port only if they have one`
+}
+
 /**
  * Splits a line about a connection into its address, its kind, its labels and the event. The labels are quoted: what the client
  * says about itself, and from 2.12 on `ACCOUNT/user:NAME`.
@@ -58,10 +67,9 @@ export function natsComplaints(log: Log, metrics: Metrics, audit: Audit = noAudi
     const text = /\[(?:ERR|FTL)\] (.*)$/.exec(line)?.[1]
     if (text === undefined) return
     count.add()
-    const isKeyInvalid = emptyPart.test(text)
-    if (!isKeyInvalid) noteRefusal(audit, text)
+    if (!emptyPart.test(text)) noteRefusal(audit, text)
     const said = withoutCredentials(text).slice(0, characterMax)
-    log[harmless.some(each => each.test(text)) ? 'debug' : 'warn']({ said }, isKeyInvalid ? keyAdvice : 'nats-server complains')
+    log[harmless.some(each => each.test(text)) ? 'debug' : 'warn']({ said }, adviceOn(text))
   }
 }
 

@@ -70,25 +70,33 @@ export function overrideOf({ host, stage }: Misplacement): readonly (readonly st
   return stage === 'waiting' ? [['join', host], ['commit']] : []
 }
 
+/** Names both values. */
+export function differenceOf({ kind, value, expected }: Misplacement): string {
+  if (kind === 'dc_unknown') return `its dc is ${value}, but the cluster has only ${expected.join(', ')}`
+  return `its zone is ${value}${kind === 'zone_missing' ? ', the default' : ''}, but other hosts are in ${expected.join(', ')}`
+}
+
 /** The words for the host's own log, and for the health of the cluster. */
 export function misplacementText(found: Misplacement): { readonly detail: string; readonly remedy: string } {
-  const { kind, host, stage, setting, value, expected } = found
-  const others = expected.join(', ')
-  const correction = `restart ${host} with ${setting} set to ${expected.length === 1 ? others : `its own, such as ${expected[0]}`}`
-  if (stage === 'outside')
-    return {
-      detail: `${host} is not let in: its dc is ${value}, but the cluster has only ${others}`,
-      remedy: `${correction}. To found ${value}, start its first host with gateway.join and without join. If ${others} is the mistake, see docs/datacenters.md#a-wrong-or-forgotten-dc`
+  const { host, stage, setting, value, expected } = found
+  const correction = `restart ${host} with the right ${setting}, such as ${expected[0]}`
+  switch (stage) {
+    case 'outside':
+      return {
+        detail: `${host} is not let in: ${differenceOf(found)}`,
+        remedy: `${correction}. To found ${value}, start its first host with gateway.join and without join. If the other hosts have the wrong dc, see docs/datacenters.md#a-wrong-or-forgotten-dc`
+      }
+    case 'waiting': {
+      const commands = overrideOf(found).map(words => `carillon ${words.join(' ')}`)
+      return {
+        detail: `${host} waits: ${differenceOf(found)}`,
+        remedy: `${correction}. If ${value} is right, run ${commands.join(', then ')}`
+      }
     }
-  const difference = `its zone is ${value}${kind === 'zone_missing' ? ', the default' : ''}, but other hosts are in ${others}`
-  if (stage === 'owner')
-    return {
-      detail: `${host} seems to lack the setting zone: ${difference}`,
-      remedy: `start a host with the zone that ${host} should have, then run carillon leave ${host} and carillon commit; see docs/zones.md#a-forgotten-zone`
-    }
-  const commands = overrideOf(found).map(words => `carillon ${words.join(' ')}`)
-  return {
-    detail: `${host} waits: ${difference}`,
-    remedy: `${correction}. If ${value} is right, run ${commands.join(', then ')}`
+    case 'owner':
+      return {
+        detail: `${host} seems to lack the setting zone: ${differenceOf(found)}`,
+        remedy: `start a host with the zone that ${host} should have, then run carillon leave ${host} and carillon commit; see docs/zones.md#a-forgotten-zone`
+      }
   }
 }

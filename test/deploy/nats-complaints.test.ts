@@ -104,3 +104,11 @@ t.test('nats-server log: violations as servers before and since 2.12 write them 
     [undefined, 'authentication error']
   ])
 })
+
+t.test('nats-server log: a route from another datacenter → the log names both, and the setting dc', async t => {
+  const logged: string[] = []
+  const note = (_: LogFields, message: string): void => void logged.push(message)
+  const handle = natsComplaints({ debug: note, info: note, warn: note, error: note }, new MetricRegistry())
+  handle('[17] [ERR] 10.0.0.3:7620 - rid:4 - Rejecting connection, cluster name "shop_dc1" does not match "shop_eu"')
+  t.match(logged.join(), /shop_dc1 and shop_eu is refused: .* dc /)
+})
