@@ -190,7 +190,8 @@ t.test(
       Tree
     ]
     const patch = parse(read('kubernetes/autoscale/host.yaml')) as Tree
-    const { containers, volumes } = patch['spec'].template.spec
+    const { containers, volumes, topologySpreadConstraints } = patch['spec'].template.spec
+    t.same(topologySpreadConstraints, [{ ...pod()['topologySpreadConstraints'][0], whenUnsatisfiable: 'DoNotSchedule' }])
     const given = Object.fromEntries(containers[0].env.map(({ name, value }: Tree) => [name, value])) as Record<string, string>
     const own = settingsOf(given)
     t.same(role['rules'], [

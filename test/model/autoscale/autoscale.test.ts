@@ -314,3 +314,17 @@ t.test('load: two samples → the load between them; undefined after a restart, 
   t.equal(quantile([1, 2], [0, 0, 0], 0.99), 0)
   t.equal(quantile([1, 2], [0, 0, 5], 0.99), 4)
 })
+
+t.test('autoscaler: a requested host lacks its zone → only the others join', async t => {
+  const seen = observed(3, {}, 2, 10_000)
+  const members = seen.hosts.map(({ name, isWaiting }, at) =>
+    newHost(
+      name,
+      at + 1,
+      isWaiting ? { isWaiting, state: 'joining', standing: 'joining', zone: name === 'h4' ? 'zone1' : 'z0' } : { seat: at }
+    )
+  )
+  const ring = { members, shape: { partitions: 256, replicas: 3, placement: 'spread' } } as const
+  const wanted = { hosts: 5, from: 3, untilMs: 300_000, joinAtMs: 0 }
+  fits(t, decideWithRing(settings, { ...ready, wanted }, { ...seen, ring }), { step: 'join', hosts: ['h5'] })
+})
