@@ -166,7 +166,7 @@ export const hostSettingsSchema = Type.Object(
       default: 'join',
       onChange: applies(),
       description:
-        'What a new host does: join the ring at once, or wait until a plan that includes it is committed (`carillon join`, `carillon replace`). A new host waits if its own setting or that of any host in the cluster is `wait`. A host that lost its disk takes its own place again in either case.'
+        'What a new host does: join the ring at once, or wait until a plan that includes it is committed (`carillon join`, `carillon replace`). A new host waits if its own setting or that of any host in the cluster is `wait`, and if its zone looks like a mistake. A host that lost its disk takes its own place again in either case.'
     }),
     healAfterMs: Type.Integer({
       default: 0,
@@ -184,7 +184,7 @@ export const hostSettingsSchema = Type.Object(
     zone: Type.String({
       default: defaultZone,
       onChange: stays(
-        'It also stays if the host has lost its disk. A waiting spare takes a new zone if you empty its directory. See [Give a cluster zones](zones.md#give-a-cluster-zones).'
+        'It also stays if the host has lost its disk. The only host of a datacenter takes any new zone but the default, and so does a newcomer that waits because of its zone. Another spare takes it if you empty its directory. See [Give a cluster zones](zones.md#give-a-cluster-zones).'
       ),
       ...placeName('Zone of the host, such as a rack or an availability zone. Replicas of a key are spread over zones.')
     }),

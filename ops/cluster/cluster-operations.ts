@@ -58,7 +58,15 @@ export const clusterOperations = {
       hosts_needed: whole('Hosts that a datacenter must keep: the highest n of any bucket'),
       plan: any(),
       health: object(
-        { healthy: flag(), reasons: objects({ code: text(), host: orNull(text()), detail: text() }) },
+        {
+          healthy: flag(),
+          reasons: objects({
+            code: text(),
+            severity: choice(['problem', 'warning', 'note']),
+            host: orNull(text()),
+            detail: text()
+          })
+        },
         'True if and only if there are no reasons'
       )
     }),
@@ -74,6 +82,7 @@ export const clusterOperations = {
       partitions: whole(),
       replicas: whole(),
       placement: choice(['teams', 'spread']),
+      placement_in_effect: choice(['teams', 'spread']),
       owners: list(texts())
     }),
     handle: admin => admin.ring()
@@ -119,7 +128,9 @@ export const clusterOperations = {
         code: text(),
         hosts: texts(),
         detail: text(),
+        headline: text('Only if `detail` goes on with an explanation: its beginning'),
         remedy: text(),
+        workaround: text('The part of `remedy` that helps while hosts stay away, if there is one'),
         caused_by: texts('Only for an effect of hosts being away: their names')
       })
     }),

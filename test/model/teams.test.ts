@@ -4,7 +4,7 @@ import { preferenceOf } from '../../actors/ring/ring-view.ts'
 import type { Member } from '../../model/membership/membership.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import { markOfSeat } from '../../model/ring/seat.ts'
-import { defaultZone, type Placement, seated } from '../../model/ring/teams.ts'
+import { defaultZone, formTeams, type Placement, seated } from '../../model/ring/teams.ts'
 import { newHost } from './members.ts'
 import { flawsOf, leastMoved, mateCountsOf, moved } from './random-clusters.ts'
 
@@ -114,4 +114,32 @@ t.test('placement: the rings of stored clusters never change; without a placemen
     [2, 3].map(zones => ringOf(oneByOne(hostsOf(11, at => inTurn(at % zones))), { ...shape, replicas }))
   )
   t.equal(crc32(JSON.stringify(inFewerZones)), 2655808578)
+})
+
+t.test('teams: a fourth zone that a plan empties, or the default beside three names → teams once it is gone', async t => {
+  const newcomers = hostsOf(6, at => ({ name: `new-${at}`, uid: 10 + at, zone: `rack-${at % 3}` }))
+  const after = (old: readonly Member[]): Member[] => seated(old, newcomers, shape)
+  const named = oneByOne(hostsOf(3, () => ({ zone: 'hall' })))
+  const changes = [
+    ...newcomers.map(({ uid }) => ({ kind: 'join', uid }) as const),
+    ...named.map(({ uid }) => ({ kind: 'leave', uid }) as const)
+  ]
+  const plan = { id: 1, isCommitted: false, isPaused: false, bytesPerSecond: 0, changes }
+  for (const old of [oneByOne(hostsOf(1)), oneByOne(hostsOf(3)), named.with(0, { ...named[0]!, plan })]) {
+    t.strictSame(matesOf(after(old)), new Array(6).fill(2))
+    t.same([formTeams([...old, ...after(old)], shape), formTeams(after(old), shape)], [false, true])
+  }
+  t.equal(formTeams(after(named), shape), false, 'a fourth zone that stays ends them for good')
+})
+
+t.test('teams: they are reported exactly if each of six hosts has two mates', async t => {
+  for (const placement of ['teams', 'spread'] as const)
+    for (const zones of [0, 1, 2, 3, 4]) {
+      const hosts = oneByOne(
+        hostsOf(6, at => (zones === 0 ? {} : { zone: `rack-${at % zones}` })),
+        placement
+      )
+      const mates = Math.max(...mateCountsOf(ringOf(hosts, { ...shape, placement }).owners))
+      t.equal(formTeams(hosts, { ...shape, placement }), mates === 2, `${placement} in ${zones} named zones`)
+    }
 })
