@@ -59,6 +59,19 @@ export interface DiskFacts extends Partial<DataBytes> {
   readonly refuses_writes?: true
 }
 
+/** With less free space than this, and than this share of the disk, the next file of the commit log may not fit. */
+const freeBytesMin = 64 * 2 ** 20
+const freeShareMin = 0.05
+
+/** Whether writes are refused or may fail. A disk can be full below its mark, which counts the free space inside the table. */
+export function lacksRoom({
+  bytes,
+  used_bytes: used,
+  refuses_writes: refusesWrites
+}: Omit<DiskFacts, 'full_in_seconds'>): boolean {
+  return refusesWrites === true || bytes - used < Math.min(freeBytesMin, freeShareMin * bytes)
+}
+
 export interface MemoryFacts {
   /** Memory of the machine, or of the container if that is less. */
   readonly bytes: number

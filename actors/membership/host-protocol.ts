@@ -102,6 +102,8 @@ export type HostReply =
       readonly readiness?: HostReadiness | undefined
       readonly data?: DataBytes | undefined
       readonly uptimeSeconds?: number | undefined
+      /** Whether its disk has no room for new values. Releases up to 0.6.0 leave it out. */
+      readonly lacksRoom?: boolean | undefined
       readonly crashLoops?: readonly CrashLoop[] | undefined
     }
   | { readonly kind: 'host-metrics'; readonly host: string; readonly text: string }

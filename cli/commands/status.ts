@@ -1,17 +1,19 @@
 import type { Command } from 'commander'
 import { bytesText, printable, counted, durationText } from '../../api/wording.ts'
 import { type Background, causeText } from '../../model/history/host-totals.ts'
-import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
+import { offsetText } from '../../model/membership/clock-offset.ts'
+import { excessOffsetMs } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
-import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
+import { type ClusterHealth, movingReasons } from '../../ops/cluster/cluster-health.ts'
 import { stateWord } from '../../ops/cluster/host-states.ts'
-import { clusterFindings } from '../../ops/findings/cluster-findings.ts'
+import { type ClusterFacts, clusterFindings, clusterReasons } from '../../ops/findings/cluster-findings.ts'
 import { type Finding, findingLine } from '../../ops/findings/finding.ts'
-import { asUnread, unreadFinding } from '../../ops/findings/program-findings.ts'
+import { type HealthReason, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
+import { asUnread, unreadFindings } from '../../ops/findings/program-findings.ts'
 import { type ComparisonProgress, comparisonProgress, comparisonText } from '../../ops/repair/comparison-progress.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { describeCluster, describeRing, marginOf, type Margin, askAdmin } from '../connection/cluster-shapes.ts'
+import { describeHealth, describeRing, marginOf, type Margin, askAdmin } from '../connection/cluster-shapes.ts'
 import { checkedFacts } from '../doctor/checked-facts.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
@@ -21,16 +23,17 @@ import { joined, labelled } from '../text/wrapping.ts'
 import { type Column, hostTable } from './hosts.ts'
 
 export const notes = `
-The cluster is healthy if every key can be read and written, every host is up and answers, no actor keeps crashing, no
-datacenter is 30 s behind another, and clocks agree within 500 ms.
+The cluster is healthy if every key can be read and written, every host is up, answers and has room, no actor keeps crashing,
+no datacenter is 30 s behind another, and clocks agree within 500 ms. A spare that waits does not count.
 
 The exit status is 1 if some keys have too few copies on hosts that are up. DATA is the size of a host's files, RECLAIMABLE
 the part of it that carillon compact returns to the disk, and SAVED what compression has taken off its records.
-Problems and warnings are those of carillon doctor, such as parked jobs. They change neither the health nor the exit status, and
---json has them as findings.
+Problems and warnings are those of carillon doctor, and a note needs no action. --json has those that decide the health as reasons,
+and all problems and warnings as findings. Some, such as parked jobs, change neither the health nor the exit status.
 
---json prints {cluster, epoch, healthy, reasons: [{code, host, detail}], partitions, replicas, fewest_reachable_replicas,
-partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Each host has clock_offset_ms (positive:
+--json prints {cluster, epoch, healthy, reasons: [{code, severity, host, detail}], findings, partitions, replicas,
+fewest_reachable_replicas, partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Reasons have
+further members by their code: see docs/troubleshooting.md#health. Each host has clock_offset_ms (positive:
 ahead of the others) and clock_error_ms; if it answers, also uptime_seconds, data_bytes, data_free_bytes and data_saved_bytes.
 If the cluster has something to heal, there is also healing: {state, host, seconds_left, seconds_postponed, detail}.
 
@@ -58,7 +61,7 @@ export function define(command: Command, terminal: Terminal): void {
   addAdminOptions(command).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
       const [about, ring, work, checked] = await Promise.all([
-        describeCluster(cluster, flags.timeout),
+        describeHealth(cluster, flags.timeout),
         describeRing(cluster, flags.timeout),
         // If a host is slow to answer or of an earlier release, the repair line is omitted.
         askAdmin(cluster, 'work', {}, flags.timeout, 'hosts').catch(() => undefined),
@@ -67,10 +70,10 @@ export function define(command: Command, terminal: Terminal): void {
       const background = await backgroundOf(cluster, work, flags.timeout)
       const isFounding = about.health?.reasons.some(({ code }) => code === 'founding')
       const margin = marginOf(ring, about.hosts, isFounding)
-      const { healthy, reasons } = healthOf(about, margin)
+      const { healthy, reasons } = healthOf({ about, ring, checkup: 'unread' in checked ? undefined : checked.checkup })
       const findings =
         'unread' in checked
-          ? [unreadFinding('hosts', checked, 'doctor')]
+          ? unreadFindings('hosts', checked, 'doctor')
           : clusterFindings({ about, ring, ...checked }, cluster.silent, terminal.clock.wallMs())
       if (flags.json === true) {
         const { epoch, partitions, replicas } = ring
@@ -92,9 +95,10 @@ export function define(command: Command, terminal: Terminal): void {
         await terminal.output.write(jsonLine(cluster, shown))
       } else {
         const repair = work === undefined ? [] : [labelled(terminal.output, 'repair      ', repairText(repairOf(work)))]
-        // The lines about copies and reasons say these already.
+        // The lines about copies, healing and reasons say these already.
         const said = [
           'quorum_at_risk',
+          'healing_blocked',
           ...(margin.belowQuorum === ring.partitions ? ['bucket_unmet'] : []),
           ...reasons.map(({ code }) => code)
         ]
@@ -107,9 +111,7 @@ export function define(command: Command, terminal: Terminal): void {
           ...background
             .flatMap(backgroundText)
             .map((text, index) => labelled(terminal.output, index === 0 ? 'background  ' : '            ', text)),
-          ...reasons.map(({ detail }, index) =>
-            labelled(terminal.output, index === 0 ? 'look at     ' : '            ', printable(detail))
-          ),
+          ...reasons.map(reason => labelled(terminal.output, rowOf(reason).severity.padEnd(12), printable(reason.detail))),
           ...findingLines(
             terminal,
             findings.filter(({ code }) => !said.includes(code))
@@ -123,16 +125,14 @@ export function define(command: Command, terminal: Terminal): void {
   )
 }
 
-/** The cluster's own verdict. Hosts of an earlier release give none: then a cluster is healthy if all its hosts are up. */
-function healthOf({ health, hosts }: Partial<ClusterShown> & Pick<ClusterShown, 'hosts'>, margin: Margin): ClusterHealth {
-  if (health !== undefined) return health
-  const away = hosts.filter(({ state }) => !['up', 'removed', 'left'].includes(state))
-  const reasons = away.map(({ name, state }) => ({
-    code: state === 'joining' || state === 'leaving' ? ('host_moving' as const) : ('host_away' as const),
-    host: name,
-    detail: `${name} is ${state}`
-  }))
-  return { healthy: reasons.length === 0 && margin.belowQuorum === 0, reasons }
+/** The cluster's own verdict, and full disks, which hosts of 0.6.0 leave out of it. Early releases give none. */
+function healthOf(facts: Pick<ClusterFacts, 'about' | 'ring' | 'checkup'>): ClusterHealth {
+  const { health, hosts }: Partial<ClusterShown> = facts.about
+  const derived = clusterReasons(facts)
+  const isLeftOut = ({ code }: HealthReason): boolean => code === 'no_room' && !health?.reasons.some(own => own.code === code)
+  const all =
+    health === undefined ? [...derived, ...hosts.flatMap(movingReasons)] : [...derived.filter(isLeftOut), ...health.reasons]
+  return { healthy: all.length === 0, reasons: all.map(reason => ({ ...reason, severity: rowOf(reason).severity })) }
 }
 
 function headlines(
@@ -143,10 +143,7 @@ function headlines(
   { healthy, reasons }: ClusterHealth,
   findings: readonly Finding[]
 ): string[] {
-  // The ring counts an unready or degraded host as an owner, although its requests may fail.
-  const mayFail = reasons.some(({ code }) => code === 'host_unready' || code === 'host_degraded')
-  const assurance =
-    mayFail || findings.some(({ code }) => code === 'bucket_unmet') ? '' : ', but every key can be read and written'
+  const assurance = servesAllKeys([...reasons, ...findings]) ? ', but every key can be read and written' : ''
   const up = hosts.filter(host => host.state === 'up').length
   const present = hosts.filter(host => host.state !== 'removed' && host.state !== 'left').length
   const health =
@@ -187,8 +184,8 @@ function dataLines({ output }: Terminal, hosts: readonly HostShown[]): string[] 
 /** Hosts of earlier releases do not compare clocks and are skipped. */
 function clockLines({ output }: Terminal, hosts: readonly Partial<HostShown>[]): string[] {
   const apart = hosts.flatMap(host => {
-    const text = clockApartText(host)
-    return text === undefined ? [] : [`${host.name} is ${text}`]
+    const offsetMs = excessOffsetMs(host)
+    return offsetMs === undefined ? [] : [`${host.name} is ${offsetText(offsetMs)}`]
   })
   if (apart.length > 0) return [labelled(output, 'clocks      ', printable(apart.join(', ')))]
   const known = hosts.flatMap(({ clock_offset_ms: offsetMs, clock_error_ms: errorMs }) =>

@@ -5,11 +5,12 @@ import { counted, listed, printable } from '../../api/wording.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { BucketNeeds, CheckupShown } from '../../ops/cluster/checkup.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
+import { rowOf } from '../../ops/findings/health-table.ts'
 import { lastCompleteRunOf } from '../../ops/repair/repair-piece.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { askAdmin, describeCluster } from '../connection/cluster-shapes.ts'
+import { askAdmin, describeHealth } from '../connection/cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'
 import { addAdminOptions, type AdminFlags, wholeOption, withCluster } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
@@ -23,7 +24,8 @@ the writes that were kept for a host have reached it. That takes about half a mi
 datacenters, name hosts of the one that you restart in --servers.
 
 The exit status is 0 if it is safe. It is 1 if the time is over, or if the cluster cannot spare a host at all. Buckets that cannot
-spare one are named on standard error. --json prints {safe, waits_for}.`
+spare one are named on standard error, and so are problems that a stop does not make worse, such as a wrong clock. Spares do not
+count. --json prints {safe, waits_for}.`
 
 export function define(command: Command, terminal: Terminal): void {
   command
@@ -93,7 +95,7 @@ class StopCheck {
 
   async look(cluster: Cluster): Promise<Verdict> {
     const [about, work] = await Promise.all([
-      describeCluster(cluster, this.#timeoutMs),
+      describeHealth(cluster, this.#timeoutMs),
       askAdmin(cluster, 'work', {}, this.#timeoutMs, 'hosts')
     ])
     const troubles = troublesOf(about, work)
@@ -128,11 +130,7 @@ class StopCheck {
 }
 
 function troublesOf({ health, hosts, plan }: ClusterShown, work: WorkShown): string[] {
-  // A wrong clock, a slow network, a datacenter's lag and a host that waits for a plan do not make a stop more dangerous.
-  const isWaiting = (detail: string): boolean => detail.includes('waiting for a plan')
-  const reasons = health.reasons.filter(
-    ({ code, detail }) => code !== 'clock_apart' && code !== 'network_slow' && code !== 'datacenter_behind' && !isWaiting(detail)
-  )
+  const reasons = health.reasons.filter(reason => rowOf(reason).holdsStop)
   if (reasons.length > 0) return reasons.map(({ detail }) => detail)
   if (plan !== null && plan.state === 'under way') return ['a plan is in progress']
   const owners = new Set(hosts.filter(({ state }) => state === 'up').map(({ name }) => name))
@@ -167,5 +165,7 @@ function verdictOf({ hosts, defaults, buckets }: CheckupShown, about: ClusterSho
     const text = shortageOf(bucket)
     return text === undefined ? [] : [`bucket ${bucket.bucket} cannot spare a host: ${text}`]
   })
-  return { waitsFor, warnings }
+  // These do not make a stop more dangerous, but an operator should know of them.
+  const problems = about.health.reasons.filter(reason => rowOf(reason).severity === 'problem')
+  return { waitsFor, warnings: [...problems.map(({ detail }) => detail), ...warnings] }
 }

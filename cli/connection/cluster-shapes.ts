@@ -30,6 +30,29 @@ export function describeCluster(cluster: Cluster, timeoutMs: number): Promise<Cl
   return askAdmin(cluster, 'cluster', {}, timeoutMs, 'hosts')
 }
 
+/**
+ * The cluster as a host of this release describes it. Those of 0.6.0 and earlier give a spare the same reason as a host that joins,
+ * so this asks whether anything moves.
+ */
+export async function describeHealth(cluster: Cluster, timeoutMs: number): Promise<ClusterShown> {
+  const about = await describeCluster(cluster, timeoutMs)
+  const reasons = (about as Partial<ClusterShown>).health?.reasons ?? []
+  const unclear = reasons.filter(reason => reason.code === 'host_moving' && reason.phase === undefined)
+  const joining = about.hosts.filter(({ name, state }) => state === 'joining' && unclear.some(({ host }) => host === name))
+  if (joining.length === 0 || (about.plan?.state ?? 'staged') !== 'staged') return about
+  const [{ owners }, moved] = await Promise.all([
+    describeRing(cluster, timeoutMs),
+    askAdmin(cluster, 'moves', {}, timeoutMs, 'moves').catch(() => undefined)
+  ])
+  if (moved?.moves.length !== 0) return about
+  // The moves are those of the datacenter that answers.
+  const here = about.hosts.find(({ name }) => name === owners[0]?.[0])?.dc
+  const spares = joining.filter(({ dc }) => dc === here)
+  const rest = reasons.filter(reason => !unclear.includes(reason) || !spares.some(({ name }) => name === reason.host))
+  const hosts = about.hosts.map(host => (spares.includes(host) ? { ...host, waiting: true as const } : host))
+  return { ...about, hosts, health: { healthy: rest.length === 0, reasons: rest } }
+}
+
 export function describeRing(cluster: Cluster, timeoutMs: number): Promise<RingShown> {
   return askAdmin(cluster, 'ring', {}, timeoutMs, 'owners')
 }

@@ -1,6 +1,6 @@
 import { StoreError } from '../../api/client/errors.ts'
 import type { ClusterFacts } from '../../ops/findings/cluster-findings.ts'
-import { describeCluster, describeRing } from '../connection/cluster-shapes.ts'
+import { describeHealth, describeRing } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
 import type { SilentHost } from '../text/silent-host.ts'
@@ -22,7 +22,7 @@ export async function doctorFacts(terminal: Terminal, flags: DoctorFlags): Promi
       flags,
       async connected => {
         const [about, ring, checked] = await Promise.all([
-          describeCluster(connected, flags.timeout),
+          describeHealth(connected, flags.timeout),
           describeRing(connected, flags.timeout),
           checkedFacts(connected, flags.timeout)
         ])

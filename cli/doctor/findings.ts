@@ -1,5 +1,6 @@
 import { type ClusterFacts, clusterFindings } from '../../ops/findings/cluster-findings.ts'
 import { type Finding, ranked } from '../../ops/findings/finding.ts'
+import { found } from '../../ops/findings/health-table.ts'
 import { type LocalFacts, localFindings } from './local-findings.ts'
 import type { SilentHost } from '../text/silent-host.ts'
 
@@ -25,20 +26,11 @@ export interface Unanswered {
 /** Decides what is wrong. Problems come first; within a severity, the checks with the widest impact come first. */
 export function findingsOf({ nowMs, cluster, silent, local }: DoctorFacts): readonly Finding[] {
   const hasCluster = 'about' in cluster
-  const found = hasCluster ? clusterFindings(cluster, silent, nowMs) : [unansweredFinding(cluster)]
+  const there = hasCluster ? clusterFindings(cluster, silent, nowMs) : unansweredFindings(cluster)
   const here = local === undefined ? [] : localFindings(local, nowMs, hasCluster)
-  return ranked([...found, ...here])
+  return ranked([...there, ...here])
 }
 
-function unansweredFinding({ code, error }: Unanswered): Finding {
-  const isRefused = code === 'unauthorized' || code === 'forbidden'
-  return {
-    severity: 'problem',
-    code: 'no_cluster',
-    hosts: [],
-    detail: error,
-    remedy: isRefused
-      ? 'give the cluster’s token with --token-file, or in CARILLON_TOKEN'
-      : 'start the hosts, or name others with --servers nats://HOST:PORT'
-  }
+function unansweredFindings({ code, error }: Unanswered): Finding[] {
+  return found('no_cluster', error, { isRefused: code === 'unauthorized' || code === 'forbidden' })
 }

@@ -1,7 +1,7 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { isAway } from '../../ops/cluster/host-states.ts'
-import { awayRemedy } from '../../ops/findings/cluster-findings.ts'
+import { awayRemedy } from '../../ops/findings/reason-rows.ts'
 import { type Finding, findingLine, ranked } from '../../ops/findings/finding.ts'
 
 /** One cause, as the doctor prints it. */
@@ -48,13 +48,12 @@ function remedyLines(about: ClusterShown): string[] {
   })
 }
 
-/** An effect keeps its remedy only if that offers a command, since the others just ask for the hosts. */
+/** An effect shows only its workaround, since the rest of its remedy just asks for the hosts. */
 function effectLines(effects: readonly Finding[]): string[] {
-  const hasCommand = ({ remedy }: Finding): boolean => /\bcarillon\s/.test(remedy)
   return [...new Set(effects.map(({ code }) => code))].flatMap(code => {
     const like = effects.filter(effect => effect.code === code)
-    const shown = like.filter((effect, at) => at < likeEffectsMax || hasCommand(effect))
-    const lines = shown.map(effect => findingLine(effect) + (hasCommand(effect) ? ` → ${effect.remedy}` : ''))
+    const shown = like.filter((effect, at) => at < likeEffectsMax || effect.workaround !== undefined)
+    const lines = shown.map(effect => findingLine(effect) + (effect.workaround === undefined ? '' : ` → ${effect.workaround}`))
     return shown.length === like.length
       ? lines
       : [...lines, `${like.length - shown.length} more of this kind, which --json lists`]

@@ -1,23 +1,32 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
-import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
-import { degradedRemedy, mayRemove, slowNetworkRemedy } from '../../ops/cluster/host-remedies.ts'
-import { awayNames, causesOf } from '../../ops/cluster/host-states.ts'
+import { mayRemove } from '../../ops/cluster/host-remedies.ts'
+import { awayNames } from '../../ops/cluster/host-states.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
+import type { Severity } from '../../ops/findings/health-row.ts'
+import { causeOf, causesOf, type HealthReason, remedyOf, rowOf, servesAllKeys } from '../../ops/findings/health-table.ts'
+import { outlookFindings } from '../../ops/findings/outlook-findings.ts'
+import { reasonRows } from '../../ops/findings/reason-rows.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
 import { healingWords } from './plan-words.ts'
 import { counted } from './text.ts'
 
 export type Level = 'good' | 'warn' | 'bad'
 
+export const levels: Readonly<Record<Severity, Level>> = { problem: 'bad', warning: 'warn', note: 'good' }
+
 /** Something that needs attention: what, why, and what to do. */
 export interface Concern {
   readonly level: Level
+  /** That of its row in the table of health. Plans and healing that go on as intended have none. */
+  readonly code?: string
+  /** Names of the hosts that it is about. */
+  readonly hosts: readonly string[]
   readonly title: string
   readonly since: Since | undefined
   readonly cause: string
   readonly next: string
-  /** Whether only the overview shows it. Some warnings stay for good, such as that of a cluster with one host. */
+  /** Whether it is only listed, and colours neither the tab nor the first sentence. Some warnings stay for good, such as that of a cluster with one host. */
   readonly isMinor?: boolean
   /** Link to a page that helps: its URL hash and the link text. */
   readonly link?: readonly [hash: string, text: string]
@@ -45,7 +54,10 @@ export function isEmbedded(cluster: Pick<ClusterShown, 'hosts'>): boolean {
   return other === undefined && host?.http === '' && host.nats === ''
 }
 
-/** @param others concerns from other sources, such as full disks */
+/**
+ * @param others concerns from the console's own, more frequent polls of figures and connections
+ * @param findings those of the doctor, up to 30 s old
+ */
 export function healthOf(
   cluster: ClusterShown,
   changes: readonly HostChange[],
@@ -54,32 +66,41 @@ export function healthOf(
 ): Health {
   const away = awayNames(cluster.hosts)
   // Findings are polled less often than the cluster, so an effect may have outlived its cause.
-  const current = findings.filter(({ caused_by: causes = [] }) => causes.every(name => away.includes(name)))
-  const reasons = withJoinsOnce(cluster).filter(({ code }) => code !== 'host_away')
-  const isEffect = (reason: HealthReason): boolean => causesOf(reason, cluster.hosts).length > 0
-  // Healing that will happen stays in sight, since the operator may want to postpone it.
-  const cannotHeal = cluster.healing?.state === 'blocked'
+  const polled = findings.filter(
+    ({ code, hosts, caused_by: causes = [] }) =>
+      !shownLive.has(code) &&
+      !others.some(other => other.code === code && other.hosts[0] === hosts[0]) &&
+      causes.every(name => away.includes(name))
+  )
+  const current = [...outlookFindings(cluster), ...polled]
+  const reasons = withoutBlockedJoins(cluster).filter(({ code }) => code !== 'host_away')
+  const isEffect = (reason: HealthReason): boolean => causesOf(reason, cluster).length > 0
+  const joins = reasons.filter(reason => isJoin(reason, cluster))
+  const ofReason = (reason: HealthReason): Concern => concernOf(reason, cluster, changes)
+  const ofFinding = (finding: Finding): Concern => ({ ...findingConcern(finding), isMinor: finding.severity === 'warning' })
   const effects = worstFirst([
-    ...reasons.filter(isEffect).map(reason => concernOf(reason, cluster, changes)),
-    ...(cannotHeal ? healingConcerns(cluster) : []),
-    ...findingConcerns(current.filter(finding => finding.caused_by !== undefined))
+    ...reasons.filter(isEffect).map(ofReason),
+    ...current.filter(finding => finding.caused_by !== undefined).map(ofFinding)
   ])
   const separate = [
-    ...reasons.filter(reason => !isEffect(reason)).map(reason => concernOf(reason, cluster, changes)),
-    ...(cannotHeal ? [] : healingConcerns(cluster)),
+    ...reasons.filter(reason => !isEffect(reason) && !joins.includes(reason)).map(ofReason),
+    ...asOneJoin(joins.map(ofReason)),
+    ...healingConcerns(cluster),
     ...planConcerns(cluster),
     ...others,
-    ...findingConcerns(current.filter(finding => finding.caused_by === undefined))
+    ...current.filter(finding => finding.caused_by === undefined).map(ofFinding)
   ]
   const [outage, ...formers] = awayConcerns(cluster, changes)
-  const folded = outage === undefined ? effects : [{ ...outage, level: worstLevel([outage, ...effects]), effects }]
+  const folded = outage === undefined ? effects : [{ ...outage, effects }]
   const concerns = worstFirst([...folded, ...formers, ...separate])
-  return { level: worstLevel(concerns), sentence: sentenceOf(cluster, concerns.length, current), concerns }
+  const troubles = [...polled, ...others.flatMap(({ code }) => (code === undefined ? [] : { code }))]
+  const level = worstFirst(concerns.filter(({ isMinor = false }) => !isMinor))[0]?.level ?? 'good'
+  return { level, sentence: sentenceOf(cluster, concerns.length, troubles), concerns }
 }
 
 /** The concerns that name a host, including those that the overview folds into another. */
 export function concernsAbout(host: string, concerns: readonly Concern[]): Concern[] {
-  const namesHost = ({ title }: Concern): boolean => title.split(/[ ,:]/).includes(host)
+  const namesHost = ({ hosts }: Concern): boolean => hosts.includes(host)
   return concerns.flatMap(concern => {
     const { parts = [concern], effects = [] } = concern
     const own = parts.find(namesHost)
@@ -87,61 +108,93 @@ export function concernsAbout(host: string, concerns: readonly Concern[]): Conce
   })
 }
 
-/** Findings that the console shows from its own, more frequent polls, with their times and links. */
+/** Findings that the console makes from its own, more frequent polls. */
 const shownLive = new Set([
-  'no_quorum',
-  'founding',
-  'datacenter_leaving',
-  'datacenter_behind',
-  'host_away',
-  'host_unready',
-  'host_degraded',
-  'network_slow',
+  ...Object.keys(reasonRows),
   'host_waiting',
-  'actor_crashing',
-  'clock_apart',
+  'healing_blocked',
   'unreachable',
   'links_blocked',
-  'limited',
   'disk_full',
   'disk_filling',
   'disk_high_water'
 ])
 
-/** By the first word of a finding's code. */
-const findingLinks: Readonly<Record<string, Concern['link']>> = {
-  jobs: ['#/jobs', 'Show the jobs'],
-  group: ['#/groups', 'Show the groups']
+type Link = NonNullable<Concern['link']>
+
+/** The page that helps with a code, if there is one. */
+function linkOf(code: string, [name = '']: readonly string[]): { link?: Link } {
+  const host = encodeURIComponent(name)
+  const actors: Link = [`#/actors?host=${host}`, 'Show its actors']
+  // By the code, or by its first word.
+  const links = new Map<string, Link>([
+    ['jobs', ['#/jobs', 'Show the jobs']],
+    ['group', ['#/groups', 'Show the groups']],
+    ['disk', [`#/host?name=${host}`, 'Show how it fills']],
+    ['limited', ['#/log?level=warn', 'Show the log']],
+    ['healing', ['#/moves', 'Show healing']],
+    ['host_unready', actors],
+    ['actor_crashing', actors],
+    ['host_moving', ['#/moves', 'Show its progress']],
+    ['host_waiting', [`#/moves?change=join&host=${host}`, 'Stage its join']]
+  ])
+  const link = links.get(code) ?? links.get(code.split('_', 1)[0]!)
+  return link === undefined ? {} : { link }
 }
 
-function findingConcerns(findings: readonly Finding[]): Concern[] {
-  return findings
-    .filter(({ code }) => !shownLive.has(code))
-    .map(({ severity, code, hosts, detail, remedy }) => {
-      // A colon in a finding about a group belongs to its prefix. In one about a bucket, only the name stands before it.
-      const [what = '', ...why] = /^(?:group|bucket)_/.test(code) ? [detail] : detail.split(': ')
-      const link = findingLinks[code.split('_', 1)[0]!]
-      return {
-        level: severity === 'problem' ? 'bad' : 'warn',
-        title: hosts.length === 0 ? sentenceCase(what) : `${listed(hosts)}: ${what}`,
-        since: undefined,
-        cause: why.length === 0 ? '' : `${sentenceCase(why.join(': '))}.`,
-        next: `${sentenceCase(remedy)}.`,
-        isMinor: severity === 'warning',
-        ...(link && { link })
-      }
-    })
+export function findingConcern(finding: Finding): Concern {
+  const { severity, code, hosts, detail, headline = detail, remedy } = finding
+  return {
+    level: levels[severity],
+    code,
+    hosts,
+    title: hosts.length === 0 ? sentenceCase(headline) : `${listed(hosts)}: ${headline}`,
+    since: undefined,
+    cause: sentence(detail.slice(`${headline}: `.length) || causeOf(finding)),
+    next: sentence(remedy),
+    ...linkOf(code, hosts)
+  }
 }
 
-/** Hosts that join together are one reason. A host whose join is blocked has that reason alone. */
-function withJoinsOnce({ health }: ClusterShown): readonly HealthReason[] {
-  const blocked = health.reasons.filter(({ code }) => code === 'join_blocked').map(({ host }) => host)
-  const reasons = health.reasons.filter(({ code, host }) => code !== 'host_moving' || !blocked.includes(host))
-  const joins = reasons.filter(({ code, detail }) => code === 'host_moving' && detail.endsWith('still joining'))
-  if (joins.length < 2) return reasons
-  const names = joins.flatMap(({ host }) => host ?? [])
-  const detail = `${listed(names, namesShown)} are still joining`
-  return [...reasons.filter(reason => !joins.includes(reason)), { ...joins[0]!, detail }]
+function concernOf(reason: HealthReason, cluster: ClusterShown, changes: readonly HostChange[]): Concern {
+  const { code, host, detail } = reason
+  const hosts = host === null ? [] : [host]
+  return {
+    level: levels[rowOf(reason).severity],
+    code,
+    hosts,
+    title: detail,
+    since: host === null || code !== 'host_away' ? undefined : awaySince(changes, host),
+    cause: sentence(causeOf(reason)),
+    next: sentence(remedyOf(reason, cluster)),
+    ...(code === 'host_away' ? replacingLink(cluster, host) : linkOf(code, hosts))
+  }
+}
+
+/** A former identity goes by itself, and a host that is being healed cannot be replaced. */
+function replacingLink(cluster: ClusterShown, name: string | null): { link?: Link } {
+  const host = cluster.hosts.find(each => each.name === name)
+  const isHealed = cluster.healing?.host === name && cluster.healing.state === 'under way'
+  if (host?.state !== 'down' || host.successor !== undefined || isHealed) return {}
+  const text = mayRemove(cluster, host) ? 'Replace or remove it' : 'Replace it'
+  return { link: [`#/moves?change=replace&host=${encodeURIComponent(host.name)}`, text] }
+}
+
+/** A host whose join is blocked has that reason alone. */
+function withoutBlockedJoins({ health: { reasons } }: ClusterShown): readonly HealthReason[] {
+  const blocked = reasons.filter(({ code }) => code === 'join_blocked').map(({ host }) => host)
+  return reasons.filter(({ code, host }) => code !== 'host_moving' || !blocked.includes(host))
+}
+
+function isJoin({ code, host }: HealthReason, { hosts }: ClusterShown): boolean {
+  return code === 'host_moving' && hosts.some(({ name, state }) => name === host && state === 'joining')
+}
+
+/** Hosts that join together are one concern. */
+function asOneJoin(parts: readonly Concern[]): readonly Concern[] {
+  if (parts.length < 2) return parts
+  const hosts = parts.flatMap(part => part.hosts)
+  return [{ ...parts[0]!, hosts, title: `${listed(hosts, namesShown)} are still joining`, parts }]
 }
 
 /** If more hosts than this are away, a title only counts them. */
@@ -168,7 +221,9 @@ function outageConcern(reasons: readonly HealthReason[], cluster: ClusterShown, 
   const down = hosts.filter(({ state }) => state === 'down').length
   const isMany = names.length > awayNamedMax
   const about = {
-    level: worstLevel(parts),
+    level: levels[reasonRows.host_away.severity],
+    code: 'host_away',
+    hosts: names,
     title: `${isMany ? `${names.length} hosts` : listed(names)} ${isZone ? `of zone ${zone} ` : ''}${down === hosts.length ? 'are down' : 'do not answer'}`,
     since: times[0],
     cause: `There is no answer from ${isMany ? listed(names, namesShown) : 'them'}: their processes have ended or hang, or the network is cut.`,
@@ -186,16 +241,15 @@ function worstFirst(concerns: readonly Concern[]): Concern[] {
   return ['bad', 'warn', 'good'].flatMap(level => concerns.filter(concern => concern.level === level))
 }
 
-function worstLevel(concerns: readonly Concern[]): Level {
-  return worstFirst(concerns)[0]?.level ?? 'good'
-}
-
-function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly Finding[]): string {
+function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly Pick<Finding, 'code'>[]): string {
   const { reasons } = cluster.health
   const present = presentHosts(cluster)
   const hostsWith = (code: string): string[] => reasons.flatMap(reason => (reason.code === code ? (reason.host ?? []) : []))
   const quorum = reasons.find(({ code }) => code === 'no_quorum')
   if (quorum !== undefined) return `${quorum.detail}: their keys cannot be read or written.`
+  const room = reasons.find(({ code }) => code === 'no_room')
+  if (room !== undefined) return `${room.detail}.`
+  const servesAll = servesAllKeys([...reasons, ...findings])
   const founding = reasons.find(({ code }) => code === 'founding')
   if (founding !== undefined) return `The cluster is being founded: ${founding.detail}.`
   const away = hostsWith('host_away')
@@ -209,7 +263,9 @@ function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly 
     const state = areDown ? 'down' : 'not answering'
     const effect = findings.some(({ code }) => code === 'bucket_unmet')
       ? 'and some buckets need more replicas than are up'
-      : 'but every key can still be read and written'
+      : servesAll
+        ? 'but every key can still be read and written'
+        : 'and some requests may be refused'
     return `${listed(away)} ${away.length === 1 ? 'is' : 'are'} ${state}, ${effect}.`
   }
   const unready = hostsWith('host_unready')
@@ -218,161 +274,34 @@ function sentenceOf(cluster: ClusterShown, concerns: number, findings: readonly 
   const one = isEmbedded(cluster) ? 'The store is' : 'The only host is'
   const all = present.length === 1 ? one : `All ${present.length} hosts are`
   const more = concerns === 0 ? '' : ` ${concerns === 1 ? 'One thing needs' : `${concerns} things need`} attention.`
-  return `${all} up, and every key can be read and written.${more}`
-}
-
-const degradedConcerns = {
-  host_degraded: {
-    level: 'bad',
-    cause: 'It stores writes late or not at all. Requests bypass it as long as most hosts are well.',
-    next: `${sentenceCase(degradedRemedy)}.`
-  },
-  network_slow: {
-    level: 'warn',
-    cause: 'Requests that need it take longer.',
-    next: `${sentenceCase(slowNetworkRemedy)}.`
-  }
-} as const
-
-function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, changes: readonly HostChange[]): Concern {
-  const since = host === null ? undefined : awaySince(changes, host)
-  const about = { title: detail, since }
-  switch (code) {
-    case 'no_quorum':
-      return {
-        ...about,
-        level: 'bad',
-        cause: 'Too many of the hosts that hold them do not answer.',
-        next: 'Start the hosts that are down, or restart them if they hang. Their data is kept.'
-      }
-    case 'datacenter_leaving':
-      return { ...about, level: 'bad', cause: 'Its removal is not complete.', next: 'Run carillon remove --datacenter NAME.' }
-    case 'datacenter_behind':
-      return {
-        ...about,
-        level: 'warn',
-        cause: 'It is or was out of reach, or the link is too narrow. Reads there may return older values.',
-        next: 'See with carillon replication whether it catches up. If not, check its hosts and the link.'
-      }
-    case 'founding':
-      return { ...about, level: 'warn', cause: 'The others have not started yet.', next: 'Start the missing hosts.' }
-    case 'host_away':
-      return awayConcern(cluster, host, about)
-    case 'host_unready':
-      return {
-        ...about,
-        level: 'bad',
-        cause: 'Its process runs, but its own test requests fail.',
-        next: 'Look for actors that crash, and at its log. Restart the host if this stays.',
-        link: actorsLink(host)
-      }
-    case 'host_degraded':
-    case 'network_slow':
-      return { title: detail, since: undefined, ...degradedConcerns[code] }
-    case 'actor_crashing':
-      return {
-        title: detail,
-        since: undefined,
-        level: 'bad',
-        cause: 'It is restarted each time, but its work may not get done.',
-        next: 'Look at its crashes, and report the error unless it is a disk or network error. A restart of the host may help.',
-        link: actorsLink(host)
-      }
-    case 'clock_apart':
-      return {
-        level: 'warn',
-        title: `The clock of ${host} is wrong`,
-        since,
-        cause: `${sentenceCase(detail.split(': ')[0] ?? detail)}.`,
-        next: 'Synchronise it with NTP.'
-      }
-    case 'join_blocked':
-      return {
-        level: 'warn',
-        title: `${host} cannot join`,
-        since,
-        cause: detail,
-        next: 'Start the host that is down, or run this command.'
-      }
-    case 'host_moving':
-      return movingConcern(host, about)
-    default:
-      return { ...about, level: 'warn', cause: '', next: 'See the documentation of this release.' }
-  }
-}
-
-function movingConcern(host: string | null, about: Pick<Concern, 'title' | 'since'>): Concern {
-  if (about.title.includes('waiting for a plan'))
-    return {
-      ...about,
-      level: 'good',
-      cause: 'It was started with --newcomers wait, or the cluster makes newcomers wait.',
-      next: 'Stage its join, or let it replace another host. Then commit the plan.',
-      link: [`#/moves?change=join&host=${encodeURIComponent(host ?? '')}`, 'Stage its join']
-    }
-  return {
-    ...about,
-    level: 'good',
-    cause: 'Partitions move between hosts.',
-    next: 'Nothing to do, unless it stays like this.',
-    link: ['#/moves', 'Show its progress']
-  }
-}
-
-function actorsLink(host: string | null): NonNullable<Concern['link']> {
-  return [`#/actors?host=${encodeURIComponent(host ?? '')}`, 'Show its actors']
+  return `${all} up, ${servesAll ? 'and every key can be read and written' : 'but some requests may be refused'}.${more}`
 }
 
 function sentenceCase(text: string): string {
   return text.slice(0, 1).toUpperCase() + text.slice(1)
 }
 
-function awayConcern(cluster: ClusterShown, name: string | null, about: Pick<Concern, 'title' | 'since'>): Concern {
-  const host = cluster.hosts.find(each => each.name === name)
-  if (host?.state === 'suspect') {
-    const cause = 'The other hosts get no answer from it in time. It may only be slow.'
-    return { ...about, level: 'warn', cause, next: 'Wait a few seconds: it will be up again, or considered down.' }
-  }
-  if (host?.successor !== undefined) {
-    const cause = `It is the former identity of ${host.successor}, which has lost its disk or was started with an old copy.`
-    return { ...about, level: 'warn', cause, next: 'Start or remove all other hosts that are down: it then goes by itself.' }
-  }
-  const isRemovable = host !== undefined && mayRemove(cluster, host)
-  const replacing = 'start a new host in its zone with --newcomers wait, and let that replace it'
-  const cause = 'The other hosts get no answer from it: its process has ended or hangs, or the network is cut.'
-  if (cluster.healing?.host === name && cluster.healing.state === 'under way')
-    return {
-      ...about,
-      level: 'bad',
-      cause,
-      next: 'Start it again if you can. If it returns before its data is copied, it stays.'
-    }
-  return {
-    ...about,
-    level: 'bad',
-    cause,
-    next: `Start it again, or restart it if it hangs: it catches up by itself. Only if it will never return, ${isRemovable ? 'remove it, or ' : ''}${replacing}.`,
-    link: [`#/moves?change=replace&host=${encodeURIComponent(name ?? '')}`, isRemovable ? 'Replace or remove it' : 'Replace it']
-  }
+function sentence(text: string): string {
+  return text === '' ? '' : `${sentenceCase(text)}.`
 }
 
 const healingTitles = {
   waiting: 'The cluster will heal itself',
   postponed: 'Healing is postponed',
-  blocked: 'The cluster cannot heal itself',
   'under way': 'The cluster is healing itself'
 } as const
 
+/** Healing that will happen stays in sight, since the operator may want to postpone it. */
 function healingConcerns({ healing }: ClusterShown): Concern[] {
-  if (healing === undefined) return []
-  const isBlocked = healing.state === 'blocked'
+  if (healing === undefined || healing.state === 'blocked') return []
   return [
     {
-      level: isBlocked ? 'warn' : 'good',
+      level: 'good',
+      hosts: [],
       title: healingTitles[healing.state],
       since: undefined,
       cause: healingWords(healing),
-      next: isBlocked ? 'Deal with the cause, or with the host itself.' : 'Nothing to do, unless you want it at another time.',
+      next: 'Nothing to do, unless you want it at another time.',
       link: ['#/moves', 'Show healing']
     }
   ]
@@ -384,6 +313,7 @@ function planConcerns({ plan }: ClusterShown): Concern[] {
   return [
     {
       level: 'good',
+      hosts: [],
       title: `A plan of ${counted(plan.changes.length, 'change')} is ${isStaged ? 'staged' : 'paused'}`,
       since: undefined,
       cause: isStaged ? 'Nothing has moved yet.' : 'No data moves until it is resumed.',

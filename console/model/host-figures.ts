@@ -1,15 +1,14 @@
 import { bytesText, listed } from '../../api/wording.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
+import { diskFindings } from '../../ops/findings/disk-findings.ts'
+import { type Finding, ranked } from '../../ops/findings/finding.ts'
+import { found } from '../../ops/findings/health-table.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
-import type { Concern, Level } from './attention.ts'
+import { type Concern, findingConcern, type Level, levels } from './attention.ts'
 import { coresText, countText, millisecondsText, percentText, rateText, shortText } from './figure-text.ts'
 import { counted, durationText, oneLine } from './text.ts'
 
-/** The alert `CarillonDiskFills` uses the same share. */
-const fullShareWarned = 0.85
-const fullShareBad = 0.95
 const nightSeconds = 12 * 3_600
-const daySeconds = 24 * 3_600
 /** Hosts make no forecast from a shorter history. */
 const forecastSecondsMin = 600
 
@@ -30,26 +29,35 @@ export interface DiskUse {
   readonly growth: { readonly own: number; readonly others: number } | undefined
   /** Time until the disk is full; undefined if it is not filling up, or the host has less than ten minutes of data. */
   readonly fullSeconds: number | undefined
-  /** Whether the disk is above its high-water mark. */
-  readonly refusesWrites: boolean
+  /** What the doctor would say about it, the worst first. */
+  readonly findings: readonly Finding[]
 }
 
 /** @returns undefined if the host reports no disk figures */
 export function diskOf(history: HostHistoryShown): DiskUse | undefined {
   const [used, bytes] = [latest(history, 'disk_used_bytes'), latest(history, 'disk_bytes')]
   if (used === undefined || bytes === undefined || bytes <= 0) return undefined
-  const { host, disk_full_seconds: fullSeconds, disk_refuses_writes: refusesWrites = false } = history
-  const { observed_seconds: observedSeconds, used_bytes_per_second: all, data_bytes_per_second: own } = history.disk_growth ?? {}
+  const { host, disk_full_seconds: fullSeconds, disk_refuses_writes: refusesWrites, disk_growth: growth } = history
+  const { observed_seconds: observedSeconds, used_bytes_per_second: all, data_bytes_per_second: own } = growth ?? {}
+  const ownBytes = latest(history, 'data_bytes')
+  const findings = diskFindings({
+    bytes,
+    used_bytes: used,
+    full_in_seconds: fullSeconds,
+    ...(ownBytes !== undefined && { data_bytes: ownBytes }),
+    ...(growth && { growth }),
+    ...(refusesWrites && { refuses_writes: true })
+  })
   return {
     host,
     used,
     bytes,
     share: used / bytes,
-    own: latest(history, 'data_bytes'),
+    own: ownBytes,
     observedSeconds,
     growth: typeof all === 'number' && typeof own === 'number' ? { own, others: all - own } : undefined,
     fullSeconds: fullSeconds ?? undefined,
-    refusesWrites
+    findings: ranked(findings.map(finding => ({ ...finding, hosts: [host] })))
   }
 }
 
@@ -84,49 +92,16 @@ export function growthText(perSecond: number): string {
   return perHour === 0 ? 'steady' : `${perHour < 0 ? '−' : '+'}${bytesText(Math.abs(perHour))} an hour`
 }
 
-export function diskLevel({ share, fullSeconds = Number.POSITIVE_INFINITY, refusesWrites }: DiskUse): Level {
-  if (refusesWrites || share >= fullShareBad || fullSeconds < nightSeconds) return 'bad'
-  return share >= fullShareWarned || fullSeconds < daySeconds ? 'warn' : 'good'
+export function diskLevel({ findings: [worst] }: DiskUse): Level {
+  return worst === undefined ? 'good' : levels[worst.severity]
 }
 
-/** Disks that are nearly full, or will be within a day. */
+/** Disks that are nearly full, or will be soon. A forecast for the next days is only listed. */
 export function diskConcerns(histories: readonly HostHistoryShown[]): Concern[] {
-  return histories.flatMap(history => {
-    const disk = diskOf(history)
-    if (disk === undefined) return []
-    const level = diskLevel(disk)
-    if (level === 'good') return []
-    const name = oneLine(disk.host, 64)
-    if (disk.refusesWrites) return [refusalConcern(disk, name)]
-    const soon = disk.fullSeconds !== undefined && disk.fullSeconds < daySeconds
-    return [
-      {
-        level,
-        title: soon
-          ? `The disk of ${name} will be full in about ${durationText(disk.fullSeconds * 1_000)}`
-          : `The disk of ${name} is ${Math.floor(100 * disk.share)} % full`,
-        since: undefined,
-        cause: `${useWords(disk)}${soon ? ` ${forecastWords(disk)}` : ''} A full disk refuses writes.`,
-        next: diskRemedy(disk, soon),
-        link: diskLink(disk)
-      }
-    ]
-  })
-}
-
-function useWords({ used, bytes, own }: DiskUse): string {
-  return `${bytesText(used)} of ${bytesText(bytes)} are in use${own === undefined ? '' : `, ${bytesText(own)} of them by this host`}.`
-}
-
-/** @param isFilling whether the trouble is growth, rather than what the disk already holds */
-function diskRemedy({ used, own, growth }: DiskUse, isFilling: boolean): string {
-  if (isFilling && growth !== undefined && growth.others > growth.own) return 'Find what else writes to that disk, and stop it.'
-  if (own === undefined) return 'Delete other files on that disk, enlarge it, or add a host.'
-  return isFilling || 2 * own > used ? 'Enlarge that disk, or add a host.' : 'Delete other files on that disk, or enlarge it.'
-}
-
-function diskLink({ host }: DiskUse): readonly [string, string] {
-  return [`#/host?name=${encodeURIComponent(host)}`, 'Show how it fills']
+  return ranked(histories.flatMap(history => diskOf(history)?.findings ?? [])).map(finding => ({
+    ...findingConcern(finding),
+    isMinor: finding.code === 'disk_filling' && finding.severity === 'warning'
+  }))
 }
 
 /** Hosts that refuse requests now, because a client or a bucket exceeds its limits. */
@@ -134,30 +109,10 @@ export function limitConcerns(histories: readonly HostHistoryShown[]): Concern[]
   return histories.flatMap(history => {
     const perSecond = latest(history, 'limited_per_second') ?? 0
     if (perSecond === 0) return []
-    const name = oneLine(history.host, 64)
-    return [
-      {
-        level: 'warn',
-        title: `${name} refuses requests over a limit`,
-        since: undefined,
-        cause: `A client or a bucket exceeds its limits: ${perSecond < 1 ? 'less than one request' : counted(Math.round(perSecond), 'request')} a second ${perSecond < 1.5 ? 'is' : 'are'} refused.`,
-        next: 'The log names who it is. Raise the limit, or let that client send less.',
-        link: ['#/log?level=warn', 'Show the log'] as const
-      }
-    ]
+    const rate = perSecond < 1 ? 'less than one request' : counted(Math.round(perSecond), 'request')
+    const why = `${rate} a second ${perSecond < 1.5 ? 'is' : 'are'} refused, because a client or a bucket exceeds its limits`
+    return found('limited', { what: 'refuses requests over a limit', why, hosts: [history.host] }).map(findingConcern)
   })
-}
-
-function refusalConcern(disk: DiskUse, name: string): Concern {
-  const { used, bytes, share } = disk
-  return {
-    level: 'bad',
-    title: `The disk of ${name} takes no new values`,
-    since: undefined,
-    cause: `It is ${Math.floor(100 * share)} % full, above its high-water mark: ${bytesText(bytes - used)} are left for repair. Reads and deletes go on.`,
-    next: `${diskRemedy(disk, false)} Writes resume by themselves.`,
-    link: diskLink(disk)
-  }
 }
 
 /** Whether the disks will last the night. */

@@ -1,6 +1,7 @@
+import { found } from '../../ops/findings/health-table.ts'
 import type { ReachOfHosts, ReachShown } from '../../ops/reach/reach.ts'
 import { type ReachTrouble, reachTroubles } from '../../ops/reach/reach-words.ts'
-import type { Concern, Level } from './attention.ts'
+import { type Concern, findingConcern, type Level } from './attention.ts'
 import { counted, grouped, oneLine } from './text.ts'
 
 /** State of one direction between two hosts, in a word. */
@@ -39,33 +40,23 @@ const namedMax = 3
 
 /** Connection problems between hosts, for the "Needs attention" list. */
 export function reachConcerns(reach: ReachOfHosts | undefined): Concern[] {
-  const troubles = reach === undefined ? [] : reachTroubles(reach)
-  if (troubles.length <= namedMax) return troubles.map(concernOf)
-  return [
-    {
-      level: 'warn',
-      title: `${grouped(troubles.length)} connections between hosts are broken`,
-      since: undefined,
-      cause: 'The network between them is broken, or a firewall blocks it.',
-      next: 'See who reaches whom, below.'
-    }
-  ]
+  const concerns = (reach === undefined ? [] : reachTroubles(reach)).flatMap(concernsOf)
+  if (concerns.length <= namedMax) return concerns
+  // The first is the most serious.
+  const title = `${grouped(concerns.length)} connections between hosts are broken`
+  const hosts = [...new Set(concerns.flatMap(concern => concern.hosts))]
+  return [{ ...concerns[0]!, hosts, title, since: undefined, next: 'See who reaches whom, below.', parts: concerns }]
 }
 
 export function troubleText({ hosts, text }: ReachTrouble): string {
   return oneLine(`${hosts.join(' and ')} ${text}`, 400)
 }
 
-function concernOf(trouble: ReachTrouble): Concern {
-  const { severity, since, remedy } = trouble
-  return {
-    level: 'warn',
+function concernsOf(trouble: ReachTrouble): Concern[] {
+  const { code, hosts, text, since } = trouble
+  return found(code, { what: text, hosts }).map(finding => ({
+    ...findingConcern(finding),
     title: troubleText(trouble),
-    since: since === null ? undefined : { atMs: Date.parse(since), atLeast: false },
-    cause:
-      severity === 'problem'
-        ? 'The network between them is broken, or a firewall blocks it.'
-        : 'A firewall may block these ports.',
-    next: `${remedy.slice(0, 1).toUpperCase()}${remedy.slice(1)}.`
-  }
+    since: since === null ? undefined : { atMs: Date.parse(since), atLeast: false }
+  }))
 }

@@ -45,6 +45,8 @@ export interface HostInspection {
   readiness(report: (readiness: HostReadiness) => void): void
   /** The actors that keep crashing. */
   crashLoops(): readonly CrashLoop[]
+  /** Whether the disk has no room for new values. */
+  lacksRoom(): boolean
   /** Whole seconds since the host started. */
   uptimeSeconds(): number
   /** Facts about the machine: disk, memory, limits. */
@@ -169,6 +171,7 @@ function describeBriefly(context: Context<HostMessage, HostInspection>, replyTo:
     tree,
     data: resources.space.bytes(),
     uptimeSeconds: resources.uptimeSeconds(),
+    lacksRoom: resources.lacksRoom(),
     crashLoops: resources.crashLoops()
   }
   resources.readiness(readiness => context.send(replyTo, { kind: 'host-description', readiness, ...about }))

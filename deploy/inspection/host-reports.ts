@@ -10,6 +10,7 @@ import { HostProfiler } from '../../ops/profile/host-profiler.ts'
 import { summaryOf } from '../../ops/profile/profile-summary.ts'
 import { profileThread } from '../../ops/profile/thread-profile.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
+import { lacksRoom } from '../../model/machine-facts.ts'
 import { ActorControl } from '../../runtime/inspection/actor-control.ts'
 import type { ActorSystem } from '../../runtime/actor-system.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -24,7 +25,7 @@ import type { HostThreads } from '../host-threads.ts'
 import { machineFacts } from '../machine/machine-facts.ts'
 import type { HostRoutes } from '../nats/host-routes.ts'
 import { type Actuator, scaled } from '../scale/actuator.ts'
-import { loadSampleOf } from '../scale/load-sample.ts'
+import { diskOf, loadSampleOf } from '../scale/load-sample.ts'
 import { version } from '../version.ts'
 import { HostActors } from './host-actors.ts'
 import type { HostInspection } from './host-inspector.ts'
@@ -152,6 +153,10 @@ export class HostReports {
       connections: (includesAll, reply) => void connectionsOf(threads, routes(), includesAll).then(reply),
       readiness: reply => void threads.readiness().then(reply),
       crashLoops: () => threads.crashLoops(),
+      lacksRoom() {
+        const { bytes, used } = diskOf(data)
+        return disk()?.isOver === true || lacksRoom({ bytes, used_bytes: used })
+      },
       uptimeSeconds: () => Math.floor((systemClock.now() - startedMs) / 1_000),
       machine: () => ({
         settings: chosenKeptSettings(settings),

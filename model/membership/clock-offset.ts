@@ -115,3 +115,8 @@ export interface HostTime {
 export function agreedTimeOf(times: readonly HostTime[]): number {
   return Math.min(...times.map(({ wallMs }) => wallMs), Math.max(...times.map(({ steadyMs }) => steadyMs)))
 }
+
+/** Completes "the clock is …". */
+export function offsetText(offsetMs: number): string {
+  return `${(Math.abs(offsetMs) / 1_000).toFixed(1)} s ${offsetMs > 0 ? 'ahead of' : 'behind'} the others`
+}

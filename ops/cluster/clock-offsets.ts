@@ -12,10 +12,9 @@ export interface ClockShown {
   readonly clock_error_ms: number | null
 }
 
-/** Describes a clock whose offset exceeds the tolerance; undefined if the offset is within it or unknown. */
-export function clockApartText({ clock_offset_ms: offsetMs, clock_error_ms: errorMs }: Partial<ClockShown>): string | undefined {
-  if (typeof offsetMs !== 'number' || typeof errorMs !== 'number' || !isClockApart({ offsetMs, errorMs })) return undefined
-  return `${(Math.abs(offsetMs) / 1_000).toFixed(1)} s ${offsetMs > 0 ? 'ahead of' : 'behind'} the others`
+/** The offset of a clock if it exceeds the tolerance; undefined if it is within it or unknown. */
+export function excessOffsetMs({ clock_offset_ms: offsetMs, clock_error_ms: errorMs }: Partial<ClockShown>): number | undefined {
+  return typeof offsetMs === 'number' && typeof errorMs === 'number' && isClockApart({ offsetMs, errorMs }) ? offsetMs : undefined
 }
 
 export const unknownClock: ClockShown = Object.freeze({ clock_offset_ms: null, clock_error_ms: null })

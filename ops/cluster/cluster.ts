@@ -1,7 +1,8 @@
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { highestN } from '../../actors/ring/bucket-table.ts'
-import { hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
+import { takesPart } from '../../actors/ring/participants.ts'
+import { hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import type { DataBytes } from '../../model/machine-facts.ts'
 import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
@@ -30,6 +31,8 @@ export interface HostShown extends ClockShown {
   readonly partitions: number
   /** Set for the former identity of a host that lost its disk or was put back: the name of the host that takes its place. */
   readonly successor?: string
+  /** Set for a newcomer that waits for a plan, such as a spare. Hosts of 0.6.0 and earlier leave it out. */
+  readonly waiting?: true
   /** Release of the host, and the versions of the wire protocol that it supports. */
   readonly version: string
   readonly wire: WireRange
@@ -104,7 +107,7 @@ export async function clusterShown(
     epoch: view.epoch,
     datacenters: [...new Set(hosts.map(host => host.dc))].sort(),
     wire: wireSpoken(hosts.map(({ version }) => version)) ?? null,
-    hosts: hosts.map(({ name, uid, incarnation, state, dc, zone, weight, pid, http, nats, version, successor }) => ({
+    hosts: hosts.map(({ name, uid, incarnation, state, dc, zone, weight, pid, http, nats, version, successor, isWaiting }) => ({
       name,
       uid,
       incarnation,
@@ -117,15 +120,23 @@ export async function clusterShown(
       nats,
       partitions: owned.get(uid) ?? 0,
       ...(successor !== undefined && { successor: hosts.find(host => host.uid === successor)!.name }),
+      ...(isWaiting === true && { waiting: true }),
       version: releaseOf(version),
       wire: wireRangeOf(version),
-      ready: readiness.get(name)?.ready ?? null,
+      ready: state === 'joining' ? null : (readiness.get(name)?.ready ?? null),
       ...readiness.get(name)?.shown,
       ...(clocks.get(uid) ?? unknownClock)
     })),
     hosts_needed: highestN(table, view.replicas),
     ...outlook,
-    health: clusterHealthOf(view, unreadyOf(view, readiness), clocks, table, host => readiness.get(host)?.crashLoops ?? [], lags)
+    health: clusterHealthOf(view, {
+      unready: unreadyOf(view, readiness),
+      clocks,
+      table,
+      crashLoopsOf: host => readiness.get(host)?.crashLoops ?? [],
+      lags,
+      full: [...readiness].flatMap(([name, { lacksRoom }]) => (lacksRoom === true ? name : []))
+    })
   }
 }
 
@@ -133,6 +144,7 @@ export async function clusterShown(
 type ReadinessOfHosts = ReadonlyMap<string, HostReport>
 type HostReport = HostReadiness & {
   readonly crashLoops?: readonly CrashLoop[] | undefined
+  readonly lacksRoom?: boolean | undefined
   readonly shown?: Pick<HostShown, keyof DataBytes | 'uptime_seconds'>
 }
 
@@ -142,8 +154,9 @@ const silent: HostReadiness = Object.freeze({
   missing: ['it does not report whether it answers requests']
 })
 
+/** Hosts that join are asked too, since writes need room on future owners. */
 async function readinessOfHosts(core: StoreCore, view: RingView, timeoutMs: number): Promise<ReadinessOfHosts> {
-  const present = hostsOfAll(view).filter(({ state }) => state === 'up' || state === 'leaving')
+  const present = hostsOfAll(view).filter(host => isReachable(host) && takesPart(host))
   const reports = await Promise.all(present.map(async ({ name }) => [name, await readinessOf(core, name, timeoutMs)] as const))
   return new Map(reports.flatMap(([name, readiness]) => (readiness === undefined ? [] : [[name, readiness] as const])))
 }
@@ -152,20 +165,20 @@ async function readinessOf(core: StoreCore, host: string, timeoutMs: number): Pr
   const reply = await answered(askHost(core, host, { kind: 'describe-host', brief: true }, 'host-description', timeoutMs))
   if (reply === undefined) return silent
   // A host of an earlier release sends its full description, which lacks the readiness.
-  const { readiness, data, crashLoops, uptimeSeconds: seconds } = reply
-  return (
-    readiness && { ...readiness, crashLoops, shown: { ...data, ...(seconds === undefined ? {} : { uptime_seconds: seconds }) } }
-  )
+  const { readiness, data, crashLoops, lacksRoom, uptimeSeconds: seconds } = reply
+  const shown = { ...data, ...(seconds === undefined ? {} : { uptime_seconds: seconds }) }
+  return readiness && { ...readiness, crashLoops, lacksRoom, shown }
 }
 
 /**
  * Reasons why hosts do not answer requests properly, by name. A missing quorum, which affects all hosts, is reported for the ring
- * instead.
+ * instead. A host that joins is not expected to be ready.
  */
-function unreadyOf(view: RingView, readiness: ReadinessOfHosts): ReadonlyMap<string, string> {
+function unreadyOf(view: RingView, readiness: ReadinessOfHosts): ReadonlyMap<string, readonly string[]> {
   const isRingWell = partitionsBelowQuorum(view).length === 0
-  const unready = [...readiness].filter(([, { ready, serves }]) => !serves || (!ready && isRingWell))
-  return new Map(unready.map(([name, { missing }]) => [name, missing.join('; ')]))
+  const joining = new Set(hostsOfAll(view).flatMap(({ name, state }) => (state === 'joining' ? name : [])))
+  const unready = [...readiness].filter(([name, { ready, serves }]) => !joining.has(name) && (!serves || (!ready && isRingWell)))
+  return new Map(unready.map(([name, { missing }]) => [name, missing]))
 }
 
 /** Number of partition replicas that each host owns in its datacenter, by uid. */

@@ -2,8 +2,9 @@ import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import { blockedJoinText } from '../../actors/ring/blocked-join.ts'
 import { takesPart } from '../../actors/ring/participants.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
+import { reasonOf } from '../findings/health-table.ts'
 import type { ProbeFault } from './host-probe.ts'
-import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
+import { foundingOf, partitionsBelowQuorum } from './ring-quorum.ts'
 
 /** Limit on the partitions that `missing` lists; the rest are only counted. */
 const shownMax = 3
@@ -49,8 +50,8 @@ function ringMissing(view: RingView, host: string): string[] {
   const blocked = self && blockedJoinText(view, self)
   if (blocked !== undefined) missing.push(blocked)
   const below = partitionsBelowQuorum(view)
-  const founding = below.length === 0 ? undefined : foundingText(view)
-  if (founding !== undefined) missing.push(founding)
+  const founding = below.length === 0 ? undefined : foundingOf(view)
+  if (founding !== undefined) missing.push(reasonOf('founding', null, founding).detail)
   for (const { partition, reachable, owners, needed } of below.slice(0, shownMax))
     missing.push(`partition ${partition} has ${reachable} of ${owners} reachable owners, but needs ${needed}`)
   if (below.length > shownMax) missing.push(`and ${below.length - shownMax} more partitions`)

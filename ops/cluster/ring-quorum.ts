@@ -43,8 +43,6 @@ export function partitionsAtRisk(ring: Owned): number {
 }
 
 /** Progress of founding the cluster; undefined if it is complete, or no number of hosts was set. */
-export function foundingText({ hosts, foundingHosts }: RingView): string | undefined {
-  if (foundingHosts === undefined) return undefined
-  const joined = hosts.filter(holdsWrites).length
-  return `${joined} of the ${foundingHosts} hosts that found this cluster ${joined === 1 ? 'has' : 'have'} joined`
+export function foundingOf({ hosts, foundingHosts }: RingView): { joined: number; of: number } | undefined {
+  return foundingHosts === undefined ? undefined : { joined: hosts.filter(holdsWrites).length, of: foundingHosts }
 }

@@ -1,4 +1,4 @@
-/** Something that is wrong, with its remedy. */
+/** Something that is wrong, with its remedy. The rows of `health-table.ts` make them. */
 export interface Finding {
   /** `problem`: something fails or soon will, and needs action. `warning`: it may become a problem. */
   readonly severity: 'problem' | 'warning'
@@ -8,15 +8,14 @@ export interface Finding {
   readonly hosts: readonly string[]
   /** What is wrong, without the names of the hosts. */
   readonly detail: string
-  /** What to do. A command in it touches only what `detail` names, and test/cluster/remedies.test.ts has to run it. */
+  /** If `detail` goes on with an explanation: its beginning, which a colon and a space follow. */
+  readonly headline?: string
+  /** What to do. */
   readonly remedy: string
   /** If it is an effect of hosts being away: their names. Each of them has a finding `host_away`. */
   readonly caused_by?: readonly string[]
-}
-
-/** Marks a finding as an effect of these hosts being away, if there are any. */
-export function causedBy(away: readonly string[]): Pick<Finding, 'caused_by'> {
-  return away.length === 0 ? {} : { caused_by: away }
+  /** The part of `remedy` that helps while hosts stay away, if there is one. */
+  readonly workaround?: string
 }
 
 /** Problems come first. Within a severity, the order stays. */

@@ -5,10 +5,7 @@ import type { GroupShown, GroupsShown } from '../groups/groups.ts'
 import { failuresOf } from '../jobs/job-failures.ts'
 import type { FailedCounts, FailedState, JobBucketShown, JobsShown } from '../jobs/job-words.ts'
 import type { Finding } from './finding.ts'
-
-/** The thresholds of the alerts. */
-const failingMsMax = 2 * 60_000
-const behindMsMax = 5 * 60_000
+import { found, type Seen } from './health-table.ts'
 
 /** Names of jobs in one finding. */
 const namesMax = 3
@@ -29,8 +26,8 @@ export function asUnread(error: unknown): Unread {
   throw error
 }
 
-export function unreadFinding(what: string, { unread }: Unread, command = what): Finding {
-  return found(false, 'not_checked', `the ${what} could not be checked (${unread})`, `run carillon ${command}`)
+export function unreadFindings(what: string, { unread }: Unread, command = what): Finding[] {
+  return found('not_checked', `the ${what} could not be checked (${unread})`, { command })
 }
 
 /** What is wrong with the work of users' programs. @param wire the version that all hosts speak */
@@ -39,30 +36,29 @@ export function programFindings(
   wire: number = wireRange.most
 ): Finding[] {
   return [
-    ...('unread' in jobs ? [unreadFinding('jobs', jobs)] : jobs.buckets.flatMap(each => jobFindings(each, jobs, wire))),
-    ...('unread' in groups ? [unreadFinding('groups', groups)] : groups.groups.flatMap(each => groupFinding(each) ?? []))
+    ...('unread' in jobs ? unreadFindings('jobs', jobs) : jobs.buckets.flatMap(each => jobFindings(each, jobs, wire))),
+    ...('unread' in groups ? unreadFindings('groups', groups) : groups.groups.flatMap(groupFindings))
   ]
 }
 
 function jobFindings(shown: JobBucketShown, jobs: JobsShown, wire: number): Finding[] {
-  const { bucket, more = false, failure, oldest_due_ms: dueMs = 0, oldest_failing_ms: failingMs = 0 } = shown
-  const listing = `carillon jobs --bucket ${bucket}`
-  const retry = (state: FailedState): string => `fix the cause, then run ${retryText(jobs, bucket, state, wire)}`
-  const about = (state: 'parked' | 'failing' | 'late', isProblem: boolean, remedy: string, oldestMs?: number): Finding[] => {
-    const count = shown[state] ?? 0
-    if (count === 0) return []
-    const what = `${more ? 'at least ' : ''}${counted(count, 'job')} of ${bucket} ${count === 1 ? 'is' : 'are'} ${state}`
+  const { bucket, more = false, parked = 0, failing = 0, late = 0, failure } = shown
+  const { oldest_due_ms: dueMs = 0, oldest_failing_ms: failingMs = 0 } = shown
+  const retry = (state: FailedState): string => retryText(jobs, bucket, state, wire)
+  const seen = (state: FailedState | 'late', count: number, oldestMs?: number): Seen => {
     const age = oldestMs === undefined ? '' : `, for up to ${durationText(oldestMs / 1_000)}`
-    const why = state === 'late' ? '' : failureText(jobs, shown, state)
-    return [found(isProblem, `jobs_${state}`, what + age + why, remedy)]
+    return {
+      what: `${more ? 'at least ' : ''}${counted(count, 'job')} of ${bucket} ${count === 1 ? 'is' : 'are'} ${state}${age}`,
+      why: state === 'late' ? undefined : failureText(jobs, shown, state)
+    }
   }
   return [
-    ...about('parked', true, retry('parked')),
-    ...about('failing', failingMs > failingMsMax, `${retry('failing')}, or wait for the next attempts`, failingMs),
-    ...about('late', dueMs > behindMsMax, `start or add workers that handle them; ${listing} names them`, dueMs),
-    ...(failure === undefined
+    ...(parked === 0 ? [] : found('jobs_parked', seen('parked', parked), { retry: retry('parked') })),
+    ...(failing === 0
       ? []
-      : [found(false, 'jobs_unmeasured', `the jobs of ${bucket} could not be counted`, `see the reason in ${listing}`)])
+      : found('jobs_failing', seen('failing', failing, failingMs), { retry: retry('failing'), oldestMs: failingMs })),
+    ...(late === 0 ? [] : found('jobs_late', seen('late', late, dueMs), { bucket, oldestMs: dueMs })),
+    ...(failure === undefined ? [] : found('jobs_unmeasured', `the jobs of ${bucket} could not be counted`, { bucket }))
   ]
 }
 
@@ -81,44 +77,35 @@ function mostFirst<T extends FailedCounts>(rows: readonly T[], state: FailedStat
   return rows.filter(row => row[state] > 0).sort((one, other) => other[state] - one[state])
 }
 
-/** The names with the most jobs in a state, and an error of the first, after a colon. Empty if the caller sees none. */
-function failureText(jobs: JobsShown, shown: JobBucketShown, state: FailedState): string {
+/** The names with the most jobs in a state, and an error of the first; undefined if the caller sees none. */
+function failureText(jobs: JobsShown, shown: JobBucketShown, state: FailedState): string | undefined {
   const named = failedNames(jobs, shown.bucket, state).slice(0, namesMax)
   const [first] = named
-  if (first === undefined) return ''
+  if (first === undefined) return undefined
   const rest = named.reduce((count, row) => count - row[state], shown[state] ?? 0)
   // Hosts of earlier releases send only the most frequent errors, so the rest may have the same names.
   const bound = jobs.failures === undefined && rest > 0 ? 'at least ' : ''
   const names = [...named.map(row => `${bound}${row[state]} named ${row.name}`), ...(rest > 0 ? [`and ${rest} more`] : [])]
   const [commonest] = mostFirst(first.errors, state)
-  if (commonest === undefined) return `: ${names.join(', ')}`
+  if (commonest === undefined) return names.join(', ')
   const line = commonest.error.replace(/\s+/g, ' ')
   const error = `the job ${first.name} failed with “${line}”${commonest[state] < first[state] ? ', among other errors' : ''}`
-  return names.length === 1 ? `: ${error}` : `: ${names.join(', ')}; ${error}`
+  return names.length === 1 ? error : `${names.join(', ')}; ${error}`
 }
 
-function groupFinding(group: GroupShown): Finding | undefined {
+function groupFindings(group: GroupShown): Finding[] {
   const { failing_count: count = 0, failing = [], behind_ms: behindMs } = group
   const name = `the group ${group.group} of ${group.bucket}${group.prefix === '' ? '' : ` with the prefix ${group.prefix}`}`
-  const flags = groupFlags(group)
-  if (count > 0) {
-    // Without a grant for the keys, only the age of the oldest unconfirmed change is known.
-    const isProblem = (failing[0]?.age_ms ?? behindMs) > failingMsMax
-    const remedy = `fix its consumer, or give up on a change with carillon groups skip ${group.group} KEY ${flags}; carillon groups names the keys`
-    return found(isProblem, 'group_failing', `${name} is failing on ${counted(count, 'key')}`, remedy)
-  }
-  const remedy = `start or add consumers, or run carillon groups remove ${group.group} ${flags} if it is no longer used`
-  if (group.starts_over) return found(false, 'group_starts_over', `${name} has to get all keys again`, remedy)
-  if (behindMs <= behindMsMax) return undefined
-  return found(false, 'group_behind', `${name} is ${durationText(behindMs / 1_000)} behind`, remedy)
+  const named = { group: group.group, flags: groupFlags(group) }
+  // Without a grant for the keys, only the age of the oldest unconfirmed change is known.
+  const oldestMs = failing[0]?.age_ms ?? behindMs
+  if (count > 0) return found('group_failing', `${name} is failing on ${counted(count, 'key')}`, { oldestMs, ...named })
+  if (group.starts_over) return found('group_starts_over', `${name} has to get all keys again`, named)
+  return found('group_behind', `${name} is ${durationText(behindMs / 1_000)} behind`, { behindMs, ...named })
 }
 
 /** A prefix is a program's text, so it stands in a command only if a shell and a reader cannot take it for anything else. */
 function groupFlags({ bucket, prefix }: GroupShown): string {
   if (prefix === '') return `--bucket ${bucket}`
   return `--bucket ${bucket} --prefix ${/^[\w.:/-]+$/.test(prefix) ? `'${prefix}'` : 'PREFIX'}`
-}
-
-function found(isProblem: boolean, code: string, detail: string, remedy: string): Finding {
-  return { severity: isProblem ? 'problem' : 'warning', code, hosts: [], detail, remedy }
 }

@@ -3,7 +3,8 @@ import { quorumOf } from '../../model/quorum.ts'
 import type { BucketNeeds, CheckupShown } from '../cluster/checkup.ts'
 import type { HostShown, RingShown } from '../cluster/cluster.ts'
 import { awayNames, isUp } from '../cluster/host-states.ts'
-import { causedBy, type Finding } from './finding.ts'
+import type { Finding } from './finding.ts'
+import { found, type HealthReason, reasonOf } from './health-table.ts'
 
 /**
  * Counts the matching partitions, and lists their owners that are away.
@@ -11,42 +12,24 @@ import { causedBy, type Finding } from './finding.ts'
  */
 function partitionsWith({ owners }: RingShown, hosts: readonly HostShown[], fits: (spare: number) => boolean) {
   const up = new Set(hosts.filter(isUp).map(({ name }) => name))
-  const found = owners.filter(names => fits(names.filter(name => up.has(name)).length - quorumOf(Math.max(1, names.length))))
-  const named = new Set(found.flat())
+  const matching = owners.filter(names => fits(names.filter(name => up.has(name)).length - quorumOf(Math.max(1, names.length))))
+  const named = new Set(matching.flat())
   const away = awayNames(hosts).filter(name => named.has(name))
-  return { text: `${found.length} of ${counted(owners.length, 'partition')}`, isNone: found.length === 0, away }
+  return { count: matching.length, away }
 }
 
 /** Partitions without a quorum. */
-export function lostFindings(ring: RingShown, hosts: readonly HostShown[]): Finding[] {
-  const { text, isNone, away } = partitionsWith(ring, hosts, spare => spare < 0)
-  if (isNone) return []
-  const detail = `${text} have no quorum: requests for their keys are refused`
-  return [
-    { severity: 'problem', code: 'no_quorum', hosts: [], detail, remedy: `bring ${away.join(', ')} back`, ...causedBy(away) }
-  ]
+export function lostReasons(ring: RingShown, hosts: readonly HostShown[]): HealthReason[] {
+  const { count } = partitionsWith(ring, hosts, spare => spare < 0)
+  return count === 0 ? [] : [reasonOf('no_quorum', null, { partitions: count, of: ring.owners.length })]
 }
 
 /** Partitions that would lose their quorum if one more host failed. */
 export function riskFindings(ring: RingShown, hosts: readonly HostShown[]): Finding[] {
-  const { text, isNone, away } = partitionsWith(ring, hosts, spare => spare === 0)
-  if (isNone) return []
-  const areAllUp = away.length === 0
-  // The cluster's own number of replicas cannot be changed.
-  const growing =
-    ring.replicas >= 3
-      ? 'add hosts until there are 3'
-      : 'with 3 hosts or more, run carillon bucket set NAME n=3 for each bucket that is not consistent'
-  return [
-    {
-      severity: areAllUp ? 'warning' : 'problem',
-      code: 'quorum_at_risk',
-      hosts: [],
-      detail: `${text} lose their quorum if one more host fails`,
-      remedy: areAllUp ? growing : `bring ${away.join(', ')} back`,
-      ...causedBy(away)
-    }
-  ]
+  const { count, away } = partitionsWith(ring, hosts, spare => spare === 0)
+  if (count === 0) return []
+  const what = `${count} of ${counted(ring.owners.length, 'partition')} lose their quorum if one more host fails`
+  return found('quorum_at_risk', { what, away }, { away, replicas: ring.replicas })
 }
 
 /**
@@ -63,8 +46,7 @@ export function zoneFindings({ owners }: RingShown, hosts: readonly HostShown[])
     )
     if (held.length === 0) return []
     const detail = `${held.length} of ${counted(owners.length, 'partition')} lose their quorum if zone ${zone} fails`
-    const remedy = `add hosts in ${zones.length === 2 ? 'a third' : 'another'} zone`
-    return [{ severity: 'warning', code: 'zone_quorum', hosts: [], detail, remedy }]
+    return found('zone_quorum', detail, { zones: zones.length })
   })
 }
 
@@ -84,18 +66,8 @@ export function bucketFindings({ defaults, buckets }: CheckupShown, hosts: reado
 function resizeFindings({ bucket, n, resizing }: CheckupShown['buckets'][number], away: readonly string[]): Finding[] {
   if (resizing === undefined) return []
   const { from, filled, hosts, waits_for: awaited } = resizing
-  const detail = `bucket ${bucket}: n is changing from ${from.join(' and ')} to ${n}, and ${filled} of ${counted(hosts, 'host')} are done`
-  const remedy = `wait for ${awaited.join(', ')}; a host that is down holds up the change`
-  return [
-    {
-      severity: 'warning',
-      code: 'bucket_resizing',
-      hosts: [],
-      detail,
-      remedy,
-      ...causedBy(away.filter(name => awaited.includes(name)))
-    }
-  ]
+  const what = `bucket ${bucket}: n is changing from ${from.join(' and ')} to ${n}, and ${filled} of ${counted(hosts, 'host')} are done`
+  return found('bucket_resizing', { what, away: away.filter(name => awaited.includes(name)) }, { awaited })
 }
 
 /** @param bucket undefined for the cluster's defaults */
@@ -107,37 +79,26 @@ function needsFindings(
   away: readonly string[],
   clusterN: number
 ): Finding[] {
-  const what = bucket === undefined ? 'buckets without own properties' : `bucket ${bucket}`
+  const subject = bucket === undefined ? 'buckets without own properties' : `bucket ${bucket}`
   const copies = Math.min(n, hosts)
   const needed = (usual: number): number => (usual === 0 ? quorumOf(copies) : Math.min(usual, copies))
-  const found: Finding[] = []
+  const findings: Finding[] = []
   for (const [requests, letter, own] of [
     ['writes', 'w', w],
     ['reads', 'r', r]
   ] as const) {
     const count = needed(own)
-    const mayLower = bucket !== undefined && up >= quorumOf(copies)
-    if (count > up)
-      found.push({
-        severity: 'problem',
-        code: 'bucket_unmet',
-        hosts: [],
-        detail: `${what}: ${requests} need ${count} replicas, but only ${counted(up, 'host')} ${up === 1 ? 'is' : 'are'} up`,
-        remedy: `bring the other hosts back${mayLower ? `, or ask only for a majority: carillon bucket set ${bucket} ${letter}=0` : ''}`,
-        ...causedBy(away)
-      })
+    if (count <= up) continue
+    const what = `${subject}: ${requests} need ${count} replicas, but only ${counted(up, 'host')} ${up === 1 ? 'is' : 'are'} up`
+    const lowering = bucket !== undefined && up >= quorumOf(copies) ? `${bucket} ${letter}=0` : undefined
+    findings.push(...found('bucket_unmet', { what, away }, { lowering }))
   }
+  if (n <= hosts) return findings
   // Consistent buckets and those of the store itself have the cluster's n, and refuse another. Neither r nor w may exceed n.
   const lowered = Object.entries({ n, r, w })
     .flatMap(([name, value]) => (value > hosts ? `${name}=${hosts}` : []))
     .join(' ')
-  if (n > hosts)
-    found.push({
-      severity: 'warning',
-      code: 'bucket_replicas',
-      hosts: [],
-      detail: `${what}: n is ${n}, but there ${hosts === 1 ? 'is' : 'are'} only ${counted(hosts, 'host')}, so each key has ${counted(hosts, 'replica')}`,
-      remedy: `add ${counted(n - hosts, 'host')}${n <= clusterN ? '' : `, or run carillon bucket set ${bucket} ${lowered}`}`
-    })
-  return found
+  const what = `${subject}: n is ${n}, but there ${hosts === 1 ? 'is' : 'are'} only ${counted(hosts, 'host')}, so each key has ${counted(hosts, 'replica')}`
+  const lowering = n <= clusterN ? undefined : `${bucket} ${lowered}`
+  return [...findings, ...found('bucket_replicas', what, { missing: n - hosts, lowering })]
 }

@@ -3,23 +3,21 @@ import type { ReachOfHosts, ReachShown } from './reach.ts'
 
 /** A connectivity problem between hosts. */
 export interface ReachTrouble {
-  /** `problem`: the hosts reach each other only through other hosts, if at all. `warning`: their requests take a longer path. */
-  readonly severity: 'problem' | 'warning'
+  /** `unreachable`: the hosts reach each other only through others, if at all. `links_blocked`: requests take a longer path. */
+  readonly code: 'unreachable' | 'links_blocked'
   /** The subject of `text`. */
   readonly hosts: readonly string[]
   /** What they do not reach, without a full stop. */
   readonly text: string
   /** When the trouble began; null if unknown. */
   readonly since: string | null
-  readonly remedy: string
 }
 
 /** If a host has trouble with at least this many others, it is reported once for all of them. */
 const groupMin = 3
 
 interface Kind {
-  readonly severity: ReachTrouble['severity']
-  readonly remedy: string
+  readonly code: ReachTrouble['code']
   isBroken(pair: ReachShown): boolean
   isWorking(pair: ReachShown): boolean
   since(pair: ReachShown): string | null
@@ -30,8 +28,7 @@ interface Kind {
 
 const kinds: readonly Kind[] = [
   {
-    severity: 'problem',
-    remedy: 'check the network and the firewall between them: the route port (7620) has to be open both ways',
+    code: 'unreachable',
     isBroken: ({ probes }) => probes.state !== 'directly',
     isWorking: ({ probes }) => probes.state === 'directly',
     since: ({ probes }) => probes.since,
@@ -40,8 +37,7 @@ const kinds: readonly Kind[] = [
     back: (from, to) => `${to} reaches ${from}`
   },
   {
-    severity: 'warning',
-    remedy: 'open the ports for direct links (links.port, 7520 and up): until then, requests go through the nats-servers',
+    code: 'links_blocked',
     // Without a working network, there are no links either.
     isBroken: ({ probes, links }) => links?.state === 'failing' && probes.state === 'directly',
     isWorking: ({ links }) => links?.state === 'open',
@@ -64,11 +60,9 @@ export function reachTroubles({ hosts, pairs }: Pick<ReachOfHosts, 'hosts' | 'pa
       if (own.length < groupMin) break
       remaining = remaining.filter(pair => pair.from !== host && pair.to !== host)
       const others = [...new Set(own.map(({ from, to }) => (from === host ? to : from)))]
-      troubles.push({ ...kind, hosts: [host], text: kind.each(listed(others)), since: earliest(own.map(kind.since)) })
+      troubles.push({ code: kind.code, hosts: [host], text: kind.each(listed(others)), since: earliest(own.map(kind.since)) })
     }
-    return [...troubles, ...remaining.flatMap(pair => pairTroubles(kind, pair, pairs, hosts))].map(
-      ({ severity, hosts, text, since, remedy }) => ({ severity, hosts, text, since, remedy })
-    )
+    return [...troubles, ...remaining.flatMap(pair => pairTroubles(kind, pair, pairs, hosts))]
   })
 }
 
@@ -88,15 +82,15 @@ function mostAffected(pairs: readonly ReachShown[]): readonly [string, readonly 
 function pairTroubles(kind: Kind, pair: ReachShown, pairs: readonly ReachShown[], answering: readonly string[]): ReachTrouble[] {
   const { from, to } = pair
   const back = pairs.find(each => each.from === to && each.to === from)
-  const { severity, remedy } = kind
+  const { code } = kind
   if (back !== undefined && kind.isBroken(back)) {
     if (to < from) return []
-    return [{ severity, remedy, hosts: [from, to], text: kind.mutual, since: earliest([kind.since(pair), kind.since(back)]) }]
+    return [{ code, hosts: [from, to], text: kind.mutual, since: earliest([kind.since(pair), kind.since(back)]) }]
   }
   // A direction without trouble is not listed, unless something else is broken there.
   const works = back === undefined ? answering.includes(to) : kind.isWorking(back)
   const text = works ? `${kind.each(to)}; ${kind.back(from, to)}` : kind.each(to)
-  return [{ severity, remedy, hosts: [from], text, since: kind.since(pair) }]
+  return [{ code, hosts: [from], text, since: kind.since(pair) }]
 }
 
 function earliest(times: readonly (string | null)[]): string | null {

@@ -7,8 +7,8 @@ import { fits } from '../patterns.ts'
 const ringWith = (changes: Readonly<Record<string, Partial<HostView>>>): RingView =>
   withHostChanges(ringOfHosts(['a', 'b', 'c', 'd']), changes)
 
-const codesOf = (view: RingView, unready?: ReadonlyMap<string, string>) =>
-  clusterHealthOf(view, unready).reasons.map(({ code, host }) => (host === null ? code : `${code} ${host}`))
+const codesOf = (view: RingView, unready = new Map<string, string[]>()) =>
+  clusterHealthOf(view, { unready }).reasons.map(({ code, host }) => (host === null ? code : `${code} ${host}`))
 
 t.test('health: four hosts up → healthy, without reasons', async t => {
   t.same(clusterHealthOf(ringWith({})), { healthy: true, reasons: [] })
@@ -18,12 +18,9 @@ t.test('health: one host down, joining, leaving or unready → unhealthy, and th
   t.same(codesOf(ringWith({ b: { state: 'down' } })), ['host_away b'])
   t.same(codesOf(ringWith({ d: { state: 'suspect' } })), ['host_away d'])
   t.same(codesOf(ringWith({ c: { state: 'leaving' } })), ['host_moving c'])
-  fits(t, clusterHealthOf(ringWith({ c: { state: 'joining', isWaiting: true } })), {
-    healthy: false,
-    reasons: [{ detail: 'c is waiting for a plan that lets it join' }]
-  })
-  const unready = new Map([['a', 'gets are not answered']])
-  fits(t, clusterHealthOf(ringWith({}), unready), {
+  fits(t, clusterHealthOf(ringWith({ c: { state: 'joining' } })).reasons, [{ code: 'host_moving', host: 'c', phase: 'joining' }])
+  const unready = new Map([['a', ['gets are not answered']]])
+  fits(t, clusterHealthOf(ringWith({}), { unready }), {
     healthy: false,
     reasons: [{ code: 'host_unready', host: 'a', detail: 'a: gets are not answered' }]
   })
@@ -54,7 +51,30 @@ t.test('health: one wall clock 90 s behind, another 200 ms ahead → only the fi
     [view.hosts[2]!.uid, { clock_offset_ms: 200, clock_error_ms: 3 }],
     [view.hosts[3]!.uid, { clock_offset_ms: null, clock_error_ms: null }]
   ])
-  t.same(clusterHealthOf(view, undefined, clocks).reasons, [
-    { code: 'clock_apart', host: 'b', detail: 'the wall clock of b is 90.0 s behind the others: synchronise it with NTP' }
+  t.same(clusterHealthOf(view, { clocks }).reasons, [
+    {
+      code: 'clock_apart',
+      host: 'b',
+      detail: 'b: the wall clock is 90.0 s behind the others',
+      severity: 'problem',
+      offset_ms: -90_000
+    }
   ])
+})
+
+t.test('health: a spare waits → healthy, unless it is down', async t => {
+  t.same(clusterHealthOf(ringWith({ c: { state: 'joining', isWaiting: true } })), { healthy: true, reasons: [] })
+  t.same(codesOf(ringWith({ c: { state: 'down', isWaiting: true } })), ['host_away c'])
+})
+
+t.test('health: disks without room → the partitions that refuse writes are counted, for future owners too', async t => {
+  const roomOf = (view: RingView, ...full: string[]) =>
+    clusterHealthOf(view, { full }).reasons.filter(({ code }) => code === 'no_room')
+  fits(t, roomOf(ringWith({}), 'a'), [{ severity: 'problem', full: ['a'], partitions: 0, detail: /may be refused/ }])
+  fits(t, roomOf(ringWith({}), 'a', 'b'), [{ full: ['a', 'b'], partitions: 8, detail: /8 of 16 partitions refuse writes/ }])
+  const joining = ringWith({ c: { state: 'joining' }, d: { state: 'joining' } })
+  const owners = joining.owners.map(() => [0, 1])
+  const future = owners.map((_, partition) => (partition < 5 ? [0, 2, 3] : [0, 1, 2]))
+  fits(t, roomOf({ ...joining, owners, future }, 'c', 'd'), [{ partitions: 5 }])
+  t.same(roomOf(ringWith({ d: { state: 'joining', isWaiting: true } }), 'd'), [], 'no write needs a spare')
 })

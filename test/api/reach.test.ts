@@ -25,10 +25,10 @@ t.test(
     const sinceMs = Date.now() - Date.parse(shown.pairs[0].probes.since)
     t.ok(sinceMs >= 30_000 && sinceMs < 60_000, `${sinceMs} ms`)
     t.same(
-      reachTroubles(shown).map(({ severity, hosts, text }) => [severity, ...hosts, text].join(' ')),
+      reachTroubles(shown).map(({ code, hosts, text }) => [code, ...hosts, text].join(' ')),
       [
-        'problem a does not reach b directly; b reaches a',
-        'warning c cannot connect to the threads of b; b has no such trouble with c'
+        'unreachable a does not reach b directly; b reaches a',
+        'links_blocked c cannot connect to the threads of b; b has no such trouble with c'
       ]
     )
     const ofB = (await ask('GET', '/api/v1/reach?host=b')).json()

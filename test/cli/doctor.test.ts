@@ -142,6 +142,17 @@ const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
   ],
   ['a pass takes ten minutes', { checkups: { a: { uncompared: [{ peer: 'b', partition: 2, ms: 600_000 }] } } }, []],
   ['fresh hints', { checkups: { a: { hints: [{ target: 'b', pending: 7, oldest_ms: 9_000 }] } } }, []],
+  [
+    'a disk above its high-water mark',
+    { checkups: { a: { machine: { ...machine, disk: { ...machine.disk, used_bytes: 90 * gb, refuses_writes: true } } } } },
+    ['problem no_room', 'problem disk_high_water a']
+  ],
+  [
+    'a disk without a free byte, below its mark',
+    { checkups: { a: { machine: { ...machine, disk: { ...machine.disk, used_bytes: 100 * gb } } } } },
+    ['problem no_room', 'problem disk_full a']
+  ],
+  ['a spare waits', { hosts: { d: { state: 'joining', waiting: true } } }, ['warning host_waiting d']],
   ['a client exceeds its limits', { checkups: { a: { limited: 12 } } }, ['warning limited a']],
   ['an actor restarted 5 times, the last time ten minutes ago', { checkups: { a: { restarted } } }, ['warning restarts a']],
   [
@@ -158,11 +169,6 @@ const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
         'warning free_in_files'
       ],
       ['a disk 97 % full', { disk: { ...machine.disk, used_bytes: 97 * gb } }, 'problem disk_full'],
-      [
-        'a disk above its high-water mark',
-        { disk: { ...machine.disk, used_bytes: 90 * gb, refuses_writes: true } },
-        'problem disk_high_water'
-      ],
       ['a disk that is full tomorrow', { disk: { ...machine.disk, full_in_seconds: 1.5 * day } }, 'warning disk_filling'],
       ['a disk that is full tonight', { disk: { ...machine.disk, full_in_seconds: 0.5 * day } }, 'problem disk_filling'],
       ['a certificate for one more day', { certificate_expires_ms: inOneDay }, 'problem certificate'],

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
-import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
+import { type HealthReason, reasonOf } from '../../ops/findings/health-table.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
 import { concernsAbout, healthOf } from '../../console/model/attention.ts'
 import { fits } from '../patterns.ts'
@@ -15,7 +15,7 @@ t.test('the first sentence: each state of a cluster → what it means for reques
   const sentences: [ClusterShown, string, string][] = [
     [clusterOf(['up', 'up', 'removed'], []), 'good', 'All 2 hosts are up, and every key can be read and written.'],
     [clusterOf(['up', 'down'], [away]), 'bad', 'host-2 is down, but every key can still be read and written.'],
-    [clusterOf(['up', 'suspect'], [away]), 'warn', 'host-2 is not answering, but every key can still be read and written.'],
+    [clusterOf(['up', 'suspect'], [away]), 'bad', 'host-2 is not answering, but every key can still be read and written.'],
     [
       clusterOf(['up', 'down'], [{ code: 'no_quorum', host: null, detail: '9 of 256 partitions have no quorum' }, away]),
       'bad',
@@ -54,13 +54,19 @@ t.test('a host is down → its removal is advised only if enough hosts remain', 
   const away: HealthReason = { code: 'host_away', host: 'host-1', detail: 'host-1 is down' }
   const concernOf = (...others: string[]) =>
     healthOf({ ...clusterOf(['down', ...others], [away]), hosts_needed: 3 }, []).concerns[0]
-  t.notMatch(JSON.stringify(concernOf('up', 'up')), /remove/)
-  t.match(concernOf('up', 'up', 'up')?.next, /remove it/)
+  fits(t, concernOf('up', 'up'), { next: /remove host-1 --accept-loss/, link: [/replace/, 'Replace it'] })
+  fits(t, concernOf('up', 'up', 'up'), { next: /remove host-1, or/, link: [/replace/, 'Replace or remove it'] })
 })
 
-t.test('a host waits for a plan → the next step is its join', async t => {
-  const reason: HealthReason = { code: 'host_moving', host: 'host-2', detail: 'host-2 is waiting for a plan that lets it join' }
-  fits(t, healthOf(clusterOf(['up', 'joining'], [reason]), []).concerns, [{ next: /^Stage its join/ }])
+t.test('a spare waits → the cluster is well, and the list offers its join', async t => {
+  const cluster = clusterOf(['up', 'joining'], [])
+  const hosts = cluster.hosts.with(1, { ...cluster.hosts[1]!, waiting: true })
+  fits(t, healthOf({ ...cluster, hosts }, []), { level: 'good', concerns: [{ link: [/join&host=host-2/, 'Stage its join'] }] })
+})
+
+t.test('a host of 0.6.0 does not say whether a newcomer waits → the advice covers both', async t => {
+  const reason: HealthReason = { code: 'host_moving', host: 'host-2', detail: 'any words' }
+  fits(t, healthOf(clusterOf(['up', 'joining'], [reason]), []).concerns, [{ title: 'any words', next: /stage its join/ }])
 })
 
 t.test('a reason that this release does not know → still shown', async t => {
@@ -104,10 +110,11 @@ t.test('concerns: the cluster is about to heal → what it will do, and when', a
 })
 
 t.test('concerns: hosts join → one concern for all, and none says that a blocked host moves', async t => {
-  const joins = ['a', 'b'].map((host): HealthReason => ({ code: 'host_moving', host, detail: `${host} is still joining` }))
-  const titlesOf = (reasons: HealthReason[]) => healthOf(clusterOf(['up'], reasons), []).concerns.map(({ title }) => title)
-  t.same(titlesOf(joins), ['a and b are still joining'])
-  t.same(titlesOf([joins[0]!, { code: 'join_blocked', host: 'a', detail: '' }]), ['a cannot join'])
+  const joins = ['host-1', 'host-2'].map(host => reasonOf('host_moving', host, { phase: 'joining' }))
+  const titlesOf = (reasons: HealthReason[]) =>
+    healthOf(clusterOf(['joining', 'joining'], reasons), []).concerns.map(({ title }) => title)
+  t.same(titlesOf(joins), ['host-1 and host-2 are still joining'])
+  t.same(titlesOf([joins[0]!, reasonOf('join_blocked', 'host-1', {})]), ['host-1: cannot join while another host is down'])
 })
 
 t.test('concerns: healing is under way → no advice to replace the host, which would be refused', async t => {
@@ -156,5 +163,7 @@ t.test('a datacenter lags → an effect only if none of its hosts is up', async 
   const concernsIn = (...dcs: string[]) =>
     healthOf({ ...cluster, hosts: cluster.hosts.map((host, at) => ({ ...host, dc: dcs[at]! })) }, []).concerns
   fits(t, concernsIn('dc1', 'dc2', 'dc1'), [{ effects: [{ title: behind.detail }] }])
+  const other = clusterOf(['up', 'down'], [downReason('host-2'), { ...behind, dc: 'dc3' }])
+  t.equal(healthOf(other, []).concerns.length, 2, 'the member says which datacenter lags')
   fits(t, concernsIn('dc1', 'dc2', 'dc2'), [{ effects: [] }, { title: behind.detail }])
 })

@@ -59,10 +59,10 @@ t.test('disks → whether they last the night, and which host needs space', asyn
     [
       [{ host: 'a', fullHours: 5 }, { host: 'b' }],
       /^The disk of a will not last the night: .* full in 5 h\. Its own files grow most\.$/,
-      ['The disk of a will be full in about 5 h']
+      ['a: at the pace of the last 59 minutes the disk will be full in 5 hours']
     ],
-    [[{ host: 'a', fullHours: 50 }], /^The disks will last the night: .* the first is full in 2 days\./, []],
-    [[{ host: 'a', share: 0.97 }], /is 97 % full/, ['The disk of a is 97 % full']],
+    [[{ host: 'a', fullHours: 200 }], /^The disks will last the night: .* the first is full in 8 days\./, []],
+    [[{ host: 'a', share: 0.97 }], /is 97 % full/, ['a: the disk is 97 % full, 30 B are free']],
     [[], /^No host has reported its disk usage/, []]
   ]
   for (const [given, sentence, titles] of cases) {
@@ -75,7 +75,7 @@ t.test('disks → whether they last the night, and which host needs space', asyn
   }
   t.match(diskSentence([historyOf({ host: 'a' }), historyOf({ host: 'b', observed: 10 })]), /known after ten minutes/)
   const refusing = diskConcerns([{ ...historyOf({ host: 'a', share: 0.9 }), disk_refuses_writes: true }])
-  fits(t, refusing, [{ level: 'bad', title: 'The disk of a takes no new values', cause: /^It is 90 % full/ }])
+  fits(t, refusing, [{ level: 'bad', title: /^a: the disk is 90 % full/, cause: /only read and delete/ }])
 })
 
 t.test('limits: requests of a client are refused → the host is named as long as that lasts', async t => {
@@ -84,10 +84,10 @@ t.test('limits: requests of a client are refused → the host is named as long a
     return limitConcerns([{ ...history, figures: { ...history.figures, limited_per_second: rates } }])
   }
   fits(t, limited([0, 12.4]), [
-    { level: 'warn', title: 'a refuses requests over a limit', cause: /: 12 requests a second are refused/ }
+    { level: 'warn', title: 'a: refuses requests over a limit', cause: /^12 requests a second are refused/ }
   ])
-  fits(t, limited([1.2]), [{ cause: /: 1 request a second is refused/ }])
-  fits(t, limited([0.1]), [{ cause: /: less than one request a second is refused/ }])
+  fits(t, limited([1.2]), [{ cause: /^1 request a second is refused/ }])
+  fits(t, limited([0.1]), [{ cause: /^Less than one request a second is refused/ }])
   t.same(limited([12, 0]), [])
 })
 
@@ -109,13 +109,13 @@ t.test('figures of hosts whose intervals end at different moments → one line, 
 t.test('forecast: a disk fills → whose files grow, for how long that was observed, and the remedy that fits', async t => {
   fits(t, diskConcerns([historyOf({ host: 'a', fullHours: 5, observed: 840, ownGrowth: 1 })]), [
     {
-      cause: /, 100 B of them by this host\. Full in 5 h, at the pace of the last 14 min\. Other files grow most/,
-      next: /^Find what else writes/,
+      title: /the last 14 minutes/,
+      next: /find what else writes/,
       link: ['#/host?name=a', 'Show how it fills']
     }
   ])
-  fits(t, diskConcerns([historyOf({ host: 'a', fullHours: 5 })]), [{ cause: /last hour\. Its own files/, next: /add a host/ }])
-  fits(t, diskConcerns([historyOf({ host: 'a', share: 0.9 })]), [{ next: 'Delete other files on that disk, or enlarge it.' }])
+  fits(t, diskConcerns([historyOf({ host: 'a', fullHours: 5 })]), [{ level: 'bad', next: /add hosts/ }])
+  fits(t, diskConcerns([historyOf({ host: 'a', share: 0.9 })]), [{ next: /^Delete other files on that disk, or enlarge it/ }])
   t.match(forecastWords(diskOf(historyOf({ host: 'a', observed: 130 }))!), /^No forecast yet: observed for 2 min /)
   t.equal(forecastWords(diskOf(historyOf({ host: 'a', observed: 600 }))!), 'Not filling, at the pace of the last 10 min.')
   t.same([0, 0.1, -0.1].map(growthText), ['steady', '+360 B an hour', '−360 B an hour'])
@@ -125,7 +125,7 @@ t.test('forecast: a host of an earlier release → nothing is claimed about its 
   const { disk_growth: _, figures, ...rest } = historyOf({ host: 'a', fullHours: 5 })
   const { data_bytes: __, ...known } = figures
   const earlier = { ...rest, figures: known } as HostHistoryShown
-  fits(t, diskConcerns([earlier]), [{ cause: /are in use\. Full in 5 h, at its recent pace\. A full disk/ }])
+  fits(t, diskConcerns([earlier]), [{ title: /^a: at its recent pace/ }])
   t.equal(jointValue([earlier])(measures.data.read), null)
 })
 

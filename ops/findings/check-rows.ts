@@ -1,0 +1,204 @@
+import { counted } from '../../api/wording.ts'
+import type { ClusterOutline } from '../cluster/host-remedies.ts'
+import { checkRow } from './health-row.ts'
+import { crashRemedy, planCaveat } from './reason-rows.ts'
+
+/** The thresholds of the alerts for jobs and groups. */
+const failingMsMax = 2 * 60_000
+const behindMsMax = 5 * 60_000
+
+/** A group, and the flags by which commands tell it from its namesakes. */
+interface GroupNamed {
+  readonly group: string
+  readonly flags: string
+}
+
+const consumersRemedy = ({ group, flags }: GroupNamed): string =>
+  `start or add consumers, or run carillon groups remove ${group} ${flags} if it is no longer used`
+
+const majorityRemedy = (lowering: string): string => `ask only for a majority: carillon bucket set ${lowering}`
+
+/** The rows of the table of health for what the checks find in a cluster, and in the work of users' programs. */
+export const checkRows = {
+  no_cluster: checkRow<{ isRefused: boolean }>({
+    severity: 'problem',
+    mayRefuse: true,
+    cause: 'no host has answered',
+    remedy: ({ isRefused }) =>
+      isRefused
+        ? 'give the cluster’s token with --token-file, or in CARILLON_TOKEN'
+        : 'start the hosts, or name others with --servers nats://HOST:PORT'
+  }),
+  /** Without a `command` that shows the same, the hosts are too old for the check. */
+  not_checked: checkRow<{ command?: string }>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'other findings may be missing',
+    remedy: ({ command }) => (command === undefined ? 'upgrade the hosts' : `run carillon ${command}`)
+  }),
+  host_slow: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'it is busy, or the network to it is slow',
+    remedy: 'check its load with carillon top, and the network from here to it'
+  }),
+  host_waiting: checkRow<{ host: string; cluster: ClusterOutline }>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'it was started with --newcomers wait, or the cluster makes newcomers wait. Healing can use it as a spare',
+    remedy: ({ host, cluster }) => `unless it is a spare, run carillon join ${host}, then carillon commit${planCaveat(cluster)}`
+  }),
+  healing_blocked: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'some keys lack a copy until an operator acts',
+    remedy: 'remove that obstacle, or deal with the host that is down'
+  }),
+  quorum_at_risk: checkRow<{ away: readonly string[]; replicas: number }>({
+    severity: ({ away }) => (away.length === 0 ? 'warning' : 'problem'),
+    mayRefuse: false,
+    cause: 'they have no more copies on running hosts than a request needs',
+    remedy({ away, replicas }) {
+      if (away.length > 0) return `bring ${away.join(', ')} back`
+      // The cluster's own number of replicas cannot be changed.
+      return replicas >= 3
+        ? 'add hosts until there are 3'
+        : 'with 3 hosts or more, run carillon bucket set NAME n=3 for each bucket that is not consistent'
+    }
+  }),
+  zone_quorum: checkRow<{ zones: number }>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'that zone holds too many of their copies',
+    remedy: ({ zones }) => `add hosts in ${zones === 2 ? 'a third' : 'another'} zone`
+  }),
+  unreachable: checkRow({
+    severity: 'problem',
+    mayRefuse: false,
+    cause: 'the network between them is broken, or a firewall blocks it',
+    remedy: 'check the network and the firewall between them: the route port (7620) has to be open both ways'
+  }),
+  links_blocked: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'a firewall may block these ports',
+    remedy: 'open the ports for direct links (links.port, 7520 and up): until then, requests go through the nats-servers'
+  }),
+  wire_version: checkRow({
+    severity: 'problem',
+    mayRefuse: true,
+    cause: 'these releases cannot talk to each other',
+    remedy: 'upgrade the oldest hosts, one release at a time'
+  }),
+  releases: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'new features wait until all hosts have them',
+    remedy: 'complete the upgrade'
+  }),
+  /** `lowering` is the bucket and the property that would let a majority do, if one is up. */
+  bucket_unmet: checkRow<{ lowering: string | undefined }>({
+    severity: 'problem',
+    mayRefuse: true,
+    cause: 'these requests are refused',
+    remedy: ({ lowering }) => `bring the other hosts back${lowering === undefined ? '' : `, or ${majorityRemedy(lowering)}`}`,
+    workaround: ({ lowering }) => lowering && majorityRemedy(lowering)
+  }),
+  /** `lowering` is the bucket and the properties that fit the hosts, if it accepts them. */
+  bucket_replicas: checkRow<{ missing: number; lowering: string | undefined }>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'a host holds at most one replica of a key',
+    remedy: ({ missing, lowering }) =>
+      `add ${counted(missing, 'host')}${lowering === undefined ? '' : `, or run carillon bucket set ${lowering}`}`
+  }),
+  bucket_resizing: checkRow<{ awaited: readonly string[] }>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'hosts fetch the replicas that they gain',
+    remedy: ({ awaited }) => `wait for ${awaited.join(', ')}; a host that is down holds up the change`
+  }),
+  hints: checkRow<{ target: string; isAway: boolean }>({
+    severity: ({ isAway }) => (isAway ? 'warning' : 'problem'),
+    mayRefuse: false,
+    cause: 'until then, the owner lacks these writes',
+    remedy: ({ target, isAway }) =>
+      isAway ? `bring ${target} back` : 'run carillon repair --wait, and look for errors in the log of this host'
+  }),
+  uncompared: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'its replicas may differ unnoticed',
+    remedy: 'see in carillon status whether the comparison advances; if not, look for errors in the logs of both hosts'
+  }),
+  restarts: checkRow<{ host: string }>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'an actor is restarted after each crash',
+    remedy: ({ host }) => crashRemedy(host)
+  }),
+  limited: checkRow({
+    severity: 'warning',
+    // Limits are the operator's choice, and say nothing about the keys.
+    mayRefuse: false,
+    cause: 'limits keep one client or bucket from slowing down the others',
+    remedy: 'see who it is with carillon log --level warn; raise the limit, or let that client send less'
+  }),
+  autoscaler_stuck: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'the number of hosts does not follow the load',
+    remedy:
+      'remove that obstacle: raise autoscale.hostsMax, make room on the disk, or check what starts the hosts. If the load is acceptable, raise the target'
+  }),
+  /** The remedy depends on the setting: see `overruledSettings`. */
+  setting_kept: checkRow<{ remedy: string }>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'the ring keeps what a host had when it joined',
+    remedy: ({ remedy }) => remedy
+  }),
+  jobs_parked: checkRow<{ retry: string }>({
+    severity: 'problem',
+    mayRefuse: false,
+    cause: 'they have used up their attempts, or have failed for good',
+    remedy: ({ retry }) => `fix the cause, then run ${retry}`
+  }),
+  jobs_failing: checkRow<{ retry: string; oldestMs: number }>({
+    severity: ({ oldestMs }) => (oldestMs > failingMsMax ? 'problem' : 'warning'),
+    mayRefuse: false,
+    cause: 'their last attempts have failed',
+    remedy: ({ retry }) => `fix the cause, then run ${retry}, or wait for the next attempts`
+  }),
+  jobs_late: checkRow<{ bucket: string; oldestMs: number }>({
+    severity: ({ oldestMs }) => (oldestMs > behindMsMax ? 'problem' : 'warning'),
+    mayRefuse: false,
+    cause: 'no worker handles them, or the workers are too few',
+    remedy: ({ bucket }) => `start or add workers that handle them; carillon jobs --bucket ${bucket} names them`
+  }),
+  jobs_unmeasured: checkRow<{ bucket: string }>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'late and failing jobs may go unnoticed',
+    remedy: ({ bucket }) => `see the reason in carillon jobs --bucket ${bucket}`
+  }),
+  group_failing: checkRow<GroupNamed & { oldestMs: number }>({
+    severity: ({ oldestMs }) => (oldestMs > failingMsMax ? 'problem' : 'warning'),
+    mayRefuse: false,
+    cause: 'its consumer does not confirm these changes',
+    remedy: ({ group, flags }) =>
+      `fix its consumer, or give up on a change with carillon groups skip ${group} KEY ${flags}; carillon groups names the keys`
+  }),
+  group_starts_over: checkRow<GroupNamed>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'the hosts no longer list all changes since its position',
+    remedy: consumersRemedy
+  }),
+  group_behind: checkRow<GroupNamed & { behindMs: number }>({
+    severity: ({ behindMs }) => (behindMs > behindMsMax ? 'warning' : undefined),
+    mayRefuse: false,
+    cause: 'it has no consumers, or they are too slow',
+    remedy: consumersRemedy
+  })
+}

@@ -1,0 +1,154 @@
+import type { DiskFacts } from '../../model/machine-facts.ts'
+import { below, checkRow, from } from './health-row.ts'
+
+/** Number of files that a host should be able to open. Each connection counts as one. */
+const openFilesMin = 4_096
+const day = 86_400
+
+/** More hosts help only if the host's own files take most of the disk. */
+function roomRemedy({ used_bytes: used, data_bytes: own = used }: DiskFacts): string {
+  return 2 * own > used ? 'free space, enlarge the disk, or add hosts' : 'delete other files on that disk, or enlarge it'
+}
+
+/** The rows of the table of health for what the checks find on one machine. */
+export const machineRows = {
+  disk_high_water: checkRow<DiskFacts>({
+    severity: ({ refuses_writes: refusesWrites }) => refusesWrites && 'problem',
+    mayRefuse: true,
+    cause: 'the rest of the disk is kept for deletes and repair',
+    remedy: disk => `${roomRemedy(disk)}: clients can write again once there is room`
+  }),
+  /** Once it has no room at all, there is also the reason `no_room`. The alert `CarillonDiskFills` has the lower share. */
+  disk_full: checkRow<DiskFacts>({
+    severity: ({ bytes, used_bytes: used }) => from({ warning: 0.85, problem: 0.95 }, used / bytes),
+    mayRefuse: false,
+    cause: 'a full disk refuses writes',
+    remedy: disk => `${roomRemedy(disk)}: writes are refused once it is full`
+  }),
+  disk_filling: checkRow<DiskFacts>({
+    severity: ({ full_in_seconds: seconds }) => below({ warning: 7 * day, problem: day }, seconds ?? Infinity),
+    mayRefuse: false,
+    cause: 'a full disk refuses writes',
+    remedy({ growth }) {
+      const { used_bytes_per_second: all, data_bytes_per_second: own } = growth ?? {}
+      return typeof all === 'number' && typeof own === 'number' && all > 2 * own
+        ? 'other files grow faster than the host’s own: find what else writes to that disk, and stop it'
+        : 'free space, enlarge the disk, or add hosts: writes are refused once it is full'
+    }
+  }),
+  free_in_files: checkRow<{ host: string }>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'files do not shrink when keys are deleted',
+    remedy: ({ host }) => `run carillon compact --host ${host}, unless new data will fill them`
+  }),
+  log_damaged: checkRow({
+    severity: 'problem',
+    mayRefuse: false,
+    cause: 'the disk has changed or lost what was flushed',
+    remedy: 'check the disk, then move log/*.damaged out of the data directory; see docs/recovery.md#go-on-after-a-damaged-log'
+  }),
+  log_repaired: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'the disk or another program has changed the log',
+    remedy: 'check the disk and the memory of the machine, and that no clean-up removes log/*.log'
+  }),
+  files_moved: checkRow({
+    severity: 'problem',
+    mayRefuse: true,
+    cause: 'new writes would not be found at the next start',
+    remedy:
+      'move it back, or restart if it is only a lock file; if the only copy was deleted, take a backup before you stop; see docs/storage.md#files-that-change-while-in-use'
+  }),
+  table_stalled: checkRow({
+    severity: 'problem',
+    mayRefuse: true,
+    cause: 'its disk is full, fails or hangs',
+    remedy: 'check the disk and its free space; keep the files in log/, which hold the writes until the table continues'
+  }),
+  records_lost: checkRow({
+    severity: 'problem',
+    mayRefuse: false,
+    cause: 'the disk has changed what was stored',
+    remedy: 'check the disk, write the keys in the file lost-records of the data directory again, then delete that file'
+  }),
+  /** Hosts warn 21 days before a certificate expires, and alerts fire 14 days before. */
+  certificate: checkRow<{ secondsLeft: number }>({
+    severity: ({ secondsLeft }) => below({ warning: 21 * day, problem: 14 * day }, secondsLeft),
+    mayRefuse: false,
+    cause: 'clients and other hosts refuse an expired certificate',
+    remedy: 'replace the files of tls.cert and tls.key; no restart is needed'
+  }),
+  memory: checkRow<{ shareLeft: number }>({
+    severity: ({ shareLeft }) => below({ warning: 0.1, problem: 0.05 }, shareLeft),
+    mayRefuse: false,
+    cause: 'the programs of this machine need nearly all of it',
+    remedy: 'add memory, or move other programs: the system ends processes once none is left'
+  }),
+  swapped: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'the machine is or was short of memory',
+    remedy: 'add memory, or turn swapping off (swapoff -a): requests wait for the disk'
+  }),
+  open_files: checkRow<{ used: number; limit: number }>({
+    severity: ({ used, limit }) =>
+      from({ warning: 0.6, problem: 0.8 }, used / limit) ?? (limit < openFilesMin ? 'warning' : undefined),
+    mayRefuse: false,
+    cause: 'at the limit, the host accepts no more connections',
+    remedy: 'raise the limit (ulimit -n 65536, or LimitNOFILE=65536 in the service)'
+  }),
+  address_space: checkRow({
+    severity: 'problem',
+    mayRefuse: false,
+    cause: 'each thread reserves far more addresses than it uses',
+    remedy: 'raise the limit (ulimit -v unlimited)'
+  }),
+  kernel: checkRow<{ setting: 'overcommit_memory' | 'somaxconn' }>({
+    severity: ({ setting }) => (setting === 'overcommit_memory' ? 'problem' : 'warning'),
+    mayRefuse: false,
+    cause: 'a setting of the kernel is too tight for a host',
+    remedy: ({ setting }) =>
+      setting === 'overcommit_memory'
+        ? 'run sysctl -w vm.overcommit_memory=0, or add swap space'
+        : 'run sysctl -w net.core.somaxconn=4096, or clients that return at once are refused'
+  }),
+  nats_server_outdated: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'later versions have fixed this',
+    remedy: 'run carillon setup as the host’s user, or name a current server in nats.server; then restart the host'
+  }),
+  // Only the doctor finds the rest, on a machine where no host runs.
+  configuration: checkRow({
+    severity: 'problem',
+    mayRefuse: false,
+    cause: 'a host checks its settings before it starts',
+    remedy: 'run carillon config check'
+  }),
+  data_refused: checkRow({
+    severity: 'problem',
+    mayRefuse: false,
+    cause: 'a data directory belongs to one host',
+    remedy: 'correct the settings name and data'
+  }),
+  own_cluster: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'two clusters cannot be merged',
+    remedy: 'to join another cluster, use an empty data directory; to keep this data, leave out join'
+  }),
+  nats_server: checkRow({
+    severity: 'problem',
+    mayRefuse: false,
+    cause: 'each host runs a nats-server',
+    remedy: 'run carillon setup'
+  }),
+  port_taken: checkRow({
+    severity: 'problem',
+    mayRefuse: false,
+    cause: 'a host does not start without its ports',
+    remedy: 'end the other program, or give hosts another port'
+  })
+}

@@ -1,0 +1,180 @@
+import { counted, durationText, listed } from '../../api/wording.ts'
+import { offsetText } from '../../model/membership/clock-offset.ts'
+import { type DegradedMark, degradedText } from '../../model/membership/disk-health.ts'
+import { type ClusterOutline, costOfRemoval, type HostOutline } from '../cluster/host-remedies.ts'
+import { awayNames, isUp } from '../cluster/host-states.ts'
+import { healingText } from '../plans/healing-text.ts'
+import { reasonRow } from './health-row.ts'
+
+const is = (host: string, detail: string): string => `${host} is ${detail}`
+const allAway = (_: object, { hosts }: ClusterOutline): string[] => awayNames(hosts)
+
+/** The rows of the table of health for `health.reasons` of `/api/v1/cluster`. Each of them keeps a cluster from being healthy. */
+export const reasonRows = {
+  /** `dc` is only set if there are several datacenters. */
+  no_quorum: reasonRow<{ partitions: number; of: number; dc?: string }>({
+    severity: 'problem',
+    mayRefuse: true,
+    holdsStop: true,
+    detail: ({ partitions, of, dc }) =>
+      `${partitions} of ${counted(of, 'partition')}${dc === undefined ? '' : ` in ${dc}`} have no quorum`,
+    cause: 'too many of the hosts that hold them do not answer, so requests for their keys are refused',
+    remedy: 'start the hosts that are down, or restart them if they hang: their data is kept',
+    causedBy: ({ dc }, { hosts }) => awayNames(hosts.filter(host => dc === undefined || host.dc === dc))
+  }),
+  /** `full` names owners and future owners. `partitions` refuse writes at the default n and w; other buckets may need more. */
+  no_room: reasonRow<{ full: readonly string[]; partitions: number; of: number }>({
+    severity: 'problem',
+    mayRefuse: true,
+    holdsStop: false,
+    detail: ({ full, partitions, of }) =>
+      `${listed(full)} ${full.length === 1 ? 'has' : 'have'} no room for new values, so ` +
+      (partitions === 0 ? 'some writes may be refused' : `${partitions} of ${counted(of, 'partition')} refuse writes`),
+    cause: 'a write needs a quorum of owners whose disks are below the high-water mark, and during a move also of future owners',
+    remedy: 'free space there, enlarge the disks, delete keys, or add hosts: writes resume by themselves'
+  }),
+  /** See the setting `foundingHosts`. */
+  founding: reasonRow<{ joined: number; of: number }>({
+    severity: 'warning',
+    mayRefuse: false,
+    holdsStop: true,
+    detail: ({ joined, of }) => `${joined} of the ${of} hosts that found this cluster ${joined === 1 ? 'has' : 'have'} joined`,
+    cause: 'the others have not started yet',
+    remedy: 'start the other hosts'
+  }),
+  datacenter_leaving: reasonRow<{ dc: string; phase: 'closed' | 'removed' }>({
+    severity: 'problem',
+    mayRefuse: true,
+    holdsStop: true,
+    detail: ({ dc, phase }) =>
+      phase === 'closed'
+        ? `datacenter ${dc} is being removed, and takes no writes`
+        : `datacenter ${dc} is removed, and its consistent buckets have no heir yet`,
+    cause: 'its removal is not complete',
+    remedy: ({ dc = 'NAME' }) =>
+      `complete that with carillon remove --datacenter ${dc}; until it has handed its data over, its hosts have to run`
+  }),
+  host_away: reasonRow<{ state: 'down' | 'suspect' }>({
+    severity: 'problem',
+    mayRefuse: false,
+    holdsStop: true,
+    detail: ({ state }) => (state === 'down' ? 'down' : 'does not answer and may be down'),
+    named: (host, detail, { state }) => (state === 'down' ? is(host, detail) : `${host} ${detail}`),
+    cause: 'the other hosts get no answer: a process has ended or hangs, or the network is cut',
+    remedy({ host }, cluster) {
+      const member = cluster.hosts.find(({ name }) => name === host)
+      return member === undefined ? 'start this host again, or leave it out of --servers' : awayRemedy(cluster, member)
+    }
+  }),
+  host_degraded: reasonRow<{ cause: DegradedMark['cause']; piled_up: boolean }>({
+    severity: 'problem',
+    mayRefuse: true,
+    holdsStop: true,
+    detail: ({ cause, piled_up: isFull }) => `degraded: ${degradedText({ cause, isFull })}`,
+    named: is,
+    cause: 'it stores writes late or not at all. Requests bypass it as long as most hosts are well',
+    remedy:
+      'look for other programs that use its disk, and for errors in the log of its system. If the disk does not recover, replace the host'
+  }),
+  network_slow: reasonRow({
+    severity: 'warning',
+    mayRefuse: false,
+    holdsStop: false,
+    detail: () => `degraded: ${degradedText({ cause: 'network_slow', isFull: false })}`,
+    named: is,
+    cause: 'requests that need it take longer',
+    remedy: 'check its link for errors and other traffic, and whether it runs far from the other hosts'
+  }),
+  /** `missing` is that of the host's `/readyz`. */
+  host_unready: reasonRow<{ missing: readonly string[] }>({
+    severity: 'problem',
+    mayRefuse: true,
+    holdsStop: true,
+    detail: ({ missing }) => missing.join('; '),
+    cause: 'its process runs, but its own test requests fail',
+    remedy: 'follow its other findings; if it has none, look at its log, and restart it if this stays'
+  }),
+  actor_crashing: reasonRow<{ actor: string; error: string }>({
+    severity: 'problem',
+    mayRefuse: false,
+    holdsStop: true,
+    detail: ({ actor, error }) => `actor ${actor} keeps crashing: ${error}`,
+    cause: 'it is restarted each time, but its work may not get done',
+    remedy: ({ host }) => crashRemedy(host!)
+  }),
+  /** `dc` lacks writes that `from` has acknowledged. */
+  datacenter_behind: reasonRow<{ dc: string; from: string; seconds: number; keys: number }>({
+    severity: 'warning',
+    mayRefuse: false,
+    holdsStop: false,
+    detail: ({ dc, from, seconds, keys }) =>
+      `datacenter ${dc} is ${durationText(seconds)} behind ${from}, and lacks the latest write of ${counted(keys, 'key')}`,
+    cause: 'it is or was out of reach, or the link is too narrow. Reads there may return older values',
+    remedy:
+      'see with carillon replication whether it catches up; if not, check its hosts, and that the link carries what clients write',
+    causedBy({ dc }, { hosts }) {
+      // While any of its hosts is up, the link may be the cause. If `dc` is missing, a datacenter without hosts is the one.
+      const isCutOff = (host: HostOutline): boolean => !hosts.some(each => each.dc === host.dc && isUp(each))
+      return awayNames(hosts.filter(host => host.dc === (dc ?? host.dc) && isCutOff(host)))
+    }
+  }),
+  /** `offset_ms` is positive if the clock is ahead. */
+  clock_apart: reasonRow<{ offset_ms: number }>({
+    severity: 'problem',
+    mayRefuse: false,
+    holdsStop: false,
+    detail: ({ offset_ms: offsetMs }) => `the wall clock is ${offsetText(offsetMs)}`,
+    cause: 'last-write-wins and TTLs depend on the clocks',
+    remedy: 'synchronise it with NTP'
+  }),
+  host_moving: reasonRow<{ phase: 'joining' | 'leaving' }>({
+    severity: 'note',
+    mayRefuse: false,
+    holdsStop: true,
+    detail: ({ phase }) => (phase === 'joining' ? 'still joining' : 'leaving'),
+    named: is,
+    cause: 'partitions move between hosts',
+    remedy: ({ phase }) =>
+      `nothing to do, unless it ${phase === undefined ? 'waits for a plan: then stage its join, and commit' : 'stays like this'}`
+  }),
+  join_blocked: reasonRow({
+    severity: 'warning',
+    mayRefuse: false,
+    holdsStop: true,
+    detail: () => 'cannot join while another host is down',
+    cause: 'a change of the ring needs all of its hosts',
+    remedy: 'start the host that is down, or replace or remove it',
+    causedBy: allAway
+  })
+}
+
+/** @param called what the commands call the host and its zone; with placeholders, several hosts can share one remedy */
+export function awayRemedy(
+  cluster: ClusterOutline,
+  host: HostOutline,
+  called: Pick<HostOutline, 'name' | 'zone'> = host
+): string {
+  if (host.state === 'suspect') return 'it may only be slow: look again in a few seconds'
+  const { name, zone } = called
+  const { successor } = host
+  if (successor !== undefined)
+    return `this is the former identity of ${successor}, which takes its place once all other hosts run or are being removed`
+  if (cluster.healing?.host === host.name && cluster.healing.state !== 'blocked')
+    return `start it again, or let the cluster heal: ${healingText(cluster.healing, durationText)}. carillon postpone TIME gives it longer`
+  const replacing = `start a new host in zone ${zone} with --newcomers wait, then run carillon replace ${name} NEW and carillon commit${planCaveat(cluster)}`
+  const cost = costOfRemoval(cluster, host)
+  const ways =
+    cost === undefined
+      ? `run carillon remove ${name}${host.partitions === 0 ? '' : `, or ${replacing}`}`
+      : `${replacing}; or run carillon remove ${name} --accept-loss, which ${cost}`
+  return `start it again, or restart it if it hangs. Only if it will never return: ${ways}`
+}
+
+/** A commit carries out all staged changes, and nothing can be staged while a plan runs. */
+export function planCaveat({ plan }: ClusterOutline): string {
+  return plan ? ' (but first complete or abort the changes that carillon plan shows)' : ''
+}
+
+export function crashRemedy(host: string): string {
+  return `look at carillon actors --host ${host}, and report the error unless it is a disk or network error`
+}
