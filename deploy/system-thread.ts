@@ -24,7 +24,8 @@ import { runThread } from '../runtime/threads/worker-thread.ts'
 import { spareAddressSpace } from '../storage/table/address-space.ts'
 import { storageFault } from '../storage/storage-fault.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
-import { clusterFileIn, restateVersion, runPortIn } from './disk/cluster-file.ts'
+import { runPortIn } from './disk/cluster-file.ts'
+import { FileWriter } from './disk/file-writer.ts'
 import { ThreadOperations } from './inspection/thread-operations.ts'
 import { usersAccepted, usersChanged } from './security/host-users.ts'
 import { usersFileIn } from './security/users-file.ts'
@@ -74,11 +75,24 @@ function keepOwnFiles(
   data: string,
   log: Log,
   metrics: MetricRegistry
-): { clusterFile: HeldClusterFile; stopKeeping: () => void } {
+): { clusterFile: HeldClusterFile; writer: FileWriter; stopKeeping: () => Promise<void> } {
   const held = new HeldDirectory(data)
-  const clusterFile = new HeldClusterFile(clusterFileIn(data), held)
-  const paths = [stateFile(data, 'cluster'), stateFile(data, 'users')]
-  return { clusterFile, stopKeeping: keepFiles(held, paths, log, metrics, () => clusterFile.catchUp()) }
+  const writer = new FileWriter()
+  const clusterFile = new HeldClusterFile(data, held, writer)
+  let isFailureLogged = false
+  const failed = (error: string): void => {
+    if (!isFailureLogged) log.error({ error }, 'the data directory is back, but the members cannot be saved: retrying')
+    isFailureLogged = true
+  }
+  const saves = { isBusy: () => writer.isBusy, catchUp: () => clusterFile.catchUp(failed) }
+  const stop = keepFiles(held, [stateFile(data, 'cluster'), stateFile(data, 'users')], log, metrics, saves)
+  const stopKeeping = async (): Promise<void> => {
+    await writer.idle()
+    // Its last check may begin a save.
+    stop()
+    await writer.idle()
+  }
+  return { clusterFile, writer, stopKeeping }
 }
 
 /** Runs membership, ring and repair, which must never delay a request. */
@@ -86,7 +100,7 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
   spareAddressSpace()
   const { host } = settings
   const metrics = new MetricRegistry()
-  const { clusterFile, stopKeeping } = keepOwnFiles(host.data, logOf(seat.log, 'storage'), metrics)
+  const { clusterFile, writer, stopKeeping } = keepOwnFiles(host.data, logOf(seat.log, 'storage'), metrics)
   const bus = await threadBus(settings, seat.name, 'a', seat.log)
   const main: Ref<HostMessage> = refTo(addressOf(threadAddressOf(host.name, 'main'), 'host'))
   const left = (): void => system.signal<HostMessage>(main, { kind: 'left' })
@@ -96,14 +110,11 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
   const run = runPortIn(host.data, settings.runId, (name, why) => seat.tell(name, why))
   const resources = resourcesOf(settings, left, run, () => seat.tell(epochsSettled, undefined), {
     load: () => usersFile.load(),
-    save(table) {
-      try {
-        usersFile.save(table)
-        return undefined
-      } catch (error) {
-        return storageFault(error, `saving the users at ${host.name}`, false)
-      }
-    },
+    save: (table, done) =>
+      void usersFile.save(table, writer).then(
+        () => done(undefined),
+        (error: unknown) => done(storageFault(error, `saving the users at ${host.name}`, false))
+      ),
     use: table => seat.tell(usersChanged, table),
     inUse: () => usersInUse
   })
@@ -134,7 +145,7 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
     command(name, argument) {
       if (name === 'tls') return renewTls(settings, argument as TlsMaterial)
       if (name === 'users') return undefined
-      if (name === 'version') return restateVersion(host.data)
+      if (name === 'version') return clusterFile.restateVersion()
       if (name === 'aside') {
         isAside = argument as boolean
         return system.signal<GossipMessage>(gossipAgentOf(host.name), { kind: 'publish' })
@@ -147,7 +158,7 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
     async stop() {
       operations.close()
       await system.stop()
-      stopKeeping()
+      await stopKeeping()
       await bus.close()
     }
   }

@@ -96,8 +96,8 @@ export function startMemoryHost(options: MemoryHostOptions): MemoryHost {
     joins,
     foundsDatacenter,
     defaults: bucketDefaults,
-    clusterFile: { load: () => undefined, save() {} },
-    users: { load: () => users, save: () => undefined, use: table => (users = table), inUse: () => users }
+    clusterFile: { load: () => undefined, save: (_, done) => done(undefined) },
+    users: { load: () => users, save: (_, done) => done(undefined), use: table => (users = table), inUse: () => users }
   }
   start('system', system, options.systemTree)
   const disk = new VirtualDisk()

@@ -1,4 +1,6 @@
+import type { Ref } from '../../bus/bus.ts'
 import { assert } from '../../model/assertion.ts'
+import { fault } from '../../model/fault.ts'
 import { Dissemination } from '../../model/membership/dissemination.ts'
 import { LocalHealth } from '../../model/membership/suspicion.ts'
 import { MemberList } from '../../model/membership/member-list.ts'
@@ -9,6 +11,7 @@ import { ownStateAtStart } from '../../model/moves/step/draft.ts'
 import { isPlacedAlike } from '../../model/ring/ring.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
+import type { Refused } from '../coordinator/coordinator-protocol.ts'
 import { bucketsWithProperties } from '../ring/bucket-table.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import { ageRemovals, markFilled, markKnown, saveLockHome, setBucket, takeTable } from './gossip-buckets.ts'
@@ -17,6 +20,7 @@ import { announceMark } from './ring-keeper-protocol.ts'
 import { clocksOf, observeClock } from './gossip-clocks.ts'
 import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
+import { type AgentMessage, gatedContext, GossipFile, keptFields } from './gossip-file.ts'
 import { healingRound, observeHealing } from './gossip-healing.ts'
 import { measureDisk, takeDisk } from './gossip-room.ts'
 import { refusesAsGone, takeLeave, takeRemove, takeRemoveDatacenter } from './gossip-orders.ts'
@@ -34,7 +38,7 @@ import {
   takeRelay,
   unheard
 } from './gossip-probe.ts'
-import type { ClusterState, Gist, GossipMessage, SwimMessage } from './gossip-protocol.ts'
+import type { ClusterState, Gist, SwimMessage } from './gossip-protocol.ts'
 import { setRow, suspicionOver, takeBrief } from './gossip-rows.ts'
 import { beginRun, emptyRunCheck, runRound, takeVerdict } from './gossip-runs.ts'
 import {
@@ -43,6 +47,7 @@ import {
   type GossipState,
   hearBeat,
   publishSoon,
+  refuse,
   spreadSoon,
   isDirect
 } from './gossip-state.ts'
@@ -57,12 +62,13 @@ import type { ReachedMember } from './reach-protocol.ts'
  * @see Das, Gupta, Motivala: SWIM (DSN 2002); Dadgar et al.: Lifeguard (DSN 2018); van Renesse, Minsky, Hayden: A Gossip-Style
  * Failure Detection Service (1998); DeCandia et al., Dynamo (SOSP 2007), section 4.8
  */
-export const gossipAgent: Behaviour<GossipState, GossipMessage, undefined, SystemResources> = {
+export const gossipAgent: Behaviour<GossipState, AgentMessage, undefined, SystemResources> = {
   kind: 'gossip-agent',
 
-  start(_, context) {
-    const known = context.resources.clusterFile.load()
-    const state = emptyState(known, context)
+  start(_, ungated) {
+    const known = ungated.resources.clusterFile.load()
+    const state = emptyState(known, ungated)
+    const context = gatedContext(state.file, ungated, false)
     for (const member of firstMembers(known, context)) {
       setRow(state, member, undefined, context)
       // What this host remembers of others is not news.
@@ -79,28 +85,38 @@ export const gossipAgent: Behaviour<GossipState, GossipMessage, undefined, Syste
       'Buckets whose n is changing',
       () => Object.values(state.table).filter(({ resize }) => resize !== undefined).length
     )
+    context.metrics.observe(
+      'gossip_save_open_seconds',
+      'How long the open save of the members has taken so far; 0 if there is none',
+      () => state.file.openMs(context.now()) / 1_000
+    )
     observeClock(state, context)
     observeHealing(state, context)
     beginRun(state, known, context)
     round(state, context)
     publish(state, context)
+    state.file.proceed(ungated)
     return state
   },
 
-  receive(state, message, context) {
-    handle(state, message, context)
+  receive(state, message, ungated) {
+    const context = gatedContext(state.file, ungated, isOrder(message))
+    if (!state.file.hangs(context.now()) || !keepSilent(state, message, context)) handle(state, message, context)
     if (state.doubts.size > 0 && message.kind !== 'round') probeDoubts(state, context)
+    state.file.proceed(ungated)
   },
 
   undelivered(state, reason, context) {
     // The local bus refused the message, which says nothing about the receiver.
-    if (reason !== 'overloaded') noAnswer(state, context.correlation, context)
+    if (reason !== 'overloaded') noAnswer(state, context.correlation, gatedContext(state.file, context, false))
     else if (state.probes.delete(context.correlation)) state.health.add(1)
   },
 
   unreachable(state, thread, context) {
-    unheard(state, thread, context)
+    unheard(state, thread, gatedContext(state.file, context, false))
   },
+
+  idle: state => state.file.isIdle,
 
   summary: state => ({
     cluster: state.cluster?.id ?? null,
@@ -158,15 +174,17 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     welcomer: '',
     isRingStale: true,
     isViewStale: true,
-    isFileStale: true,
+    file: new GossipFile(),
     isTableStale: true,
     isPublishing: false,
     isSpreading: false,
     epoch: '',
     own: ownStateAtStart(known?.promised),
+    closings: { made: 0, published: 0 },
     drain: { unheard: new Set(), hints: 0, epoch: '', untilMs: 0 },
     farewells: new Set(),
     farewellRounds: 0,
+    isEndCommitted: false,
     settled: new Map(),
     logged: new Set(),
     absences: new Map(),
@@ -241,30 +259,41 @@ function firstMembers(known: ClusterState | undefined, context: GossipContext): 
   return [first, ...others.map(member => (alone ? withState(member, 'removed') : member))]
 }
 
-/** The fields of a host's row that outlast a restart. Those that place it are among them: the ring changes only with the data. */
-const keptFields = [
-  'zone',
-  'weight',
-  'ticket',
-  'removing',
-  'dead',
-  'replaces',
-  'joinsWith',
-  'nextWeight',
-  'isWaiting',
-  'place',
-  'planned',
-  'plan',
-  'healing',
-  'isHealed'
-] as const satisfies readonly (keyof Member)[]
-
 function keptFieldsOf(before: Member | undefined): Partial<Member> {
   return Object.fromEntries(keptFields.map(field => [field, before?.[field]]).filter(([, value]) => value !== undefined))
 }
 
-function handle(state: GossipState, message: GossipMessage, context: GossipContext): void {
+/** Whether the message asks for a change. A question is answered from memory, so that an operator can follow a slow host. */
+function isOrder(message: AgentMessage): boolean {
+  if (message.kind === 'plan') return message.order.what !== 'tell'
+  if (message.kind === 'leave' || message.kind === 'remove') return message.order !== 'tell'
+  return message.kind === 'set-bucket' || message.kind === 'remove-datacenter'
+}
+
+/**
+ * While a save hangs, this host's threads may have an outdated ring, and it can promise nothing. So it hears and judges no other
+ * host, and they take it for down.
+ * @returns whether that has dealt with the message
+ */
+function keepSilent(state: GossipState, message: AgentMessage, context: GossipContext): boolean {
+  if (message.kind === 'round') {
+    const { periodMs } = context.resources.gossip
+    forgetProbes(state)
+    for (const { suspicion } of state.suspected.values()) suspicion.postpone(periodMs)
+    state.roundDueMs = context.now() + periodMs
+    context.after(periodMs, message)
+    return true
+  }
+  if (!isOrder(message) || !('replyTo' in message)) return message.kind.startsWith('gossip-') || message.kind.startsWith('probe-')
+  const detail = `${context.host} cannot save a change, because its disk hangs: use another host, or remove this one`
+  refuse(message.replyTo as Ref<Refused>, fault('unavailable', detail, { outcome: 'refused' }), context)
+  return true
+}
+
+function handle(state: GossipState, message: AgentMessage, context: GossipContext): void {
   switch (message.kind) {
+    case 'save-ended':
+      return state.file.takeEnd(message, context)
     case 'round':
       return round(state, context)
     case 'spread':
@@ -352,7 +381,8 @@ function takeGossip(
 /** Tells a removed host, or an earlier incarnation, only its own row. */
 function tellOutdated(state: GossipState, gist: Gist, context: GossipContext): void {
   if (gist.cluster !== state.cluster?.id || gist.uid === context.resources.self.uid) return
-  sendRows(state, gist.from, [gist.uid], [], context)
+  // A host that has left takes this as the confirmation that it may stop.
+  state.file.after('ring', () => sendRows(state, gist.from, [gist.uid], [], context))
 }
 
 /** Handles the part that all messages have in common. */

@@ -21,7 +21,16 @@ import {
 } from '../ring/bucket-table.ts'
 import { markOf, type Resize, united } from '../ring/resize.ts'
 import { type Gossip, gossipAgentOf } from './gossip-protocol.ts'
-import { gistOf, type GossipContext, type GossipState, hasSettled, isLivingOther, refuse, speaks } from './gossip-state.ts'
+import {
+  commit,
+  gistOf,
+  type GossipContext,
+  type GossipState,
+  hasSettled,
+  isLivingOther,
+  refuse,
+  speaks
+} from './gossip-state.ts'
 import { setTable, tellTable } from './gossip-sync.ts'
 import { publish } from './gossip-view.ts'
 
@@ -135,7 +144,10 @@ export function takeTable(state: GossipState, message: Gossip<'gossip-table'>, c
 
 function announce(state: GossipState, entries: BucketTable, context: GossipContext): void {
   setTable(state, mergeTables(state.table, entries), context)
+  state.file.decided()
   publish(state, context)
+  // A host that is held publishes nothing yet.
+  if (state.isSettled) commit(state)
   tellSome(state, entries, context)
 }
 

@@ -4,7 +4,7 @@ import type { Change } from '../../model/moves/ring-change.ts'
 import { type RingEvent, ringStep } from '../../model/moves/step/ring-step.ts'
 import { hasVotes, highestN, replicaCountsIn } from '../ring/bucket-table.ts'
 import { setRow, setSelf } from './gossip-rows.ts'
-import { type GossipContext, type GossipState, hasSettled, publishSoon, ringRowsOf, save } from './gossip-state.ts'
+import { commit, type GossipContext, type GossipState, hasSettled, publishSoon, ringRowsOf } from './gossip-state.ts'
 
 const counters = {
   regrouping: ['gossip_regroupings_total', 'Changes of the group of newcomers that this host leads'],
@@ -13,9 +13,10 @@ const counters = {
 
 /** Lets `ringStep` decide, and carries out what it returns. */
 export function takeRingEvent(state: GossipState, event: RingEvent, context: GossipContext): void {
-  const isDeferred = (): boolean => event.kind === 'advance' && context.resources.clusterFile.isDeferred === true
+  const { clusterFile } = context.resources
   // A restart would forget the step. A later round takes it.
-  if (isDeferred()) return
+  if (event.kind === 'advance' && clusterFile.isDeferred === true) return
+  const { closings } = state
   const before = state.own
   const input = {
     own: before,
@@ -23,22 +24,27 @@ export function takeRingEvent(state: GossipState, event: RingEvent, context: Gos
     replicaCounts: replicaCountsIn(state.table, state.cluster?.replicas ?? 0),
     seating: state.cluster,
     isHealingPostponed: postponedMsOf(state) > 0,
-    isClosed: before.closing !== '' && hasSettled(state, before.closing, context),
+    // A view that still waits for the file may open the reads again.
+    isClosed: before.closing !== '' && closings.published === closings.made && hasSettled(state, before.closing, context),
     ...viewpointOf(state)
   }
   const { written, own, effects } = ringStep(input, event)
-  state.own = own
-  // The promise is on disk before the row that reports it exists.
-  if (own.promised !== before.promised) save(state, context)
-  if (isDeferred()) {
-    state.own = before
-    return save(state, context)
+  if (own.promised !== before.promised) {
+    if (event.kind === 'advance' && clusterFile.refusal?.() !== undefined) return
+    state.file.changed(own.promised === undefined ? 'ring' : 'gossip')
   }
+  state.own = own
+  if (own.closing !== before.closing) closings.made++
   if (own.promised !== before.promised || own.closing !== before.closing) state.isViewStale = true
   if (own.copied !== before.copied || own.closing !== before.closing) publishSoon(state, context)
   for (const row of written) {
     if (row.uid === state.uid) setSelf(state, row, context)
     else setRow(state, row, undefined, context)
+  }
+  if (written.length > 0) {
+    // The rows and the promise go into one save, together with all that they rest on. No other host hears of them before.
+    state.file.decided()
+    if (state.isSettled) commit(state)
   }
   for (const effect of effects) {
     if (effect.kind === 'log') context.log[effect.level](effect.fields, effect.text)

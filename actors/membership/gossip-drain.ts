@@ -5,7 +5,7 @@ import { membershipEpoch } from '../../model/moves/ring-change.ts'
 import type { CoordinatorMessage, HintsListed } from '../coordinator/coordinator-protocol.ts'
 import { takeRingEvent } from './gossip-changes.ts'
 import { gossipAgentOf } from './gossip-protocol.ts'
-import { gistOf, type GossipContext, type GossipState, isLivingOther, ringRowsOf, save, selfOf } from './gossip-state.ts'
+import { commit, gistOf, type GossipContext, type GossipState, isLivingOther, ringRowsOf, selfOf } from './gossip-state.ts'
 
 /** A thread that has not replied within this time is asked again. */
 const answerMs = 5_000
@@ -72,6 +72,9 @@ export function sayFarewell(state: GossipState, context: GossipContext): void {
 }
 
 function end(state: GossipState, context: GossipContext): void {
-  save(state, context)
-  context.resources.left?.(selfOf(state, context).isHealed === true)
+  if (!state.isEndCommitted) state.file.changed('nothing')
+  state.isEndCommitted = true
+  commit(state)
+  const isHealed = selfOf(state, context).isHealed === true
+  state.file.after('all', () => context.resources.left?.(isHealed), 'left')
 }

@@ -14,6 +14,7 @@ import {
 import { decodeArrived, decodeSeen } from '../../model/moves/ring-change.ts'
 import { assertTransition, expelledRow, removedRow, without } from '../../model/moves/step/transitions.ts'
 import { Suspicion, suspicionTimes } from '../../model/membership/suspicion.ts'
+import { holdsOfRow } from './gossip-file.ts'
 import {
   type GossipContext,
   type GossipState,
@@ -63,14 +64,15 @@ export function setRow(
     known.standing !== member.standing ||
     // The epoch includes the attempts of joining hosts, and a new incarnation ends a declared death.
     known.incarnation !== member.incarnation ||
-    // It also depends on their suspicions and arrivals. A restart must not make a suspected one look as if it had all writes.
+    // It also depends on their suspicions and arrivals.
     (member.standing === 'joining' &&
       (known.state !== member.state || (decodeArrived(known) === 'none') !== (decodeArrived(member) === 'none'))) ||
     wasThere !== isThere ||
     before?.about !== state.members.row(member.uid)?.about
   )
     state.isRingStale = true
-  if (state.isRingStale) state.isFileStale = true
+  const holds = holdsOfRow(known, member, isSelf, () => state.members.members)
+  if (holds !== undefined) state.file.changed(holds)
   state.news.add(member.uid)
   publishSoon(state, context)
   spreadSoon(state, context)

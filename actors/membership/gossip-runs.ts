@@ -5,6 +5,7 @@ import { learnTable } from './gossip-buckets.ts'
 import { type ClusterState, type Gossip, gossipAgentOf, type RunClaim, runStages } from './gossip-protocol.ts'
 import { takeRow } from './gossip-rows.ts'
 import {
+  commit,
   everybody,
   gistOf,
   type GossipContext,
@@ -13,7 +14,6 @@ import {
   isLivingOther,
   publishSoon,
   type RunCheck,
-  save,
   selfOf,
   spreadSoon
 } from './gossip-state.ts'
@@ -137,7 +137,7 @@ function proceed(state: GossipState, port: RunPort, context: GossipContext): boo
   if (others.every(({ uid }) => run.recorded.has(uid))) {
     run.stage = 'confirmed'
     run.known.set(state.uid, currentOf(port))
-    state.isFileStale = true
+    state.file.changed('nothing')
     state.isViewStale = true
     publishSoon(state, context)
     release(state, context)
@@ -198,8 +198,13 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
   if (claim.stage === 'asking')
     return answer('passed', claim.isHeld && claim.table !== state.tableDigest ? { table: state.table } : {})
   state.run.known.set(member.uid, theirs)
-  if (known?.id !== theirs.id) save(state, context)
-  return claim.stage === 'confirmed' || context.resources.clusterFile.isDeferred === true || answer('recorded')
+  if (known?.id !== theirs.id) {
+    state.file.changed('nothing')
+    commit(state)
+  }
+  const confirm = (): unknown => context.resources.clusterFile.isDeferred === true || answer('recorded')
+  if (claim.stage !== 'confirmed') state.file.after('all', confirm, `recorded ${member.uid}`)
+  return true
 }
 
 export function takeVerdict(state: GossipState, message: Verdict, context: GossipContext): void {
@@ -266,9 +271,10 @@ function giveUpIdentity(state: GossipState, port: RunPort, witness: Member, cont
   )
   // The copy may date from a time when this host was alone. It must not take itself for the whole cluster.
   if (state.members.get(witness.uid) === undefined) state.members.set(witness)
-  save(state, context)
+  state.file.changed('nothing')
+  commit(state)
   end(state)
-  port.outdated()
+  state.file.after('all', () => port.outdated(), 'outdated')
 }
 
 /** The host is about to stop or to start over, and takes no further part. */

@@ -13,24 +13,23 @@ import type { Plan } from '../../model/moves/staged-plan.ts'
 import type { OwnState } from '../../model/moves/step/draft.ts'
 import type { Suspicion, LocalHealth } from '../../model/membership/suspicion.ts'
 import { wireOfAll } from '../../model/wire-version.ts'
-import type { Context, TimerId } from '../../runtime/actor.ts'
+import type { TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics/metrics.ts'
 import type { Refused } from '../coordinator/coordinator-protocol.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
-import type { SystemResources } from '../ring/system-resources.ts'
+import type { GossipContext, GossipFile } from './gossip-file.ts'
 import {
   type Beat,
   type ClusterShape,
   type ClusterState,
   type Gist,
   gossipAgentOf,
-  type GossipMessage,
   type HealingStatus,
   type RunClaim,
   type SwimMessage
 } from './gossip-protocol.ts'
 
-export type GossipContext = Context<GossipMessage, SystemResources>
+export type { GossipContext }
 
 /** Signs of life of a member. */
 export interface Heard {
@@ -152,7 +151,7 @@ export interface GossipState {
   /** Whether a change affects the ring. */
   isRingStale: boolean
   isViewStale: boolean
-  isFileStale: boolean
+  readonly file: GossipFile
   isTableStale: boolean
   isPublishing: boolean
   isSpreading: boolean
@@ -161,10 +160,14 @@ export interface GossipState {
   lastPlan?: { readonly plan: Plan; readonly seenMs: number }
   /** This host's state in changes of the ring. */
   own: OwnState
+  /** How often `own.closing` has changed, and how many of these changes have reached the ring keeper. */
+  readonly closings: { made: number; published: number }
   drain: Drain
   /** Uids of the hosts that know that this one has left. */
   readonly farewells: Set<number>
   farewellRounds: number
+  /** Whether the state in which this host is gone was given to the file. */
+  isEndCommitted: boolean
   /** The epoch of the ring to which each data thread of this host writes. */
   readonly settled: Map<ThreadAddress, { readonly epoch: string; readonly resizes?: string }>
   /** Messages that were logged, so that each is logged only once. */
@@ -291,20 +294,26 @@ export function speaks({ members }: GossipState, wire: number): boolean {
   return wireOfAll(members.members.filter(({ state }) => !isGone(state))) >= wire
 }
 
-/** Saves the state that this host needs after a restart. */
-export function save(
-  { cluster: joined, members, table, own: { promised }, run, farewells, present }: GossipState,
-  context: GossipContext
-): void {
-  const cluster = joined ?? run.held
-  if (cluster === undefined) return
+/**
+ * Has the changes so far saved, with all that this host needs after a restart. What is sent from now on waits for them, if they
+ * hold it back: see `gossip-file.ts`.
+ */
+export function commit(state: GossipState): void {
+  const cluster = state.cluster ?? state.run.held
+  if (cluster !== undefined) state.file.commit(state.file.isStale ? stateToSave(state, cluster) : undefined)
+}
+
+function stateToSave(
+  { uid: own, members, table, own: { promised }, run, farewells, present }: GossipState,
+  cluster: ClusterShape
+): ClusterState {
   const runs = [...run.known].filter(([uid]) => !isGone(members.get(uid)?.state ?? 'up'))
   // A host that has left never starts again. If it died before any other knew, they would wait for it for ever.
   const isUnannounced = ({ uid, state, standing }: Member): boolean =>
-    uid === context.resources.self.uid && state === 'left' && standing === 'drained' && farewells.size === 0 && present > 0
+    uid === own && state === 'left' && standing === 'drained' && farewells.size === 0 && present > 0
   const rows = members.members.map(member => (isUnannounced(member) ? withState(member, 'leaving') : member))
   const state = { cluster, members: rows, table, ...(runs.length === 0 ? {} : { runs }) }
-  context.resources.clusterFile.save(promised === undefined ? state : { ...state, promised })
+  return promised === undefined ? state : { ...state, promised }
 }
 
 /** The part that all messages have in common. @param first uids whose rows must be included */

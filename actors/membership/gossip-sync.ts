@@ -96,6 +96,7 @@ export function setTable(state: GossipState, table: BucketTable, context: Gossip
   state.table = table
   state.tableDigest = hash32(new TextEncoder().encode(canonical(table)), 0)
   state.isTableStale = true
+  state.file.changed('ring')
   publishSoon(state, context)
 }
 

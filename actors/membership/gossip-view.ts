@@ -7,10 +7,10 @@ import { isStalled, paceOf } from '../../model/moves/readiness.ts'
 import { movingIn, takeRingEvent } from './gossip-changes.ts'
 import type { SeenMember, ClusterShape, ClusterState } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
-import { type GossipContext, type GossipState, hasSettled, isDirect, ringRowsOf, save, selfOf } from './gossip-state.ts'
-import { ringKeeperOf } from './ring-keeper-protocol.ts'
+import { commit, type GossipContext, type GossipState, hasSettled, isDirect, ringRowsOf, selfOf } from './gossip-state.ts'
+import { type RingKeeperMessage, ringKeeperOf } from './ring-keeper-protocol.ts'
 
-/** Sends changes to the ring keeper, and saves them to disk. */
+/** Saves changes, and then sends them to the ring keeper: the threads use no ring or table that a restart would forget. */
 export function publish(state: GossipState, context: GossipContext): void {
   state.isPublishing = false
   closeFounding(state)
@@ -26,9 +26,11 @@ export function publish(state: GossipState, context: GossipContext): void {
   if (plan !== undefined) state.lastPlan = { plan, seenMs: context.now() }
   // Changes made just now are included in this message.
   state.isRingStale = false
-  const keeper = ringKeeperOf(context.thread)
+  commit(state)
+  const tellKeeper = (message: RingKeeperMessage): void =>
+    state.file.after('ring', () => context.signal(ringKeeperOf(context.thread), message), message.kind)
   // The first ring that the data threads get has to come with the bucket table.
-  if (state.isTableStale) context.signal(keeper, { kind: 'buckets', table: state.table })
+  if (state.isTableStale) tellKeeper({ kind: 'buckets', table: state.table })
   if (state.isViewStale) {
     const change = movingIn(state)
     const moving = change?.subject.uid ?? 0
@@ -40,13 +42,13 @@ export function publish(state: GossipState, context: GossipContext): void {
         isStalled(change, ringRowsOf(state), state.uid, state.own.promised) && { isStalled: true as const }),
       ...(state.run.stage !== 'confirmed' && { isUnconfirmed: true as const })
     }
-    context.signal(keeper, { kind: 'members', members, cluster, moving, closing: state.own.closing, ...more })
+    tellKeeper({ kind: 'members', members, cluster, moving, closing: state.own.closing, ...more })
   }
-  if (state.isFileStale || state.isTableStale) save(state, context)
+  const { made } = state.closings
+  state.file.after('ring', () => (state.closings.published = made), 'closings')
   // Steps of a ring change wait for the file, so the next round has to try again.
   state.isViewStale = context.resources.clusterFile.isDeferred === true
   state.isTableStale = false
-  state.isFileStale = false
 }
 
 function seenMembers(state: GossipState, context: GossipContext): SeenMember[] {
@@ -111,7 +113,7 @@ function closeFounding(state: GossipState): void {
   if (Math.max(0, ...sizes) < cluster.foundingHosts) return
   state.cluster = founded(cluster)
   state.isViewStale = true
-  state.isFileStale = true
+  state.file.changed('ring')
 }
 
 /** If a founder is still alone and is restarted with another number of founding hosts, the new number applies. */

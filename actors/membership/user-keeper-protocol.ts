@@ -1,6 +1,7 @@
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import type { UserChange } from '../../model/access/user-change.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
+import type { Fault } from '../../model/fault.ts'
 import type { Refused } from '../coordinator/coordinator-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 
@@ -19,6 +20,8 @@ export type UserKeeperMessage =
   | { readonly kind: 'user-rows'; readonly from: string; readonly rows: UserTable; readonly wantsReply: boolean }
   /** From the ring keeper of this host. */
   | RingNews
+  /** From the keeper itself: its save has ended. */
+  | { readonly kind: 'users-saved'; readonly failure: Fault | undefined }
   /** Timer. */
   | { readonly kind: 'round' }
 

@@ -69,8 +69,8 @@ export const exchangeDefaults: ExchangeSettings = Object.freeze({ bytesPerSecond
 
 export interface ClusterFile {
   load(): ClusterState | undefined
-  /** Saves the state to disk after a short delay. A later state replaces an earlier one. */
-  save(state: ClusterState): void
+  /** Saves the state without blocking the thread. @param done called once it is durable or deferred, or with why it failed */
+  save(state: ClusterState, done: (failure: string | undefined) => void): void
   /** Why a save is bound to fail now. A failed save crashes the gossip agent, so it refuses changes that can wait. */
   refusal?(): Fault | undefined
   /** The last state is only in memory until the host's directory is back. Meanwhile no other host may rely on it. */
@@ -101,8 +101,8 @@ export interface EpochsPort {
 
 export interface UsersFile {
   load(): UserTable
-  /** Saves all users. @returns the reason if that failed */
-  save(table: UserTable): Fault | undefined
+  /** Saves all users without blocking the thread. @param done called once they are durable, or with why that failed */
+  save(table: UserTable, done: (failure: Fault | undefined) => void): void
   /** Makes the doors of this host use these users. */
   use(table: UserTable): void
   /** The users that all doors of this host have accepted. */

@@ -111,8 +111,6 @@ export class MemoryNetwork {
   /** Links by sending and receiving thread, so that addresses are not parsed for each batch. */
   readonly #routes = new Map<ThreadAddress, Map<ThreadAddress, Link>>()
   readonly #held = new Map<string, Batch[]>()
-  /** What each blocked thread sends and receives once it continues. */
-  readonly #blocked = new Map<ThreadAddress, (() => void)[]>()
   readonly #lateMs = new Map<string, number>()
   #weather: LinkWeather
   #lives = 0
@@ -146,7 +144,6 @@ export class MemoryNetwork {
   /** Simulates the death of a thread: its queued messages are lost, and messages in flight to it are not delivered. */
   detach(thread: ThreadAddress): void {
     this.#threads.get(thread)?.abandon()
-    this.#blocked.delete(thread)
     this.#threads.delete(thread)
   }
 
@@ -234,17 +231,6 @@ export class MemoryNetwork {
     for (const batch of held) this.#options.schedule(0, () => this.#arrive(batch))
   }
 
-  /** The thread is inside a synchronous call: nothing reaches or leaves it until `unblock`. */
-  block(thread: ThreadAddress): void {
-    if (!this.#blocked.has(thread)) this.#blocked.set(thread, [])
-  }
-
-  unblock(thread: ThreadAddress): void {
-    const waiting = this.#blocked.get(thread) ?? []
-    this.#blocked.delete(thread)
-    for (const pass of waiting) pass()
-  }
-
   /** Reverts all cuts, partitions and isolations. Link conditions stay. */
   heal(): void {
     this.#isolated.clear()
@@ -288,8 +274,6 @@ export class MemoryNetwork {
   }
 
   #dispatch(from: ThreadAddress, to: ThreadAddress, cargo: Cargo, flush: number | undefined): void {
-    const waiting = this.#blocked.get(from)
-    if (waiting !== undefined) return void waiting.push(() => this.#dispatch(from, to, cargo, flush))
     const link = this.#route(from, to)
     if (link === undefined) {
       const tail = to.slice(everyHost.length)
@@ -366,8 +350,6 @@ export class MemoryNetwork {
         return
       }
     }
-    const waiting = this.#blocked.get(to)
-    if (waiting !== undefined) return void waiting.push(() => this.#arrive(batch))
     const bus = this.#threads.get(to)
     if (bus?.listening === true) {
       if (batch.twins === undefined || (batch.twins.receiver ??= bus) === bus) bus.take(cargo)

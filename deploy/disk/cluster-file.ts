@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
-import type { ClusterFile, RunPort } from '../../actors/ring/system-resources.ts'
+import type { RunPort } from '../../actors/ring/system-resources.ts'
 import { type HostRun, type RunHistory, withRun, withTick } from '../../model/membership/host-run.ts'
 import { isGone } from '../../model/membership/membership.ts'
 import { versionWithRange, wireRefusal } from '../../model/wire-version.ts'
@@ -13,8 +13,6 @@ import { versionedContent } from '../../storage/directory/versioned-file.ts'
 import { type Configuration, nameFile } from '../configuration/configuration.ts'
 import { isLoopback } from '../configuration/configuration-security.ts'
 import { replaceWithReserve } from './disk-reserve.ts'
-import { shortageFault } from '../../model/descriptor-shortage.ts'
-import { canOpen } from '../../runtime/descriptors.ts'
 
 const formatVersion = 1
 /**
@@ -153,22 +151,27 @@ export function isAloneIn(directory: string): boolean {
 
 /**
  * `cluster.json` in the data directory: the last known members, so that a restarted host can find them.
- * It is written when the membership changes, not with each heartbeat.
+ * It is written when the membership changes, not with each heartbeat. A running host uses `HeldClusterFile`, whose saves do not block.
  * @param tableIn the directory whose table decides the version
  * @throws {VersionedFileError} when loading a file that is damaged, or of an unknown version
  */
-export function clusterFileIn(directory: string, tableIn = directory): ClusterFile {
+export function clusterFileIn(
+  directory: string,
+  tableIn = directory
+): { load(): ClusterState | undefined; save(state: ClusterState): void } {
   const path = stateFile(directory, 'cluster')
   return {
     load() {
       if (!existsSync(path)) return undefined
       return versionedContent(readFileSync(path, 'utf8'), path, teamsVersion)['state'] as ClusterState
     },
-    refusal: () => (canOpen(1) ? undefined : shortageFault),
-    save(state) {
-      replaceWithReserve(path, `${JSON.stringify({ version: versionFor(state, tableIn), state }, undefined, 2)}\n`)
-    }
+    save: state => replaceWithReserve(path, clusterText(state, tableIn))
   }
+}
+
+/** @param tableIn the directory whose table decides the version */
+export function clusterText(state: ClusterState, tableIn: string): string {
+  return `${JSON.stringify({ version: versionFor(state, tableIn), state }, undefined, 2)}\n`
 }
 
 /**
@@ -176,11 +179,17 @@ export function clusterFileIn(directory: string, tableIn = directory): ClusterFi
  * @returns false if there is no such file yet
  */
 export function restateVersion(directory: string): boolean {
+  const found = stateToRestate(directory)
+  if (typeof found === 'object') clusterFileIn(directory).save(found)
+  return found !== 'missing'
+}
+
+/** The content of `cluster.json`, if it has another version than the table needs. */
+export function stateToRestate(directory: string): ClusterState | 'missing' | 'right' {
   const path = stateFile(directory, 'cluster')
-  if (!existsSync(path)) return false
+  if (!existsSync(path)) return 'missing'
   const { version, state } = versionedContent(readFileSync(path, 'utf8'), path, teamsVersion)
-  if (version !== versionFor(state as ClusterState, directory)) clusterFileIn(directory).save(state as ClusterState)
-  return true
+  return version === versionFor(state as ClusterState, directory) ? 'right' : (state as ClusterState)
 }
 
 /** What the system thread tells the main thread: see `RunPort`. */

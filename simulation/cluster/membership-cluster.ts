@@ -160,8 +160,9 @@ export class MembershipCluster {
       defaults: bucketDefaults,
       clusterFile: {
         load: () => host.saved,
-        save: state => {
+        save(state, done) {
           host.saved = state
+          done(undefined)
         }
       },
       isAside: () => host.isAside === true,

@@ -9,22 +9,39 @@ interface SavingMachine {
 }
 
 export interface SaveOptions<M> {
-  readonly blocksOnSave?: boolean
-  /** Called whenever a host has saved its members. */
+  /** How long a save of the members takes on a disk that is not slow; default 0. */
+  readonly saveMs?: number | undefined
+  /** Called whenever a host has saved its members, before its gossip agent learns of that. */
   readonly onSave?: (machine: M) => void
 }
 
-/** The cluster file of one life of a system thread. */
+/**
+ * The cluster file of one life of a system thread. A save flushes twice, for the file and for its folder. It runs on the thread's
+ * clock, so a crash loses it unless it has completed.
+ */
 export function simulatedClusterFile<M extends SavingMachine>(
   machine: M,
-  _clock: HostClock,
+  clock: HostClock,
   options: SaveOptions<M>
 ): ClusterFile {
+  const flush = (done: () => void): void => machine.disk.afterDelay((ms, work) => void clock.after(ms, work), done)
+  // An agent that has restarted may begin a save while that of its last life is open.
+  const saves: (() => void)[] = []
+  const begin = (): void => void clock.after(options.saveMs ?? 0, () => flush(() => flush(end)))
+  const end = (): void => {
+    const complete = saves.shift()!
+    if (saves.length > 0) begin()
+    complete()
+  }
   return {
     load: () => machine.saved,
-    save(state) {
-      machine.saved = state
-      options.onSave?.(machine)
+    save(state, done) {
+      saves.push(() => {
+        machine.saved = state
+        options.onSave?.(machine)
+        done(undefined)
+      })
+      if (saves.length === 1) begin()
     }
   }
 }

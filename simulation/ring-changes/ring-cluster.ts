@@ -32,6 +32,8 @@ type Order = { [Kind in 'plan' | 'remove' | 'set-bucket']: Omit<Gossip<Kind>, 'r
 
 const partitions = 8
 const healAfterMs = 1_000
+/** Longer than a message takes, so that news and faults arrive while a save is open. */
+const saveMs = 5
 const dayMs = 86_400_000
 const replyMsMax = 100
 const patienceMs = 90_000
@@ -90,7 +92,7 @@ export class RingCluster {
     const args: Transfers['reaches'] = (host, source) =>
       this.running.some(({ name, uid }) => uid === source && this.hosts.network.isOpen(host, name))
     this.hosts = new SimulatedCluster({
-      ...{ seed, hosts: owners, threads: 0, partitions, placement, healAfterMs, encode: false },
+      ...{ seed, hosts: owners, threads: 0, partitions, placement, healAfterMs, saveMs, encode: false },
       weather: { delayMinMs: 0.2, delayMaxMs: 2 },
       systemTree: { ...tree, children: [...real, { type: 'actor', name: 'transfer-agent', behaviour: emptyTransfers, args }] },
       onSave: machine => {

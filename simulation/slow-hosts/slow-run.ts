@@ -43,8 +43,8 @@ const rivals = ['r1', 'r2', 'r3']
  * @param onLine gets the history as text: faults, failures and messages
  */
 export async function runSlowHosts(scenario: SlowScenario, onLine?: (line: string) => void): Promise<SlowOutcome> {
-  const { seed, hosts, datacenters, threads, blocksOnSave } = scenario
-  const options = { seed, hosts, datacenters, threads, memoryTableBytesMax, blocksOnSave }
+  const { seed, hosts, datacenters, threads } = scenario
+  const options = { seed, hosts, datacenters, threads, memoryTableBytesMax }
   const world = new ProgramWorld({ ...options, placement: scenario.placement }, buckets.followed, onLine)
   const watch = new ProgressWatch(world)
   const run = new SlowRun(world, scenario, watch)

@@ -38,8 +38,6 @@ export interface SlowScenario {
   readonly episodes: readonly Episode[]
   /** What becomes of the ill host in the end. Unless it stays, its disk is slow meanwhile. */
   readonly ending: 'stay' | 'leave' | 'replace'
-  /** See `SimulationOptions`. Most runs go without it: a host that blocks soon counts as down, which hides its slowness. */
-  readonly blocksOnSave: boolean
 }
 
 const hostFaults: readonly SlowFault[] = ['slow-disk', 'slow-disk', 'hanging-disk', 'hanging-disk', 'late-host', 'all-disks']
@@ -59,8 +57,7 @@ export function drawSlowScenario(seed: number): SlowScenario {
     threads: pick([1, 1, 2], dice),
     rivalry: pick(['keys', 'keys', 'locks'] as const, dice),
     episodes: Array.from({ length: datacenters === 1 ? pick([1, 2], dice) : 1 }, drawEpisode),
-    ending: pick(['stay', 'stay', 'replace', hosts > 3 ? 'leave' : 'stay'] as const, dice),
-    blocksOnSave: seed % 3 === 0
+    ending: pick(['stay', 'stay', 'replace', hosts > 3 ? 'leave' : 'stay'] as const, dice)
   }
 }
 

@@ -1,5 +1,5 @@
 import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from 'node:fs'
-import { open, rename, writeFile } from 'node:fs/promises'
+import { open, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { canFlushFolders } from '../file-operations.ts'
 import { HeldDirectory } from './held-directory.ts'
@@ -41,13 +41,21 @@ export function flushFolderNow(path: string): void {
   }
 }
 
-/** Like `replaceFile`, but does not block the thread. It is not for files that a `HeldDirectory` keeps. */
-export async function replaceFileLater(path: string, content: string): Promise<void> {
+/** Like `replaceFile`, but does not block the thread. Until it ends, a `HeldDirectory` may take the file for changed. */
+export async function replaceFileLater(path: string, content: string, mode = 0o666): Promise<void> {
   HeldDirectory.checkAround(path)
   const temporary = `${path}.new`
-  await writeFile(temporary, content)
-  await flushFile(temporary)
+  const file = await open(temporary, 'w', mode)
+  try {
+    await file.writeFile(content)
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+  // The flush may have taken long.
+  HeldDirectory.checkAround(path)
   await rename(temporary, path)
+  HeldDirectory.wrote(path, content)
   await flushFolder(dirname(path))
 }
 

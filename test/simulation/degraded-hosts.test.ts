@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { Readable } from 'node:stream'
 import t from 'tap'
+import { saveMsMax } from '../../actors/membership/gossip-file.ts'
 import { isServingThread } from '../../actors/feed/groups/group-relays.ts'
 import { withMarks } from '../../actors/membership/degraded-hosts.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
@@ -149,12 +150,12 @@ t.test('degraded: one disk hangs, and the others are slow → the first is bypas
 
 for (const remedy of ['removed', 'replaced'])
   t.test(`degraded: gossip hangs in a save → the host is down, its disk is still named, and it can be ${remedy}`, async t => {
-    const rig = await new JobRig(10, { hosts: 4, blocksOnSave: true }).setUp({ type: 'consistent' })
+    const rig = await new JobRig(10, { hosts: 4 }).setUp({ type: 'consistent' })
     await forAll(rig, key => rig.store.bucket('orders').set(key, 1))
     setDisks(rig, hangs, 'h4')
     await forAll(rig, key => rig.store.bucket('load').set(key, 1))
     await rig.admin('h1', 'bucket-set', { bucket: 'other', properties: { ttl: 60 } })
-    rig.wait(10_000)
+    rig.wait(saveMsMax + 10_000)
     const reasons = async () => clusterHealthOf((await rig.describe('h1')).view).reasons.map(({ detail }) => detail)
     t.same(await reasons(), ['h4 is down', 'h4 is degraded: its disk hangs'])
     if (remedy === 'removed') await rig.admin('h1', 'remove', { host: 'h4' })

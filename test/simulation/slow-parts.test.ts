@@ -3,8 +3,8 @@ import { ClientProcess } from '../../simulation/programs/client-process.ts'
 import { ProgramWorld } from '../../simulation/programs/program-world.ts'
 import { settle } from '../../simulation/programs/settling.ts'
 
-t.test('simulated slowness: a disk, a late host, a line and a blocked thread each add their own virtual time', async t => {
-  const world = new ProgramWorld({ seed: 1, hosts: 1, threads: 1, weather: {}, blocksOnSave: true }, 'b')
+t.test('simulated slowness: a disk, a late host, a line and a save each add their own virtual time', async t => {
+  const world = new ProgramWorld({ seed: 1, hosts: 1, threads: 1, weather: {} }, 'b')
   const { cluster } = world
   const { network } = cluster
   const { disk } = cluster.machine('h1')
@@ -40,7 +40,7 @@ t.test('simulated slowness: a disk, a late host, a line and a blocked thread eac
     network.narrow(['program'], ['h1'], 80_000)
     t.equal(await tenthsOf(() => Promise.all([put(), put(), put(), put()])), 4, 'four values queue for a line')
     hang(500)
-    t.equal(await tenthsOf(() => bucket.configure({ ttl: 60 })), 5, 'the system thread waits for its file')
+    t.equal(await tenthsOf(() => bucket.configure({ ttl: 60 })), 5, 'the reply waits for the file')
   }
   await world.run(script())
 })

@@ -8,7 +8,7 @@ import { codecRegistry } from '../../../bus/codec.ts'
 import { MemoryNetwork } from '../../../bus/memory/memory-bus.ts'
 import type { UserChange } from '../../../model/access/user-change.ts'
 import { currentUsers, type UserTable } from '../../../model/access/user-table.ts'
-import { fault } from '../../../model/fault.ts'
+import { type Fault, fault } from '../../../model/fault.ts'
 import { versionWithRange } from '../../../model/wire-version.ts'
 import { ActorSystem } from '../../../runtime/actor-system.ts'
 import type { Behaviour } from '../../../runtime/actor.ts'
@@ -31,6 +31,7 @@ class KeeperRig {
   readonly passed = new Map<string, UserTable>()
   /** Hosts whose disks are full. */
   readonly full = new Set<string>()
+  readonly saveMs = new Map<string, number>()
   readonly replies: UserKeeperReply[] = []
   readonly crashes: string[] = []
   readonly #network: MemoryNetwork
@@ -72,8 +73,10 @@ class KeeperRig {
       resources: {
         users: {
           load: () => this.saved.get(name) ?? {},
-          save: (table: UserTable) =>
-            this.full.has(name) ? fault('storage_full', 'no space') : void this.saved.set(name, table),
+          save: (table: UserTable, done: (failure: Fault | undefined) => void) =>
+            this.clock.after(this.saveMs.get(name) ?? 0, () =>
+              done(this.full.has(name) ? fault('storage_full', 'no space') : void this.saved.set(name, table))
+            ),
           use: (table: UserTable) => void this.passed.set(name, table),
           inUse: () => this.inUse.get(name) ?? {}
         }
@@ -190,6 +193,27 @@ t.test('users: a host with a full disk is asked for a change → refused, and no
   rig.full.clear()
   rig.clock.advance(10_000)
   t.same([...rig.digests(), ...rig.digests(rig.passed)].filter(Boolean), [])
+  t.end()
+})
+
+t.test('users: a save takes 6 s → changes of others apply at once; its own apply when they are saved, in order', t => {
+  const rig = new KeeperRig()
+  rig.clock.advance(3_000)
+  rig.saveMs.set('h3', 6_000)
+  rig.change('h1', add)
+  rig.clock.advance(100)
+  rig.inUse.set('h3', rig.passed.get('h3')!)
+  t.same([rig.digests(rig.passed), rig.described('h3', false), rig.described('h3', true)], [['d', 'd', 'd'], ['ann'], []])
+  rig.replies.length = 0
+  rig.change('h3', { what: 'rotate', digest: 'e', bcrypt: 'b' })
+  rig.change('h3', { what: 'rotate', digest: 'f', bcrypt: 'b' })
+  rig.clock.advance(11_000)
+  t.same([rig.digests(rig.passed), rig.replies.length], [['d', 'd', 'd'], 0])
+  rig.clock.advance(2_000)
+  t.same([rig.digests(), rig.replies.length], [['e', 'e', 'e'], 1])
+  rig.clock.advance(6_000)
+  t.same([rig.digests(), rig.replies.length], [['f', 'f', 'f'], 2])
+  t.same(rig.crashes, [])
   t.end()
 })
 
