@@ -73,7 +73,7 @@ export const usage = `npm run chaos -- [options]
   --seed S         seed for the schedule of faults and the clients' choices; default random, and printed
   --faults LIST    any of ${faultKinds.join(',')}; default all
   --workload LIST  any of ${workloadKinds.join(',')}; default all
-  --hosts N        number of hosts, 3 to 9; default 5, or 3 for hanging-disk and slow-disk. With two datacenters: the total, an even number, default 6
+  --hosts N        number of hosts, 3 to 9; default 5, 3 for hanging-disk, or 4 for slow-disk. With two datacenters: the total, an even number, default 6
   --threads N      data threads of each host, 1 to ${threadsMax}; default 1
   --clients N      clients of each workload; default 6. With two datacenters: half of them in each
   --keys N         keys of each workload; default 300
@@ -141,8 +141,9 @@ export function readOptions(args: readonly string[]): ChaosOptions {
   if (scenario !== undefined && !scenarioNames.includes(scenario as ScenarioName))
     throw new UsageError(`--scenario is ${String(scenario)}: expected ${scenarioNames.join(', ')}`)
   const isDouble = datacenterScenarios.some(name => name === scenario)
-  const usualHosts = isDouble ? 6 : scenario === 'hanging-disk' || scenario === 'slow-disk' ? 3 : 5
-  const hosts = Math.floor(number('hosts', usualHosts, scenario === 'resize' || scenario === 'heal' ? 5 : 3, 9))
+  const usualHosts = isDouble ? 6 : scenario === 'hanging-disk' ? 3 : scenario === 'slow-disk' ? 4 : 5
+  const hostsMin = scenario === 'resize' || scenario === 'heal' ? 5 : scenario === 'slow-disk' ? 4 : 3
+  const hosts = Math.floor(number('hosts', usualHosts, hostsMin, 9))
   if (isDouble && hosts % 2 === 1) throw new UsageError(`--hosts is odd, but there are two datacenters: expected 4, 6 or 8`)
   const rounds = scenario === 'wiped' ? 100 : scenario === 'datacenter-lost' ? 2 : 5
   return {

@@ -7,8 +7,9 @@ import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
 import { limits } from '../../model/limits.ts'
 import { CallLoad, type CallTallies } from '../call-load.ts'
 import type { ChaosHost } from '../chaos-host.ts'
+import { leaveByPlan } from '../plans.ts'
 import type { Report } from '../report.ts'
-import type { Scenario, Stage } from '../scenario.ts'
+import { type Scenario, type Stage, withStore } from '../scenario.ts'
 import { eachOf, run } from '../shell.ts'
 import { Tally } from '../tally.ts'
 import { codeOf } from '../workload.ts'
@@ -18,6 +19,9 @@ const calmMs = 4_000
 const graceMs = 5_000
 const phaseMs = 10_000
 const fillMsMax = 180_000
+const leaveMsMax = 300_000
+const ttlSeconds = 86_400
+const lookMs = 250
 const fillerBytes = 256 * 1024
 const fillersPerRound = 64
 const fillersAtATime = 4
@@ -28,13 +32,21 @@ export const illDiskFlags = { 'pair-bytes-max': 2 * fillerBytes }
 export const illDiskMegabytes = 8_192
 
 export const hangingDisk: Scenario = stage => illDisk(stage, hangMs)
-export const slowDisk: Scenario = stage => illDisk(stage, 500)
+export const slowDisk: Scenario = stage => illDisk(stage, 500, changeAndLeave)
+
+/** Begins a phase of the load. */
+type Begin = (name: string) => CallTallies
 
 /**
  * The disk of the last host delays each flush, and later that host's memory table is full. From `graceMs` on, no call at the other
  * hosts may fail, and `carillon status` has to name the host. No held lock may be lost at any time.
+ * @param last further phases, while the disk is still ill
  */
-async function illDisk(stage: Stage, delayMs: number): Promise<void> {
+async function illDisk(
+  stage: Stage,
+  delayMs: number,
+  last?: (stage: Stage, ill: ChaosHost, begin: Begin) => Promise<void>
+): Promise<void> {
   const { cluster, report } = stage
   const [ill, healthy] = [cluster.hosts.at(-1)!, cluster.hosts.slice(0, -1)]
   // The first request for metrics is slow.
@@ -59,6 +71,7 @@ async function illDisk(stage: Stage, delayMs: number): Promise<void> {
     filling.set('large put', await fillMemory(stage, healthy[0]!, ill))
     begin('full memory')
     await Promise.all([checkStatus(report, 'full memory', healthy[0]!, ill), wait(phaseMs)])
+    await last?.(stage, ill, begin)
     await load.stop()
   })
   for (const { name, mayFail, tallies } of phases) checkCalls(report, name, tallies, mayFail)
@@ -66,6 +79,36 @@ async function illDisk(stage: Stage, delayMs: number): Promise<void> {
   if (load.lostLocks.length > 0) report.violate(`held locks were lost: ${load.lostLocks.join(', ')}`)
   if (ill.starts > 1) report.violate(`${ill.name} restarted, which ended the fault early`)
   await cluster.settled()
+}
+
+/** A bucket is changed, and then the slow host leaves. It has to save both, and must not be taken for down meanwhile. */
+async function changeAndLeave(stage: Stage, slow: ChaosHost, begin: Begin): Promise<void> {
+  const { cluster, report, random } = stage
+  const witness = cluster.hosts[0]!
+  const states = new Set<string>()
+  const stop = new AbortController()
+  const watch = async (): Promise<void> => {
+    for (; !stop.signal.aborted; await wait(lookMs)) {
+      const state = (await cluster.viewOf(witness))?.hosts.find(({ name }) => name === slow.name)?.state
+      if (state !== undefined) states.add(state)
+    }
+  }
+  const watching = watch()
+  try {
+    begin('change of a bucket')
+    await withStore(stage, store => store.bucket('values').configure({ ttl: ttlSeconds }))
+    await wait(phaseMs)
+    const { ttl } = await slow.ask<{ ttl: number }>('/api/v1/buckets/values', graceMs)
+    if (ttl !== ttlSeconds) report.violate(`${slow.name} does not use the change of a bucket after ${phaseMs / 1_000} s`)
+    begin('leave')
+    const tookMs = await leaveByPlan(cluster, [slow], random.fork('leave'), leaveMsMax)
+    cluster.members = cluster.members.filter(host => host !== slow)
+    report.figure('slow host', { states: [...states], left_after_s: Math.round(tookMs / 1_000) })
+  } finally {
+    stop.abort()
+    await watching
+  }
+  if (states.has('down')) report.violate(`${slow.name} was taken for down, although its disk is only slow`)
 }
 
 function checkCalls(report: Report, phase: string, tallies: CallTallies, mayFail: boolean): void {
