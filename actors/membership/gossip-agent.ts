@@ -1,6 +1,7 @@
 import type { Ref } from '../../bus/bus.ts'
 import { assert } from '../../model/assertion.ts'
 import { fault } from '../../model/fault.ts'
+import { withZoneIfAlone } from '../../model/kept-settings.ts'
 import { Dissemination } from '../../model/membership/dissemination.ts'
 import { LocalHealth } from '../../model/membership/suspicion.ts'
 import { MemberList } from '../../model/membership/member-list.ts'
@@ -236,7 +237,8 @@ function formerUid(known: ClusterState | undefined, { resources: { self } }: Gos
 function firstMembers(known: ClusterState | undefined, context: GossipContext): Member[] {
   const { resources } = context
   const { self } = resources
-  const before = known?.members.find(member => member.uid === self.uid)
+  const stored = known?.members.find(member => member.uid === self.uid)
+  const before = stored && withZoneIfAlone(stored, known!.members, self.zone)
   const alone = known !== undefined && before === undefined && belongsTo(known, context)
   const incarnation = Math.max(self.incarnation, (before?.incarnation ?? 0) + 1)
   const founds = known === undefined && !resources.joins

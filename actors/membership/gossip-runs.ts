@@ -1,3 +1,4 @@
+import { correctsZone } from '../../model/kept-settings.ts'
 import { type HostRun, lacksRun, withTicksOf } from '../../model/membership/host-run.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
 import type { RunPort } from '../ring/system-resources.ts'
@@ -64,7 +65,10 @@ export function beginRun(state: GossipState, known: ClusterState | undefined, co
   // Only this actor or its thread has restarted.
   if (run.known.get(state.uid)?.id === currentOf(port).id) return
   run.stage = 'asking'
-  if (!state.isReturning || isGone(selfOf(state, context).state) || (othersOf(state, context).length === 0 && !joins)) return
+  const self = selfOf(state, context)
+  // A lone host has taken a new zone. If its directory is an old copy, that zone must not reach the ring.
+  const hasNewZone = known?.members.some(({ uid, zone }) => uid === self.uid && zone !== self.zone) === true
+  if (!state.isReturning || isGone(self.state) || (othersOf(state, context).length === 0 && !joins && !hasNewZone)) return
   run.held = state.cluster
   state.cluster = undefined
 }
@@ -73,6 +77,12 @@ export function runRound(state: GossipState, context: GossipContext): void {
   const { run: port, gossip } = context.resources
   const { run } = state
   if (port === undefined || run.isOver) return
+  const { zone } = context.resources.self
+  if (run.held !== undefined && correctsZone(selfOf(state, context), state.members.members, zone)) {
+    context.log.info({ uid: state.uid, zone }, 'this host has waited because of its zone: it starts over with the new one')
+    end(state)
+    return port.outdated()
+  }
   if (++run.rounds % roundsPerTick === 0) port.tick([...run.known.values()])
   run.rivalRounds = run.hasRival ? run.rivalRounds + 1 : 0
   run.hasRival = false
