@@ -22,7 +22,7 @@ const quietLookMs = 500
 
 /**
  * Watches the commit log of its data thread, and tells the ring keeper of every host while the disk is slow or hangs. The mark
- * does not travel by gossip, because the system thread and the main thread can hang on the same disk.
+ * does not travel by gossip, because gossip and the main thread can wait for the same disk.
  */
 export const diskWatcher: Behaviour<WatcherState, { readonly kind: 'look' }, undefined, WatcherResources> = {
   kind: 'disk-watcher',

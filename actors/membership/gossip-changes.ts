@@ -41,7 +41,8 @@ export function takeRingEvent(state: GossipState, event: RingEvent, context: Gos
     if (row.uid === state.uid) setSelf(state, row, context)
     else setRow(state, row, undefined, context)
   }
-  if (written.length > 0) {
+  // That a host has left is announced first, and saved when another knows it: see `stateToSave`.
+  if (written.length > 0 && event.kind !== 'handed-over') {
     // The rows and the promise go into one save, together with all that they rest on. No other host hears of them before.
     state.file.decided()
     if (state.isSettled) commit(state)

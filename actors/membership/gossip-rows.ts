@@ -71,7 +71,7 @@ export function setRow(
     before?.about !== state.members.row(member.uid)?.about
   )
     state.isRingStale = true
-  const holds = holdsOfRow(known, member, isSelf, () => state.members.members)
+  const holds = holdsOfRow(known, member, isSelf && isThere, () => state.members.members)
   if (holds !== undefined) state.file.changed(holds)
   state.news.add(member.uid)
   publishSoon(state, context)
