@@ -9,7 +9,7 @@ import { type FloorAnswer, withoutPurged } from '../../model/deletes/floor.ts'
 import { bucketOf, isReservedBucket, type Key, systemKeysEnd } from '../../model/key.ts'
 import { isCovered, type KnownRange, rangeOf, withoutKnown } from '../../model/repair/known-ranges.ts'
 import { owedTagOf } from '../../model/repair/owed.ts'
-import { emptySiblings, merge, resolveLastWriteWins } from '../../model/versions/siblings.ts'
+import { emptySiblings, keptBy, mergeBy } from '../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { askVnode, hostNamed, isReadable, ownersInBothRings } from './backup.ts'
 import { answered } from '../host-questions.ts'
@@ -256,11 +256,11 @@ class PageMerger {
       const bytes = records.get(key)
       return { siblings: bytes === undefined ? emptySiblings : decodeSiblings(bytes), floor: vectorIn(floors, key) }
     })
-    let merged = emptySiblings
-    for (const { siblings } of answers) merged = merge(merged, siblings)
-    merged = withoutPurged(merged, answers)
     const { table, defaults } = this.#described
-    if (propertiesOf(table, bucketOf(key), defaults).resolver === 'last-write-wins') merged = resolveLastWriteWins(merged)
+    const { resolver } = propertiesOf(table, bucketOf(key), defaults)
+    let merged = emptySiblings
+    for (const { siblings } of answers) merged = mergeBy(resolver, merged, siblings)
+    merged = keptBy(resolver, withoutPurged(merged, answers))
     return merged.versions.length === 0 ? undefined : encodeSiblings(merged)
   }
 }

@@ -12,7 +12,7 @@ import { type Floor, type FloorAnswer, withoutPurged } from '../../model/deletes
 import { bucketOf, type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { owedTagOf } from '../../model/repair/owed.ts'
-import { emptySiblings, merge, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
+import { emptySiblings, merge, mergeBy, type Sibling, type Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { covers, emptyVector, join } from '../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfRecovery } from '../../model/wire-version.ts'
@@ -52,7 +52,8 @@ export class KeyOwners {
       reply?.kind === 'record' ? { siblings: decodeSiblingsOrEmpty(reply.siblings), floor: reply.floor } : undefined
     )
     const answers = this.#answers.filter(answer => answer !== undefined)
-    return withoutPurged(answers.map(({ siblings }) => siblings).reduce(merge, emptySiblings), answers)
+    const merged = answers.reduce((all, { siblings }) => mergeBy(this.properties.resolver, all, siblings), emptySiblings)
+    return withoutPurged(merged, answers)
   }
 
   /** The versions that the floor of some owner would refuse, according to the last `read`. */

@@ -7,7 +7,7 @@ import { isErased } from '../../model/deletes/erasure.ts'
 import { bucketOf } from '../../model/key.ts'
 import { isEntry } from '../../model/mergeable/entry.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
-import { emptySiblings, hasVersion, isDeleted, merge, newest, relation, type Siblings } from '../../model/versions/siblings.ts'
+import { emptySiblings, hasVersion, isDeleted, mergeBy, newest, relation, type Siblings } from '../../model/versions/siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
 import {
   areSame,
@@ -75,7 +75,7 @@ export async function mergeRecord(
   // The rounds of two clusters are unrelated: a higher one would replace what the owners here have voted for.
   if ((terms.isForeign && type === 'consistent') || !fitsType(siblings, type))
     return wasHeld ? leftOut('obsolete') : mergeByValue(core, owners, record, before, terms)
-  const merged = merge(before, siblings)
+  const merged = mergeBy(owners.properties.resolver, before, siblings)
   // An id that went on minting after a return to a snapshot may have reused counters that the backup's context covers.
   const lastMs = Math.max(terms.endedMs, newest(siblings)?.modifiedMs ?? 0)
   const dropped = before.versions.filter(version => !hasVersion(merged, version))

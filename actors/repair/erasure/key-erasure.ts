@@ -136,7 +136,10 @@ function askVnodes(
 /** Whether the reply of another owner to a `compare` shows that it knows of no renewal. */
 function agrees(reply: EraserReply, own: Siblings, { expired }: Erasure, byMs: number): boolean {
   if (reply.kind !== 'record' || expired.some(isEntry)) return reply.kind === 'same'
-  const renewed = { ...own, versions: live(merge(own, decodeSiblingsOrEmpty(reply.siblings)), byMs) }
+  const merged = merge(own, decodeSiblingsOrEmpty(reply.siblings))
+  // Each has dropped the other's version, which may be the one that stays: see `mergeBy`.
+  if (merged.versions.length === 0) return false
+  const renewed = { ...own, versions: live(merged, byMs) }
   const isRenewed = expired.some(version => hasVersion(renewed, version))
   if (isRenewed) reached('the eraser finds a renewal')
   return !isRenewed

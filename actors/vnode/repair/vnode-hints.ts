@@ -13,12 +13,13 @@ import {
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { reached } from '../../../model/rare-branches.ts'
-import { emptySiblings, merge, newest, type Siblings } from '../../../model/versions/siblings.ts'
+import { emptySiblings, newest, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { type Completion, CorruptRecord, type Durability, type StorePage } from '../../../storage/record-store.ts'
 import { vnodeNameOf } from '../../ring/ring-view.ts'
 import { refuse, stored } from '../writes/acknowledgement.ts'
 import type { HintLedger, PartitionHints } from '../shared/hint-ledger.ts'
+import { mergeOfKey } from '../shared/key-merge.ts'
 import { firstNotesMax, NoteCount, type NoteKeys, sliceNotesMax } from '../shared/note-count.ts'
 import { mergedBytes } from '../writes/merged-bytes.ts'
 import { scanSlice } from '../scans/sliced-scan.ts'
@@ -72,7 +73,7 @@ export class VnodeHints {
     if (this.#hints.targets.size === 0) return own
     const kept = this.#mergedHintsOf(key, context)
     if (kept === emptySiblings) return own
-    return encodeSiblings(own === undefined ? kept : merge(decodeSiblings(own), kept))
+    return encodeSiblings(own === undefined ? kept : mergeOfKey(key, decodeSiblings(own), kept, context))
   }
 
   /**
@@ -82,7 +83,7 @@ export class VnodeHints {
   mint(message: Write, target: number, own: Uint8Array | undefined, context: VnodeContext): void {
     const { dots } = context.resources
     const local = this.#mergedHintsOf(message.key, context)
-    const known = own === undefined ? local : merge(decodeSiblings(own), local)
+    const known = own === undefined ? local : mergeOfKey(message.key, decodeSiblings(own), local, context)
     const unmet = conditionFault(message.condition, known, context.wallMs())
     if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
     reached('a stand-in mints a write')
@@ -200,7 +201,7 @@ export class VnodeHints {
     let merged = emptySiblings
     for (const target of this.#hints.targets) {
       const record = context.resources.store.read(this.#partition, hintKeyOf(target, key))
-      if (record !== undefined) merged = merge(merged, decodeSiblings(record))
+      if (record !== undefined) merged = mergeOfKey(key, merged, decodeSiblings(record), context)
     }
     return merged
   }

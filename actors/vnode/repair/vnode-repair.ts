@@ -1,9 +1,9 @@
 import { refTo, addressOf, type Ref } from '../../../bus/bus.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
-import { hintsEnd, hintsStart } from '../../../model/repair/hint.ts'
+import { hintsEnd, hintsStart, keyOfHint } from '../../../model/repair/hint.ts'
 import { type Key, keyBytesOf, systemKeysEnd } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
-import { emptySiblings, merge } from '../../../model/versions/siblings.ts'
+import { emptySiblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { type Completion, CorruptRecord, readIfSound } from '../../../storage/record-store.ts'
@@ -13,6 +13,7 @@ import type { NoteRepair, RepairMessage, RepairReply, ScrubMark } from './damage
 import type { Settlement } from '../deletes/floor-protocol.ts'
 import { recount } from '../scans/recounter.ts'
 import { scanSlice } from '../scans/sliced-scan.ts'
+import { mergeOfKey } from '../shared/key-merge.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { Failed, VnodeMessage } from '../vnode-protocol.ts'
 import type { VnodeRecords } from '../writes/vnode-records.ts'
@@ -176,7 +177,7 @@ export class VnodeRepair {
         ? siblings.length === 0
           ? encodeSiblings(emptySiblings)
           : siblings
-        : encodeSiblings(merge(decodeSiblings(sound), known))
+        : encodeSiblings(mergeOfKey(isHint ? keyOfHint(key) : key, decodeSiblings(sound), known, context))
     const done = countedIn(this.#repaired)
     const commit = { key, before: sound, after: repaired, origin: 'merged', durability: 'flushed' } as const
     const isTaken = isHint

@@ -11,6 +11,7 @@ import {
   isStampOfTouch,
   keptBy,
   merge,
+  mergeBy,
   newest,
   newestFirst,
   renewed,
@@ -166,8 +167,13 @@ export function withVersion(
   }
   if (message.renews !== undefined)
     return (
-      renewed(inEra(merge(local, message.renews), message), sibling, message.resolver, context.wallMs(), hasNoGaps) ??
-      nothingToRenew
+      renewed(
+        inEra(mergeBy(message.resolver, local, message.renews), message),
+        sibling,
+        message.resolver,
+        context.wallMs(),
+        hasNoGaps
+      ) ?? nothingToRenew
     )
   const isOutdated = message.isSetImplied === true && isOfLaterEra(local.context, message.era)
   const replaced = message.replacesAll === true && !isOutdated ? join(local.context, seen) : seen
