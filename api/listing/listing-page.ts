@@ -8,7 +8,7 @@ import { limits } from '../../model/limits.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { plainRecordLength } from '../../model/versions/value-coding.ts'
-import { errorOf } from '../client/errors.ts'
+import { errorOf, RateLimited } from '../client/errors.ts'
 import type { KeyStore, StoreCore } from '../client/store-core.ts'
 import { cursorOf, type Position, positionIn } from './cursor.ts'
 import { type ListingPlan, planOf } from './listing-plan.ts'
@@ -100,7 +100,8 @@ class PageReader {
     const { limit, level, bytesMax, roundsMax } = this.#query
     const whole = rangeOf(this.#query)
     if (whole.after >= whole.end) return undefined
-    let last = start ?? (whole.isReverse ? whole.end : whole.after)
+    const first = start ?? (whole.isReverse ? whole.end : whole.after)
+    let last = first
     for (let round = 1, factor = 1; ; round++, factor *= 4) {
       // One key more than fits shows whether the listing continues.
       const pairsMax = Math.min(roundPairsMax, factor * (limit + 1 - this.#pairs.length))
@@ -110,6 +111,9 @@ class PageReader {
         const some = keys.slice(at, at + getsInFlightMax)
         if (level === 'quorum' && at > 0 && !this.#hasTime()) return last
         for (const copies of level === 'quorum' ? await Promise.all(some.map(each => this.#decided(each))) : some) {
+          // A rate limit may never let all gets of a page through, so the page ends at the first that it refuses.
+          if (copies instanceof RateLimited && last === first) throw copies
+          if (copies instanceof RateLimited) return last
           if (!this.#add(copies, nowMs)) return last
           last = copies.key
         }
@@ -138,12 +142,17 @@ class PageReader {
   }
 
   /** If owners differ, a get decides by the rules of the bucket, and repairs them. */
-  async #decided(copies: Copies): Promise<Copies> {
+  async #decided(copies: Copies): Promise<Copies | RateLimited> {
     const { key, agreement } = copies
     if (agreement !== 'differ' || liveRecordOf(copies, this.#core.wallMs()) === undefined) return copies
     const timeoutMs = Math.min(Math.ceil(this.#retryMs), limits.requestTimeoutMsMax)
-    const { siblings } = await this.#keys.get(key, { level: this.#plan.readLevel, sloppy: false }, timeoutMs)
-    return { key, records: siblings.length === 0 ? [] : [siblings], agreement: 'same' }
+    try {
+      const { siblings } = await this.#keys.get(key, { level: this.#plan.readLevel, sloppy: false }, timeoutMs)
+      return { key, records: siblings.length === 0 ? [] : [siblings], agreement: 'same' }
+    } catch (error) {
+      if (error instanceof RateLimited) return error
+      throw error
+    }
   }
 
   /** Adds a key, if it has a value. @returns false if there is no room for it */

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { bytesText, printable, counted } from '../../api/wording.ts'
 import { BackupDirectory } from '../../ops/backup/backup-directory.ts'
-import { backupDefaults, type BackupFigures, type BackupOptions, BackupRun } from '../../ops/backup/backup-run.ts'
+import { BackupDiskFull, backupDefaults, type BackupFigures, type BackupOptions, BackupRun } from '../../ops/backup/backup-run.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { awayDuring, type Manifest } from '../../ops/backup/manifest.ts'
 import { Interrupted } from '../../ops/backup/part-backup.ts'
@@ -149,6 +149,7 @@ function defineCreate(command: Command, terminal: Terminal): void {
           await work.report(cut)
           await printCut(terminal, flags, cut, figures)
         } catch (error) {
+          if (error instanceof BackupDiskFull) throw new CommandFailure(error.message)
           if (!(error instanceof Interrupted)) throw error
           throw new CommandFailure(
             `interrupted after ${figures.done} of ${figures.partitions} partitions: continue it with --resume`

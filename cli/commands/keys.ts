@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander'
 import { listingLevels } from '../../api/listing/listing-query.ts'
 import { limits } from '../../model/limits.ts'
+import { RatePace } from '../../ops/retries.ts'
 import { interruptible, until } from '../interruption.ts'
 import { bucketOption, keyOfArgument, wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { gapSentence, keyPages, pageTimeoutMsDefault } from '../pairs/key-pages.ts'
@@ -57,7 +58,7 @@ export function define(command: Command, terminal: Terminal): void {
           isStrict: flags.strict === true,
           timeoutMs: flags.timeout
         }
-        for await (const page of until(signal, keyPages(cluster, listing))) {
+        for await (const page of until(signal, keyPages(cluster, new RatePace(terminal.clock, signal), listing))) {
           const { keys } = page
           ;({ coverage, cursor } = page)
           if (flags.json === true) shown.push(...keys.map(key => shownText(key) ?? shownKey(key)))

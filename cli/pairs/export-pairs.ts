@@ -1,3 +1,4 @@
+import { keyRetries, RatePace, withRetries } from '../../ops/retries.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import type { Cluster, Found, RequestOptions } from '../connection/cluster.ts'
 import { InFlight } from './in-flight.ts'
@@ -65,7 +66,8 @@ export class PairExport {
     const { bucket, prefix, pageMax, isStrict, inFlightMax, request } = this.#options
     const properties = await this.#cluster.admin('bucket-get', { bucket }, Math.max(request.timeoutMs, pageTimeoutMsDefault))
     this.#hasBucketTtl = ((properties as { readonly ttl?: number }).ttl ?? 0) > 0
-    const pages = keyPages(this.#cluster, {
+    const pace = new RatePace(this.#clock, stop)
+    const pages = keyPages(this.#cluster, pace, {
       bucket,
       prefix,
       pageMax,
@@ -85,7 +87,7 @@ export class PairExport {
         for (const key of keys) {
           if (stop.aborted) break
           const put = lines.place()
-          await inFlight.add(async () => put((await this.#line(key)) ?? ''))
+          await inFlight.add(async () => put((await this.#line(key, pace, stop)) ?? ''))
           await lines.advance()
           while (lines.isFull) {
             await inFlight.oneEnded()
@@ -100,14 +102,16 @@ export class PairExport {
   }
 
   /** Undefined if the key was deleted after it was listed, or cannot be read. */
-  async #line(key: Uint8Array): Promise<string | undefined> {
+  async #line(key: Uint8Array, pace: RatePace, stop: AbortSignal): Promise<string | undefined> {
     const { bucket, withSiblings, request } = this.#options
     let found: Found | undefined
     try {
-      found = await this.#cluster.get(bucket, key, request)
+      found = await withRetries(this.#clock, () => pace.run(() => this.#cluster.get(bucket, key, request)), keyRetries(stop))
     } catch (error) {
       const fault = faultOf(error)
       if (fault === undefined) throw error
+      // The key was only waiting for its turn, like those that were not asked for yet.
+      if (stop.aborted && fault.code === 'rate_limited') return undefined
       this.counts.failed += 1
       this.#onFailure(keyText(key), faultSentence(fault))
       return undefined

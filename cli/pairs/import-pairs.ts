@@ -1,6 +1,7 @@
-import { backoffMs } from '../../model/backoff.ts'
+import type { StoreError } from '../../api/client/errors.ts'
 import { isTemporary, type Fault } from '../../model/fault.ts'
-import { type Clock, pause } from '../../runtime/time/clock.ts'
+import { keyRetries, RatePace, withRetries } from '../../ops/retries.ts'
+import type { Clock } from '../../runtime/time/clock.ts'
 import type { Cluster, RequestOptions } from '../connection/cluster.ts'
 import { until } from '../interruption.ts'
 import { base64Of, keyText } from '../text/pair-text.ts'
@@ -42,11 +43,8 @@ export interface Refusal {
   readonly isIndeterminate: boolean
 }
 
-const attemptsMax = 5
 /** The share of new keys is averaged over roughly this many keys. */
 const newKeysMemory = 32
-const pauseMsMin = 50
-const pauseMsMax = 1_000
 
 /** One import, with counts that can be read while it runs. */
 export class PairImport {
@@ -57,6 +55,7 @@ export class PairImport {
   readonly #onRefusal: (refusal: Refusal) => void
   /** Options of the reads before the writes. */
   readonly #reading: RequestOptions
+  #pace: RatePace
   /** Share of recent keys that had no value, 0..1. */
   #newKeys = 0
   /** Whether a key that is probably new is created directly, without a read before the write. */
@@ -72,6 +71,7 @@ export class PairImport {
     this.#options = options
     this.#clock = clock
     this.#onRefusal = onRefusal
+    this.#pace = new RatePace(clock)
     this.#reading = { timeoutMs: options.request.timeoutMs }
   }
 
@@ -80,6 +80,7 @@ export class PairImport {
    * @param stop when it aborts, nothing more is read, and writes in flight complete
    */
   async run(items: AsyncIterable<ImportItem>, stop: AbortSignal): Promise<void> {
+    this.#pace = new RatePace(this.#clock, stop)
     const inFlight = new InFlight(this.#options.inFlightMax, this.#clock)
     try {
       for await (const item of until(stop, items)) {
@@ -108,21 +109,19 @@ export class PairImport {
 
   async #store(pair: PairLine, line: number | undefined, stop: AbortSignal): Promise<void> {
     let isIndeterminate = false
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        await this.#write(pair, attempt)
-        this.counts.stored += 1
-        return
-      } catch (error) {
-        const fault = faultOf(error)
-        if (fault === undefined) throw error
-        isIndeterminate ||= fault.outcome === 'indeterminate'
-        if (attempt === attemptsMax || stop.aborted || !this.#mayRetry(fault)) {
-          this.#refuse({ line, key: keyText(pair.key), why: faultSentence(fault), code: fault.code, isIndeterminate })
-          return
-        }
-        await pause(this.#clock, backoffMs(attempt - 1, pauseMsMin, pauseMsMax, Math.random()))
-      }
+    const terms = keyRetries(stop)
+    const mayRetry = (error: StoreError): boolean => {
+      isIndeterminate ||= error.outcome === 'indeterminate'
+      return terms.mayRetry(error) && this.#mayRetry(error.fault)
+    }
+    try {
+      await withRetries(this.#clock, attempt => this.#write(pair, attempt), { ...terms, mayRetry })
+      this.counts.stored += 1
+    } catch (error) {
+      const fault = faultOf(error)
+      if (fault === undefined) throw error
+      isIndeterminate ||= fault.outcome === 'indeterminate'
+      this.#refuse({ line, key: keyText(pair.key), why: faultSentence(fault), code: fault.code, isIndeterminate })
     }
   }
 
@@ -131,7 +130,7 @@ export class PairImport {
     if (mode !== 'replace') return this.#put(pair, undefined, mode === 'create')
     if (attempt === 1 && this.#mayCreate && this.#newKeys > 0.5 && (await this.#tryCreate(pair))) return
     // Read again at each attempt: the previous one may have left a version, which the new context then covers.
-    const found = await this.#cluster.get(pair.bucket, pair.key, this.#reading)
+    const found = await this.#pace.run(() => this.#cluster.get(pair.bucket, pair.key, this.#reading))
     this.#countKey(found === undefined)
     await this.#put(pair, found?.context, false)
   }
@@ -163,7 +162,9 @@ export class PairImport {
   async #put(pair: PairLine, context: string | undefined, create: boolean): Promise<void> {
     for (const [at, { value, contentType, ttl = this.#options.ttl }] of [...(pair.older ?? []), pair].entries()) {
       const terms = at === 0 ? { context, create } : { context: undefined, create: false }
-      await this.#cluster.put(pair.bucket, pair.key, { value, contentType, ttl, ...terms }, this.#options.request)
+      await this.#pace.run(() =>
+        this.#cluster.put(pair.bucket, pair.key, { value, contentType, ttl, ...terms }, this.#options.request)
+      )
     }
   }
 

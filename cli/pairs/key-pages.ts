@@ -1,5 +1,6 @@
 import { percentOf } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
+import type { RatePace } from '../../ops/retries.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { CommandFailure } from '../terminal.ts'
 import { base64Of, bytesOfBase64 } from '../text/pair-text.ts'
@@ -35,16 +36,17 @@ export interface ListingOptions {
 export const pageTimeoutMsDefault = 10_000
 
 /** All pages of a bucket's keys. The next page is requested while the caller handles the current one. */
-export async function* keyPages(cluster: Cluster, options: ListingOptions): AsyncGenerator<KeyPage> {
+export async function* keyPages(cluster: Cluster, pace: RatePace, options: ListingOptions): AsyncGenerator<KeyPage> {
   let { cursor } = options
   let left = options.keysMax ?? Number.POSITIVE_INFINITY
-  let next: Promise<KeyPage> | undefined = keyPage(cluster, options, left)
+  const ask = (): Promise<KeyPage> => pace.run(() => keyPage(cluster, { ...options, cursor }, left))
+  let next: Promise<KeyPage> | undefined = ask()
   while (next !== undefined) {
     const page: KeyPage = await next
     const isStuck = page.cursor !== undefined && page.cursor === cursor
     ;({ cursor } = page)
     left -= page.keys.length
-    next = cursor === undefined || isStuck || left <= 0 ? undefined : keyPage(cluster, { ...options, cursor }, left)
+    next = cursor === undefined || isStuck || left <= 0 ? undefined : ask()
     // The caller may stop before it reads the next page.
     next?.catch(() => {})
     yield page

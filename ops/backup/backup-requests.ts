@@ -44,6 +44,7 @@ import {
 } from './record-pieces.ts'
 import { closeRestore, historyOf, openRestore, restoreRecords } from './restore.ts'
 import { type CutHistory, doubtsEverywhere, type RestoreRecord } from './restore-outcome.ts'
+import { RestoreRoom } from './restore-room.ts'
 
 const hintSourcesMax = 4_096
 /** How long a host may take to record a backup. Earlier releases never answer. */
@@ -52,19 +53,21 @@ const describeMs = 5_000
 const pieceMs = 10_000
 
 /**
- * A host's part in `carillon backup` and `carillon restore`. It keeps no state between requests, so any host can answer the next
- * one. Keys are sent as base64, and records as `SentRecord`.
+ * A host's part in `carillon backup` and `carillon restore`. No request depends on an earlier one, so any host can answer the
+ * next. Keys are sent as base64, and records as `SentRecord`.
  */
 export class BackupAdmin {
   readonly #core: StoreCore
   readonly #host: string
   readonly #users: UserAdmin
+  readonly #room: RestoreRoom
   readonly #describe: () => Promise<RingKeeperReply>
 
   constructor(core: StoreCore, host: string, users: UserAdmin, describe: () => Promise<RingKeeperReply>) {
     this.#core = core
     this.#host = host
     this.#users = users
+    this.#room = new RestoreRoom(core)
     this.#describe = describe
   }
 
@@ -183,8 +186,15 @@ export class BackupAdmin {
       hasHistory: request['held'] !== undefined,
       endedMs: typeof endedMs === 'number' ? endedMs : Number.POSITIVE_INFINITY
     }
-    const outcomes = await restoreRecords(this.#core, await this.#describe(), records, terms)
-    return { outcomes: outcomes.map(({ outcome, why, mayRetry }) => (why === '' ? outcome : [outcome, why, mayRetry])) }
+    const described = await this.#describe()
+    const restore = (some: readonly RestoreRecord[], isDry: boolean) =>
+      restoreRecords(this.#core, described, some, { ...terms, isDry })
+    const outcomes = await (terms.isDry ? restore(records, true) : this.#room.restore(described.view, records, restore))
+    return {
+      outcomes: outcomes.map(({ outcome, why, mayRetry, refusal }) =>
+        why === '' ? outcome : [outcome, why, mayRetry, ...(refusal === undefined ? [] : [refusal])]
+      )
+    }
   }
 
   async restoreUsers(request: Members): Promise<UsersRestored> {

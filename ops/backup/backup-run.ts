@@ -4,11 +4,12 @@ import { printable } from '../../api/wording.ts'
 import { isTemporaryError } from '../../api/client/errors.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import type { CutBegun } from './backup.ts'
+import { pauseBetween } from '../retries.ts'
 import { WorkFailure } from '../work-failure.ts'
 import { BackupJournal } from './backup-journal.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { nextCutId } from './cut-choice.ts'
-import { type CutRequests, pauseBetween } from './cut-requests.ts'
+import type { CutRequests } from './cut-requests.ts'
 import { awayDuring, type Manifest, type PartCut } from './manifest.ts'
 import { backUpPart, Interrupted, type PartTerms } from './part-backup.ts'
 import { classesOfCut } from './record-trees.ts'
@@ -51,6 +52,19 @@ export interface BackupFigures {
   readBytes: number
 }
 
+/** The backup's directory has no room. Programs see the code of the file system. */
+export class BackupDiskFull extends Error {
+  readonly code: string
+
+  constructor(code: string, { path, unfinished }: BackupDirectory, { done, partitions }: BackupFigures, cause: unknown) {
+    const what = `the disk of ${path} is ${code === 'EDQUOT' ? 'over its quota' : 'full'} after ${done} of ${partitions} partitions`
+    const remedy = `free space there and run it again${done === 0 ? '' : ' with --resume'}, or empty ${unfinished} and run carillon backup prune`
+    super(`${what}, so this backup is incomplete; earlier ones are intact: ${remedy}`, { cause })
+    this.name = 'BackupDiskFull'
+    this.code = code
+  }
+}
+
 /** One cut of a cluster, with figures that can be read while it runs. */
 export class BackupRun {
   readonly figures: BackupFigures = { done: 0, partitions: 0, unchanged: 0, read: 0, readBytes: 0 }
@@ -78,8 +92,18 @@ export class BackupRun {
    * @returns the cut, complete and on disk
    * @throws {Interrupted} the signal aborted the run; completed partitions are kept
    * @throws {WorkFailure} a partition cannot be read
+   * @throws {BackupDiskFull} completed partitions are kept
    */
   async run(signal: AbortSignal): Promise<Manifest> {
+    try {
+      return await this.#run(signal)
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException
+      throw code === 'ENOSPC' || code === 'EDQUOT' ? new BackupDiskFull(code, this.#directory, this.figures, error) : error
+    }
+  }
+
+  async #run(signal: AbortSignal): Promise<Manifest> {
     const { bucket, isResumed } = this.#options
     await this.#directory.prepare()
     const beganMs = this.#clock.wallMs()

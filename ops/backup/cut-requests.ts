@@ -1,12 +1,10 @@
 import type { GroupName } from '../../actors/feed/groups/group-protocol.ts'
-import { errorOf, StoreError, isTemporaryError } from '../../api/client/errors.ts'
-import { backoffMs } from '../../model/backoff.ts'
+import { errorOf, StoreError } from '../../api/client/errors.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, keyBase64Of } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { KnownRange } from '../../model/repair/known-ranges.ts'
-import { type Clock, pause } from '../../runtime/time/clock.ts'
 import type { JobBucketNamed, JobsRepaired } from '../jobs/job-words.ts'
 import { shaped } from '../reply-shape.ts'
 import type { UsersRestored } from '../users/users.ts'
@@ -20,13 +18,11 @@ import {
   doubtsEverywhere,
   type RestoredRecord,
   type RestoreOutcome,
+  type RestoreRefusal,
   type RestoreTerms
 } from './restore-outcome.ts'
 
 const requestMs = 30_000
-export const attemptsMax = 6
-const pauseMsMin = 100
-const pauseMsMax = 3_000
 
 export interface PageRead {
   readonly pairs: readonly PartRecord[]
@@ -245,14 +241,18 @@ export class CutRequests {
     const name = terms.isMirror ? 'restore-mirror' : 'restore-records'
     const answer = await this.#cluster.admin(name, request, requestMs).catch(unlessUnknown)
     if (answer === undefined) throw new WorkFailure(`a host runs a release that has no ${name}: upgrade all hosts first`)
-    const reply = shaped<{ outcomes: (RestoreOutcome | [RestoreOutcome, string, boolean])[] }>(answer, 'outcomes', name)
+    const reply = shaped<{ outcomes: (RestoreOutcome | [RestoreOutcome, string, boolean, RestoreRefusal?])[] }>(
+      answer,
+      'outcomes',
+      name
+    )
     if (reply.outcomes.length !== pairs.length)
       throw new WorkFailure(
         'the cluster returned the wrong number of outcomes for restore-records: check that it runs a compatible version'
       )
     return reply.outcomes.map(each => {
-      const [outcome, why, mayRetry] = Array.isArray(each) ? each : [each, '', false]
-      return { outcome, why, mayRetry }
+      const [outcome, why, mayRetry, refusal] = Array.isArray(each) ? each : [each, '', false]
+      return { outcome, why, mayRetry, ...(refusal && { refusal }) }
     })
   }
 }
@@ -274,26 +274,6 @@ function withoutPieces(error: unknown): never {
   throw errorOf(
     fault('unavailable', `hosts of 0.4.0 or older transfer no record over ${limits.backupRecordBytesMax} bytes: upgrade them`)
   )
-}
-
-/** See `Retried`. */
-export async function withRetries<T>(clock: Clock, ask: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await ask()
-    } catch (error) {
-      if (!isTemporaryError(error) || attempt === attemptsMax) throw error
-      await pauseBetween(clock, attempt)
-    }
-  }
-}
-
-/**
- * It needs no chance, since a backup or restore has only a few requests in flight.
- * @param attempt number of the attempt, from 1
- */
-export function pauseBetween(clock: Clock, attempt: number): Promise<void> {
-  return pause(clock, backoffMs(attempt - 1, pauseMsMin, pauseMsMax))
 }
 
 function keyOf(text: string): Key {

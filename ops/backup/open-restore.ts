@@ -1,8 +1,9 @@
 import { limits } from '../../model/limits.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import { JobRepair } from '../jobs/job-repair.ts'
+import { withRetries } from '../retries.ts'
 import type { CutBegun } from './backup.ts'
-import { type CutRequests, withRetries } from './cut-requests.ts'
+import type { CutRequests } from './cut-requests.ts'
 import type { Manifest } from './manifest.ts'
 
 /**

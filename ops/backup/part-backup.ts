@@ -5,13 +5,15 @@ import { fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { rangeOf } from '../../model/repair/known-ranges.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
+import { pauseBetween } from '../retries.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { CutBegun, PartitionOpened } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
-import { type CutRequests, type PageRead, type PageWanted, pauseBetween } from './cut-requests.ts'
+import type { CutRequests, PageRead, PageWanted } from './cut-requests.ts'
 import type { Manifest, PartCut } from './manifest.ts'
 import { PageSize } from './page-size.ts'
 import { ParentRanges } from './parent-ranges.ts'
+import { folded } from './part-folding.ts'
 import { recordsOfPart } from './part-records.ts'
 import { PartWriter } from './part-writer.ts'
 import { areRootsEqual, classesOfCut } from './record-trees.ts'
@@ -41,8 +43,6 @@ export interface PartTerms {
   readonly waits: (why: string) => void
 }
 
-/** A partition with this many segments is rewritten in full, because a restore opens all its segments at once. */
-const segmentsMax = 16
 /** How often differing owners are compared again before all of them are read. */
 const rechecksMax = 2
 /** Failures of this many attempts are not worth a note. */
@@ -59,7 +59,8 @@ export async function backUpPart(terms: PartTerms, partition: number): Promise<P
   const before = held !== undefined && (await terms.directory.has(held.segments)) ? held : undefined
   const pass = new PartPass(terms, partition, before)
   try {
-    return await complete(pass, terms, partition)
+    const part = await complete(pass, terms, partition)
+    return await folded(terms.directory, part, terms.begun.partitions, pass.added)
   } finally {
     await pass.close()
   }
@@ -157,8 +158,7 @@ class PartPass {
     const base = before && {
       segments: before.segments,
       records: recordsOfPart(directory, before, partitions),
-      isAsked: (key: Key) => this.#isAsked(key),
-      isFolded: before.segments.length >= segmentsMax
+      isAsked: (key: Key) => this.#isAsked(key)
     }
     this.#terms = terms
     this.#partition = partition
@@ -171,6 +171,11 @@ class PartPass {
   /** The cursor: the writer has all records up to this key. */
   get after(): Key | undefined {
     return this.#after
+  }
+
+  /** See `SegmentWriter.added`. */
+  get added(): string | undefined {
+    return this.#writer.added
   }
 
   /** Reads from the cursor to the end. @throws {StoreError} if it is temporary, open the partition and call this again */

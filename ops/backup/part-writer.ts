@@ -18,8 +18,6 @@ export interface PartBase {
   readonly records: AsyncGenerator<PartRecord>
   /** Whether a key was read from the cluster. For all others, the parent is up to date. */
   readonly isAsked: (key: Key) => boolean
-  /** Whether everything is written again, because there are too many segments. */
-  readonly isFolded: boolean
 }
 
 /** Takes the records of one partition, ascending by key, and writes those that the parent does not have. */
@@ -39,10 +37,14 @@ export class PartWriter {
     classes: KeyClasses,
     base: PartBase | undefined
   ) {
-    const isDelta = base !== undefined && !base.isFolded
-    this.#writer = new SegmentWriter(directory, { ...place, isDelta })
+    this.#writer = new SegmentWriter(directory, { ...place, isDelta: base !== undefined })
     this.#trees = new RecordTrees(classes)
     this.#base = base
+  }
+
+  /** See `SegmentWriter.added`. */
+  get added(): string | undefined {
+    return this.#writer.added
   }
 
   async add({ key, record }: PartRecord): Promise<void> {
@@ -51,7 +53,7 @@ export class PartWriter {
     this.#count(key, record)
     if (held !== undefined) {
       this.#held = await this.#nextHeld()
-      if (this.#base?.isFolded === false && digestOf(held.record) === digestOf(record)) return
+      if (digestOf(held.record) === digestOf(record)) return
     }
     await this.#writer.add({ key, record })
   }
@@ -64,7 +66,7 @@ export class PartWriter {
   /** Call after the last record. */
   async finish(): Promise<PartFigures> {
     await this.#passBefore(undefined)
-    const before = this.#base?.isFolded === false ? this.#base.segments : []
+    const before = this.#base?.segments ?? []
     const figures = { records: this.#records, tombstones: this.#tombstones, bytes: this.#bytes, trees: this.#trees.roots }
     if (this.#writer.entries === 0 && (before.length > 0 || this.#records === 0)) {
       await this.#writer.abandon()
@@ -90,10 +92,8 @@ export class PartWriter {
     for (let held = this.#held; held !== undefined; held = this.#held) {
       const { key: passed, record } = held
       if (key !== undefined && passed >= key) return
-      const isGone = this.#base!.isAsked(passed)
-      if (!isGone) this.#count(passed, record)
-      if (isGone && !this.#base!.isFolded) await this.#writer.add({ key: passed, record: undefined })
-      if (!isGone && this.#base!.isFolded) await this.#writer.add({ key: passed, record })
+      if (this.#base!.isAsked(passed)) await this.#writer.add({ key: passed, record: undefined })
+      else this.#count(passed, record)
       this.#held = await this.#nextHeld()
     }
   }

@@ -1,4 +1,5 @@
 import type { BucketProperties } from '../../model/bucket-properties.ts'
+import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import type { Siblings } from '../../model/versions/siblings.ts'
 
@@ -83,7 +84,11 @@ export interface RestoredRecord {
   readonly why: string
   /** Whether a retry may succeed. */
   readonly mayRetry: boolean
+  /** Set for a failure, except by hosts of 0.6.0 or older. */
+  readonly refusal?: RestoreRefusal
 }
+
+export type RestoreRefusal = Pick<Fault, 'code' | 'retryAfterMs'>
 
 export function done(outcome: RestoreOutcome): RestoredRecord {
   return { outcome, why: '', mayRetry: false }

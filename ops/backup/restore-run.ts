@@ -1,4 +1,4 @@
-import { errorOf, StoreError } from '../../api/client/errors.ts'
+import { errorOf, RateLimited, StorageFull, StoreError } from '../../api/client/errors.ts'
 import { fault } from '../../model/fault.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -6,12 +6,13 @@ import { emptySiblings } from '../../model/versions/siblings.ts'
 import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import { JobRepair } from '../jobs/job-repair.ts'
+import { pauseBetween, RatePace, stepRetries, withRetries } from '../retries.ts'
 import type { UsersRestored } from '../users/users.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { CutBegun } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { type BucketStep, mergeSteps, mirrorSteps, setsProperties, takeStep } from './bucket-restore.ts'
-import { attemptsMax, type CutRequests, pauseBetween, withRetries } from './cut-requests.ts'
+import type { CutRequests } from './cut-requests.ts'
 import { closeMarks, endRestore, everywhere, repairJobs } from './open-restore.ts'
 import { BadManifest, type Manifest } from './manifest.ts'
 import { type PartRecord, recordsOfPart } from './part-records.ts'
@@ -52,6 +53,8 @@ export interface NotRestored {
 }
 
 const batchBytesMax = 256 * 1024
+/** Records in flight that a bucket's limit has refused before. Each takes a request of its own. */
+const limitedInFlightMax = 16
 const reported: ReadonlySet<RestoreOutcome> = new Set([
   'failed',
   'obsolete',
@@ -137,7 +140,13 @@ export class RestoreRun {
     const terms = await this.#prepareBuckets(cut, begun, bucket)
     const open = (from: number, count: number) => this.#requests.openRestore(cut.cluster_id, from, count, bucket)
     if (!isDry) await everywhere(this.#clock, begun, open)
-    await this.#restoreParts(cut.partitions, partition => this.#recordsOf(cut, partition), terms, signal)
+    try {
+      await this.#restoreParts(cut.partitions, partition => this.#recordsOf(cut, partition), terms, signal)
+    } catch (error) {
+      // The surplus may be what fills the disks.
+      if (isMirror && error instanceof StorageFull) await this.#removeSurplus(cut, begun, bucket, terms, signal)
+      throw error
+    }
     if (isMirror) await this.#removeSurplus(cut, begun, bucket, terms, signal)
     if (!isDry && !signal.aborted) await repairJobs(this.jobs, [cut, begun], bucket, signal)
     if (signal.aborted) return
@@ -261,12 +270,13 @@ export class RestoreRun {
     let next = 0
     let failure: { readonly error: unknown } | undefined
     const isOver = (): boolean => signal.aborted || failure !== undefined
+    const pace = new RatePace(this.#clock, signal, limitedInFlightMax)
     const work = async (): Promise<void> => {
       try {
         while (next < partitions && !isOver())
           for await (const pairs of batchesOf(recordsOf(next++))) {
             if (isOver()) return
-            await this.#restoreBatch(pairs, terms)
+            await this.#restoreBatch(pairs, terms, pace)
           }
       } catch (error) {
         failure ??= { error }
@@ -276,26 +286,46 @@ export class RestoreRun {
     if (failure !== undefined) throw failure.error
   }
 
-  async #restoreBatch(pairs: readonly PartRecord[], terms: RestoreTerms): Promise<void> {
+  async #restoreBatch(pairs: readonly PartRecord[], terms: RestoreTerms, pace: RatePace): Promise<void> {
     let left = pairs
     for (let attempt = 1; left.length > 0; ) {
       const startMs = this.#clock.now()
       const asked = left
-      const outcomes = await this.#retried(() => this.#requests.restore(asked, terms))
+      const first = await this.#retried(() => this.#requests.restore(asked, terms))
+      const outcomes = await Promise.all(
+        first.map(async (restored, at) => (isLimited(restored) ? this.#restoreLimited(asked[at]!, terms, pace) : restored))
+      )
+      const full = outcomes.find(isOutOfRoom)
       const again: PartRecord[] = []
       for (const [index, restored] of outcomes.entries()) {
         const pair = asked[index]!
-        if (restored.mayRetry && attempt < attemptsMax) again.push(pair)
+        if (isOutOfRoom(restored)) continue
+        if (restored.mayRetry && !isLimited(restored) && attempt < stepRetries.attemptsMax) again.push(pair)
         else this.#count(pair, restored, terms)
       }
+      if (full !== undefined) throw errorOf(fault('storage_full', `the restore has stopped, because ${full.why}. ${roomRemedy}`))
       const bytes = asked.reduce((sum, { key, record }) => sum + key.length + record.length, 0)
       const pauseMs = (bytes * 1_000) / this.#bytesPerSecond - (this.#clock.now() - startMs)
       if (pauseMs > 0) await pause(this.#clock, pauseMs)
       if (again.length > 0) await pauseBetween(this.#clock, attempt)
-      // A bucket's limits may let only some writes through at a time.
+      // Hosts of earlier releases do not say that it was a bucket's limit which let only some writes through.
       if (again.length === asked.length) attempt++
       left = again
     }
+  }
+
+  /** Sends one record at a time, since a key with several values needs several writes in a row. */
+  async #restoreLimited(pair: PartRecord, terms: RestoreTerms, pace: RatePace): Promise<RestoredRecord> {
+    let last: RestoredRecord | undefined
+    const ask = async (): Promise<RestoredRecord> => {
+      last = (await this.#retried(() => this.#requests.restore([pair], terms)))[0]!
+      if (isLimited(last)) throw errorOf({ ...last.refusal!, detail: last.why })
+      return last
+    }
+    return pace.run(ask).catch((error: unknown) => {
+      if (error instanceof RateLimited && last !== undefined) return last
+      throw error
+    })
   }
 
   #count({ key, record }: PartRecord, restored: RestoredRecord, { held }: RestoreTerms): void {
@@ -318,6 +348,16 @@ export class RestoreRun {
   #retried<T>(ask: () => Promise<T>): Promise<T> {
     return withRetries(this.#clock, ask)
   }
+}
+
+const roomRemedy = 'Free space, delete keys or add hosts, and run it again to continue; or end it with carillon restore --close'
+
+function isLimited({ refusal }: RestoredRecord): boolean {
+  return refusal?.code === 'rate_limited'
+}
+
+function isOutOfRoom({ refusal }: RestoredRecord): boolean {
+  return refusal?.code === 'storage_full'
 }
 
 /** Why the cut cannot be restored with these options; undefined if it can. */

@@ -110,7 +110,9 @@ function checkTerms({ view, table, defaults }: RingKeeperReply, terms: RestoreTe
 
 function failureOf(error: unknown): RestoredRecord {
   if (!(error instanceof StoreError)) throw error
-  return { outcome: 'failed', why: error.message, mayRetry: error.code === 'precondition_failed' || isTemporaryError(error) }
+  const { code, retryAfterMs } = error
+  const refusal = retryAfterMs === undefined ? { code } : { code, retryAfterMs }
+  return { outcome: 'failed', why: error.message, mayRetry: code === 'precondition_failed' || isTemporaryError(error), refusal }
 }
 
 /** @param buckets those that have properties in the cut */

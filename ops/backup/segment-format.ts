@@ -101,6 +101,11 @@ export function encodeEntry({ key, record }: SegmentEntry, partition: number): B
   return bytes
 }
 
+/** The size of a segment with these records. @param bytes of their keys and records together */
+export function segmentBytesOf(records: number, bytes: number): number {
+  return headerBytes + records * (entryHeadBytes + bodyHeadBytes) + bytes + endBytes
+}
+
 export function encodeEnd(entries: number): Buffer {
   const bytes = Buffer.allocUnsafe(endBytes)
   bytes.writeUInt32LE(endMark, 0)

@@ -24,6 +24,7 @@ export class SegmentWriter {
   #bufferedBytes = 0
   #bytes = 0
   #entries = 0
+  #added: string | undefined
 
   constructor(directory: BackupDirectory, header: SegmentHeader) {
     this.#directory = directory
@@ -34,6 +35,11 @@ export class SegmentWriter {
 
   get entries(): number {
     return this.#entries
+  }
+
+  /** The hash of the finished segment, unless the directory had that file already. */
+  get added(): string | undefined {
+    return this.#added
   }
 
   /** Call in ascending order of keys. Resolves once there is room for more. */
@@ -51,8 +57,10 @@ export class SegmentWriter {
     const hash = this.#hash.digest('hex')
     const path = this.#directory.segmentPath(hash)
     await mkdir(dirname(path), { recursive: true, mode: directoryMode })
+    const segment = { hash, bytes: this.#bytes, entries: this.#entries }
+    if (!(await this.#directory.has([segment]))) this.#added = hash
     await moveInto(this.#path, path)
-    return { hash, bytes: this.#bytes, entries: this.#entries }
+    return segment
   }
 
   /** Removes the incomplete file. */

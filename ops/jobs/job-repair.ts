@@ -1,6 +1,7 @@
 import { StoreError } from '../../api/client/errors.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
-import { type CutRequests, withRetries } from '../backup/cut-requests.ts'
+import type { CutRequests } from '../backup/cut-requests.ts'
+import { withRetries } from '../retries.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { JobBucketNamed, JobsRepaired } from './job-words.ts'
 

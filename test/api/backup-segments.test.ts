@@ -5,10 +5,11 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import { decodeManifest, encodeManifest, type Manifest, type PartCut } from '../../ops/backup/manifest.ts'
+import { folded } from '../../ops/backup/part-folding.ts'
 import { recordsOfPart } from '../../ops/backup/part-records.ts'
 import { PartWriter } from '../../ops/backup/part-writer.ts'
 import { areRootsEqual, RecordTrees } from '../../ops/backup/record-trees.ts'
-import { DamagedSegment, type SegmentEntry } from '../../ops/backup/segment-format.ts'
+import { DamagedSegment, type SegmentEntry, segmentBytesOf } from '../../ops/backup/segment-format.ts'
 import { entriesOf } from '../../ops/backup/segment-reader.ts'
 import { SegmentWriter } from '../../ops/backup/segment-writer.ts'
 import { VerifyRun } from '../../ops/backup/verify-run.ts'
@@ -145,10 +146,10 @@ t.test(
   async t => {
     const directory = await directoryFor(t)
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(state, fc.boolean(), fc.boolean()), { minLength: 1, maxLength: 4 }), async states => {
+      fc.asyncProperty(fc.array(fc.tuple(state, fc.boolean()), { minLength: 1, maxLength: 4 }), async states => {
         let before: PartCut | undefined
         let contents: State = new Map()
-        for (const [next, isFolded, isNarrowed] of states) {
+        for (const [next, isNarrowed] of states) {
           // If only some nodes are read, the others have not changed.
           const nodes = isNarrowed ? [...Array(16).keys()].filter(child => child % 2 === 0).map(child => child + 1) : undefined
           const wanted = nodes === undefined ? undefined : new NodeSet(nodes)
@@ -160,12 +161,13 @@ t.test(
           const base =
             before === undefined
               ? undefined
-              : { segments: before.segments, records: recordsOfPart(directory, before, 8), isAsked, isFolded }
+              : { segments: before.segments, records: recordsOfPart(directory, before, 8), isAsked }
           if (before === undefined) contents = next
           const writer = new PartWriter(directory, place, classes, base)
           for (const pair of sorted(contents)) if (before === undefined || isAsked(pair.key)) await writer.add(pair)
           const figures = await writer.finish()
-          before = { partition: 3, ...figures, isProven: false, isUnchanged: false, isPartial: false, unread: [] }
+          const part = { partition: 3, ...figures, isProven: false, isUnchanged: false, isPartial: false, unread: [] }
+          before = await folded(directory, part, 8, writer.added)
           const found: SegmentEntry[] = []
           for await (const pair of recordsOfPart(directory, before, 8)) found.push(pair)
           if (textOf(found) !== textOf(sorted(contents))) return false
@@ -174,7 +176,8 @@ t.test(
           if (!areRootsEqual(trees.roots, before.trees)) return false
           if (before.records !== contents.size || before.tombstones !== [...contents.values()].filter(each => each === 4).length)
             return false
-          if (base !== undefined && isFolded && before.segments.length > 1) return false
+          const storedBytes = before.segments.reduce((sum, { bytes }) => sum + bytes, 0)
+          if (storedBytes >= 2 * segmentBytesOf(before.records, before.bytes)) return false
         }
         return true
       }),
