@@ -4,7 +4,7 @@ import { stallFindings } from '../../ops/findings/log-findings.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../../runtime/time/clock.ts'
-import { failureOf } from '../../storage/directory/pinned-files.ts'
+import { failureOf, isDiskError } from '../../storage/directory/pinned-files.ts'
 import type { HostTable } from './host-table.ts'
 import { fileCheckMs } from './kept-files.ts'
 
@@ -22,12 +22,15 @@ export interface TableWatchOptions {
   readonly onStall?: (why: string | undefined) => void
 }
 
-/** Reports a table that takes no writes. While the host's files are not in place, it also has the data threads refuse writes. */
+/** Reports a table that takes no writes. Unless it finds the files in place, it also has the data threads refuse writes. */
 export class TableWatch {
   readonly #options: TableWatchOptions
   #stall: TableStall | undefined
   #progress: number | undefined
   #idleChecks = 0
+  /** Whether the last check has not found the files in place, or could not look. */
+  #isUnverified = false
+  #isHalted = false
   #timer: Cancellable | undefined
 
   constructor(options: TableWatchOptions) {
@@ -58,8 +61,9 @@ export class TableWatch {
 
   #found(): TableStall | undefined {
     const { table } = this.#options
-    const moved = failureOf(() => table.check())
-    if (moved !== undefined) return { cause: 'files', detail: moved.message }
+    const failure = failureOf(() => table.check())
+    this.#isUnverified = failure !== undefined
+    if (failure !== undefined) return { cause: isDiskError(failure) ? 'disk' : 'files', detail: failure.message }
     if (table.failure !== undefined) return { cause: 'disk', detail: table.failure.detail }
     if (this.#idleChecks < idleChecksMax) return undefined
     return { cause: 'disk', detail: `the disk has not completed a write for over ${(idleChecksMax * fileCheckMs) / 1_000} s` }
@@ -67,8 +71,9 @@ export class TableWatch {
 
   #report(stall: TableStall | undefined): void {
     const { table, log, warn, onStall } = this.#options
-    const isKnown = stall?.cause === this.#stall?.cause
+    const isKnown = stall?.cause === this.#stall?.cause && this.#isUnverified === this.#isHalted
     this.#stall = stall
+    this.#isHalted = this.#isUnverified
     if (isKnown) return
     const [finding] = stallFindings(stall)
     onStall?.(finding?.detail)
@@ -77,7 +82,7 @@ export class TableWatch {
       return log.info({}, 'the table can be written again')
     }
     const text = `${finding.detail}: ${finding.remedy}`
-    table.halt(stall?.cause === 'files' ? fault('storage_failed', text, { outcome: 'refused' }) : undefined)
+    table.halt(this.#isHalted ? fault('storage_failed', text, { outcome: 'refused' }) : undefined)
     log.error({ code: table.failure?.code ?? 'storage_failed' }, text)
     warn(`CARILLON_${finding.code.toUpperCase()}`, text)
   }

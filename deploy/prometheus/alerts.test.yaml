@@ -88,6 +88,9 @@ tests:
       - { series: 'carillon_lost_records_total{job="carillon",instance="a"}', values: 0+1x180 }
       - { series: 'carillon_table_stalled{job="carillon",instance="a"}', values: 1x180 }
       - { series: 'carillon_host_degraded{job="carillon",instance="a",member="b",cause="disk_hangs"}', values: 1x180 }
+      - { series: 'carillon_host_degraded{job="carillon",instance="c",member="b",cause="disk_slow"}', values: 1x180 }
+      - { series: 'carillon_deletions_held_seconds{job="carillon",instance="a",work="purge"}', values: 0+60x180 }
+      - { series: 'carillon_deletions_held_seconds{job="carillon",instance="b",work="expiry"}', values: 0+60x180 }
       - { series: 'carillon_host_degraded{job="carillon",instance="a",member="c",cause="network_slow"}', values: 1x180 }
       - { series: 'carillon_log_damaged_files{job="carillon",instance="a"}', values: 1x180 }
       - { series: 'carillon_autoscaler_stuck{job="carillon",instance="a"}', values: 1x180 }
@@ -110,6 +113,7 @@ tests:
           - { labels: '{alertname="CarillonTableStalled"}', value: 1 }
           - { labels: '{alertname="CarillonHostDegraded"}', value: 1 }
           - { labels: '{alertname="CarillonNetworkSlow"}', value: 1 }
+          - { labels: '{alertname="CarillonDeletionsHeld"}', value: 1 }
           - { labels: '{alertname="CarillonHintsWait"}', value: 1 }
           - { labels: '{alertname="CarillonDatacenterBehind"}', value: 1 }
           - { labels: '{alertname="CarillonRepairFails"}', value: 1 }

@@ -83,11 +83,11 @@ groups:
           do: Free or add disk space now, then look for the cause; carillon_bucket_requests_total shows the busiest buckets.
 
       - alert: CarillonHostDegraded
-        expr: max by (job, member, cause) (max_over_time(carillon_host_degraded{cause!="network_slow"}[1m])) == 1
+        expr: max by (job, member) (max_over_time(carillon_host_degraded{cause!="network_slow"}[1m])) == 1
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.member }} is degraded: {{ $labels.cause }}"
+          summary: "{{ $labels.member }} is degraded: its disk is slow or hangs"
           do: Look for other programs that use its disk, and for errors in the log of its system. If that stays, replace the host.
 
       - alert: CarillonDiskSlow
@@ -251,6 +251,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not compared a partition with another host for {{ $value | humanizeDuration }}"
           do: Run `carillon status`, which names both and shows the progress. If there is none, see the logs of the two hosts.
+
+      - alert: CarillonDeletionsHeld
+        expr: max by (job) (carillon_deletions_held_seconds) > 3600
+        labels: { severity: warning }
+        annotations:
+          summary: "Tombstones or expired values have waited for {{ $value | humanizeDuration }}"
+          do: Run `carillon doctor`, which names the cause.
 
       - alert: CarillonNetworkSlow
         expr: max by (job, member) (max_over_time(carillon_host_degraded{cause="network_slow"}[1m])) == 1

@@ -13,7 +13,10 @@ export class PinnedFiles {
     this.#inodes = paths.map(path => [path, inodeAt(path)] as const).filter(([, inode]) => inode !== undefined)
   }
 
-  /** @throws {Error} if a path no longer leads to its file. The error has no `code`, so it never passes for a completed deletion. */
+  /**
+   * @throws {Error} if a path no longer leads to its file. The error has no `code`, so it never passes for a completed deletion.
+   * A file system that cannot tell throws its own error, which has one: see `isDiskError`.
+   */
   check(): void {
     for (const [path, inode] of this.#inodes) {
       const found = inodeAt(path)
@@ -40,6 +43,12 @@ export function failureOf(check: () => void): Error | undefined {
   } catch (error) {
     return error as Error
   }
+}
+
+/** Whether `check` has failed because of the disk. XFS, for one, answers every call with EIO once it has shut down. */
+export function isDiskError({ code }: NodeJS.ErrnoException): boolean {
+  // These say that the path has changed: a folder on the way is now a file or a link, or is closed to this user.
+  return code !== undefined && !['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'].includes(code)
 }
 
 function inodeAt(path: string): string | undefined {
