@@ -24,8 +24,8 @@ the writes that were kept for a host have reached it. That takes about half a mi
 datacenters, name hosts of the one that you restart in --servers.
 
 The exit status is 0 if it is safe. It is 1 if the time is over, or if the cluster cannot spare a host at all. Buckets that cannot
-spare one are named on standard error, and so are problems that a stop does not make worse, such as a wrong clock. Spares do not
-count. --json prints {safe, waits_for}.`
+spare one are named on standard error, and so are problems that a stop does not make worse, such as a wrong clock or a newcomer
+that is held back. Spares do not count. --json prints {safe, waits_for}.`
 
 export function define(command: Command, terminal: Terminal): void {
   command

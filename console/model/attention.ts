@@ -113,6 +113,7 @@ const shownLive = new Set([
   ...Object.keys(reasonRows),
   'host_waiting',
   'healing_blocked',
+  'zone_missing',
   'unreachable',
   'links_blocked',
   'disk_full',
@@ -136,6 +137,7 @@ function linkOf(code: string, [name = '']: readonly string[]): { link?: Link } {
     ['host_unready', actors],
     ['actor_crashing', actors],
     ['host_moving', ['#/moves', 'Show its progress']],
+    ['move_lacks_room', ['#/moves', 'Show the move']],
     ['host_waiting', [`#/moves?change=join&host=${host}`, 'Stage its join']]
   ])
   const link = links.get(code) ?? links.get(code.split('_', 1)[0]!)

@@ -1,5 +1,5 @@
 const name = String.raw`[\w-]+(?:[.:]+[\w-]+)*`
-const flag = `--(?:(?:bucket|host|level|name|newcomers|state) ${name}|prefix '[^' ]+'|[a-z][a-z-]*)`
+const flag = `--(?:(?:bucket|datacenter|host|level|name|newcomers|state) ${name}|prefix '[^' ]+'|[a-z][a-z-]*)`
 /** A command's own words, with the host or bucket that it always takes. */
 const verb = `weight ${name} ${name}|(?:join|remove|replace|bucket set|groups skip|groups remove) (?!--)${name}|(?:jobs|groups) (?:retry|cancel|repair|skip|remove)|config check|[a-z]+`
 const command = String.raw`\bcarillon (?:${verb})(?: (?:${flag}|[A-Z]{2,}\b|\w+=\w+))*`

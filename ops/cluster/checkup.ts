@@ -4,6 +4,7 @@ import type { RingKeeperMessage, RingKeeperReply } from '../../actors/membership
 import type { WorkItem, WorkReply } from '../../actors/repair/work/work-protocol.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { addressOf, type Message, refTo, threadAddressOf } from '../../bus/bus.ts'
+import type { DeletionHold } from '../../model/deletes/hold.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import type { HistoryShown } from '../../model/history/figure-history.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
@@ -15,6 +16,7 @@ import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { askVnode } from '../backup/backup.ts'
 import { type BucketShown, bucketShown, type ResizeShown } from '../buckets/buckets.ts'
 import { answered } from '../host-questions.ts'
+import { deletionHoldsOf } from './deletion-holds.ts'
 import { handoverEntry } from '../../actors/ring/bucket-table.ts'
 
 /** What one host reports about itself, for `carillon doctor`. */
@@ -72,6 +74,8 @@ export interface CheckupShown {
   /** The values for buckets without properties of their own. */
   readonly defaults: BucketNeeds
   readonly buckets: readonly (BucketNeeds & { readonly bucket: string; readonly resizing?: ResizeShown })[]
+  /** What holds up purges and expiry. Hosts of 0.6.0 and earlier leave it out. */
+  readonly holds?: readonly DeletionHold[]
 }
 
 const restartedMax = 16
@@ -92,9 +96,14 @@ export async function checkupOf(
 ): Promise<CheckupShown> {
   const { view, table, defaults } = known
   const needsOf = ({ n, r, w, resizing }: BucketShown) => ({ n, r, w, ...(resizing && { resizing }) })
-  return {
+  const [hosts, holds] = await Promise.all([
     // Hosts that seem down are asked as well, since this host may be wrong.
-    hosts: await Promise.all(view.hosts.map(host => checkupOfHost(core, view, host, timeoutMs, wallMs))),
+    Promise.all(view.hosts.map(host => checkupOfHost(core, view, host, timeoutMs, wallMs))),
+    deletionHoldsOf(core, view, timeoutMs)
+  ])
+  return {
+    hosts,
+    holds,
     defaults: needsOf(defaults),
     buckets: Object.keys(table)
       .filter(bucket => bucket !== handoverEntry)

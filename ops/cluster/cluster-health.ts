@@ -1,10 +1,14 @@
 import { blockedJoinText } from '../../actors/ring/blocked-join.ts'
 import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import { handoverIn } from '../../actors/ring/handover.ts'
+import { misplacedIn } from '../../actors/ring/misplaced-hosts.ts'
 import { takesPart } from '../../actors/ring/participants.ts'
+import { progressOf } from '../../actors/ring/resize.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { lockBucket } from '../../model/key.ts'
+import { levelOf } from '../../model/load/high-water.ts'
 import { isOfDisk } from '../../model/membership/disk-health.ts'
+import { arrivalOf, hasCopied } from '../../model/moves/ring-change.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { CrashLoop } from '../../runtime/supervision/crash.ts'
 import { type HealthReason, reasonOf } from '../findings/health-table.ts'
@@ -54,6 +58,9 @@ export function clusterHealthOf(view: RingView, reports: HealthReports = {}): Cl
     ...hosts.flatMap(({ name }) =>
       crashLoopsOf(name).map(({ actor, error }) => reasonOf('actor_crashing', name, { actor, error }))
     ),
+    ...stalledReasons(view, table),
+    ...hosts.flatMap(heldReasons),
+    ...misplacedIn(view).flatMap(({ host, ...rest }) => (rest.stage === 'owner' ? [] : reasonOf('host_misplaced', host, rest))),
     ...lags.flatMap(behindReasons),
     ...hosts.flatMap(({ name, uid }) => clockReasons(name, clocks?.get(uid) ?? {})),
     ...hosts.filter(takesPart).flatMap(movingReasons),
@@ -123,6 +130,30 @@ function degradedReasons({ name, degraded }: HostView): HealthReason[] {
 
 function unreadyReasons(host: HostView, missing: readonly string[] | undefined): HealthReason[] {
   return missing === undefined || !isReachable(host) ? [] : [reasonOf('host_unready', host.name, { missing })]
+}
+
+/** The hosts of this datacenter that should fetch data, and have no room for it. */
+function stalledReasons(view: RingView, table: BucketTable): HealthReason[] {
+  const { hosts, owners, future } = view
+  const unfilled = Object.values(table).flatMap(entry =>
+    entry.resize?.former.some(({ n }) => n < (entry.properties.n ?? view.replicas)) === true
+      ? progressOf(entry.resize, view).unfilled
+      : []
+  )
+  return hosts.flatMap((host, index) => {
+    const level = host.disk === undefined || !isReachable(host) ? 'roomy' : levelOf(host.disk)
+    if (level === 'roomy') return []
+    const gains = future.some((list, partition) => list.includes(index) && owners[partition]?.includes(index) !== true)
+    if (level === 'exhausted' && gains && !hasCopied(host, arrivalOf(view.epoch, view.moving)))
+      return reasonOf('move_lacks_room', host.name, { change: 'ring' })
+    return unfilled.some(({ uid }) => uid === host.uid) ? reasonOf('move_lacks_room', host.name, { change: 'n' }) : []
+  })
+}
+
+function heldReasons({ name, state, waitsForRoomAt }: HostView): HealthReason[] {
+  return state !== 'joining' || waitsForRoomAt === undefined
+    ? []
+    : [reasonOf('join_lacks_room', name, { disk_of: waitsForRoomAt })]
 }
 
 export function clockReasons(name: string, clock: Partial<ClockShown>): HealthReason[] {

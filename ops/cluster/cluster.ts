@@ -1,9 +1,11 @@
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { highestN } from '../../actors/ring/bucket-table.ts'
+import { misplacedIn } from '../../actors/ring/misplaced-hosts.ts'
 import { takesPart } from '../../actors/ring/participants.ts'
-import { hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
+import { levelOf } from '../../model/load/high-water.ts'
 import type { DataBytes } from '../../model/machine-facts.ts'
 import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
 import { answered, askHost } from '../host-questions.ts'
@@ -33,6 +35,8 @@ export interface HostShown extends ClockShown {
   readonly successor?: string
   /** Set for a newcomer that waits for a plan, such as a spare. Hosts of 0.6.0 and earlier leave it out. */
   readonly waiting?: true
+  /** Set for an owner that seems to lack the setting `zone`: the zones of the other hosts. */
+  readonly zones_expected?: readonly string[]
   /** Release of the host, and the versions of the wire protocol that it supports. */
   readonly version: string
   readonly wire: WireRange
@@ -68,6 +72,8 @@ export interface RingShown {
   readonly replicas: number
   /** The setting with which the cluster was founded. Hosts of 0.5.0 and earlier leave it out. */
   readonly placement?: Placement
+  /** `spread` if the hosts of this datacenter form no teams, whatever the setting. Hosts of 0.6.0 and earlier leave it out. */
+  readonly placement_in_effect?: Placement
   /** Preference list of each partition, as host names in order. */
   readonly owners: readonly (readonly string[])[]
 }
@@ -86,6 +92,7 @@ export function ringShown(view: RingView): RingShown {
     partitions: view.partitions,
     replicas: view.replicas,
     placement: view.placement ?? 'spread',
+    placement_in_effect: view.hasTeams === true ? 'teams' : 'spread',
     owners: view.owners.map(owners => owners.map(index => names[index]!))
   }
 }
@@ -101,6 +108,12 @@ export async function clusterShown(
   const [readiness, lags] = await Promise.all([readinessOfHosts(core, view, timeoutMs), lagsOf(core, view, timeoutMs)])
   const owned = ownedBy(view)
   const hosts = hostsOfAll(view)
+  const expectedZones = new Map(
+    misplacedIn(view).flatMap(({ host, stage, expected }) => (stage === 'owner' ? [[host, expected]] : []))
+  )
+  // A host's own report is more recent than its row.
+  const isFull = ({ name, disk }: HostView): boolean =>
+    readiness.get(name)?.lacksRoom ?? (disk !== undefined && levelOf(disk) !== 'roomy')
   return {
     cluster: view.cluster,
     cluster_id: cluster.id,
@@ -121,6 +134,7 @@ export async function clusterShown(
       partitions: owned.get(uid) ?? 0,
       ...(successor !== undefined && { successor: hosts.find(host => host.uid === successor)!.name }),
       ...(isWaiting === true && { waiting: true }),
+      ...(expectedZones.has(name) && { zones_expected: expectedZones.get(name)! }),
       version: releaseOf(version),
       wire: wireRangeOf(version),
       ready: state === 'joining' ? null : (readiness.get(name)?.ready ?? null),
@@ -135,7 +149,7 @@ export async function clusterShown(
       table,
       crashLoopsOf: host => readiness.get(host)?.crashLoops ?? [],
       lags,
-      full: [...readiness].flatMap(([name, { lacksRoom }]) => (lacksRoom === true ? name : []))
+      full: hosts.filter(isFull).map(({ name }) => name)
     })
   }
 }

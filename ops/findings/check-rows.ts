@@ -1,4 +1,6 @@
 import { counted } from '../../api/wording.ts'
+import type { Misplacement } from '../../model/membership/misplacement.ts'
+import { misplacementText } from '../../model/membership/misplacement-words.ts'
 import type { ClusterOutline } from '../cluster/host-remedies.ts'
 import { checkRow } from './health-row.ts'
 import { crashRemedy, planCaveat } from './reason-rows.ts'
@@ -72,6 +74,12 @@ export const checkRows = {
     cause: 'that zone holds too many of their copies',
     remedy: ({ zones }) => `add hosts in ${zones === 2 ? 'a third' : 'another'} zone`
   }),
+  zone_missing: checkRow<Misplacement>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'its copies may share a zone with others, and the hosts may form no teams',
+    remedy: misplacement => misplacementText(misplacement).remedy
+  }),
   unreachable: checkRow({
     severity: 'problem',
     mayRefuse: false,
@@ -130,6 +138,13 @@ export const checkRows = {
     mayRefuse: false,
     cause: 'its replicas may differ unnoticed',
     remedy: 'see in carillon status whether the comparison advances; if not, look for errors in the logs of both hosts'
+  }),
+  /** The remedy depends on what holds them: see `holdRemedy`. */
+  deletions_held: checkRow<{ remedy: string }>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'they stay on the disks until every owner has agreed that they may go',
+    remedy: ({ remedy }) => remedy
   }),
   restarts: checkRow<{ host: string }>({
     severity: 'warning',

@@ -1,9 +1,11 @@
 import { counted, durationText } from '../../api/wording.ts'
+import type { DeletionHold } from '../../model/deletes/hold.ts'
 import { lacksRoom } from '../../model/machine-facts.ts'
 import type { CheckupShown, HostCheckup } from '../cluster/checkup.ts'
 import type { ClusterShown, HostShown, RingShown } from '../cluster/cluster.ts'
 import { awayReasons, clockReasons, roomReasons } from '../cluster/cluster-health.ts'
-import { isAway, isUp } from '../cluster/host-states.ts'
+import { holdRemedy, holdText } from '../cluster/deletion-holds.ts'
+import { awayNames, isAway, isUp } from '../cluster/host-states.ts'
 import type { ReachOfHosts } from '../reach/reach.ts'
 import { reachTroubles } from '../reach/reach-words.ts'
 import { type Finding, ranked } from './finding.ts'
@@ -79,6 +81,7 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
     ...(checkup === undefined ? found('not_checked', uncheckedText, {}) : bucketFindings(checkup, about.hosts, ring)),
     ...(checkup?.hosts ?? []).flatMap(host => hintFindings(host, about.hosts)),
     ...(checkup?.hosts ?? []).flatMap(uncomparedFindings),
+    ...(checkup?.holds ?? []).flatMap(hold => holdFindings(hold, about.hosts)),
     ...(checkup?.hosts ?? []).flatMap(host => restartFindings(host, nowMs)),
     ...(checkup?.hosts ?? []).flatMap(limitFindings),
     ...(checkup?.hosts ?? []).flatMap(autoscalerFindings),
@@ -162,6 +165,11 @@ function uncomparedFindings({ host, uncompared = [] }: HostCheckup): Finding[] {
   const more = others.length === 0 ? '' : `; comparisons with ${counted(others.length, 'more host')} are also late`
   const what = `partition ${worst.partition} has not been compared with ${worst.peer} for ${durationText(worst.ms / 1_000)}${more}`
   return found('uncompared', { what, hosts: [host] })
+}
+
+function holdFindings(hold: DeletionHold, hosts: readonly HostShown[]): Finding[] {
+  const away = hold.cause === 'host_away' ? awayNames(hosts) : []
+  return found('deletions_held', { what: holdText(hold), away }, { remedy: holdRemedy(hold) })
 }
 
 /** @param limited missing if the queried host runs an earlier release */

@@ -1,5 +1,6 @@
 // The console makes these findings from its own, more frequent polls, so this runs in a browser, too.
-import type { ClusterShown } from '../cluster/cluster.ts'
+import { misplacementText } from '../../model/membership/misplacement-words.ts'
+import type { ClusterShown, HostShown } from '../cluster/cluster.ts'
 import { awayNames } from '../cluster/host-states.ts'
 import type { Finding } from './finding.ts'
 import { found } from './health-table.ts'
@@ -7,13 +8,22 @@ import { found } from './health-table.ts'
 /** What waits for an operator, but leaves the health of the cluster as it is. */
 export function outlookFindings(cluster: ClusterShown): Finding[] {
   const { hosts, healing } = cluster
-  const spares = hosts.filter(({ state, waiting }) => state === 'joining' && waiting === true)
+  const isHeld = (name: string): boolean =>
+    cluster.health.reasons.some(({ code, host }) => host === name && (code === 'host_misplaced' || code === 'join_lacks_room'))
+  const spares = hosts.filter(({ name, state, waiting }) => state === 'joining' && waiting === true && !isHeld(name))
   return [
     ...(healing?.state === 'blocked'
       ? found('healing_blocked', { what: 'the cluster cannot heal itself', why: healing.detail, away: awayNames(hosts) })
       : []),
     ...spares.flatMap(({ name }) =>
       found('host_waiting', { what: 'waiting for a plan that lets it join', hosts: [name] }, { host: name, cluster })
-    )
+    ),
+    ...hosts.flatMap(zoneFindings)
   ]
+}
+
+function zoneFindings({ name: host, zone: value, zones_expected: expected }: HostShown): Finding[] {
+  if (expected === undefined) return []
+  const misplacement = { kind: 'zone_missing', host, stage: 'owner', setting: 'zone', value, expected } as const
+  return found('zone_missing', { what: misplacementText({ ...misplacement, host: 'it' }).detail, hosts: [host] }, misplacement)
 }

@@ -1,10 +1,14 @@
 import { counted, durationText, listed } from '../../api/wording.ts'
 import { offsetText } from '../../model/membership/clock-offset.ts'
 import { type DegradedMark, degradedText } from '../../model/membership/disk-health.ts'
+import type { Misplacement } from '../../model/membership/misplacement.ts'
+import { misplacementText } from '../../model/membership/misplacement-words.ts'
 import { type ClusterOutline, costOfRemoval, type HostOutline } from '../cluster/host-remedies.ts'
 import { awayNames, isUp } from '../cluster/host-states.ts'
 import { healingText } from '../plans/healing-text.ts'
 import { reasonRow } from './health-row.ts'
+
+const roomPage = 'docs/growing.md#room-on-the-disks'
 
 const is = (host: string, detail: string): string => `${host} is ${detail}`
 const allAway = (_: object, { hosts }: ClusterOutline): string[] => awayNames(hosts)
@@ -101,6 +105,38 @@ export const reasonRows = {
     detail: ({ actor, error }) => `actor ${actor} keeps crashing: ${error}`,
     cause: 'it is restarted each time, but its work may not get done',
     remedy: ({ host }) => crashRemedy(host!)
+  }),
+  /** `change` is what the host fetches data for. */
+  move_lacks_room: reasonRow<{ change: 'ring' | 'n' }>({
+    severity: 'problem',
+    mayRefuse: false,
+    holdsStop: true,
+    detail: ({ change }) =>
+      `${change === 'ring' ? 'the change of the ring' : 'the rise of a bucket’s n'} waits for room on its disk`,
+    cause: 'it fetches no more data, so that deletes keep working',
+    remedy: ({ change }, { plan }) =>
+      `enlarge its disk, or delete keys. Or take the change back${change === 'ring' && plan ? ' with carillon abort' : ''}; see ${roomPage}`
+  }),
+  /** `disk_of` is the newcomer itself, or an owner that would gain partitions. */
+  join_lacks_room: reasonRow<{ disk_of: string }>({
+    severity: 'problem',
+    mayRefuse: false,
+    holdsStop: false,
+    detail: ({ disk_of: name }) => `its join waits, because the data would not fit on the disk of ${name}`,
+    cause: 'it owns nothing so far, and joins by itself once there is room',
+    remedy: ({ disk_of: name }) =>
+      `enlarge the disk of ${name}, or start further hosts, which then share the data. To go on without room, or to give up, see ${roomPage}`
+  }),
+  /** The members are those of `Misplacement`. A host in the stage `outside` is not among the hosts of the cluster. */
+  host_misplaced: reasonRow<Omit<Misplacement, 'host'>>({
+    severity: 'problem',
+    mayRefuse: false,
+    holdsStop: false,
+    detail: members => misplacementText({ ...members, host: 'it' }).detail,
+    named: (host, _, members) => misplacementText({ ...members, host }).detail,
+    cause: 'its settings look like a mistake, which its join would make permanent',
+    // No host sends this reason without its members.
+    remedy: reason => misplacementText(reason as Misplacement).remedy
   }),
   /** `dc` lacks writes that `from` has acknowledged. */
   datacenter_behind: reasonRow<{ dc: string; from: string; seconds: number; keys: number }>({

@@ -78,3 +78,33 @@ t.test('health: disks without room → the partitions that refuse writes are cou
   fits(t, roomOf({ ...joining, owners, future }, 'c', 'd'), [{ partitions: 5 }])
   t.same(roomOf(ringWith({ d: { state: 'joining', isWaiting: true } }), 'd'), [], 'no write needs a spare')
 })
+
+t.test('health: newcomers that are held back → problems that name the host, unlike a spare', async t => {
+  const waiting = { state: 'joining', standing: 'joining', isWaiting: true } as const
+  const reasonsOf = (view: RingView) => clusterHealthOf(view).reasons
+  fits(t, reasonsOf(ringWith({ d: { ...waiting, waitsForRoomAt: 'a' } })), [
+    { code: 'join_lacks_room', severity: 'problem', host: 'd', disk_of: 'a' }
+  ])
+  const zoned = { a: { zone: 'east' }, b: { zone: 'west' }, c: { zone: 'north' } }
+  t.same(reasonsOf(ringWith({ ...zoned, d: { ...waiting, zone: 'east' } })), [])
+  fits(t, reasonsOf(ringWith({ ...zoned, d: { ...waiting, zone: 'East' } })), [
+    { code: 'host_misplaced', severity: 'problem', host: 'd', setting: 'zone', expected: ['east'], detail: /^d waits/ }
+  ])
+  const turnedAway = [{ kind: 'dc_unknown', host: 'x', stage: 'outside', setting: 'dc', value: 'dc1', expected: ['eu'] }] as const
+  fits(t, reasonsOf({ ...ringWith({}), turnedAway }), [{ code: 'host_misplaced', host: 'x', value: 'dc1' }])
+})
+
+t.test('health: a disk has no room for a move → a reason only if its host has to fetch data', async t => {
+  const disk = { bytes: 100, freeBytes: 0, keptBytes: 5, dataBytes: 100 }
+  const view = ringWith({ c: { disk }, d: { disk } })
+  const owners = view.owners.map(() => [0, 1, 2])
+  t.same(codesOf({ ...view, owners }), [])
+  t.same(codesOf({ ...view, owners, future: owners.map(() => [0, 2, 3]) }), ['move_lacks_room d'])
+  const withN = (n: number, former: number) => {
+    const table = {
+      wide: { version: 1, writer: 'a', properties: { n }, resize: { former: [{ n: former, r: 0, w: 0 }], marks: [] } }
+    }
+    return clusterHealthOf(view, { table }).reasons.map(({ code, host }) => `${code} ${host}`)
+  }
+  t.same([withN(4, 3), withN(2, 3)], [['move_lacks_room c', 'move_lacks_room d'], []])
+})

@@ -152,6 +152,7 @@ const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
     { checkups: { a: { machine: { ...machine, disk: { ...machine.disk, used_bytes: 100 * gb } } } } },
     ['problem no_room', 'problem disk_full a']
   ],
+  ['an owner seems to lack its zone', { hosts: { d: { zones_expected: ['east'] } } }, ['warning zone_missing d']],
   ['a spare waits', { hosts: { d: { state: 'joining', waiting: true } } }, ['warning host_waiting d']],
   ['a client exceeds its limits', { checkups: { a: { limited: 12 } } }, ['warning limited a']],
   ['an actor restarted 5 times, the last time ten minutes ago', { checkups: { a: { restarted } } }, ['warning restarts a']],
@@ -358,5 +359,13 @@ t.test('doctor: hosts need different steps, and an effect has a command → no r
       lines: ['b: down', /^d: does not answer/, /^→ for b: .*carillon replace b NEW/, /^→ for d: it may only be slow/],
       effects: [/one more host fails$/, /carillon bucket set orders w=0$/]
     }
+  ])
+})
+
+t.test('doctor: a restore holds up expiry → a warning that names it, and how to close it', async t => {
+  const facts = clusterWith({})
+  const holds = [{ work: 'expiry', cause: 'restore', bucket: 'orders', partitions: 4, seconds: 90 }] as const
+  fits(t, findingsOf({ nowMs, cluster: { ...facts, checkup: { ...facts.checkup!, holds } }, silent: [], local: undefined }), [
+    { severity: 'warning', code: 'deletions_held', detail: /restore of the bucket orders/, remedy: /restore --close/ }
   ])
 })
