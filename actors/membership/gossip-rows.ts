@@ -1,4 +1,5 @@
 import { assert } from '../../model/assertion.ts'
+import { withKeptZone } from '../../model/kept-settings.ts'
 import { asJoined, isListed, isNewcomer, joinedGroupOf } from '../../model/moves/joint-join.ts'
 import type { Brief } from '../../model/membership/member-list.ts'
 import { memberOf } from '../../model/membership/member-list.ts'
@@ -262,6 +263,8 @@ export function takeRow(
   const joined = isNewcomer(member) ? state.members.members.map(joinedGroupOf).find(group => isListed(member, group)) : undefined
   if (joined !== undefined) return takeRow(state, asJoined(member, joined), undefined, accuser, source, context)
   const known = state.members.get(member.uid)
+  const kept = withKeptZone(member, known, selfOf(state, context))
+  if (kept !== member) return takeRow(state, kept, undefined, accuser, source, context)
   if (known?.state === 'removed' && member.state === 'removed' && known.isHealed !== member.isHealed) {
     // An operator and healing have both taken the host out. The operator's word counts.
     const later = compareMembers(known, member) < 0 ? member : known
