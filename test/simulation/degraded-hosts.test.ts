@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto'
 import { Readable } from 'node:stream'
 import t from 'tap'
-import { saveMsMax } from '../../actors/membership/gossip-file.ts'
 import { isServingThread } from '../../actors/feed/groups/group-relays.ts'
 import { withMarks } from '../../actors/membership/degraded-hosts.ts'
+import { saveMsMax } from '../../actors/membership/gossip-file.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { clusterHealthOf } from '../../ops/cluster/cluster-health.ts'
+import { fits } from '../patterns.ts'
 import { JobRig } from './operated-jobs-rig.ts'
 
 const hangs = Number.POSITIVE_INFINITY
@@ -68,7 +69,13 @@ t.test('degraded: the memory of a host with a hanging disk fills up → only the
   t.same(await marksOf(rig), ['h3 disk_hangs full bypassed'])
   t.same(await deciders('b'), ['h1', 'h2'])
   const detail = 'h3 is degraded: its disk hangs, and writes have piled up in its memory'
-  t.same((await rig.admin('h1', 'cluster', {})).health.reasons[0], { code: 'host_degraded', host: 'h3', detail })
+  fits(t, (await rig.admin('h1', 'cluster', {})).health.reasons[0], {
+    code: 'host_degraded',
+    host: 'h3',
+    detail,
+    severity: 'problem',
+    cause: /^disk_/
+  })
   setDisks(rig, 0, 'h3')
   rig.wait(20_000)
   t.same(await marksOf(rig), [])
