@@ -30,7 +30,7 @@ function readDotsFrom(reader: Reader): readonly number[] {
 const replicate: MessageCodec<Extract<VnodeMessage, { kind: 'replicate' }>> = {
   tag: 6,
   kind: 'replicate',
-  lacks: ({ work, owes }) => work !== undefined || owes !== undefined,
+  lacks: ({ work, owes, isBulk }) => work !== undefined || owes !== undefined || isBulk !== undefined,
   write(message, writer) {
     writer.latin1(message.key)
     writer.u8(resolvers.indexOf(message.resolver) | (durabilities.indexOf(message.durability) << 4))

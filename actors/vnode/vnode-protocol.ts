@@ -102,10 +102,14 @@ export type VnodeMessage =
       readonly floor?: VersionVector | undefined
       /** Set by a restore: as in `write`. Earlier releases ignore it. */
       readonly owes?: readonly number[] | undefined
-      /** Set by background work: the message waits for the thread's budget. Earlier releases ignore it. */
+      /** Set by background work: the message waits for the thread's budget, and for room. Earlier releases ignore it. */
       readonly work?: string
+      /** Set if no client waits for the write: it waits for room, see `BulkWrites`. Earlier releases ignore it. */
+      readonly isBulk?: true
       readonly replyTo: Ref<VnodeReply>
     }
+  /** Timer of the vnode: look whether the memory table has room for the writes that wait. */
+  | { readonly kind: 'check-room' }
   /**
    * Offers many records of a backup or of a former owner at once; see `encodeParcel`. The reply is `offer-taken`, once they are
    * flushed. Handled by hosts of wire version 11.

@@ -9,6 +9,7 @@ import { epochOf, uidOf, type VersionVector } from '../../model/versions/version
 import type { Behaviour } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import { Acknowledgement, refuse, stored } from './writes/acknowledgement.ts'
+import { BulkWrites } from './writes/bulk-writes.ts'
 import type { NoteRepair, RepairMessage } from './repair/damage-protocol.ts'
 import type { ExpiryMessage } from './deletes/expiry-protocol.ts'
 import { keepExpiries } from './deletes/vnode-expiries.ts'
@@ -81,6 +82,7 @@ interface VnodeState {
   readonly strays: VnodeStrays
   readonly voter: VnodeVoter
   readonly owed: VnodeOwed
+  readonly bulk: BulkWrites
   readonly reader: ReplicaReader
   writes: number
   /** Writes that still have to be acknowledged. */
@@ -133,6 +135,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
       strays: new VnodeStrays(partition, records, floors, sweeper, owed, context),
       voter: new VnodeVoter(partition, records, floors, owed),
       owed,
+      bulk: new BulkWrites(partition, context),
       reader: context.resources.shared.reader,
       writes: 0,
       unsettled: 0
@@ -149,9 +152,12 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
           state.reader.countWrite()
           return mint(state, message, context)
         case 'replicate':
+          if (message.work !== undefined && context.postpone(message.work, message)) return
+          if ((message.work !== undefined || message.isBulk === true) && state.bulk.holds(message, context)) return
           if (message.work === undefined) state.reader.countWrite()
-          else if (context.postpone(message.work, message)) return
           return replicate(state, message, context)
+        case 'check-room':
+          return state.bulk.check(context)
         case 'read':
           return answer(state, message, context)
         case 'compare':

@@ -1,6 +1,7 @@
 import type { Key } from '../../../model/key.ts'
 import { digestOf, outlineOf, type SiblingsOutline } from '../../../model/versions/siblings-codec.ts'
 import { refuse, SettledWrites } from '../writes/acknowledgement.ts'
+import type { BulkWrites } from '../writes/bulk-writes.ts'
 import { damagedParcel, decodeParcel } from './parcel.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { VnodeFloors } from '../deletes/vnode-floor.ts'
@@ -15,12 +16,13 @@ interface Offered {
   readonly records: VnodeRecords
   readonly hints: VnodeHints
   readonly owed: VnodeOwed
+  readonly bulk: BulkWrites
 }
 
 /** Stores those records of a parcel whose keys are unknown here, and confirms those that are here already. It never merges. */
-export function takeOffer({ partition, floors, records, hints, owed }: Offered, offer: Offer, context: VnodeContext): void {
+export function takeOffer({ partition, floors, records, hints, owed, bulk }: Offered, offer: Offer, context: VnodeContext): void {
   const { frame: parcel, isDry, replyTo } = offer
-  if (context.postpone(offer.work, offer)) return
+  if (context.postpone(offer.work, offer) || (!isDry && bulk.holds(offer, context))) return
   const pairs = decodeParcel(parcel)
   if (pairs === undefined) return refuse(replyTo, damagedParcel, context)
   const { store } = context.resources

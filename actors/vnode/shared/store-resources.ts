@@ -41,6 +41,26 @@ export class WriteFaults {
   }
 }
 
+/** Bytes of the bulk writes that the vnodes of a thread hold back; see `BulkWrites`. */
+export class HeldWrites {
+  readonly #partitions = new Map<number, number>()
+  #bytes = 0
+
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  add(partition: number, bytes: number): void {
+    this.#partitions.set(partition, (this.#partitions.get(partition) ?? 0) + bytes)
+    this.#bytes += bytes
+  }
+
+  /** The vnode has started, and holds nothing. */
+  clear(partition: number): void {
+    this.add(partition, -(this.#partitions.get(partition) ?? 0))
+  }
+}
+
 /**
  * What the actors of one data thread share, because a message for each request would cost too much, or because it describes the
  * store and so has to outlive an actor. No actor gets all of it: the types below give each member to its one writer.
@@ -61,6 +81,7 @@ export interface SharedState {
   readonly erasable: ErasureLists
   readonly writeFaults: WriteFaults
   readonly recentKeys: RecentKeys
+  readonly heldWrites: HeldWrites
   readonly changes: ChangeLists
   readonly indexes: KeyIndexes
   readonly clock: SteadyClock
@@ -99,7 +120,8 @@ export interface VnodeResources extends StoreResources<VnodeOwn> {
   readonly onLost?: (key: Key) => void
 }
 
-interface VnodeOwn extends Pick<SharedState, 'partitions' | 'hints' | 'owed' | 'erasable' | 'writeFaults' | 'recentKeys'> {
+interface VnodeOwn
+  extends Pick<SharedState, 'partitions' | 'hints' | 'owed' | 'erasable' | 'writeFaults' | 'recentKeys' | 'heldWrites'> {
   readonly changes: ChangeSink
   readonly indexes: Pick<KeyIndexes, 'added' | 'erased'>
 }
@@ -150,6 +172,7 @@ export function storeResources(
       changes: new ChangeLists(store, dots, keeping),
       indexes: new KeyIndexes(store, settings.keyIndexBytes),
       recentKeys: new RecentKeys(),
+      heldWrites: new HeldWrites(),
       erasable: new ErasureLists(),
       clock: new SteadyClock()
     },
