@@ -9,6 +9,7 @@ import type { Durability } from '../../storage/record-store.ts'
 import type { BucketLimits } from './admission/bucket-limits.ts'
 import type { BucketRequests } from './tracing/bucket-requests.ts'
 import type { BucketTable, ServedProperties } from '../ring/bucket-table.ts'
+import type { PageAssembler } from './datacenters/page-pieces.ts'
 import type { Senders } from './datacenters/senders.ts'
 import type {
   Accepted,
@@ -77,6 +78,8 @@ export interface CoordinatorState {
   readonly fullHosts: FullHosts
   /** Records in transit to other datacenters. */
   readonly senders: Senders
+  /** Large records from other datacenters, of which only a part has arrived. */
+  readonly pages: PageAssembler
   readonly gate: WriteGate
   /** How long reads take, which decides when a further replica is asked. */
   readonly replyTimes: ReplyTimes

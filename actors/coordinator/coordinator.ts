@@ -21,6 +21,7 @@ import type { CoordinatorMessage } from './coordinator-protocol.ts'
 import type { CoordinatorContext, CoordinatorState, RequestInFlight } from './coordinator-state.ts'
 import { adopt } from './datacenters/adopt-operation.ts'
 import type { OwedListed } from './datacenters/adopt-protocol.ts'
+import { PageAssembler } from './datacenters/page-pieces.ts'
 import { Senders } from './datacenters/senders.ts'
 import { DeadlineWheel } from './deadline-wheel.ts'
 import { servePeek, servePeekList, waitsForDisk } from './reads/peek-service.ts'
@@ -83,6 +84,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       silent: new SilentThreads(),
       fullHosts: new FullHosts(),
       senders: new Senders(metrics, () => state.nextOperation++ * slotsMax),
+      pages: new PageAssembler(metrics),
       gate: new WriteGate(),
       replyTimes: new ReplyTimes(context.resources.settings.hedgeMs),
       peers: new PeerThreads(metrics),
@@ -152,10 +154,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'disk-full':
         return state.fullHosts.heard(message.host, message.share, context.now())
       case 'renew':
-        reportHints(context)
-        tellOfFullDisk(state, context)
-        if (state.settling === undefined) reportSettled(state, context)
-        return subscribe(state, context)
+        return renew(state, context)
       case 'list-hints':
         return listHints(state, message, context)
       case 'describe-bucket':
@@ -171,10 +170,12 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         })
       case 'adopt':
       case 'adopt-page':
+      case 'adopt-piece':
         return adopt(state, message, context)
       case 'adopted':
       case 'not-adopted':
       case 'page-adopted':
+      case 'piece-taken':
       case 'owed':
       case 'send-owed':
       case 'look-for-owed':
@@ -246,6 +247,14 @@ function tick(state: CoordinatorState, context: CoordinatorContext): void {
   if (state.inFlight >= measuredRequestsMin || state.admission.isMeasuring) state.admission.measure(now, context)
   state.isTicking = state.operations.size > 0 || state.admission.isMeasuring || state.traced.isFollowing
   if (state.isTicking) context.after(state.wheel.slotMs, { kind: 'tick' })
+}
+
+function renew(state: CoordinatorState, context: CoordinatorContext): void {
+  reportHints(context)
+  tellOfFullDisk(state, context)
+  state.pages.prune(context.now())
+  if (state.settling === undefined) reportSettled(state, context)
+  subscribe(state, context)
 }
 
 function subscribe(state: CoordinatorState, context: CoordinatorContext): void {

@@ -89,14 +89,15 @@ export class LinkWindow {
   /**
    * @param tripMs time until the reply, without the time that the receiver took
    * @param busyMs how much of it may be due to busy threads, which a smaller window would not cure
+   * @param mayGrow false if the message was probably sent in vain
    */
-  acknowledged({ bytes, windowBytes, flightBytes }: Departure, tripMs: number, wallMs: number, busyMs = 0): void {
+  acknowledged({ bytes, windowBytes, flightBytes }: Departure, tripMs: number, wallMs: number, busyMs = 0, mayGrow = true): void {
     this.#measure(Math.max(1, tripMs), wallMs)
     const targetMs = this.#emptyTripMs + queueMs + busyMs
     const factor = Math.min(2, targetMs / this.#tripMs)
     this.#provenBytes = flightBytes * Math.min(urgentFactorMax, urgentTripMs / this.#tripMs)
     // Only the part of a window that was used has been tested.
-    if (factor >= 1) this.#bytes = Math.max(this.#bytes, scaled(Math.min(flightBytes, windowBytes), factor))
+    if (factor >= 1) this.#bytes = Math.max(this.#bytes, mayGrow ? scaled(Math.min(flightBytes, windowBytes), factor) : 0)
     else {
       const lastingMs = Math.max(targetMs, Math.min(...this.#recent.map(each => each.tripMs)))
       this.#bytes += ((scaled(windowBytes, targetMs / lastingMs) - this.#bytes) * bytes) / flightBytes

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { hostOf } from '../../bus/bus.ts'
+import { keyOfText } from '../../model/key.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
 import { areAllEqual, datacenters, keysNamed, owedOnDisk } from './datacenters-cluster.ts'
 import { crashesOf } from './exchange-cluster.ts'
@@ -119,4 +120,58 @@ t.test('sender: a host of the other side is degraded → it gets no pages, and a
   for (let turn = 0; turn < 6; turn++, rig.run(200)) rig.write(3, `${turn}`, key => key)
   rig.run(1_000)
   t.same([[...receivers].sort(), rig.owed()], [['h4', 'h6'], 0])
+})
+
+type Rig = ReturnType<typeof distant>
+
+const obstacles: Record<string, (rig: Rig, isOn: boolean) => void> = {
+  'two of its three hosts are down': ({ cluster }, isOn) => {
+    for (const name of ['h5', 'h6']) {
+      if (isOn) cluster.kill(name, false)
+      else cluster.start(name)
+    }
+  },
+  'its disks are full': ({ cluster }, isOn) => {
+    for (const name of ['h4', 'h5', 'h6']) cluster.machine(name).disk.full = isOn
+  }
+}
+
+for (const [what, obstruct] of Object.entries(obstacles)) {
+  t.test(`sender: the other side stores nothing, as ${what} → only trials cross, and all arrives soon afterwards`, async t => {
+    const rig = distant(27, 'dc1', 'dc2', false)
+    obstruct(rig, true)
+    rig.run(10_000)
+    rig.write(200, 'key')
+    rig.run(10_000)
+    const before = rig.line.bytes
+    rig.write(100, 'later')
+    rig.run(30_000)
+    const share = (rig.line.bytes - before) / (30 * bytesPerSecond)
+    t.ok(share < 0.15, `${share} of the line was used`)
+    t.equal(rig.owed(), 300)
+    obstruct(rig, false)
+    t.ok(
+      rig.until(() => rig.owed() === 0, 20_000),
+      'the values alone take 10 s'
+    )
+    t.same(crashesOf(rig.cluster), [])
+  })
+}
+
+t.test('sender: one bucket has no quorum in some partitions → it is skipped there, and holds up no other bucket', async t => {
+  const rig = distant(28, 'dc1', 'dc2', false)
+  rig.client.setBucket('b', { n: 1 }, 10_000)
+  rig.cluster.kill('h5', false)
+  rig.run(10_000)
+  rig.write(300, 'key')
+  rig.run(20_000)
+  const [refused, before] = [rig.owed(), rig.line.bytes]
+  t.ok(refused > 50 && refused < 150)
+  // More than the queues hold, so that scans have to find the rest behind the refused keys.
+  const others = Array.from({ length: 400 }, (_, at) => keyOfText('c', `${at}`))
+  for (const key of others) rig.client.startPut('h1', key, noise(key))
+  rig.run(22_000)
+  t.equal(rig.owed(), refused)
+  const share = (others.length * valueBytes) / (rig.line.bytes - before)
+  t.ok(share > 0.7, `share ${share}`)
 })

@@ -17,11 +17,11 @@ import { majoritiesOf, ReplicaSlots } from '../replica-slots.ts'
 import { routeBy } from '../request-route.ts'
 import { hostsOfAll } from '../../ring/ring-view.ts'
 import type { Replica, ReplicaSet } from '../../ring/ring-index.ts'
-import type { Resolver, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import type { Replicate, Resolver, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import { adoptBudgetMs, type AdoptMessage, adoptMs, type AdoptReply } from './adopt-protocol.ts'
 import { type KeyedRecord, unpack } from './record-page.ts'
 
-type Adopt = Extract<AdoptMessage, { kind: 'adopt' | 'adopt-page' }>
+type Adopt = Extract<AdoptMessage, { kind: 'adopt' | 'adopt-page' | 'adopt-piece' }>
 /** The replicas that have flushed a record, or why they are too few. */
 type Outcome = readonly Replica[] | Fault
 
@@ -39,14 +39,18 @@ export function adopt(state: CoordinatorState, message: Adopt, context: Coordina
   const from = hostOf(message.replyTo.address)
   if (!hostsOfAll(ring.view).some(({ name }) => name === from))
     return refuse('unavailable', `${context.host} does not know ${from} yet`)
-  let records: readonly KeyedRecord[]
+  let records: readonly KeyedRecord[] | undefined
   try {
-    records = message.kind === 'adopt' ? [message] : unpack(message)
+    records = recordsOf(message, state, context)
   } catch (error) {
     return refuse('unavailable', `${context.host} cannot read a page from ${from}: ${(error as Error).message}`)
   }
   const startedMs = context.now()
   const arrivedMs = Math.min(startedMs, context.deadlineMs - adoptBudgetMs)
+  if (records === undefined)
+    return context.send<AdoptReply>(message.replyTo, { kind: 'piece-taken', heldMs: Math.floor(startedMs - arrivedMs) })
+  // A single record without `work` is a write at `each_quorum`, for which a client waits.
+  const isBulk = !isSingle(message) || message.work !== undefined
   const outcomes: Outcome[] = []
   let left = records.length
   for (const [place, record] of records.entries()) {
@@ -58,13 +62,24 @@ export function adopt(state: CoordinatorState, message: Adopt, context: Coordina
     if (set.present === 0) return refuse('unavailable', `the datacenter of ${context.host} has no ring yet`)
     const operation = new AdoptOperation(state.nextOperation++, record, set, startedMs + adoptMs, done)
     begin(operation, state, context)
-    operation.start(record, properties.resolver, state, context)
+    operation.start(record, properties.resolver, isBulk, state, context)
   }
 }
 
-function replyOf({ kind }: Adopt, outcomes: readonly Outcome[], heldMs: number): AdoptReply {
+/** @returns undefined if pieces are still missing @throws {Error} if the page is malformed */
+function recordsOf(message: Adopt, { pages }: CoordinatorState, context: CoordinatorContext): readonly KeyedRecord[] | undefined {
+  if (message.kind === 'adopt') return [message]
+  const page = message.kind === 'adopt-page' ? message : pages.add(message.replyTo.address, message, context.now())
+  return page && unpack(page)
+}
+
+function isSingle(message: Adopt): boolean {
+  return message.kind === 'adopt' || (message.kind === 'adopt-piece' && message.isAwaited)
+}
+
+function replyOf(message: Adopt, outcomes: readonly Outcome[], heldMs: number): AdoptReply {
   const first = outcomes[0]!
-  if (kind === 'adopt')
+  if (isSingle(message))
     return 'code' in first ? { kind: 'not-adopted', fault: first } : { kind: 'adopted', acks: acksOf(first, 'flushed'), heldMs }
   const refused = outcomes.flatMap((outcome, place) => ('code' in outcome ? place : []))
   const why = outcomes.find(outcome => 'code' in outcome)
@@ -82,6 +97,8 @@ class AdoptOperation implements RequestInFlight {
   readonly #done: (outcome: Outcome) => void
   readonly #slots: ReplicaSlots
   #isAnswered = false
+  /** The fault of the latest replica that refused the record. */
+  #cause: Fault | undefined
 
   constructor(id: number, { siblings }: KeyedRecord, set: ReplicaSet, deadlineMs: number, done: (outcome: Outcome) => void) {
     this.id = id
@@ -99,16 +116,27 @@ class AdoptOperation implements RequestInFlight {
     })
   }
 
-  start({ key, siblings }: KeyedRecord, resolver: Resolver, state: CoordinatorState, context: CoordinatorContext): void {
+  start(
+    { key, siblings }: KeyedRecord,
+    resolver: Resolver,
+    isBulk: boolean,
+    state: CoordinatorState,
+    context: CoordinatorContext
+  ): void {
     for (const [slot, replica] of this.#slots.set.replicas.entries()) {
       if (this.#slots.is(slot, 'failed')) continue
       this.#slots.asked(slot)
       const replyTo = context.replyRef<VnodeReply>(correlationOf(this.id, slot))
-      context.send(
-        replica.vnode,
-        { kind: 'replicate', key, siblings, resolver, durability: 'flushed', replyTo },
-        budgetOf(this, context)
-      )
+      const message: Replicate = {
+        kind: 'replicate',
+        key,
+        siblings,
+        resolver,
+        durability: 'flushed',
+        replyTo,
+        ...(isBulk && { isBulk })
+      }
+      context.send(replica.vnode, message, budgetOf(this, context))
     }
     this.#proceed(state)
   }
@@ -118,6 +146,7 @@ class AdoptOperation implements RequestInFlight {
     // `obsolete`: the record arrived here earlier, and has been deleted and purged since.
     if (reply.kind === 'stored' || reply.kind === 'obsolete') this.#slots.answered(slot, true)
     else this.#slots.failed(slot)
+    if (reply.kind === 'failed') this.#cause = reply.fault
     this.#proceed(state)
   }
 
@@ -153,6 +182,10 @@ class AdoptOperation implements RequestInFlight {
     const { acknowledgements, needed } = present
     const dc = set.replicas[0]?.host.dc ?? ''
     const detail = `datacenter ${dc} needs ${needed} of ${set.present} replicas, only ${acknowledgements} answered`
-    return fault('quorum_unavailable', detail, { needed, answered: acknowledgements })
+    const code = this.#cause?.code === 'overloaded' ? 'overloaded' : 'quorum_unavailable'
+    return fault(code, this.#cause === undefined ? detail : `${detail}: ${this.#cause.detail}`, {
+      needed,
+      answered: acknowledgements
+    })
   }
 }

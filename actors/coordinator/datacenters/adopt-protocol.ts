@@ -3,6 +3,7 @@ import type { Fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import type { Durability } from '../../../storage/record-store.ts'
 import type { HintFigures } from '../../vnode/shared/hint-ledger.ts'
+import type { PagePiece } from './page-pieces.ts'
 import type { RecordPage } from './record-page.ts'
 
 /** How long a coordinator waits for the owners to flush a record from another datacenter. */
@@ -27,6 +28,16 @@ export type AdoptMessage =
   /** Handled by the coordinator: as `adopt`, for several records. The reply is `page-adopted`, or `not-adopted` for all. */
   | (RecordPage & { readonly kind: 'adopt-page'; readonly work?: string; readonly replyTo: Ref<AdoptReply> })
   /**
+   * Handled by the coordinator, from wire version 21 on: a part of a page with one large record. The part that completes it gets the
+   * reply to `adopt-page`, or that to `adopt` if `isAwaited` is set. The others get `piece-taken`, or `not-adopted`.
+   */
+  | (PagePiece & {
+      readonly kind: 'adopt-piece'
+      readonly isAwaited: boolean
+      readonly work?: string
+      readonly replyTo: Ref<AdoptReply>
+    })
+  /**
    * Handled by the coordinator: lists the writes that this thread still owes to other datacenters. The reply is `owed-listed`.
    */
   | { readonly kind: 'list-owed'; readonly replyTo: Ref<OwedListed> }
@@ -39,6 +50,7 @@ export type AdoptReply =
   | { readonly kind: 'adopted'; readonly acks: readonly AdoptAck[]; readonly heldMs?: number }
   /** A quorum has flushed each record but those at the places `refused`. The fault is that of one of them. */
   | { readonly kind: 'page-adopted'; readonly refused: readonly number[]; readonly fault?: Fault; readonly heldMs: number }
+  | { readonly kind: 'piece-taken'; readonly heldMs: number }
   | { readonly kind: 'not-adopted'; readonly fault: Fault }
 
 /** A replica in the other datacenter that stored the record. */

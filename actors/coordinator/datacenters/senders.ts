@@ -54,6 +54,12 @@ export class Senders {
       [...this.#senders.values()].reduce((total, sender) => total + figureOf(sender), 0)
     const [keys, bytes] = [sum(sender => sender.keysInFlight), sum(({ window }) => Math.round(window.bytes))]
     metrics.observe('shipments_in_flight', 'Writes on their way to other datacenters', keys)
+    const refused = sum(sender => sender.refusedRanges)
+    metrics.observe(
+      'owed_refused_ranges',
+      'Parts of buckets, one in each partition, that another datacenter cannot store',
+      refused
+    )
     metrics.observe('owed_window_bytes', 'Bytes that may be on their way to other datacenters', bytes)
   }
 
@@ -178,7 +184,7 @@ export class Senders {
     for (const sender of this.#senders.values()) if (sender.scanned(page, context)) return true
     for (const [dc, removed] of this.#removed) {
       const { notes } = removed
-      const found = notes.take(page, context)
+      const found = notes.take(page, context)?.records
       if (found === undefined) continue
       for (const note of found) notes.settle(note, context, true)
       removed.dropped += found.length

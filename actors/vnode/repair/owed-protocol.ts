@@ -28,6 +28,8 @@ export type OwedMessage =
       /** The last key of the previous page. */
       readonly after: Key | undefined
       readonly pairsMax: number
+      /** Buckets to leave out. The page ends at the first key of one, and the next begins after that bucket. */
+      readonly skips?: readonly string[]
       /** Whether to leave out the records, for a listing. */
       readonly keysOnly: boolean
       readonly replyTo: Ref<OwedReply | OwedFailed>

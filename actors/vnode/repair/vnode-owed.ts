@@ -1,4 +1,4 @@
-import type { Key } from '../../../model/key.ts'
+import { bucketOf, type Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import {
   decodeOwed,
@@ -169,7 +169,7 @@ export class VnodeOwed {
   }
 
   #page(message: Extract<OwedMessage, { kind: 'owed-page' }>, context: VnodeContext): void {
-    const { tag, after, pairsMax, keysOnly, replyTo } = message
+    const { tag, after, pairsMax, keysOnly, skips, replyTo } = message
     const start = owedStartOf(tag)
     const from = after === undefined ? start : owedKeyOf(tag, after)
     const end = `${start}\xff` as Key
@@ -183,6 +183,10 @@ export class VnodeOwed {
     for (const { key: owedKey, record } of page.pairs) {
       const owed = decodeOwed(record)
       const key = keyOfOwed(owedKey)
+      if (skips?.includes(bucketOf(key)) === true) {
+        next = owedKeyOf(tag, `${bucketOf(key)}\x01` as Key)
+        break
+      }
       const siblings = keysOnly ? nothing : this.#recordToDeliver(key, owed, context)
       if (siblings === undefined) {
         damaged++
