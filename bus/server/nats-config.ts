@@ -84,6 +84,14 @@ const handshakeSeconds = patience.handshakeMs / 1_000
 /** A gateway tries the servers of another datacenter in turn and for ever. Each frozen one delays its fail-over by this much. */
 const gatewayHandshakeSeconds = 5
 
+/** A connection that does not take what is queued for it within this time is closed. Higher: a stuck client delays senders longer. */
+const writeSeconds = 2
+/**
+ * The same with TLS or a gateway. A route or gateway without TLS survives a late write that made progress, but TLS cannot resume one.
+ * A longer time would not help, since pings wait in the same queue. Older servers have one such setting for all connections.
+ */
+const patientWriteSeconds = 10
+
 /**
  * The configuration of a host's nats-server. It uses accounts only: with `authorization {}` beside a system account, servers
  * before 2.10.2 admit clients without credentials (CVE-2023-47090). JetStream is off, since no durable data depends on it. The
@@ -112,7 +120,7 @@ max_connections: 65536
 disable_sublist_cache: true
 ping_interval: "5s"
 ping_max: 2
-write_deadline: "2s"
+write_deadline: "${config.tls === undefined && config.gateway === undefined ? writeSeconds : patientWriteSeconds}s"
 lame_duck_grace_period: "${lameDuckGrace}"
 accounts {
   INTERNAL: { users: [ ${userEntry(config.internal)} ] }

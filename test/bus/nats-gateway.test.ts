@@ -46,3 +46,12 @@ t.test('nats configuration: a gateway bound to all addresses → it announces th
     'nats-server announces a port that it chose itself'
   )
 })
+
+t.test('nats configuration: TLS or a gateway → a write to a narrow link gets ten seconds', async t => {
+  const tls = { caFile: '/ca', certFile: '/cert', keyFile: '/key', asksClients: false }
+  const gateway = { dc: 'dc1', port: 7970, remotes: new Map() }
+  const deadlines = [{}, { tls }, { gateway }].map(
+    more => /write_deadline: "(.*)"/.exec(natsConfigText({ ...base, ...more }))?.[1]
+  )
+  t.same(deadlines, ['2s', '10s', '10s'])
+})
