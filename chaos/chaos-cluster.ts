@@ -1,5 +1,6 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { makeCertificates } from '../deploy/security/certificates.ts'
 import { freeBasePort } from '../test/cluster/cluster-rig.ts'
 import { ChaosHost, type HostPlace } from './chaos-host.ts'
 import { cutPower, Disk } from './disk.ts'
@@ -30,6 +31,8 @@ export interface ClusterOptions {
   readonly skewed: boolean
   /** Further settings of the hosts, by flag. */
   readonly flags: HostPlace['flags']
+  /** Whether all ports accept only TLS. */
+  readonly hasTls?: boolean
 }
 
 /** The hosts, with their network and disks. */
@@ -71,7 +74,10 @@ export class ChaosCluster {
     }
     const basePort = network === undefined ? await freeBasePort() : 7_070
     const places = placesOf({ count, datacenters, network, disks, basePort, directory, skewed, flags })
-    const hosts = places.map(place => new ChaosHost(place, linksOf(place, places, 'born')))
+    const certificates = options.hasTls === true ? join(directory, 'certificates') : undefined
+    const addresses = [...new Set(places.map(({ address }) => address))]
+    if (certificates !== undefined) await makeCertificates({ directory: certificates, hosts: addresses, names: [], days: 30 })
+    const hosts = places.map(place => new ChaosHost({ certificates, ...place }, linksOf(place, places, 'born')))
     return new ChaosCluster(hosts, begins, network, disks, directory)
   }
 

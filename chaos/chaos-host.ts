@@ -1,5 +1,9 @@
 import type { ChildProcess } from 'node:child_process'
 import { closeSync, openSync, readFileSync, rmSync } from 'node:fs'
+import type { IncomingMessage } from 'node:http'
+import { get } from 'node:https'
+import { join as joinPath } from 'node:path'
+import { text as textOfStream } from 'node:stream/consumers'
 import { inheritedEnvironment } from '../bench/targets/processes.ts'
 import type { FaultMessage } from '../deploy/threads/fault-injection.ts'
 import { until } from '../bench/targets/waiting.ts'
@@ -25,6 +29,8 @@ export interface HostPlace extends HostSite {
   /** 0 if there is only one datacenter. */
   readonly gatewayPort: number
   readonly logFile: string
+  /** Folder with the authority, and a certificate for `address`; undefined: no TLS. */
+  readonly certificates?: string | undefined
   /** Further settings, by flag. */
   readonly flags: Readonly<Record<string, number>>
   readonly environment: Readonly<Record<string, string>>
@@ -73,7 +79,12 @@ export class ChaosHost {
   }
 
   get http(): string {
-    return `http://${this.place.address}:${this.place.httpPort}`
+    return `${this.caFile === undefined ? 'http' : 'https'}://${this.place.address}:${this.place.httpPort}`
+  }
+
+  /** The authority that clients have to trust; undefined: no TLS. */
+  get caFile(): string | undefined {
+    return tlsFlagsOf(this.place)['tls-ca']
   }
 
   get nats(): string {
@@ -203,9 +214,8 @@ export class ChaosHost {
   }
 
   async text(path: string, timeoutMs = 2_000): Promise<string> {
-    const response = await fetch(this.http + path, { signal: AbortSignal.timeout(timeoutMs) })
-    const text = await response.text()
-    if (response.status !== 200) throw new Error(`${path} of ${this.name}: ${response.status} ${text}`)
+    const { status, text } = await download(this.http + path, this.caFile, AbortSignal.timeout(timeoutMs))
+    if (status !== 200) throw new Error(`${path} of ${this.name}: ${status} ${text}`)
     return text
   }
 
@@ -220,6 +230,7 @@ export class ChaosHost {
         bind,
         'links-port': linksPort,
         ...this.place.flags,
+        ...tlsFlagsOf(this.place),
         'log-level': 'info',
         ...(gatewayPort === 0 ? {} : { dc, 'gateway-port': gatewayPort }),
         ...(gatewayJoin.length === 0 ? {} : { 'gateway-join': gatewayJoin.join(',') })
@@ -255,6 +266,24 @@ export class ChaosHost {
 /** Address at which other hosts' nats-servers reach this one's. */
 export function routeOf({ address, routePort }: HostPlace): string {
   return `${address}:${routePort}`
+}
+
+function tlsFlagsOf({ certificates, address }: HostPlace): Readonly<Record<string, string>> {
+  if (certificates === undefined) return {}
+  const file = (name: string): string => joinPath(certificates, `${name}.pem`)
+  return { 'tls-ca': file('ca'), 'tls-cert': file(address), 'tls-key': file(`${address}-key`) }
+}
+
+/** `fetch` cannot be told to trust an authority. */
+async function download(url: string, caFile: string | undefined, signal: AbortSignal): Promise<{ status: number; text: string }> {
+  if (caFile === undefined) {
+    const response = await fetch(url, { signal })
+    return { status: response.status, text: await response.text() }
+  }
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    get(url, { ca: readFileSync(caFile), signal }, resolve).on('error', reject)
+  })
+  return { status: response.statusCode!, text: await textOfStream(response) }
 }
 
 function signal(pid: number, name: NodeJS.Signals): void {

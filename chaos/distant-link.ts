@@ -46,6 +46,7 @@ while True:
 
 /** The one link that all hosts of two datacenters share. Clients do not cross it. Make one call at a time. */
 export interface DistantLink {
+  readonly bytesPerSecond: number
   /** Sets the rate of each direction. 0 cuts the link. */
   setRate(bytesPerSecond: number): Promise<void>
   /** Bytes that have crossed from a datacenter so far, with the headers of IP and TCP. */
@@ -78,6 +79,9 @@ export async function insertDistantLink({ cluster, report }: Stage, roundTripMs:
     await cluster.network!.divert(number, distant, device)
   }
   return {
+    get bytesPerSecond() {
+      return rate
+    },
     async setRate(bytesPerSecond) {
       rate = bytesPerSecond
       await exchange()

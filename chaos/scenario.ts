@@ -40,6 +40,8 @@ export interface StageOptions {
   readonly begins?: number
   /** Further settings of the hosts, by flag. */
   readonly flags?: HostPlace['flags']
+  /** Whether all ports accept only TLS. Only `withStore` and the hosts' `ask` can then reach them. */
+  readonly hasTls?: boolean
 }
 
 /** A test in steps, with its own figures. */
@@ -53,7 +55,8 @@ export async function setStage({
   skewed = false,
   diskMegabytes = 256,
   begins,
-  flags
+  flags,
+  hasTls = false
 }: StageOptions): Promise<Stage> {
   const { hosts, datacenters, threads } = options
   const cluster = await ChaosCluster.make({
@@ -64,6 +67,7 @@ export async function setStage({
     ground,
     diskMegabytes,
     skewed,
+    hasTls,
     flags: { threads, ...flags }
   })
   report.onEnd(() => cluster.stop())
@@ -97,7 +101,9 @@ export function startLoad(
 
 /** Calls `use` with a connection that knows every host of a datacenter, and closes it afterwards. */
 export async function withStore<T>({ cluster }: Stage, use: (store: Store) => Promise<T>, dc = 'dc1'): Promise<T> {
-  const store = await connect({ servers: cluster.hostsOf(dc).map(host => host.nats) })
+  const { caFile } = cluster.host(1)
+  const servers = cluster.hostsOf(dc).map(host => host.nats)
+  const store = await connect({ servers, ...(caFile !== undefined && { tls: { caFile } }) })
   try {
     return await use(store)
   } finally {

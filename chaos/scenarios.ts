@@ -8,7 +8,7 @@ import { frozen } from './scenarios/frozen.ts'
 import { heal, healBegins, healFlags } from './scenarios/heal.ts'
 import { hangingDisk, illDiskFlags, illDiskMegabytes, slowDisk } from './scenarios/ill-disk.ts'
 import { killLoop } from './scenarios/kill-loop.ts'
-import { narrowLink } from './scenarios/narrow-link.ts'
+import { narrowLink, narrowLinkFlags } from './scenarios/narrow-link.ts'
 import { oneDown } from './scenarios/one-down.ts'
 import { pairCut } from './scenarios/pair-cut.ts'
 import { powerLoss } from './scenarios/power-loss.ts'
@@ -16,7 +16,7 @@ import { resize, resizeBegins } from './scenarios/resize.ts'
 import { twoDown } from './scenarios/two-down.ts'
 import { wiped } from './scenarios/wiped.ts'
 
-interface Staging extends Pick<StageOptions, 'begins' | 'flags' | 'diskMegabytes'> {
+interface Staging extends Pick<StageOptions, 'begins' | 'flags' | 'diskMegabytes' | 'hasTls'> {
   /** Kind of fault that the scenario requires. */
   readonly needs: FaultKind
   /** Why the machine does not allow a fault that only this scenario has; undefined if it does. */
@@ -41,7 +41,7 @@ const scenarios: Readonly<Record<ScenarioName, Staging>> = Object.freeze({
   'datacenter-cut': { needs: 'partition', play: datacenterCut },
   // Without disks of their own, the hosts are killed at the same moment.
   'datacenter-lost': { needs: 'kill', play: datacenterLost },
-  'narrow-link': { needs: 'partition', obstacle: relayObstacle, play: narrowLink }
+  'narrow-link': { needs: 'partition', obstacle: relayObstacle, play: narrowLink, flags: narrowLinkFlags, hasTls: true }
 })
 
 export async function runScenario(name: ScenarioName, given: StageOptions): Promise<void> {

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { setTimeout as wait } from 'node:timers/promises'
 import type { Store } from '../../api/client/store.ts'
 import { until } from '../../bench/targets/waiting.ts'
+import { limits } from '../../model/limits.ts'
 import { type ChaosCluster, readyMsMax } from '../chaos-cluster.ts'
 import { checkNothingOwed } from '../datacenters.ts'
 import { type DistantLink, insertDistantLink } from '../distant-link.ts'
@@ -14,10 +15,13 @@ import { codeOf } from '../workload.ts'
 const roundTripMs = 80
 /** 2 Mbit/s and 100 Mbit/s. */
 const [narrowBytesPerSecond, wideBytesPerSecond] = [250_000, 12_500_000]
-const valueBytes = 8_000
+/** The large ones leave room for the bucket and the key. */
+const [smallBytes, largeBytes] = [8_000, limits.pairBytesCeiling - 32]
+/** At this rate, one large value of each host takes longer than gossip and the gateways' pings wait. */
+const narrowerBytesPerSecond = narrowBytesPerSecond / 2
 const phaseMs = 20_000
-/** Number of values that would fill the link for a phase. */
-const valuesPerPhase = (narrowBytesPerSecond * phaseMs) / 1000 / valueBytes
+/** Bytes that would fill the link for a phase. */
+const phaseBytes = (narrowBytesPerSecond * phaseMs) / 1000
 const confirmedShareMin = 0.75
 /** Without this limit, a sender that leaves the link idle would pass. */
 const usedShareMin = 0.5
@@ -25,9 +29,12 @@ const callsAtATime = 16
 const pollMs = 1_000
 const bucket = 'narrow'
 
+export const narrowLinkFlags = { 'pair-bytes-max': limits.pairBytesCeiling }
+
 /**
- * dc1 delivers random values to dc2 over a narrow link: first the backlog of a cut, then while clients write twice what the link
- * carries. Most bytes on the link have to be confirmed writes, and no host may count as down. In the end dc2 has every value.
+ * dc1 delivers random values to dc2 over a narrow link with TLS: first the backlog of a cut, then a burst of the largest values, then
+ * while clients write twice what the link carries. Most bytes on the link have to be confirmed writes, no gateway may be closed, and
+ * no host may count as down. In the end dc2 has every value.
  */
 export async function narrowLink(stage: Stage): Promise<void> {
   const { cluster, report } = stage
@@ -40,16 +47,22 @@ export async function narrowLink(stage: Stage): Promise<void> {
     }
     await until('each datacenter considers the other down', isCutKnown, readyMsMax)
     await until('the logs show the hosts that are down', () => downsLogged(cluster) > 0)
-    await eachOf(Array.from({ length: valuesPerPhase }), callsAtATime, () => writer.write())
+    await eachOf(Array.from({ length: phaseBytes / smallBytes }), callsAtATime, () => writer.write(smallBytes))
     report.say(`dc1 owes ${await owedKeys(cluster)} keys, and the link returns`)
     await link.setRate(narrowBytesPerSecond)
     // The link is idle until the hosts have connected again.
     await until('dc1 sends again', async () => (await link.bytesFrom('dc1')) > narrowBytesPerSecond / 2, readyMsMax)
-    await checkPhase(stage, link, writer, 'catching up', async () => {
-      const endMs = performance.now() + 1.5 * phaseMs
-      while (performance.now() < endMs && (await owedKeys(cluster)) > 0) await wait(pollMs)
+    await checkPhase(stage, link, writer, 'catching up', smallBytes, () => drain(cluster, 1.5 * phaseMs))
+    // Each phase counts values of one size.
+    await drain(cluster, phaseMs)
+    await link.setRate(narrowerBytesPerSecond)
+    await checkPhase(stage, link, writer, 'large values', largeBytes, async () => {
+      await eachOf(Array.from({ length: Math.ceil(phaseBytes / largeBytes) }), callsAtATime, () => writer.write(largeBytes))
+      await drain(cluster, 5 * phaseMs)
     })
-    await checkPhase(stage, link, writer, 'twice its load', () => writer.writeEvenly(2 * valuesPerPhase, phaseMs))
+    await link.setRate(narrowBytesPerSecond)
+    const writeTwice = () => writer.writeEvenly((2 * phaseBytes) / smallBytes, smallBytes, phaseMs)
+    await checkPhase(stage, link, writer, 'twice its load', smallBytes, writeTwice)
     report.figure('writes', writer.tally.figures())
     if (writer.tally.failed > 0) report.violate(`D6: ${writer.tally.failed} writes of dc1 failed: ${writer.tally.reasons[0]}`)
     await link.setRate(wideBytesPerSecond)
@@ -59,32 +72,42 @@ export async function narrowLink(stage: Stage): Promise<void> {
   })
 }
 
+/** Waits until dc1 owes nothing, or the time is over. */
+async function drain(cluster: ChaosCluster, limitMs: number): Promise<void> {
+  const endMs = performance.now() + limitMs
+  while (performance.now() < endMs && (await owedKeys(cluster)) > 0) await wait(pollMs)
+}
+
 async function checkPhase(
   { cluster, report }: Stage,
   link: DistantLink,
   writer: RandomWriter,
   name: string,
+  valueBytes: number,
   phase: () => Promise<void>
 ): Promise<void> {
   const sample = async () => ({
     confirmed: writer.tally.succeeded - (await owedKeys(cluster)),
     bytes: await link.bytesFrom('dc1'),
     atMs: performance.now(),
-    downs: downsLogged(cluster)
+    downs: downsLogged(cluster),
+    gateways: gatewaysOf(cluster)
   })
   const before = await sample()
   await phase()
   const after = await sample()
   const [confirmed, bytes, downs] = [after.confirmed - before.confirmed, after.bytes - before.bytes, after.downs - before.downs]
+  const closings = before.gateways.filter(each => !after.gateways.includes(each)).length
   const seconds = (after.atMs - before.atMs) / 1000
   const confirmedShare = (confirmed * valueBytes) / Math.max(1, bytes)
-  const usedShare = bytes / (seconds * narrowBytesPerSecond)
+  const usedShare = bytes / (seconds * link.bytesPerSecond)
   report.figure(name, {
     seconds: Math.round(seconds),
     confirmed_writes: confirmed,
     confirmed_percent: percent(confirmedShare),
     link_used_percent: percent(usedShare),
-    considered_down: downs
+    considered_down: downs,
+    gateways_closed: closings
   })
   if (confirmedShare < confirmedShareMin)
     report.violate(
@@ -93,6 +116,8 @@ async function checkPhase(
   if (usedShare < usedShareMin)
     report.violate(`${name}: ${percent(usedShare)} % of the link was used, under ${percent(usedShareMin)} %`)
   if (downs > 0) report.violate(`${name}: a live host was considered down ${downs} times`)
+  if (before.gateways.length === 0) report.violate(`${name}: no gateway connection was open`)
+  if (closings > 0) report.violate(`${name}: ${closings} of ${before.gateways.length} gateway connections were closed`)
 }
 
 /** Reads each host's own metrics, so that the question does not cross the link. */
@@ -104,6 +129,19 @@ async function owedKeys(cluster: ChaosCluster): Promise<number> {
 /** Polling would miss a host that is considered down only for a moment. */
 function downsLogged({ hosts }: ChaosCluster): number {
   return hosts.flatMap(({ place }) => readFileSync(place.logFile, 'utf8').match(/: a host is down /g) ?? []).length
+}
+
+/** Both ends of each open connection from a host to a gateway, as the kernel lists them. */
+function gatewaysOf({ hosts }: ChaosCluster): string[] {
+  const established = '01'
+  return hosts.flatMap(({ pid, place }) =>
+    readFileSync(`/proc/${pid}/net/tcp`, 'utf8')
+      .split('\n')
+      .flatMap(line => {
+        const [, from, to = '', state] = line.trim().split(/ +/)
+        return state === established && Number.parseInt(to.slice(-4), 16) === place.gatewayPort ? `${from} ${to}` : []
+      })
+  )
 }
 
 function percent(share: number): number {
@@ -121,7 +159,7 @@ class RandomWriter {
     this.#store = store
   }
 
-  async write(): Promise<void> {
+  async write(valueBytes: number): Promise<void> {
     const [key, value, startMs] = [`k${this.#keys++}`, randomBytes(valueBytes), performance.now()]
     try {
       await this.#store.bucket<Uint8Array>(bucket).put(key, value)
@@ -133,8 +171,10 @@ class RandomWriter {
   }
 
   /** Keeps its pace, however long the writes take. */
-  async writeEvenly(count: number, spanMs: number): Promise<void> {
-    await Promise.all(Array.from({ length: count }, (_, index) => wait((index * spanMs) / count).then(() => this.write())))
+  async writeEvenly(count: number, valueBytes: number, spanMs: number): Promise<void> {
+    await Promise.all(
+      Array.from({ length: count }, (_, index) => wait((index * spanMs) / count).then(() => this.write(valueBytes)))
+    )
   }
 
   async countMissingIn(store: Store): Promise<number> {
