@@ -17,6 +17,7 @@ import { diskOperations, type FileOperations } from './file-operations.ts'
 import { HotCache, type HotCacheFigures, Slabs } from './hot-cache.ts'
 import { logExtension, segmentNameOf } from './log/log-segment.ts'
 import { Entry, MemoryTable, type Section } from './memory-table.ts'
+import { SegmentRoom } from './segment-room.ts'
 import { TableRecords } from './packing/table-records.ts'
 import { type OutdatedPage, outdatedPage, outdatedRecordsMax, partitionsIn } from './records/outdated-records.ts'
 import { plainFormat, type RecordFormat } from './records/record.ts'
@@ -80,6 +81,8 @@ export interface LmdbStoreOptions {
 /** While the disk is failing, one write in this interval is let through to test it. */
 const probeMs = 200
 const sealAfterMsDefault = 1_000
+/** A segment is compared with the room on the disk whenever it has grown by this much. */
+const roomCheckBytes = 64 * 1024
 const lazyFlushMsDefault = 100
 /** How long reads share one transaction. While it is open, LMDB cannot reuse pages. */
 const viewMs = 100
@@ -130,6 +133,9 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   readonly #memoryBytesMax: number
   readonly #logBytesMax: number
   readonly #sparesMax: number
+  readonly #room: SegmentRoom
+  /** Size of the newest section at which `#room` is next consulted. */
+  #roomCheckAt = 0
   /** The segments being moved to the table, and their size. */
   readonly #moving = new Set<SealedSegment>()
   #movingBytes = 0
@@ -199,6 +205,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#memoryBytesMax = options.memoryTableBytesMax ?? limits.memoryTableBytesMax
     this.#logBytesMax = this.#memoryBytesMax * logToMemoryMax
     this.#sparesMax = options.sparesMax ?? sparesMaxDefault
+    this.#room = new SegmentRoom(options.directory)
     this.#operations = new OpenOperations(options.files ?? diskOperations)
     this.#log = new CommitLog(
       {
@@ -298,6 +305,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       this.#refused.refuse(completion, why)
       return false
     }
+    if (this.#memory.newestBytes >= this.#roomCheckAt) this.#checkRoom()
     if (this.#failing !== undefined) this.#probe(entry, completion)
     if (this.#readCache?.remove(entry.key) === true) this.#republish(entry, this.#readCache)
     this.#log.append(entry)
@@ -306,6 +314,12 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     if (costlyAssertions.areOn)
       assert(this.#cache?.has(entry.partition, entry.key) !== true, 'the hot cache has no key of the memory table')
     return true
+  }
+
+  #checkRoom(): void {
+    const { newestBytes } = this.#memory
+    this.#roomCheckAt = newestBytes + roomCheckBytes
+    if (newestBytes >= this.#room.measure()) this.#log.sealPlanned()
   }
 
   /** Returns a key to the read cache after its write, since a key that was read is likely to be read again. */
@@ -428,7 +442,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   }
 
   makeRoom(): boolean {
-    const bytesMax = this.#memoryBytesMax * limits.bulkMemoryShare
+    const bytesMax = Math.min(this.#memoryBytesMax * limits.bulkMemoryShare, 3 * this.#room.measure())
     // One segment gathers while two are on their way to the table.
     if (this.#memory.newestBytes >= bytesMax / 3) this.#log.sealPlanned()
     return this.#memory.bytes < bytesMax
@@ -470,6 +484,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   // ---- the log's owner
 
   begun(number: number): Section {
+    this.#roomCheckAt = 0
     return this.#memory.begin(number)
   }
 

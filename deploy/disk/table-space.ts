@@ -49,9 +49,13 @@ export class TableSpace {
     return { data_bytes: this.#dataBytes, data_free_bytes: writer.reusableBytes, data_saved_bytes: writer.savedBytes }
   }
 
-  /** Bytes that count as free for the high-water mark. A compaction gives up its copy before the disk is full. */
+  /**
+   * Bytes that count as free for the high-water mark; negative if fewer are than the disk reports. A compaction gives up its copy
+   * before the disk is full. The table needs room for the log that waits, and the files of that log may be kept for reuse.
+   */
   get reclaimableBytes(): number {
-    return this.#parts.writer.reusableBytes + (this.#running?.spareBytes ?? 0)
+    const { reusableBytes, waitingBytes } = this.#parts.writer
+    return reusableBytes + (this.#running?.spareBytes ?? 0) - waitingBytes
   }
 
   /** Starts a compaction, or joins the one that is running. */

@@ -32,6 +32,10 @@ export class WaitingSegments {
     if (existsSync('/proc/self/fd')) this.#fd = openSync(directory, 'r')
   }
 
+  get bytes(): number {
+    return [...this.#byPath.values()].reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
   add(segment: WaitingSegment): void {
     this.#byPath.set(segment.path, segment)
   }

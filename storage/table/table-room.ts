@@ -28,9 +28,13 @@ export function ampleRoom(path: string): number {
 
 /** How much of the disk one commit should need at most. */
 export function commitRoom(path: string): number {
-  const ample = ampleRoom(path)
-  const share = Math.min((ample + ampleBytes) * smallCommit.share, smallCommit.bytesMax)
-  return Math.ceil(Math.max(ample / 2, share, smallCommit.bytesMin))
+  return commitRoomOf(ampleRoom(path) + ampleBytes)
+}
+
+/** As `commitRoom`, for a disk with this many bytes available. */
+export function commitRoomOf(availableBytes: number): number {
+  const share = Math.min(availableBytes * smallCommit.share, smallCommit.bytesMax)
+  return Math.ceil(Math.max((availableBytes - ampleBytes) / 2, share, smallCommit.bytesMin))
 }
 
 /**

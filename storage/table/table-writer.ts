@@ -237,6 +237,11 @@ export class TableWriter {
     return (this.#compaction = compaction)
   }
 
+  /** Size of the sealed segments that are not in the table yet. */
+  get waitingBytes(): number {
+    return this.#waiting.bytes
+  }
+
   /** See `reusableBytes`. This includes the room after the last page: see `secureRoom`. */
   get reusableBytes(): number {
     if (this.#closed) return 0

@@ -16,6 +16,7 @@ import { newest, type Sibling } from '../../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import type { Behaviour, Context, TimerId } from '../../../runtime/actor.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
+import type { RecordStore } from '../../../storage/record-store.ts'
 import type { Accepted, ClearRequest, PutReply } from '../../coordinator/coordinator-protocol.ts'
 import { defaultsIn, propertiesOf, type ServedProperties, versionOf } from '../../ring/bucket-table.ts'
 import { epochOfAll } from '../../ring/floor-owners.ts'
@@ -31,7 +32,8 @@ type Reply = PutReply | VnodeReply | ListReply
 /** From the clearer to itself, about one job: continue its deletes or its scan; stop waiting for its replies; forget it. */
 type JobTimer = { readonly kind: 'delete-on' | 'scan-on' | 'late' | 'forget'; readonly id: number }
 type ClearerMessage = ClearOrder | Reply | JobTimer
-type ClearerContext = Context<ClearerMessage, StoreResources>
+type ClearerResources = StoreResources & { readonly store: Pick<RecordStore, 'makeRoom'> }
+type ClearerContext = Context<ClearerMessage, ClearerResources>
 
 /** A record that a scan has found, and what to do with it. */
 type Found = { readonly key: Key; readonly partition: number } & (
@@ -92,16 +94,18 @@ const deletedMax = 16
 /** After this time a step begins no further deletes or scans. */
 const stepMs = 500
 const askMs = 2_000
+const roomWaitMs = 20
 
 const outOfStep = fault('unavailable', 'it does not know the present ring or properties of the bucket yet')
 const busy = fault('overloaded', `it has ${jobsMax} clears in progress, which is the limit`, { limit: jobsMax })
+const noRoom = fault('storage_full', 'its disk is nearly full, and its table takes no writes: free some space there')
 const unanswered = fault('timeout', 'an owner did not answer in time')
 
 /**
  * Deletes the keys with a prefix from the partitions of its thread, as ordinary deletes. There is one per data thread.
  * @see docs/decisions/0041-clear.md
  */
-export const clearer: Behaviour<Clearer, ClearerMessage, { readonly publisher: string | undefined }, StoreResources> = {
+export const clearer: Behaviour<Clearer, ClearerMessage, { readonly publisher: string | undefined }, ClearerResources> = {
   kind: 'clearer',
 
   start: ({ publisher }, context) => new Clearer(publisher, context),
@@ -228,8 +232,12 @@ class Clearer {
   #delete(job: Job, context: ClearerContext): void {
     job.waitsForBudget = false
     const inFlightBefore = this.#inFlight
+    const { store, shared } = context.resources
+    // Tombstones take room in the log before they free any in the table. Above the high-water mark, the table sets the pace.
+    const hasRoom = shared.room.fullShare === 0 || store.makeRoom()
     while (job.found.length > 0 && (this.#inFlight < inFlightMax || job.inFlight === 0)) {
       if (job.fault !== undefined || context.recently() >= job.startedMs + stepMs) break
+      if (!hasRoom) return this.#deleteSoon(job, context, roomWaitMs)
       if (this.#inFlight - inFlightBefore >= deletedMax) return this.#deleteSoon(job, context)
       const id = ++this.#lastId
       const asked = this.#send(job, id * listCorrelations, context)
@@ -238,12 +246,13 @@ class Clearer {
       job.inFlight++
     }
     if (job.inFlight > 0) return
+    if (job.found.length > 0 && !hasRoom && job.deleted === 0) job.fault ??= noRoom
     if (job.found.length > 0) this.#reply(job, context)
     else this.#scan(job, context)
   }
 
-  #deleteSoon(job: Job, context: ClearerContext): void {
-    if (!job.waitsForBudget) context.background('clear', { kind: 'delete-on', id: job.id })
+  #deleteSoon(job: Job, context: ClearerContext, afterMs = 0): void {
+    if (!job.waitsForBudget) context.background('clear', { kind: 'delete-on', id: job.id }, afterMs)
     job.waitsForBudget = true
   }
 
