@@ -117,7 +117,7 @@ export class KeyOwners {
 
   async #replicate(hosts: readonly HostView[], record: Siblings, floor: Floor | undefined): Promise<Replies> {
     const [key, siblings, { resolver }] = [this.key, encodeSiblings(record), this.properties]
-    const message = { kind: 'replicate', key, siblings, resolver, durability: 'flushed', floor } as const
+    const message = { kind: 'replicate', key, siblings, resolver, durability: 'flushed', floor, isBulk: true } as const
     // With a floor, the hosts include the owners in all datacenters.
     const replies = await (floor === undefined
       ? storeOwing(this.#core, this.#view, hosts, this.#partition, message, askMs)
