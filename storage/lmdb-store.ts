@@ -458,7 +458,8 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       reads: this.#reads,
       corruptRecords: this.#corruptRecords,
       openOperation: this.#operations.oldest,
-      backlogShare: Math.max(this.#memory.bytes / this.#memoryBytesMax, this.#movingBytes / this.#logBytesMax)
+      backlogShare: Math.max(this.#memory.bytes / this.#memoryBytesMax, this.#movingBytes / this.#logBytesMax),
+      isDiskTight: this.#room.isTight
     }
   }
 
@@ -500,7 +501,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
 
   sealed(segment: SealedSegment): void {
     assert(segment.number < this.#memory.newest, 'a sealed segment gets no more writes')
-    const recycle = this.#log.spares + this.#recycling < this.#sparesMax && !this.#closed
+    const recycle = this.#log.spares + this.#recycling < this.#sparesMax && !this.#closed && !this.#room.isTight
     if (recycle) this.#recycling++
     this.#moving.add(segment)
     this.#movingBytes += segment.bytes

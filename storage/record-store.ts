@@ -55,6 +55,8 @@ export interface StoreFigures {
   readonly openOperation: number
   /** How much of the room for writes that have not reached the table is in use. From 1, writes are refused. */
   readonly backlogShare: number
+  /** Whether the disk has so little free space that the log could take all of it. */
+  readonly isDiskTight?: boolean
 }
 
 /** Reads pages of a store elsewhere, so that its thread does not wait for the disk. `done` is called once, in a later turn. */

@@ -1,8 +1,11 @@
 import { statfs } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
+import { limits } from '../model/limits.ts'
 import { commitRoomOf } from './table/table-room.ts'
 
 const measureMs = 100
+/** With less than this free, a log file that is kept for reuse may take the room that the table needs. */
+const tightBytes = 2 * limits.logSegmentBytes
 
 /**
  * How large a log segment should get on this disk. A segment is freed only once the table has all of it, so the disk has to hold
@@ -10,7 +13,7 @@ const measureMs = 100
  */
 export class SegmentRoom {
   readonly #directory: string
-  #bytes = Number.POSITIVE_INFINITY
+  #availableBytes = Number.POSITIVE_INFINITY
   #nextMs = 0
 
   constructor(directory: string) {
@@ -18,14 +21,19 @@ export class SegmentRoom {
     this.measure()
   }
 
+  /** Whether the disk was nearly full at the last measurement. */
+  get isTight(): boolean {
+    return this.#availableBytes < tightBytes
+  }
+
   /** The result of the last measurement. It begins another if that is old, and never waits for the disk. */
   measure(): number {
-    if (performance.now() < this.#nextMs) return this.#bytes
+    if (performance.now() < this.#nextMs) return commitRoomOf(this.#availableBytes)
     this.#nextMs = Number.POSITIVE_INFINITY
     void statfs(this.#directory)
-      .then(({ bavail, bsize }) => (this.#bytes = commitRoomOf(bavail * bsize)), ignoreFailure)
+      .then(({ bavail, bsize }) => (this.#availableBytes = bavail * bsize), ignoreFailure)
       .then(() => (this.#nextMs = performance.now() + measureMs))
-    return this.#bytes
+    return commitRoomOf(this.#availableBytes)
   }
 }
 

@@ -98,7 +98,7 @@ const roomWaitMs = 20
 
 const outOfStep = fault('unavailable', 'it does not know the present ring or properties of the bucket yet')
 const busy = fault('overloaded', `it has ${jobsMax} clears in progress, which is the limit`, { limit: jobsMax })
-const noRoom = fault('storage_full', 'its disk is nearly full, and its table takes no writes: free some space there')
+const noRoom = fault('storage_full', 'its disk is nearly full, and its table does not keep up: free some space there')
 const unanswered = fault('timeout', 'an owner did not answer in time')
 
 /**
@@ -233,8 +233,9 @@ class Clearer {
     job.waitsForBudget = false
     const inFlightBefore = this.#inFlight
     const { store, shared } = context.resources
-    // Tombstones take room in the log before they free any in the table. Above the high-water mark, the table sets the pace.
-    const hasRoom = shared.room.fullShare === 0 || store.makeRoom()
+    // Tombstones take room in the log before they free any in the table. On a nearly full disk, the table sets the pace.
+    const isNearlyFull = shared.room.fullShare > 0 || store.figures().isDiskTight === true
+    const hasRoom = !isNearlyFull || store.makeRoom()
     while (job.found.length > 0 && (this.#inFlight < inFlightMax || job.inFlight === 0)) {
       if (job.fault !== undefined || context.recently() >= job.startedMs + stepMs) break
       if (!hasRoom) return this.#deleteSoon(job, context, roomWaitMs)
