@@ -223,7 +223,8 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
 function plan(state: TransferState, context: TransferContext): void {
   const { view, table } = state
   const self = view?.hosts.findIndex(host => host.name === context.host) ?? -1
-  if (view === undefined || self < 0 || view.moving === 0 || !mayCopy(view)) return
+  if (view?.moving === 0) return abandon(state, context)
+  if (view === undefined || self < 0 || !mayCopy(view)) return
   const isStuck = !state.hasArrived && [...state.sources].some(source => isLostSource(view, source))
   const arrival = arrivalOf(view.epoch, view.moving)
   if (state.arrival === arrival && !isStuck) return
@@ -254,6 +255,15 @@ function plan(state: TransferState, context: TransferContext): void {
     state.basis !== undefined && isCovered(view, table, self, partition, state.copied.get(partition) ?? [])
   state.waiting = inTurns(runs).filter(run => !state.isCovered(run.partition))
   proceed(state, context)
+}
+
+/** The change was taken back. Further pages would fill the disk again, and interrupt the eviction of the earlier ones. */
+function abandon(state: TransferState, context: TransferContext): void {
+  if (state.active.size === 0) return
+  for (const run of state.active.values()) rest(run, context)
+  state.active.clear()
+  state.waiting = []
+  state.arrival = ''
 }
 
 /**

@@ -171,6 +171,8 @@ export type VnodeMessage =
 
 /** All replies of a vnode. */
 export type VnodeReply =
+  /** To an exchange: the record was not stored, and need not be, since this host is about to delete such keys. */
+  | { readonly kind: 'surplus' }
   | TreeReply
   | HintReply
   | RepairReply

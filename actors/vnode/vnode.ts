@@ -28,6 +28,7 @@ import { VnodeFloors } from './deletes/vnode-floor.ts'
 import { VnodeSweeper } from './deletes/vnode-sweeper.ts'
 import { VnodeHints } from './repair/vnode-hints.ts'
 import { VnodeIntake } from './moves/vnode-intake.ts'
+import { declinedCopy } from './moves/further-copies.ts'
 import { takeOffer } from './moves/vnode-offer.ts'
 import { VnodeOwed } from './repair/vnode-owed.ts'
 import {
@@ -350,6 +351,8 @@ function admittedWrite({ floors }: VnodeState, message: Write, local: Siblings):
 
 function replicate(state: VnodeState, message: Replicate, context: VnodeContext): void {
   const before = read(state, message.key, context, true)
+  const declined = before === undefined && message.work === 'exchange' && declinedCopy(state.partition, message.key, context)
+  if (declined) return context.send(message.replyTo, declined)
   let incoming = message.siblings
   let outline = outlineOf(incoming)
   let purged: VersionVector | undefined

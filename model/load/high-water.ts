@@ -1,5 +1,3 @@
-import type { DiskFacts } from '../machine-facts.ts'
-
 /** By default, this share of the disk stays free for repair, up to `defaultBytesMax`. */
 const defaultShare = 0.05
 const defaultBytesMax = 2 * 2 ** 30
@@ -27,8 +25,18 @@ export interface DiskSize extends DataRoom {
   readonly keptBytes: number
 }
 
+/** The members of `DiskFacts` that say how much room there is. */
+interface MeasuredDisk {
+  readonly bytes: number
+  readonly used_bytes: number
+  readonly data_free_bytes?: number
+}
+
 /** @param highWater see `keptFreeBytes` */
-export function diskSizeOf({ bytes, used_bytes: used, data_free_bytes: reusable = 0 }: DiskFacts, highWater: number): DiskSize {
+export function diskSizeOf(
+  { bytes, used_bytes: used, data_free_bytes: reusable = 0 }: MeasuredDisk,
+  highWater: number
+): DiskSize {
   return { bytes, freeBytes: Math.max(0, bytes - used + reusable), keptBytes: Math.ceil(keptFreeBytes(highWater, bytes)) }
 }
 

@@ -61,7 +61,7 @@ export function mergedOf(
         stored++
         if (reply.purged !== undefined) obsolete.push([partition, key, reply.purged])
       } else if (reply?.kind === 'obsolete') obsolete.push([partition, key, reply.floor])
-      else failed++
+      else if (reply?.kind !== 'surplus') failed++
     }
   }
   return { stored, failed, obsolete }

@@ -61,7 +61,18 @@ const member = fc.record(
       {
         afterMs: fc.nat(),
         postponement: fc.record({ id: fc.nat(), ms: fc.nat() }),
-        disk: fc.record({ dataBytes: fc.maxSafeNat(), roomBytes: fc.maxSafeNat() })
+        disk: fc.oneof(
+          fc.record({ dataBytes: fc.maxSafeNat(), roomBytes: fc.maxSafeNat() }),
+          fc.record(
+            {
+              dataBytes: fc.maxSafeNat(),
+              roomBytes: fc.maxSafeNat(),
+              size: fc.record({ bytes: fc.maxSafeNat(), freeBytes: fc.maxSafeNat(), keptBytes: fc.maxSafeNat() }),
+              hold: fc.record({ uid: fc.maxSafeNat(), plan: fc.maxSafeNat() })
+            },
+            { requiredKeys: ['dataBytes', 'roomBytes', 'size'] }
+          )
+        )
       },
       { requiredKeys: ['afterMs'] }
     ),
