@@ -51,6 +51,8 @@ export interface DataBytes {
 export interface DiskFacts extends Partial<DataBytes> {
   readonly bytes: number
   readonly used_bytes: number
+  /** What counts as free for the high-water mark: see docs/storage.md. Releases up to 0.6.0 leave it out. */
+  readonly free_bytes?: number
   /** Seconds until the disk is full at the pace of up to an hour; null if it is not filling, or not known yet. */
   readonly full_in_seconds: number | null
   /** What that forecast rests on. Earlier releases leave it out. */
@@ -61,7 +63,7 @@ export interface DiskFacts extends Partial<DataBytes> {
 
 /** With less free space than this, and than this share of the disk, the next file of the commit log may not fit. */
 const freeBytesMin = 64 * 2 ** 20
-const freeShareMin = 0.05
+const freeShareMin = 0.01
 
 /** Whether writes are refused or may fail. A disk can be full below its mark, which counts the free space inside the table. */
 export function lacksRoom({

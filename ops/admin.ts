@@ -222,7 +222,10 @@ export class Admin {
       async () => checkupOf(this.#core, await this.#describe(), this.#surveyMs, realWallMs()),
       ageMs
     )
-    return { ...checkup, buckets: checkup.buckets.filter(({ bucket }) => knowsBucket(access, bucket)) }
+    const holds = (checkup.holds ?? []).map(({ bucket, ...hold }) =>
+      bucket === undefined || !knowsBucket(access, bucket) ? hold : { bucket, ...hold }
+    )
+    return { ...checkup, holds, buckets: checkup.buckets.filter(({ bucket }) => knowsBucket(access, bucket)) }
   }
 
   /** Made only from what the caller may ask for itself. Consoles poll it, so all callers share recent answers of the costly parts. */

@@ -1,3 +1,4 @@
+import { reportExpiryMs } from '../../actors/coordinator/admission/full-hosts.ts'
 import { type DataRoom, HighWater, keptFreeBytes } from '../../model/load/high-water.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../../runtime/time/clock.ts'
 import { errorOf, errorText } from '../../runtime/supervision/crash.ts'
@@ -32,6 +33,8 @@ export class DiskWatch {
   readonly #options: DiskWatchOptions
   readonly #highWater: HighWater
   #reportedShare = 0
+  /** When the disk was last found above its mark. */
+  #overMs = Number.NEGATIVE_INFINITY
   #timer: Cancellable | undefined
   #isClosed = false
 
@@ -44,6 +47,11 @@ export class DiskWatch {
 
   get isOver(): boolean {
     return this.#highWater.isOver
+  }
+
+  /** Whether writes may still be refused: other hosts assume that there is room only once the last report has expired. */
+  get wasOverLately(): boolean {
+    return this.isOver || this.#options.clock.now() - this.#overMs < intervalMs + reportExpiryMs
   }
 
   /** Measures now, then at fixed intervals. */
@@ -62,6 +70,7 @@ export class DiskWatch {
     if (room.bytes > 0) {
       const wasOver = this.isOver
       const isOver = this.#highWater.measure(room)
+      if (isOver) this.#overMs = clock.now()
       if (isOver !== wasOver) {
         const figures = { bytes: room.bytes, free: room.freeBytes, kept: Math.ceil(keptFreeBytes(highWater, room.bytes)) }
         if (isOver)

@@ -155,15 +155,22 @@ export class HostReports {
       crashLoops: () => threads.crashLoops(),
       lacksRoom() {
         const { bytes, used } = diskOf(data)
-        return disk()?.isOver === true || lacksRoom({ bytes, used_bytes: used })
+        return disk()?.wasOverLately === true || lacksRoom({ bytes, used_bytes: used })
       },
       uptimeSeconds: () => Math.floor((systemClock.now() - startedMs) / 1_000),
       machine: () => ({
         settings: chosenKeptSettings(settings),
-        ...machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver, {
-          growth: history.diskGrowth,
-          ...space.bytes()
-        }),
+        ...machineFacts(
+          data,
+          history.diskFullSeconds,
+          certificateExpiresMs(),
+          disk()?.isOver,
+          {
+            growth: history.diskGrowth,
+            ...space.bytes()
+          },
+          space.reclaimableBytes
+        ),
         ...this.#parts.storageFacts(),
         nats_server_version: this.#parts.natsServerVersion
       }),

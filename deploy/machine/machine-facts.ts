@@ -10,13 +10,15 @@ import { usableMemory } from './usable-memory.ts'
  * @param diskFullSeconds see `secondsUntilFull`
  * @param certificateExpiresMs null without TLS
  * @param refusesWrites whether the disk is above its high-water mark
+ * @param reclaimableBytes see `TableSpace`
  */
 export function machineFacts(
   data: string,
   diskFullSeconds = Number.POSITIVE_INFINITY,
   certificateExpiresMs: number | null = null,
   refusesWrites = false,
-  own?: Pick<DiskFacts, keyof DataBytes | 'growth'>
+  own?: Pick<DiskFacts, keyof DataBytes | 'growth'>,
+  reclaimableBytes = 0
 ): MachineFacts {
   const disk = diskOf(data)
   const addresses = addressSpaceLeft()
@@ -24,6 +26,7 @@ export function machineFacts(
     disk: {
       bytes: disk.bytes,
       used_bytes: disk.used,
+      free_bytes: Math.max(0, disk.bytes - disk.used + reclaimableBytes),
       full_in_seconds: Number.isFinite(diskFullSeconds) ? Math.round(diskFullSeconds) : null,
       ...(refusesWrites ? { refuses_writes: true as const } : {}),
       ...own

@@ -29,15 +29,15 @@ export interface DiskSize extends DataRoom {
 interface MeasuredDisk {
   readonly bytes: number
   readonly used_bytes: number
-  readonly data_free_bytes?: number
+  readonly free_bytes?: number
 }
 
 /** @param highWater see `keptFreeBytes` */
 export function diskSizeOf(
-  { bytes, used_bytes: used, data_free_bytes: reusable = 0 }: MeasuredDisk,
+  { bytes, used_bytes: used, free_bytes: free = bytes - used }: MeasuredDisk,
   highWater: number
 ): DiskSize {
-  return { bytes, freeBytes: Math.max(0, bytes - used + reusable), keptBytes: Math.ceil(keptFreeBytes(highWater, bytes)) }
+  return { bytes, freeBytes: Math.max(0, free), keptBytes: Math.ceil(keptFreeBytes(highWater, bytes)) }
 }
 
 /** What clients may still write; negative above the mark. */

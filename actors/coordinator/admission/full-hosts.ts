@@ -1,7 +1,7 @@
 import { ringLeaseMs } from '../../membership/ring-keeper-protocol.ts'
 
 /** A host repeats `disk-full` while its disk is above the mark. After this long without one, it is assumed to have room. */
-const reportExpiryMs = 2.5 * ringLeaseMs
+export const reportExpiryMs = 2.5 * ringLeaseMs
 
 /** Other hosts whose disks are above their high-water mark. */
 export class FullHosts {
