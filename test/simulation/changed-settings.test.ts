@@ -23,6 +23,7 @@ function filledCluster(hosts: number) {
       members()
         .toSorted((a, b) => a.name.localeCompare(b.name))
         .map(({ zone }) => zone),
+    hasTeams: async () => (await site.describe(site.running[0]!)).view.hasTeams === true,
     missing: () => keys.filter(key => client.values(site.running[0]!, key)?.join() !== 'first'),
     settle: () => new WayBack(site, () => {}).awaitService(),
     hasLeft: (host: string) => cluster.simulation.runUntil(() => cluster.machine(host).hasLeft, 120_000, 100),
@@ -42,29 +43,51 @@ t.test('zones: 6 hosts restart with zones, one of them without its disk → the 
   t.same([zones(), missing()], [Array(6).fill(defaultZone), []])
 })
 
-t.test(
-  'zones: the only host, and then a spare, restart with another zone → it stays, since their disks may be old copies',
-  async t => {
-    const { cluster, site, startIn, zones, missing } = filledCluster(1)
-    const restart = (zone: string, host: string): void => {
-      cluster.stop(host)
-      startIn(zone, host)
-      site.wait(10_000)
-    }
-    restart('a', 'h1')
-    restart('b', cluster.add({ asksFirst: true }).name)
-    restart('c', 'h2')
-    t.same([zones(), missing()], [[defaultZone, 'b'], []])
-    cluster.stop('h2')
-    cluster.wipe('h2')
-    startIn('d', 'h2')
-    site.wait(60_000)
-    t.same(zones(), [defaultZone, 'd'], 'an emptied spare takes it')
+t.test('zones: the only host restarts with a zone → it takes it, but not the default; a spare keeps its own', async t => {
+  const { cluster, site, startIn, zones, missing } = filledCluster(1)
+  const restart = (zone: string, host: string): void => {
+    cluster.stop(host)
+    startIn(zone, host)
+    site.wait(10_000)
   }
-)
+  restart('a', 'h1')
+  restart(defaultZone, 'h1')
+  restart('b', cluster.add({ asksFirst: true }).name)
+  restart('c', 'h2')
+  t.same([zones(), missing()], [['a', 'b'], []])
+  cluster.stop('h2')
+  cluster.wipe('h2')
+  startIn('d', 'h2')
+  site.wait(60_000)
+  t.same(zones(), ['a', 'd'], 'an emptied spare takes it')
+})
 
-t.test('zones: by the manual, one plan joins hosts with zones and lets the old ones leave → all keys stay readable', async t => {
-  const { cluster, site, startIn, settle, hasLeft, zones, missing } = filledCluster(3)
+for (const isCutOff of [false, true])
+  t.test(
+    `zones: a copy from when a host was alone starts with a zone${isCutOff ? ', cut off' : ''} → the ring keeps its own`,
+    async t => {
+      const { cluster, site, startIn, settle, zones, missing } = filledCluster(1)
+      site.wait(5_000)
+      cluster.stop('h1')
+      const copy = cluster.backUp('h1')
+      cluster.start('h1')
+      const others = [1, 2, 3].map(() => cluster.add().name)
+      for (const host of others) cluster.start(host)
+      site.wait(30_000)
+      cluster.stop('h1')
+      cluster.restore('h1', copy)
+      if (isCutOff) cluster.network.partition([['h1'], others])
+      startIn('a', 'h1')
+      site.wait(8_000)
+      cluster.network.heal()
+      site.wait(30_000)
+      await settle()
+      t.same([zones(), missing()], [Array(4).fill(defaultZone), []])
+    }
+  )
+
+t.test('zones: by the manual, one plan joins hosts with zones and lets the old ones leave → teams, and all keys', async t => {
+  const { cluster, site, startIn, settle, hasLeft, zones, hasTeams, missing } = filledCluster(3)
   for (const zone of ['a', 'b', 'c']) startIn(zone, cluster.add({ asksFirst: true }).name)
   site.wait(10_000)
   for (const host of ['h4', 'h5', 'h6']) await site.admin('h1', 'plan.stage', { change: 'join', host })
@@ -72,12 +95,13 @@ t.test('zones: by the manual, one plan joins hosts with zones and lets the old o
   await site.admin('h1', 'plan.commit', {})
   for (const host of ['h2', 'h3', 'h1']) t.same([hasLeft(host), missing()], [true, []])
   await settle()
-  t.same(zones(), ['a', 'b', 'c'])
+  t.same([zones(), await hasTeams()], [['a', 'b', 'c'], true])
 })
 
-t.test('zones: by the manual, each host leaves and joins empty under its name → all keys stay readable', async t => {
-  const { cluster, site, startIn, settle, hasLeft, zones, missing } = filledCluster(4)
-  for (const [at, host] of site.hosts.entries()) {
+t.test('zones: by the manual, each host leaves and joins empty under its name → teams, and all keys', async t => {
+  const { cluster, site, startIn, settle, hasLeft, zones, hasTeams, missing } = filledCluster(4)
+  // The last host has the ring's only mark, so the ring chooses again.
+  for (const [at, host] of site.hosts.toReversed().entries()) {
     await site.admin(host, 'plan.stage', { change: 'leave', host })
     await site.admin(host, 'plan.commit', {})
     t.ok(hasLeft(host))
@@ -88,7 +112,7 @@ t.test('zones: by the manual, each host leaves and joins empty under its name �
     await settle()
     t.same(missing(), [])
   }
-  t.same(zones(), ['a', 'b', 'c', 'a'])
+  t.same([zones(), await hasTeams()], [['a', 'c', 'b', 'a'], true])
 })
 
 for (const order of ['at once', 'by a plan', 'by a plan that is then aborted'] as const)
