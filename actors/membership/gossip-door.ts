@@ -1,11 +1,6 @@
 import { isDoubted, isGone, type Member, ringMembers, withState } from '../../model/membership/membership.ts'
-import {
-  differenceOf,
-  doubtfulZoneOf,
-  type Misplacement,
-  misplacementText,
-  unknownDatacenterOf
-} from '../../model/membership/misplacement.ts'
+import { doubtfulZoneOf, type Misplacement, unknownDatacenterOf } from '../../model/membership/misplacement.ts'
+import { differenceOf, misplacementText } from '../../model/membership/misplacement-words.ts'
 import { freeSeat } from '../../model/ring/seat.ts'
 import { ticketOf } from '../../model/moves/ring-change.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
