@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -207,5 +207,36 @@ void t.test(
     t.notOk(store.makeRoom())
     await until('room', () => store.makeRoom())
     t.equal(store.figures().memoryTableBytes, 0)
+  }
+)
+
+void t.test(
+  'store: a disk of 8 MiB → segments are sealed early and not kept, so the log leaves the room to the table',
+  isRoot ? {} : { skip: 'SKIPPED: mounting a small tmpfs needs root' },
+  async t => {
+    const mount = mkdtempSync(join(tmpdir(), 'carillon-small-'))
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=8m', 'tmpfs', mount])
+    const directory = join(mount, 'data')
+    mkdirSync(directory)
+    const harness = new LmdbHarness(slow, directory)
+    t.teardown(async () => {
+      await harness.end()
+      execFileSync('umount', ['-l', mount])
+      rmSync(mount, { recursive: true, force: true })
+    })
+    const store = await harness.open()
+    await until('the disk is measured', () => store.figures().isDiskTight === true)
+    for (let number = 0; number < 50; number++) {
+      const batch = Array.from({ length: 50 }, (_, at) => begin(store, `${number}-${at}`, 'x'.repeat(1_000), 'flushed'))
+      for (const { fault } of await Promise.all(batch)) if (fault !== undefined) throw new Error(fault.detail)
+      await until('the table has the sealed segments', () => store.hasMoved(store.segment - 1))
+    }
+    const log = join(directory, 'log')
+    const logBytes = readdirSync(log).reduce(
+      (sum, file) => sum + (statSync(join(log, file), { throwIfNoEntry: false })?.size ?? 0),
+      0
+    )
+    t.ok(logBytes < 700_000, `${logBytes} bytes of log`)
+    t.equal(scanAll(store, 1, 100).length, 2_500)
   }
 )
