@@ -19,6 +19,9 @@ whether one could. Hosts that are away count as one problem, with their effects 
   partitions    no quorum, or none if one more host fails      the same, although all hosts are up
   zones                                                        no quorum if one of several zones fails
   hosts         down, silent, not ready, or cut off            slow; waiting for a plan; no direct links
+  newcomers     held back: no room, or a doubtful zone or dc   blocked by a host that is down
+  moves         wait for room on a disk
+  deletions                                                    purges or expiry are held up
   versions      no common wire version                         different releases; an outdated nats-server
   clocks        more than 500 ms apart
   disks         95 %, over high water, or full within a day    85 %, or full within a week

@@ -20,7 +20,7 @@ export function misplacementText(found: Misplacement): { readonly detail: string
     case 'outside':
       return {
         detail: `${host} is not let in: ${differenceOf(found)}`,
-        remedy: `${correction}. To found ${value}, start its first host with gateway.join and without join. If the other hosts have the wrong dc, see docs/datacenters.md#a-wrong-or-forgotten-dc`
+        remedy: `${correction}. To found ${value}, start its first host with gateway.join and without join. If the cluster’s first host should have had ${value}, see docs/datacenters.md#a-wrong-or-forgotten-dc`
       }
     case 'waiting': {
       const commands = overrideOf(found).map(words => `carillon ${words.join(' ')}`)
@@ -29,7 +29,7 @@ export function misplacementText(found: Misplacement): { readonly detail: string
         remedy: `${correction}. If ${value} is right, run ${commands.join(', then ')}`
       }
     }
-    case 'owner':
+    default:
       return {
         detail: `${host} seems to lack the setting zone: ${differenceOf(found)}`,
         remedy: `start a host with the zone that ${host} should have, then run carillon leave ${host} and carillon commit; see docs/zones.md#a-forgotten-zone`

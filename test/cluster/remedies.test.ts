@@ -9,6 +9,7 @@ import { PermanentFailure } from '../../index.ts'
 import { overruledSettings } from '../../model/kept-settings.ts'
 import { clusterFindings } from '../../ops/findings/cluster-findings.ts'
 import type { Finding } from '../../ops/findings/finding.ts'
+import { reasonFindings, reasonOf } from '../../ops/findings/health-table.ts'
 import { programFindings } from '../../ops/findings/program-findings.ts'
 import { stopHosts, TestCluster } from '../cli/test-cluster.ts'
 import { chunksOf, entries, run, TestTerminal } from '../cli/test-terminal.ts'
@@ -147,6 +148,14 @@ t.test('a host has another weight in its settings → the ring takes it, for tha
   )
 })
 
+t.test('a planned move waits for room → the plan is aborted as advised', async t => {
+  const rig = new JobRig(7, { hosts: 4 })
+  await follow(t, rig, 'leave h4')
+  const reason = reasonOf('move_lacks_room', 'h1', { change: 'ring' })
+  await follow(t, rig, ...advised(reasonFindings(reason, await rig.admin('h1', 'cluster', {})), reason.code))
+  t.equal((await rig.admin('h1', 'cluster', {})).plan, null)
+})
+
 t.test('the cluster is about to heal → that is postponed', async t => {
   const rig = new JobRig(4, { hosts: 4, healAfterMs: 600_000 })
   lose(rig, 'h4')
@@ -157,7 +166,7 @@ t.test('the removal of a datacenter has stopped half-way → it is completed', a
   const rig = new JobRig(5, { hosts: 1, datacenters: 2 })
   await rig.admin('h1', 'handover', { datacenter: 'dc2' })
   rig.cluster.clock.host('operator').after(60_000, () => rig.cluster.kill('h2', false))
-  await follow(t, rig, ...(await advisedAt(rig, 'datacenter_leaving')).map(line => line.replace('NAME', 'dc2')))
+  await follow(t, rig, ...(await advisedAt(rig, 'datacenter_leaving')))
   t.same(await advisedAt(rig, 'datacenter_leaving'), [])
 })
 

@@ -1,0 +1,253 @@
+import { readFileSync } from 'node:fs'
+import t from 'tap'
+import { type Concern, healthOf, levels } from '../../console/model/attention.ts'
+import { diskConcerns } from '../../console/model/host-figures.ts'
+import { reachConcerns } from '../../console/model/reach-table.ts'
+import type { MachineFacts } from '../../model/machine-facts.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
+import { type ClusterFacts, clusterFindings } from '../../ops/findings/cluster-findings.ts'
+import type { Finding } from '../../ops/findings/finding.ts'
+import { type HealthCode, type HealthReason, healthTable, reasonOf, rowOf } from '../../ops/findings/health-table.ts'
+import type { HostHistoryShown } from '../../ops/history/history.ts'
+import { fits } from '../patterns.ts'
+import { TestCluster } from './test-cluster.ts'
+import { run, TestTerminal } from './test-terminal.ts'
+
+const [gb, day] = [2 ** 30, 86_400]
+const names = ['a', 'b', 'c', 'd']
+const machine: MachineFacts = {
+  disk: { bytes: 100 * gb, used_bytes: 20 * gb, full_in_seconds: null },
+  memory: { bytes: 16 * gb, available_bytes: 12 * gb, swapped_bytes: 0 },
+  open_files: { limit: 65_536, used: 60 },
+  address_space_left_bytes: null,
+  certificate_expires_ms: null,
+  kernel: { waiting_connections_max: 4096, commit_left_bytes: null }
+}
+
+/** What differs from four hosts that are well. Lists go by the order of the hosts. */
+interface Trouble {
+  readonly reasons?: readonly HealthReason[]
+  readonly about?: object
+  readonly hosts?: readonly object[]
+  readonly machines?: readonly Partial<MachineFacts>[]
+  readonly checkups?: readonly object[]
+  readonly checkup?: object
+  readonly pairs?: readonly object[]
+  readonly jobs?: readonly object[]
+  readonly groups?: readonly object[]
+  readonly moves?: readonly object[]
+}
+
+function factsOf(trouble: Trouble): ClusterFacts {
+  const { reasons = [], hosts = [], machines = [], checkups = [], pairs = [], jobs = [], groups = [] } = trouble
+  // The address of this machine keeps the doctor from checking it.
+  const host = { state: 'up', dc: 'dc1', zone: 'zone1', http: 'http://localhost', nats: '', partitions: 3, version: '1.0.0' }
+  const checked = { reached: true, unreachable: [], restarted: [], hints: [], limited: 0 }
+  return {
+    about: {
+      cluster: 'carillon',
+      datacenters: ['dc1'],
+      wire: 19,
+      plan: null,
+      hosts: names.map((name, at) => ({ name, ...host, ...hosts[at] })),
+      health: { healthy: reasons.length === 0, reasons },
+      ...trouble.about
+    },
+    ring: { partitions: 4, replicas: 3, owners: names.map(name => names.filter(each => each !== name)) },
+    checkup: {
+      hosts: names.map((name, at) => ({ host: name, ...checked, machine: { ...machine, ...machines[at] }, ...checkups[at] })),
+      defaults: { n: 3, r: 0, w: 0 },
+      buckets: [],
+      ...trouble.checkup
+    },
+    reach: { hosts: names, silent: [], unreached: [], pairs },
+    jobs: { buckets: jobs, jobs: [] },
+    groups: { groups }
+  } as unknown as ClusterFacts
+}
+
+async function printed(trouble: Trouble, ...words: string[]): Promise<string> {
+  const { about, ...others } = factsOf(trouble)
+  const replies = { cluster: about, work: { hosts: [] }, moves: { moves: trouble.moves ?? [] }, ...others }
+  const terminal = new TestTerminal(
+    new TestCluster(Object.fromEntries(Object.entries(replies).map(([name, reply]) => [name, () => reply])))
+  )
+  await run(terminal, ...words)
+  return terminal.out
+}
+
+async function jsonOf(trouble: Trouble, command: string) {
+  return JSON.parse(await printed(trouble, command, '--json')) as ClusterShown['health'] & { findings: Finding[] }
+}
+
+/** The console's verdict from all that it polls. */
+function consoleOf(trouble: Trouble) {
+  const facts = factsOf(trouble)
+  const histories = facts.checkup!.hosts.map(({ host, machine }) => {
+    const { bytes, used_bytes: used, full_in_seconds: seconds, refuses_writes: refuses } = machine!.disk
+    const figures = { disk_bytes: [bytes], disk_used_bytes: [used] }
+    return { host, disk_full_seconds: seconds, disk_refuses_writes: refuses, figures } as unknown as HostHistoryShown
+  })
+  const live = [...diskConcerns(histories), ...reachConcerns(facts.reach)]
+  const { sentence, concerns } = healthOf(facts.about, [], live, clusterFindings(facts, [], Date.now()))
+  return { sentence, concerns: concerns.flatMap((concern): Concern[] => [concern, ...(concern.effects ?? [])]) }
+}
+
+const reasons: Readonly<Record<HealthCode, HealthReason>> = {
+  no_quorum: reasonOf('no_quorum', null, { partitions: 1, of: 4 }),
+  no_room: reasonOf('no_room', null, { full: ['a'], partitions: 0, of: 4 }),
+  founding: reasonOf('founding', null, { joined: 4, of: 5 }),
+  datacenter_leaving: reasonOf('datacenter_leaving', null, { dc: 'dc2', phase: 'closed' }),
+  host_away: reasonOf('host_away', 'a', { state: 'suspect' }),
+  host_degraded: reasonOf('host_degraded', 'a', { cause: 'disk_slow', piled_up: false }),
+  network_slow: reasonOf('network_slow', 'a', {}),
+  host_unready: reasonOf('host_unready', 'a', { missing: ['gets fail'] }),
+  actor_crashing: reasonOf('actor_crashing', 'a', { actor: 'eraser', error: 'no' }),
+  move_lacks_room: reasonOf('move_lacks_room', 'a', { change: 'ring' }),
+  join_lacks_room: reasonOf('join_lacks_room', 'a', { disk_of: 'a' }),
+  host_misplaced: reasonOf('host_misplaced', 'x', {
+    kind: 'dc_unknown',
+    stage: 'outside',
+    setting: 'dc',
+    value: 'dc9',
+    expected: ['dc1']
+  }),
+  datacenter_behind: reasonOf('datacenter_behind', null, { dc: 'dc2', from: 'dc1', seconds: 60, keys: 2 }),
+  clock_apart: reasonOf('clock_apart', 'a', { offset_ms: 900 }),
+  host_moving: reasonOf('host_moving', 'a', { phase: 'leaving' }),
+  join_blocked: reasonOf('join_blocked', 'a', {})
+}
+
+const assurance = /every key can (?:still )?be read and written/
+const manual = readFileSync(new URL('../../../docs/troubleshooting.md', import.meta.url), 'utf8')
+
+for (const reason of Object.values(reasons)) {
+  const { code, detail } = reason
+  const { severity, mayRefuse, holdsStop } = rowOf(reason)
+  t.test(`${code} → a ${severity} for status, the doctor, the console and the manual, also from a host of 0.6.0`, async t => {
+    for (const sent of [reason, { code, host: reason.host, detail } as HealthReason]) {
+      if (sent !== reason && code === 'host_misplaced') continue
+      const trouble = { reasons: [sent] }
+      const [text, shown] = [await printed(trouble, 'status'), consoleOf(trouble)]
+      t.match(text, new RegExp(`^${severity} +${detail.slice(0, 20)}`, 'm'))
+      fits(t, await jsonOf(trouble, 'status'), { healthy: false, reasons: [{ code, severity }] })
+      fits(t, (await jsonOf(trouble, 'doctor')).findings, severity === 'note' ? [] : [{ code, severity }])
+      fits(t, shown.concerns, [{ code, level: levels[severity], cause: /\w\.$/, next: /\w\.$/ }])
+      t.equal(assurance.test(text), !mayRefuse)
+      if (mayRefuse) t.notMatch(shown.sentence, assurance)
+    }
+    t.match(manual, new RegExp(`^\\| \`${code}\` \\| ${severity} \\|.* ${holdsStop ? 'yes' : 'no'} \\|$`, 'm'))
+  })
+}
+
+const disk = (changes: object) => ({ disk: { ...machine.disk, ...changes } })
+const since = '2020-01-01T00:00:00Z'
+const group = { group: 'g', bucket: 'b', prefix: '', behind_ms: 0 }
+const hints = [{ target: 'b', pending: 1, oldest_ms: 900_000 }]
+
+/** Between them, these have each finding at each of its severities. */
+const troubles: Readonly<Record<string, Trouble>> = {
+  mild: {
+    hosts: [{ zones_expected: ['east'] }, { zone: 'east' }, { version: '1.1.0' }, { state: 'joining', waiting: true }],
+    machines: [
+      {
+        ...disk({ used_bytes: 90 * gb, full_in_seconds: 3 * day }),
+        log_damage: { files: 0, repairs: 1 },
+        settings: { weight: 2 }
+      },
+      { ...disk({ data_bytes: 5 * gb, data_free_bytes: 4 * gb }), certificate_expires_ms: Date.now() + 20_000 * day },
+      { memory: { bytes: 16 * gb, available_bytes: gb, swapped_bytes: gb }, open_files: { limit: 1_024, used: 9 } },
+      { kernel: { waiting_connections_max: 9, commit_left_bytes: null }, nats_server_version: '2.10.4' }
+    ],
+    checkups: [
+      { limited: 3, autoscaler_stuck: 'no host starts', uncompared: [{ peer: 'b', partition: 1, ms: 9e6 }] },
+      { restarted: [{ name: 'eraser', restarts: 4, last_crash: { at: new Date().toISOString(), error: 'no' } }] }
+    ],
+    checkup: {
+      holds: [{ work: 'purge', cause: 'restore', partitions: 1, seconds: 9 }],
+      buckets: [{ bucket: 'wide', n: 5, r: 0, w: 0, resizing: { from: [3], filled: 1, hosts: 4, waits_for: ['b'] } }]
+    },
+    pairs: [{ from: 'a', to: 'b', probes: { state: 'directly', since }, links: { state: 'failing', since } }],
+    jobs: [{ bucket: 'b', failing: 1, late: 1, failure: 'no' }],
+    groups: [
+      { ...group, failing_count: 1 },
+      { ...group, starts_over: true },
+      { ...group, behind_ms: 9e6 }
+    ]
+  },
+  grave: {
+    about: { wire: null },
+    machines: [
+      {
+        ...disk({ used_bytes: 97 * gb, full_in_seconds: 0.7 * day }),
+        log_damage: { files: 1, repairs: 0 },
+        has_lost_records: true
+      },
+      { table_stall: { cause: 'disk', detail: 'no' }, certificate_expires_ms: 0, address_space_left_bytes: 1 },
+      { table_stall: { cause: 'files', detail: 'no' }, memory: { bytes: gb, available_bytes: 1, swapped_bytes: 0 } },
+      { open_files: { limit: 100, used: 99 }, kernel: { waiting_connections_max: null, commit_left_bytes: 1 } }
+    ],
+    checkups: [{ hints }],
+    pairs: [{ from: 'a', to: 'b', probes: { state: 'through_others', since }, links: null }],
+    jobs: [{ bucket: 'b', parked: 1, failing: 1, late: 1, oldest_due_ms: 9e6, oldest_failing_ms: 9e6 }],
+    groups: [{ ...group, failing_count: 1, behind_ms: 9e6 }]
+  },
+  outage: {
+    reasons: [reasonOf('host_away', 'b', { state: 'down' }), reasons.no_room],
+    about: { healing: { state: 'blocked', host: 'b', seconds_left: null, detail: 'no host is left' } },
+    hosts: [{}, { state: 'down' }],
+    machines: [disk({ used_bytes: 96 * gb, refuses_writes: true })],
+    checkups: [{ hints }],
+    checkup: { buckets: [{ bucket: 'all', n: 4, r: 0, w: 4 }] }
+  }
+}
+
+/** These are about the caller: its machine, and what answers it. */
+const ofCaller = [
+  'no_cluster',
+  'not_checked',
+  'host_slow',
+  'configuration',
+  'data_refused',
+  'own_cluster',
+  'nats_server',
+  'port_taken'
+]
+
+t.test('each finding of the table → status, the doctor and the console give it the same severity', async t => {
+  const covered = new Set([...ofCaller, ...Object.keys(reasons)])
+  const ofFindings = ({ findings }: { findings: Finding[] }) =>
+    findings.map(each => `${each.code} ${levels[each.severity]}`).sort()
+  for (const [name, trouble] of Object.entries(troubles)) {
+    const doctor = await jsonOf(trouble, 'doctor')
+    const shown = consoleOf(trouble).concerns.map(({ code, level }) => `${code} ${level}`)
+    t.same(ofFindings(await jsonOf(trouble, 'status')), ofFindings(doctor), name)
+    t.same(shown.sort(), ofFindings(doctor), name)
+    for (const { code } of doctor.findings) covered.add(code)
+  }
+  t.same([...covered].sort(), Object.keys(healthTable).sort())
+})
+
+t.test('a host of 0.6.0 calls the cluster healthy while disks refuse writes → neither status nor the console does', async t => {
+  const full = disk({ used_bytes: 96 * gb, refuses_writes: true })
+  const trouble = { machines: [full, full] }
+  t.match(await printed(trouble, 'status'), /^carillon: needs attention\n[^]*\nproblem +a and b have no room.*2 of 4/)
+  t.notMatch(consoleOf(trouble).sentence, assurance)
+})
+
+t.test('a host of 0.6.0 reports a newcomer → a spare if nothing moves, whatever its words', async t => {
+  const newcomer: Trouble = {
+    hosts: [{}, {}, {}, { state: 'joining' }],
+    reasons: [{ code: 'host_moving', host: 'd', detail: 'any words' }]
+  }
+  fits(t, await jsonOf(newcomer, 'status'), { healthy: true, reasons: [], findings: [{ code: 'host_waiting', hosts: ['d'] }] })
+  t.match(await printed(newcomer, 'wait'), /it is safe/)
+  const moving = { ...newcomer, moves: [{ partition: 0, host: 'd', copied: false }] }
+  fits(t, await jsonOf(moving, 'status'), { healthy: false, reasons: [{ code: 'host_moving' }], findings: [] })
+})
+
+t.test('a newcomer is held back → a problem in place of the warning for a spare, and a host may stop', async t => {
+  const held = { hosts: [{ state: 'joining', waiting: true }], reasons: [reasons.join_lacks_room] }
+  fits(t, (await jsonOf(held, 'doctor')).findings, [{ code: 'join_lacks_room' }])
+  t.match(await printed(held, 'wait'), /it is safe/)
+})
