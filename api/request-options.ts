@@ -80,7 +80,7 @@ export function wholeNumber(shownAs: string, value: string, min: number, max: nu
   const number = /^\d{1,10}$/.test(value) ? Number(value) : Number.NaN
   return number >= min && number <= max
     ? number
-    : badParameter(shownAs, value, `a whole number of ${unit}from ${min} to ${max}`.replace('of from', 'from'))
+    : badParameter(shownAs, value, `a whole number ${unit === '' ? '' : `of ${unit}`}from ${min} to ${max}`)
 }
 
 export function oneOf<T extends string>(shownAs: string, value: string, allowed: readonly T[]): T | Fault {

@@ -91,7 +91,7 @@ export async function checkEachQuorum(stage: Stage, dc: string, missing: string,
         ledger.end(id, outcome === 'refused' ? 'refused' : 'indeterminate', codeOf(error))
         const { message } = error as Error
         report.figure(`each_quorum in ${dc}, ${isKnown ? 'known' : 'not known yet'}`, { code: codeOf(error), outcome, message })
-        if (!message.includes(`${missing} is missing`))
+        if (!message.includes(missing))
           report.violate(`D6: a write of ${dc} at each_quorum failed without naming ${missing}: ${message}`)
         if (isKnown && (outcome !== 'refused' || codeOf(error) !== 'quorum_unavailable'))
           report.violate(

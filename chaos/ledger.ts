@@ -76,17 +76,18 @@ export class Ledger {
   /**
    * For a cluster without deletes, at rest.
    * @param replicas for each host: key → ids of the values there
+   * @param prefix only writes whose ids begin with it count
    * @returns a line for each acknowledged write that is on fewer than `copies` hosts (I1). A host also counts if it has replaced
    * the write with one that had seen it.
    */
-  underReplicated(replicas: readonly ReadonlyMap<string, readonly string[]>[], copies: number): string[] {
+  underReplicated(replicas: readonly ReadonlyMap<string, readonly string[]>[], copies: number, prefix = ''): string[] {
     return [...this.#history.keys.values()].flatMap(({ key, events, acknowledged }) => {
       const text = keyText(key)
       const held = replicas.map(replica => this.#covered(key, replica.get(text) ?? []))
       return indicesOf(acknowledged).flatMap(index => {
         const write = events[index]!
         const found = held.filter(covered => (covered & bitOf(write)) !== 0n).length
-        if (found >= copies) return []
+        if (found >= copies || !write.name.startsWith(prefix)) return []
         return `I1: ${write.name} of ${text} was acknowledged as flushed, and is on ${found} disks, not on ${copies}`
       })
     })

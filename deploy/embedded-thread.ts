@@ -57,7 +57,7 @@ export interface Opened {
 export type EmbeddedNews =
   | Opened
   /** The members of a `HostStartError`, which would lose its class on the way. */
-  | { readonly kind: 'refused'; readonly code: HostStartCode; readonly message: string }
+  | { readonly kind: 'refused'; readonly code: HostStartCode; readonly message: string; readonly holder?: string | undefined }
   | { readonly kind: 'warning'; readonly code: string; readonly text: string }
   | { readonly kind: 'log'; readonly level: LogLevel; readonly fields: LogFields; readonly text: string }
 
@@ -87,7 +87,7 @@ async function start(): Promise<void> {
     if (!(error instanceof HostStartError)) throw error
     const advice =
       error.code === 'data_in_use' ? '. Programs can use one directory together if all open it with shared: true' : ''
-    tell({ kind: 'refused', code: error.code, message: error.message + advice })
+    tell({ kind: 'refused', code: error.code, message: error.message + advice, holder: error.holder })
   }
 }
 

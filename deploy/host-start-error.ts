@@ -24,10 +24,13 @@ export type HostStartCode =
 /** A host cannot start for an external reason. The message names the cause and what to do. No part of the host keeps running. */
 export class HostStartError extends Error {
   readonly code: HostStartCode
-  constructor(code: HostStartCode, message: string, options?: ErrorOptions) {
+  /** For `data_in_use`, if a process keeps the directory to itself: that process, in words. */
+  declare readonly holder?: string
+  constructor(code: HostStartCode, message: string, options?: ErrorOptions & { readonly holder?: string | undefined }) {
     super(message, options)
     this.name = 'HostStartError'
     this.code = code
+    if (options?.holder !== undefined) this.holder = options.holder
   }
 }
 
@@ -49,8 +52,8 @@ export function isPlain(error: unknown): error is Error {
 }
 
 /** Wraps an error as a `HostStartError`. The message of its cause is appended unless it is already included. */
-export function startErrorOf(code: HostStartCode, error: Error): HostStartError {
-  const { message, cause } = error
+export function startErrorOf(code: HostStartCode, error: Error & { readonly holder?: string }): HostStartError {
+  const { message, cause, holder } = error
   const sentence = types.isNativeError(cause) && !message.includes(cause.message) ? `${message}: ${cause.message}` : message
-  return new HostStartError(code, sentence, { cause: error })
+  return new HostStartError(code, sentence, { cause: error, holder })
 }

@@ -117,3 +117,6 @@ export function isFault(value: unknown): value is Fault {
     'detail' in value
   )
 }
+
+/** The detail of the fault for a call that a close has ended, or that follows it. */
+export const closedDetail = 'the client is closed'

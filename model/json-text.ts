@@ -13,21 +13,21 @@ const backslash = 0x5c
  */
 export type JsonMembers = ReadonlyMap<string, string>
 
-/** @returns the text of the body; a fault if it is not JSON, or nested too deeply */
-export function jsonTextOf(body: Uint8Array): string | Fault {
-  const json = jsonOfBody(body)
+/** @returns the text of the body; a fault if it is not JSON, or nested too deeply, which has a `limit` */
+export function jsonTextOf(body: Uint8Array, what = 'the body'): string | Fault {
+  const json = jsonOfBody(body, what)
   return isFault(json) ? json : json.text
 }
 
 /** As `jsonTextOf`, together with the result of `JSON.parse`. */
-export function jsonOfBody(body: Uint8Array): { readonly text: string; readonly value: unknown } | Fault {
-  if (!isUtf8(body)) return fault('bad_request', 'the body is not UTF-8: send JSON as UTF-8 text')
+export function jsonOfBody(body: Uint8Array, what = 'the body'): { readonly text: string; readonly value: unknown } | Fault {
+  if (!isUtf8(body)) return fault('bad_request', `${what} is not UTF-8: send JSON as UTF-8 text`)
   const text = Buffer.from(body.buffer, body.byteOffset, body.length).toString()
   try {
     const value: unknown = JSON.parse(text)
-    return depthFault(text) ?? { text, value }
+    return depthFault(text, what) ?? { text, value }
   } catch (error) {
-    return fault('bad_request', `the body is not valid JSON: ${printable((error as Error).message)}`)
+    return fault('bad_request', `${what} is not valid JSON: ${printable((error as Error).message)}`)
   }
 }
 
@@ -96,9 +96,9 @@ export function requiredText(members: JsonMembers, name: string, what: string): 
   return text ?? fault('bad_request', `${what} has no ${shown(name)}`)
 }
 
-function depthFault(text: string): Fault | undefined {
+function depthFault(text: string, what: string): Fault | undefined {
   if (!isTooDeep(text)) return undefined
-  const detail = `the body is nested deeper than ${jsonDepthMax} levels: store the value as bytes`
+  const detail = `${what} is nested deeper than ${jsonDepthMax} levels: store the value as bytes`
   return fault('bad_request', detail, { limit: jsonDepthMax })
 }
 

@@ -7,7 +7,7 @@ import type { StorePorts } from '../api/client/store.ts'
 import type { StoreCore } from '../api/client/store-core.ts'
 import { threadAddressOf } from '../bus/bus.ts'
 import type { Act } from '../model/audit/audit.ts'
-import { fault } from '../model/fault.ts'
+import { closedDetail, fault } from '../model/fault.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../runtime/time/clock.ts'
 import type { Admin } from './admin.ts'
 import type * as adminRequests from './admin-requests.ts'
@@ -43,7 +43,7 @@ export function localPorts({ core, clock, host, note }: LocalOptions): StorePort
   ): Promise<T> => {
     // Loaded on demand, since the table of operations takes longer to load than the store itself. That time is not the request's.
     const [{ Admin }, requests] = await loadAdmin()
-    if (core.isClosed) throw errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' }))
+    if (core.isClosed) throw errorOf(fault('unavailable', closedDetail, { outcome: 'refused' }))
     admin ??= new Admin({ core, host, isOpen: true })
     return await new Promise<T>((resolve, reject) => {
       const answered = work(admin!, requests)

@@ -19,7 +19,7 @@ import {
   hostOf,
   type ThreadAddress
 } from '../../bus/bus.ts'
-import { type Fault, fault } from '../../model/fault.ts'
+import { closedDetail, type Fault, fault } from '../../model/fault.ts'
 import { lockBucket, positionOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
@@ -411,7 +411,7 @@ export class StoreCore implements Receiver {
   }
 
   #refusal(window: Request['window']): StoreError | undefined {
-    if (this.#isClosed) return errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' }))
+    if (this.#isClosed) return errorOf(fault('unavailable', closedDetail, { outcome: 'refused' }))
     if (this.#unauthorized !== undefined) return errorOf({ ...this.#unauthorized, outcome: 'refused' })
     const { inFlight, reads, writes } = this.#attempts
     const calls = reads.requests + writes.requests

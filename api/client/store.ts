@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { RingView } from '../../actors/ring/ring-view.ts'
-import { fault, isFault } from '../../model/fault.ts'
+import { closedDetail, fault, isFault } from '../../model/fault.ts'
 import { bucketFault, ordinaryBucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { Session as SeenSession } from '../../model/session/session.ts'
@@ -298,7 +298,7 @@ export class Store implements Session {
 
   /** Gives locks and jobs back, ends requests in flight with `Unavailable`, ends watches and workers, and disconnects. */
   async close(): Promise<void> {
-    this.#closing.abort(errorOf(fault('unavailable', 'the client is closed')))
+    this.#closing.abort(errorOf(fault('unavailable', closedDetail)))
     const leaving = [...this.#forBuckets.groupMembers].map(feed => feed.return())
     const working = this.#jobWork.size > 0 ? [this.#workersEnded()] : []
     for (const ended of [...this.#locks.close(), ...leaving, ...working]) await ended

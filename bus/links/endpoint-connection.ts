@@ -155,7 +155,7 @@ export class EndpointConnection implements LinkCommands {
     const text = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
     this.#logIn = () => this.#options.accountOf(text(user), text(pass))
     this.#account = this.#logIn()
-    if (this.#account === undefined) return this.#refuse('Authorization Violation')
+    if (this.#account === undefined) return this.#refuse('Authorization Violation', true)
     this.#options.admitted()
     this.#parser.payloadBytesMax = limits.linkPayloadBytesMax
     this.#name = text(name) ?? ''
@@ -262,12 +262,15 @@ export class EndpointConnection implements LinkCommands {
     this.#output.writeTo(this.#hasEnded ? undefined : this.#socket)
   }
 
-  #refuse(why: string): void {
+  /** @param isLogin whether the credentials are refused. The error then has the client's address as `refusedLogin` */
+  #refuse(why: string, isLogin = false): void {
     if (this.#hasEnded) return
     this.#complain(why)
     this.#flush()
     this.#socket.end()
-    this.#end(new Error(`a direct link from ${this.#plain.remoteAddress ?? 'a closed socket'} was closed: ${why}`))
+    const address = this.#plain.remoteAddress
+    const error = new Error(`a direct link from ${address ?? 'a closed socket'} was closed: ${why}`)
+    this.#end(isLogin ? Object.assign(error, { refusedLogin: address }) : error)
   }
 
   #end(error?: Error): void {

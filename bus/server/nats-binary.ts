@@ -52,8 +52,10 @@ export async function findNatsServer(
     }
   }
   if (flawed !== undefined) return flawed
-  const found = refusal instanceof Error ? refusal.message : 'nats-server was not found on this machine'
-  throw new Error(`${found}: run "npx carillon setup" to install it, or set CARILLON_NATS_SERVER to the path of one`)
+  const problem = refusal instanceof Error ? refusal.message : 'nats-server was not found on this machine'
+  const remedy = 'run "npx carillon setup" to install it, or set CARILLON_NATS_SERVER to the path of one'
+  // `problem` is for callers that have a remedy of their own.
+  throw Object.assign(new Error(`${problem}: ${remedy}`), { problem })
 }
 
 /**

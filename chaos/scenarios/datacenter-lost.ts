@@ -69,8 +69,7 @@ async function checkDisks({ cluster, directory, ledger, report }: Stage, dc: str
     disks.push(values)
     report.violate(...damage.map(each => `I1: ${each}`))
   }
-  const isOwn = (line: string): boolean => line.startsWith(`I1: ${dc}-set-`)
-  const lacking = ledger.underReplicated(disks, quorum).filter(isOwn)
+  const lacking = ledger.underReplicated(disks, quorum, `${dc}-set-`)
   report.violate(...lacking)
   for (const { key, acknowledged } of registered) {
     const values = disks.map(disk => Math.max(0, ...(disk.get(workloadKey('register', key)) ?? []).map(Number)))

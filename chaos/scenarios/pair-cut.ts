@@ -34,8 +34,7 @@ export async function pairCut(stage: Stage): Promise<void> {
   report.figure('p99 of normal', Math.round(ratio * 100) / 100)
   if (ratio > slowdownMax)
     report.violate(`I20: p99 was ${ratio.toFixed(1)} × of normal while a pair was cut; the limit is ${slowdownMax}`)
-  for (const [change, count] of changes)
-    if (!change.includes('→ up')) report.violate(`I20: ${change}, ${count} times, while a pair was cut`)
+  for (const [change, count] of changes) report.violate(`I20: ${change}, ${count} times, while a pair was cut`)
   await checkHealed(stage)
 }
 
@@ -49,7 +48,7 @@ async function checkReported({ cluster, report }: Stage): Promise<void> {
     report.violate(`/api/v1/reach reported ${cut.join(', ') || 'nothing'} while a pair was cut`)
 }
 
-/** Records how the hosts' views of each other change. */
+/** Counts how often a host stops considering another one up. */
 async function watchViews({ cluster }: Stage, forMs: number): Promise<Map<string, number>> {
   const changes = new Map<string, number>()
   const states = new Map<string, string>()
@@ -61,7 +60,7 @@ async function watchViews({ cluster }: Stage, forMs: number): Promise<Map<string
         const pair = `${host.name} sees ${name}`
         const before = states.get(pair) ?? 'up'
         states.set(pair, state)
-        if (before === state) continue
+        if (before === state || state === 'up') continue
         const change = `${pair} ${before} → ${state}`
         changes.set(change, (changes.get(change) ?? 0) + 1)
       }

@@ -85,8 +85,7 @@ function fileProblem({ settings }: Configuration): ConfigurationProblem | undefi
     checkBusTls(settings)
     return undefined
   } catch (error) {
-    const { message } = error as Error
-    const key = message.slice(0, message.indexOf(' '))
+    const { message, key = '' } = error as Error & { readonly key?: string }
     return { key, source: key, text: `${message}.` }
   }
 }

@@ -1,5 +1,6 @@
 import { errorOf, StoreError } from '../../api/client/errors.ts'
 import { quorumOf } from '../../model/quorum.ts'
+import { wireRange } from '../../model/wire-version.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'
 import { shaped } from '../../ops/reply-shape.ts'
@@ -17,13 +18,20 @@ export async function askAdmin<Name extends AdminName>(
   timeoutMs: number,
   member: keyof AdminReply<Name> & string
 ): Promise<AdminReply<Name>> {
-  return shaped(await cluster.admin(name, request, timeoutMs).catch(explainEarlierRelease), member, name)
+  try {
+    return shaped(await cluster.admin(name, request, timeoutMs), member, name)
+  } catch (error) {
+    const isNotFound = error instanceof StoreError && error.code === 'not_found' && name !== 'cluster'
+    if (!isNotFound || !(await hasEarlierHosts(cluster, timeoutMs))) throw error
+    // A host answers a request that it does not know as it does for a missing thing.
+    const advice = 'some hosts run an earlier release: if it lacks this command, upgrade all hosts first'
+    throw errorOf({ ...error.fault, detail: `${error.fault.detail}; ${advice}` })
+  }
 }
 
-/** A host answers a request that it does not know with the names of all others, which do not help the user of a command. */
-function explainEarlierRelease(error: unknown): never {
-  if (!(error instanceof StoreError && error.message.startsWith('there is no request "'))) throw error
-  throw errorOf({ ...error.fault, detail: 'the host that answered runs a release without this command: upgrade all hosts first' })
+async function hasEarlierHosts(cluster: Cluster, timeoutMs: number): Promise<boolean> {
+  const about = await describeCluster(cluster, timeoutMs).catch(() => undefined)
+  return about !== undefined && (about.wire ?? 0) < wireRange.most
 }
 
 export function describeCluster(cluster: Cluster, timeoutMs: number): Promise<ClusterShown> {

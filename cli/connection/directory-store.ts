@@ -124,10 +124,9 @@ async function givenKeys(flags: DirectoryFlags, environment: ClientEnvironment):
 }
 
 /** @param missing ids of keys that the records need. A command that joins a holder needs none, so they are not checked earlier */
-function refusalText({ code, message }: HostStartError, data: string, missing: readonly string[]): string {
-  const [holder] = /^.* is in use by [^:]*/.exec(message) ?? []
+function refusalText({ code, message, holder }: HostStartError, data: string, missing: readonly string[]): string {
   if (code === 'data_in_use' && holder !== undefined)
-    return `${holder}, which does not share it: stop that program, or let it call openStore with shared: true. For a host, use --servers`
+    return `${data} is in use by ${holder}, which does not share it: stop that program, or let it call openStore with shared: true. For a host, use --servers`
   if (code === 'data_refused' && missing.length > 0)
     return `the store in ${data} is encrypted, and key ${missing.join(' and key ')} was not given: pass the program's keys with --storage-keys-file or CARILLON_STORAGE_KEYS`
   return message

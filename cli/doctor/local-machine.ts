@@ -73,8 +73,8 @@ async function natsServerFacts(given: string): Promise<{ readonly version?: stri
   try {
     return await findNatsServer(given === '' ? process.env['CARILLON_NATS_SERVER'] : given, process.env['PATH'])
   } catch (error) {
-    // The rest of the message is the remedy.
-    return { problem: (error as Error).message.split(': run "npx', 1)[0]! }
+    const { message, problem = message } = error as Error & { readonly problem?: string }
+    return { problem }
   }
 }
 

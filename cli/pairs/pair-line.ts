@@ -117,11 +117,8 @@ function jsonOfLine(line: Uint8Array): string {
     throw new BadLine(
       'the line is not UTF-8: save the file as UTF-8, or convert it (“iconv -f WINDOWS-1252 -t UTF-8” for files from Windows)'
     )
-  const text = jsonTextOf(line)
-  if (isFault(text)) {
-    const detail = text.detail.replace('the body', 'the line')
-    throw new BadLine(detail.startsWith('the line is not valid JSON') ? `${detail}; write {"key": "…", "value": …}` : detail)
-  }
+  const text = jsonTextOf(line, 'the line')
+  if (isFault(text)) throw new BadLine(text.limit === undefined ? `${text.detail}; write {"key": "…", "value": …}` : text.detail)
   return text
 }
 

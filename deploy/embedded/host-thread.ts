@@ -110,7 +110,7 @@ export class HostThread {
       case 'warning':
         return process.emitWarning(news.text, { code: news.code })
       case 'refused':
-        this.#failure ??= new HostStartError(news.code, news.message)
+        this.#failure ??= new HostStartError(news.code, news.message, { holder: news.holder })
         void this.stop()
     }
   }

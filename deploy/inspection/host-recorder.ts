@@ -95,7 +95,7 @@ export class HostRecorder {
       this.#last = recording
       for (const { name, names, memory } of threads) await this.#options.order(name, { what: 'begin', names, memory })
       log.warn({ id, seconds, actors: recording.actors.length }, 'an operator records actors of this host')
-      this.#timers.push(clock.after(seconds * 1_000, () => void this.#end(recording, 'the time was over')))
+      this.#timers.push(clock.after(seconds * 1_000, () => void this.#end(recording, 'the time was over', 'complete')))
       this.#watch(recording)
       return this.#shown(recording)
     } catch (error) {
@@ -202,12 +202,12 @@ export class HostRecorder {
   }
 
   /** Resolves once the file is complete. Only the reason of the first call counts. */
-  #end(recording: Recording, why: string): Promise<void> {
-    recording.finishing ??= this.#finish(recording, why)
+  #end(recording: Recording, why: string, outcome: 'complete' | 'shortened' = 'shortened'): Promise<void> {
+    recording.finishing ??= this.#finish(recording, why, outcome)
     return recording.finishing
   }
 
-  async #finish(recording: Recording, why: string): Promise<void> {
+  async #finish(recording: Recording, why: string, outcome: 'complete' | 'shortened'): Promise<void> {
     recording.ended = why
     const { host, release, clock, log } = this.#options
     this.#cancelTimers()
@@ -219,7 +219,7 @@ export class HostRecorder {
     const seconds = Math.round(clock.now() - recording.beganMs) / 1_000
     const steps = recording.threads.map(({ name, memory }) => ({ name, steps: stepsIn(memory) }))
     recording.parts = recordingParts({ host, release, began: recording.began, seconds, ended: why }, steps)
-    this.#count(why === 'the time was over' ? 'complete' : 'shortened').add()
+    this.#count(outcome).add()
     log.info({ id: recording.id, seconds, bytes: sizeOf(recording.parts), why }, 'a recording has ended')
     if (this.#last === recording) this.#timers.push(clock.after(limits.recordingKeptMs, () => this.#forget()))
   }

@@ -1,7 +1,7 @@
 import type { TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import { pemOfText } from '../../api/file-text.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
-import { textOfFile } from '../security/host-secrets.ts'
+import { fileError, textOfFile } from '../security/host-secrets.ts'
 import { certificatesIn, privateKeyOf } from '../security/host-tls.ts'
 
 /** Enough for an operating system's file of all public authorities. */
@@ -28,12 +28,12 @@ export function busTlsOf(host: HostSettings, cluster: TlsMaterial | undefined): 
 /** Checks the files of `bus.tls`. @throws {Error} a sentence that names the file and the problem */
 export function checkBusTls(host: HostSettings): void {
   const { ca, cert, key } = busTlsOf(host, undefined) ?? {}
-  if (ca !== undefined) certificatesIn(ca, `bus.tls.ca names ${host.busTlsCa}`)
+  if (ca !== undefined) certificatesIn(ca, { key: 'bus.tls.ca', path: host.busTlsCa })
   if (cert === undefined || key === undefined) return
-  const where = `bus.tls.cert names ${host.busTlsCert}`
-  const [leaf] = certificatesIn(cert, where)
-  if (leaf?.checkPrivateKey(privateKeyOf(key, `bus.tls.key names ${host.busTlsKey}`)) !== true)
-    throw new Error(`${where}, which is not for the key in ${host.busTlsKey} (bus.tls.key)`)
+  const file = { key: 'bus.tls.cert', path: host.busTlsCert }
+  const [leaf] = certificatesIn(cert, file)
+  if (leaf?.checkPrivateKey(privateKeyOf(key, { key: 'bus.tls.key', path: host.busTlsKey })) !== true)
+    throw fileError(file, `which is not for the key in ${host.busTlsKey} (bus.tls.key)`)
 }
 
 function latestText(path: string, key: string): () => string {

@@ -79,7 +79,18 @@ function checkSize(bytes: number, bytesMax = fileBytesMax): void {
 }
 
 function unreadable(path: string, key: string, error: unknown): Error {
-  return new Error(`${key} names ${path}, which cannot be read: ${(error as Error).message}`, { cause: error })
+  return fileError({ key, path }, `which cannot be read: ${(error as Error).message}`, { cause: error })
+}
+
+/** A file, and the setting that names it. */
+export interface NamedFile {
+  readonly key: string
+  readonly path: string
+}
+
+/** An error about the file of a setting, whose key it has as a member. @param what continues the sentence after the path */
+export function fileError({ key, path }: NamedFile, what: string, options?: ErrorOptions): Error & { readonly key: string } {
+  return Object.assign(new Error(`${key} names ${path}, ${what}`, options), { key })
 }
 
 function secretOf(host: HostSettings, name: 'token' | 'clusterSecret', file: 'tokenFile' | 'clusterSecretFile'): string {
@@ -92,7 +103,7 @@ function secretOf(host: HostSettings, name: 'token' | 'clusterSecret', file: 'to
   const linesMax = name === 'clusterSecret' ? 2 : 1
   if (lines.length > linesMax || lines.some(line => line === '' || !pattern.test(line))) {
     const more = linesMax > 1 ? ', and possibly the former secret on a second line' : ''
-    throw new Error(`${file} names ${host[file]}, whose content is not valid: expected ${allowed}${more}`)
+    throw fileError({ key: file, path: host[file] }, `whose content is not valid: expected ${allowed}${more}`)
   }
   return lines.join('\n')
 }

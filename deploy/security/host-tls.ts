@@ -4,7 +4,7 @@ import type { TlsMaterial } from '../../bus/nats/nats-tls.ts'
 import { pemOfText } from '../../api/file-text.ts'
 import { addressOfHost, hasTls } from '../configuration/configuration-security.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
-import { readTextOfFile, textOfFile } from './host-secrets.ts'
+import { fileError, type NamedFile, readTextOfFile, textOfFile } from './host-secrets.ts'
 
 /** Contents of the three files, as PEM. */
 export interface TlsTexts {
@@ -50,11 +50,12 @@ export function hostTlsOf(host: HostSettings, nowMs: number): HostTls | undefine
 /** @throws {Error} a sentence that names the file and the problem */
 export function checkedTls(host: HostSettings, { ca, cert, key }: TlsTexts, nowMs: number): HostTls {
   const { tlsCa, tlsCert, tlsKey, tlsClients } = host
-  const authorities = certificatesIn(ca, `tls.ca names ${tlsCa}`)
-  const [leaf, ...between] = certificatesIn(cert, `tls.cert names ${tlsCert}`)
-  const wrong = (what: string): Error => new Error(`tls.cert names ${tlsCert}, ${what}`)
+  const authorities = certificatesIn(ca, { key: 'tls.ca', path: tlsCa })
+  const file = { key: 'tls.cert', path: tlsCert }
+  const [leaf, ...between] = certificatesIn(cert, file)
+  const wrong = (what: string): Error => fileError(file, what)
   if (leaf === undefined) throw wrong('which contains no certificate')
-  if (!leaf.checkPrivateKey(privateKeyOf(key, `tls.key names ${tlsKey}`)))
+  if (!leaf.checkPrivateKey(privateKeyOf(key, { key: 'tls.key', path: tlsKey })))
     throw wrong(`which is not for the key in ${tlsKey} (tls.key)`)
   const expiresMs = chainEndMs(leaf, between, authorities)
   if (expiresMs === undefined) throw wrong(`which the authority in ${tlsCa} (tls.ca) did not sign`)
@@ -81,25 +82,25 @@ export function daysLeft({ expiresMs }: Pick<HostTls, 'expiresMs'>, nowMs: numbe
   return Math.floor((expiresMs - nowMs) / 86_400_000)
 }
 
-/** @param where begins the sentence of an error @throws {Error} */
-export function certificatesIn(pem: string, where: string): X509Certificate[] {
+/** @throws {Error} */
+export function certificatesIn(pem: string, file: NamedFile): X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
   if (blocks.length < (pem.match(/-----BEGIN CERTIFICATE-----/g) ?? []).length)
-    throw new Error(`${where}, which is cut off within a certificate: copy the whole file`)
-  if (blocks.length === 0) throw new Error(`${where}, which contains no certificate (PEM, BEGIN CERTIFICATE)`)
+    throw fileError(file, 'which is cut off within a certificate: copy the whole file')
+  if (blocks.length === 0) throw fileError(file, 'which contains no certificate (PEM, BEGIN CERTIFICATE)')
   try {
     return blocks.map(block => new X509Certificate(block))
   } catch (error) {
-    throw new Error(`${where}, which contains a certificate that cannot be read: ${(error as Error).message}`, { cause: error })
+    throw fileError(file, `which contains a certificate that cannot be read: ${(error as Error).message}`, { cause: error })
   }
 }
 
-/** @param where begins the sentence of an error @throws {Error} */
-export function privateKeyOf(pem: string, where: string): KeyObject {
+/** @throws {Error} */
+export function privateKeyOf(pem: string, file: NamedFile): KeyObject {
   try {
     return createPrivateKey(pem)
   } catch (error) {
-    throw new Error(`${where}, which contains no private key without a passphrase (PEM)`, { cause: error })
+    throw fileError(file, 'which contains no private key without a passphrase (PEM)', { cause: error })
   }
 }
 

@@ -7,7 +7,7 @@ import { bad, checkNames, wholeNumber } from '../../api/client/operation-options
 import { Store, type StorePorts, type StoreSettings } from '../../api/client/store.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import type { Bus, Message, Ref } from '../../bus/bus.ts'
-import { fault } from '../../model/fault.ts'
+import { closedDetail, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { localPorts } from '../../ops/local-store.ts'
 import { pause } from '../../runtime/time/clock.ts'
@@ -139,7 +139,7 @@ class TestCore extends StoreCore {
   /** Advances run one after another. */
   advance(ms: number): Promise<void> {
     const advanced = this.#advancing.then(async () => {
-      if (this.isClosed) throw errorOf(fault('unavailable', 'the client is closed'))
+      if (this.isClosed) throw errorOf(fault('unavailable', closedDetail))
       await this.#time.advance(ms, this.#adminRequests)
       this.#keepFeedsAlive(feedAliveMs)
     })

@@ -19,9 +19,6 @@ import { isAtReserve } from '../../runtime/descriptors.ts'
 /** Default for hosts beyond loopback, since firewalls need fixed ports. */
 const linksPortDefault = 7520
 
-/** How an endpoint reports a client whose credentials it refused. */
-const refusal = /^a direct link from (\S+) was closed: Authorization Violation$/
-
 /** Accepts direct links to a data thread, from other hosts' threads and from clients. */
 export class ThreadEndpoint {
   readonly #endpoint: Endpoint
@@ -51,9 +48,9 @@ export class ThreadEndpoint {
   ): Promise<ThreadEndpoint | undefined> {
     const { host, tls, asksClients } = settings
     const port = host.linksPort > 0 ? host.linksPort + index : isLoopback(host.bind) ? 0 : linksPortDefault + index
-    const onError = (error: Error): void => {
+    const onError = (error: Error & { readonly refusedLogin?: string }): void => {
       log.warn({ error: error.message }, 'a direct link failed')
-      const address = refusal.exec(error.message)?.[1]
+      const address = error.refusedLogin
       if (address !== undefined) users.audit.refused({ door: 'link', act: 'connect', address })
     }
     try {

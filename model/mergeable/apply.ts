@@ -58,7 +58,7 @@ export interface Minter {
   readonly expiresMs: number
 }
 
-const idIsTaken = fault(
+export const idIsTaken = fault(
   'bad_request',
   'this "id" was already used for another operation on the key: give each operation its own',
   {

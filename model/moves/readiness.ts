@@ -137,10 +137,12 @@ export function whyNotLeave(self: Member, members: readonly Member[], hostsNeede
   return tooFew(self, members, hostsNeeded)
 }
 
+export const addHostRemedy = 'add another host first'
+
 /** At least as many hosts must remain as the highest n of any bucket. */
 export function tooFew(subject: Member, members: readonly Member[], needed: number): Fault | undefined {
   const left = remainingWithout(subject, members)
   if (left >= needed) return undefined
-  const detail = `without ${subject.name} only ${left} hosts would remain, but buckets need ${needed} replicas: add another host first`
+  const detail = `without ${subject.name} only ${left} hosts would remain, but buckets need ${needed} replicas: ${addHostRemedy}`
   return fault('bad_request', detail, { limit: needed, size: left })
 }

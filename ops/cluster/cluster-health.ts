@@ -4,7 +4,7 @@ import { handoverIn } from '../../actors/ring/handover.ts'
 import { misplacedIn } from '../../actors/ring/misplaced-hosts.ts'
 import { takesPart } from '../../actors/ring/participants.ts'
 import { progressOf } from '../../actors/ring/resize.ts'
-import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { lockBucket } from '../../model/key.ts'
 import { levelOf } from '../../model/load/high-water.ts'
 import { isOfDisk } from '../../model/membership/disk-health.ts'
@@ -59,8 +59,7 @@ export function clusterHealthOf(view: RingView, reports: HealthReports = {}): Cl
       crashLoopsOf(name).map(({ actor, error }) => reasonOf('actor_crashing', name, { actor, error }))
     ),
     ...stalledReasons(view, table),
-    ...hosts.flatMap(heldReasons),
-    ...misplacedIn(view).flatMap(({ host, ...rest }) => (rest.stage === 'owner' ? [] : reasonOf('host_misplaced', host, rest))),
+    ...heldReasons(view),
     ...lags.flatMap(behindReasons),
     ...hosts.flatMap(({ name, uid }) => clockReasons(name, clocks?.get(uid) ?? {})),
     ...hosts.filter(takesPart).flatMap(movingReasons),
@@ -150,10 +149,14 @@ function stalledReasons(view: RingView, table: BucketTable): HealthReason[] {
   })
 }
 
-function heldReasons({ name, state, waitsForRoomAt }: HostView): HealthReason[] {
-  return state !== 'joining' || waitsForRoomAt === undefined
-    ? []
-    : [reasonOf('join_lacks_room', name, { disk_of: waitsForRoomAt })]
+/** The newcomers that are held back, and do not wait on purpose. */
+export function heldReasons(view: RingView): HealthReason[] {
+  return [
+    ...hostsOfAll(view).flatMap(({ name, state, waitsForRoomAt: at }) =>
+      state !== 'joining' || at === undefined ? [] : reasonOf('join_lacks_room', name, { disk_of: at })
+    ),
+    ...misplacedIn(view).flatMap(({ host, ...rest }) => (rest.stage === 'owner' ? [] : reasonOf('host_misplaced', host, rest)))
+  ]
 }
 
 export function clockReasons(name: string, clock: Partial<ClockShown>): HealthReason[] {

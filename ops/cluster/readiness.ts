@@ -3,6 +3,7 @@ import { blockedJoinText } from '../../actors/ring/blocked-join.ts'
 import { takesPart } from '../../actors/ring/participants.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { reasonOf } from '../findings/health-table.ts'
+import { heldReasons } from './cluster-health.ts'
 import type { ProbeFault } from './host-probe.ts'
 import { foundingOf, partitionsBelowQuorum } from './ring-quorum.ts'
 
@@ -45,7 +46,8 @@ function ownMissing({ hosts }: RingView, host: string, probed: Probed | undefine
 
 function ringMissing(view: RingView, host: string): string[] {
   const isWaiting = view.hosts.some(each => each.name === host && !takesPart(each))
-  const missing = isWaiting ? [`${host} is waiting for a plan that lets it join`] : []
+  const held = isWaiting ? heldReasons(view).find(reason => reason.host === host)?.detail : undefined
+  const missing = isWaiting ? [held ?? `${host} is waiting for a plan that lets it join`] : []
   const self = view.hosts.find(({ name }) => name === host)
   const blocked = self && blockedJoinText(view, self)
   if (blocked !== undefined) missing.push(blocked)

@@ -13,7 +13,8 @@ export function watchCrashes(clock: Clock, crashes: CrashReport[]): (report: Cra
   costlyAssertions.areOn = true
   return report => {
     if (crashes.length < crashesMax) crashes.push(report)
-    if (!report.error.includes('BrokenInvariant: ')) return
+    // The report has the names of the error and of its causes.
+    if (!report.error.includes(`${BrokenInvariant.name}: `)) return
     clock.defer(() => {
       throw new BrokenInvariant(`${report.actor} crashed: ${report.error}`, { cause: report.stack })
     })

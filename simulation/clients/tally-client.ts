@@ -1,3 +1,4 @@
+import { idIsTaken } from '../../model/mergeable/apply.ts'
 import type { AdoptReply } from '../../actors/coordinator/datacenters/adopt-protocol.ts'
 import type { CoordinatorMessage, StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
@@ -105,7 +106,7 @@ export const tallyClient: Behaviour<TallyState, TallyMessage, TallyArguments, un
         if (context.correlation !== state.request || state.current === undefined) return
         context.cancel(state.giveUp)
         if (message.kind === 'written') return acknowledged(state, state.current, message.value, context)
-        if (message.kind === 'refused' && message.fault.detail.includes('"id"'))
+        if (message.kind === 'refused' && message.fault.detail === idIsTaken.detail)
           state.args.report(state.current.key, `${JSON.stringify(state.current.body)} was refused: ${message.fault.detail}`)
         retry(state, message.kind === 'refused' && message.fault.outcome !== 'refused', context)
     }

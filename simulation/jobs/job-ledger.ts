@@ -1,3 +1,4 @@
+import { closedDetail } from '../../model/fault.ts'
 import type { Job } from '../../api/jobs/job-options.ts'
 import { isParked } from '../../model/jobs/job-pointer.ts'
 import type { JobRecord, StoredJob } from '../../model/jobs/job-record.ts'
@@ -134,7 +135,7 @@ export class JobLedger {
     const write = this.#writeOf(record)
     if (write !== undefined) this.stored(write)
     for (const job of record.jobs) {
-      if (job.error?.includes('the client is closed') === true)
+      if (job.error?.includes(closedDetail) === true)
         this.#world.report(promised.bystander, key, `a close counts as a failure of the job ${job.name}`)
       const set = write?.jobs.get(job.name)
       if (set === undefined || set.write.number !== job.data)

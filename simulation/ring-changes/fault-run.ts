@@ -1,3 +1,4 @@
+import { addHostRemedy } from '../../model/moves/readiness.ts'
 import { BrokenInvariant } from '../../model/assertion.ts'
 import { isGone } from '../../model/membership/membership.ts'
 import type { Machine } from '../cluster/simulated-cluster.ts'
@@ -234,7 +235,7 @@ class FaultRun {
         if (round > 0 && flag !== undefined && this.#dead.has(name)) this.#remove(at, name, true)
       if (cluster.within(commandPauseMs, isDone)) return
       const waits = cluster.order(at, { kind: 'plan', order: { what: 'tell' } })?.text ?? ''
-      if (waits.includes('add another host')) cluster.launch()
+      if (waits.includes(addHostRemedy)) cluster.launch()
       // A keeper that restarts has forgotten an order that it did not answer.
       else if (cluster.hosts.machine(at).saved?.members.some(({ plan }) => plan?.isCommitted === false))
         cluster.plan(at, { what: 'commit' })

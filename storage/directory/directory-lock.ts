@@ -53,10 +53,13 @@ export const holderSilentMsMax = 20_000
 export class DirectoryInUse extends Error {
   /** Set if the holder cannot be looked up: when it last touched its lock. If that time stays, the holder has ended. */
   readonly touchedMs: number | undefined
+  /** The process that uses the directory, in words. */
+  readonly holder: string
 
   constructor(directory: string, holder: ProcessName | undefined, touchedMs?: number) {
     super(`${directory} is in use by ${nameOf(holder)}: stop that host first, or give this one a directory of its own`)
     this.touchedMs = touchedMs
+    this.holder = nameOf(holder)
   }
 }
 

@@ -1,4 +1,4 @@
-import { fault } from '../../../model/fault.ts'
+import { closedDetail, fault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Clock } from '../../../runtime/time/clock.ts'
 import { abortError, checkAbort, onAbort } from '../calls/abort.ts'
@@ -63,7 +63,7 @@ export class AdminWindow {
 
   /** Fails the requests that wait. */
   close(): void {
-    for (const waiter of this.#waiting) waiter.fail(errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' })))
+    for (const waiter of this.#waiting) waiter.fail(errorOf(fault('unavailable', closedDetail, { outcome: 'refused' })))
   }
 
   async #hold<T>(work: (leftMs: number) => Promise<T>, leftMs: number): Promise<T> {

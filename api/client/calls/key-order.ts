@@ -1,6 +1,6 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { assert } from '../../../model/assertion.ts'
-import { type Fault, fault } from '../../../model/fault.ts'
+import { closedDetail, type Fault, fault } from '../../../model/fault.ts'
 import { type Key, positionOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Clock } from '../../../runtime/time/clock.ts'
@@ -352,7 +352,7 @@ function begin(call: KeyCall, line: KeyLine): Promise<unknown> {
   }
 }
 
-const closed = fault('unavailable', 'the client is closed')
+const closed = fault('unavailable', closedDetail)
 
 function timedOut({ timeoutMs }: KeyCall): Fault {
   return fault(

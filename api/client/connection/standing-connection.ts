@@ -3,7 +3,7 @@ import { reconnectPauseMs, reconnectStepMs } from '../../../bus/nats/reconnect-p
 import { lingering, propagation } from '../../../bus/nats/server-waits.ts'
 import { clearTimeout, performance, setTimeout, wait } from '../../../bus/real-time.ts'
 import { greetingServers, tlsFor } from '../../../bus/nats/server-search.ts'
-import { type Fault, fault } from '../../../model/fault.ts'
+import { closedDetail, type Fault, fault } from '../../../model/fault.ts'
 import { errorOf } from '../errors.ts'
 import { expiryText, warnOfCertificate } from './client-tls.ts'
 import { type ConnectionEnd, ServerConnection, type ServerCredentials } from './server-connection.ts'
@@ -110,7 +110,7 @@ export class StandingConnection {
     if (this.#current !== undefined) return this.#current
     if (this.#refusal !== undefined && !this.#isClosed) throw errorOf(this.#refusal)
     const detail = this.#isClosed
-      ? 'the client is closed'
+      ? closedDetail
       : `no server of the cluster answered within ${timeoutMs} ms: try again${this.failureText}`
     throw errorOf(fault('unavailable', detail))
   }

@@ -3,7 +3,7 @@ import { hostname } from 'node:os'
 import { type ClaimReply, type ClaimRequest, LockClaim } from './lock-claim.ts'
 import { noOptions } from '../../../actors/coordinator/option-table.ts'
 import { queueMicrotask } from '../../../bus/real-time.ts'
-import { type Fault, fault } from '../../../model/fault.ts'
+import { closedDetail, type Fault, fault } from '../../../model/fault.ts'
 import { type Key, lockBucket } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { holderOf } from '../../../model/consistent/lock-holder.ts'
@@ -55,7 +55,7 @@ const turnMs = 250
 const yieldMs = 25
 const machineCharactersMax = 64
 
-const closed = fault('unavailable', 'the client is closed', { outcome: 'refused' })
+const closed = fault('unavailable', closedDetail, { outcome: 'refused' })
 
 /** Makes its signal and error only if the holder asks for them. They cost a sixth of the caller's time for a lock. */
 class LazySignal {

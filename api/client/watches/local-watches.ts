@@ -2,7 +2,7 @@ import type { Accepted } from '../../../actors/coordinator/coordinator-protocol.
 import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf, threadOf } from '../../../bus/bus.ts'
 import { queueMicrotask } from '../../../bus/real-time.ts'
 import { encodeContext } from '../../../model/causal-context.ts'
-import { fault } from '../../../model/fault.ts'
+import { closedDetail, fault } from '../../../model/fault.ts'
 import { bucketOf, keyBytesOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import type { ActorSpec, Behaviour } from '../../../runtime/actor.ts'
@@ -134,7 +134,7 @@ export class LocalWatches {
     const queue = new EventQueue<StoreEvent>(eventsMax, () => this.#remove(watch))
     const watch: Watch = { bucket, options, queue, completeMs: undefined }
     this.#watches.set(bucket, (this.#watches.get(bucket) ?? new Set<Watch>()).add(watch))
-    if (this.#core.isClosed) queue.end(errorOf(fault('unavailable', 'the client is closed')))
+    if (this.#core.isClosed) queue.end(errorOf(fault('unavailable', closedDetail)))
     else if (this.#added.push(watch) === 1) queueMicrotask(() => void this.#subscribeAdded())
     return queue
   }
