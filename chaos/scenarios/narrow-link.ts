@@ -5,6 +5,7 @@ import type { Store } from '../../api/client/store.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import { limits } from '../../model/limits.ts'
 import { type ChaosCluster, readyMsMax } from '../chaos-cluster.ts'
+import type { ChaosHost } from '../chaos-host.ts'
 import { checkNothingOwed } from '../datacenters.ts'
 import { type DistantLink, insertDistantLink } from '../distant-link.ts'
 import { type Stage, withStore } from '../scenario.ts'
@@ -46,7 +47,7 @@ export async function narrowLink(stage: Stage): Promise<void> {
       return views.every(view => view?.hosts.filter(({ state }) => state === 'down').length === cluster.hosts.length / 2)
     }
     await until('each datacenter considers the other down', isCutKnown, readyMsMax)
-    await until('the logs show the hosts that are down', () => downsLogged(cluster) > 0)
+    await until('the metrics count the hosts that are down', async () => (await downsCounted(cluster)) > 0)
     await eachOf(Array.from({ length: phaseBytes / smallBytes }), callsAtATime, () => writer.write(smallBytes))
     report.say(`dc1 owes ${await owedKeys(cluster)} keys, and the link returns`)
     await link.setRate(narrowBytesPerSecond)
@@ -90,7 +91,7 @@ async function checkPhase(
     confirmed: writer.tally.succeeded - (await owedKeys(cluster)),
     bytes: await link.bytesFrom('dc1'),
     atMs: performance.now(),
-    downs: downsLogged(cluster),
+    downs: await downsCounted(cluster),
     gateways: gatewaysOf(cluster)
   })
   const before = await sample()
@@ -120,15 +121,19 @@ async function checkPhase(
   if (closings > 0) report.violate(`${name}: ${closings} of ${before.gateways.length} gateway connections were closed`)
 }
 
-/** Reads each host's own metrics, so that the question does not cross the link. */
-async function owedKeys(cluster: ChaosCluster): Promise<number> {
-  const metrics = await Promise.all(cluster.hostsOf('dc1').map(host => host.metrics()))
-  return metrics.reduce((sum, metric) => sum + metric('owed_keys'), 0)
+function owedKeys(cluster: ChaosCluster): Promise<number> {
+  return totalOf(cluster.hostsOf('dc1'), 'owed_keys')
 }
 
-/** Polling would miss a host that is considered down only for a moment. */
-function downsLogged({ hosts }: ChaosCluster): number {
-  return hosts.flatMap(({ place }) => readFileSync(place.logFile, 'utf8').match(/: a host is down /g) ?? []).length
+/** Polling the views would miss a host that is considered down only for a moment. */
+function downsCounted({ hosts }: ChaosCluster): Promise<number> {
+  return totalOf(hosts, 'gossip_downs_total')
+}
+
+/** Reads each host's own metrics, so that the question does not cross the link. */
+async function totalOf(hosts: readonly ChaosHost[], name: string): Promise<number> {
+  const metrics = await Promise.all(hosts.map(host => host.metrics()))
+  return metrics.reduce((sum, metric) => sum + metric(name), 0)
 }
 
 /** Both ends of each open connection from a host to a gateway, as the kernel lists them. */
