@@ -175,3 +175,14 @@ t.test('sender: one bucket has no quorum in some partitions → it is skipped th
   const share = (others.length * valueBytes) / (rig.line.bytes - before)
   t.ok(share > 0.7, `share ${share}`)
 })
+
+t.test('sender: the disks of the other side are full → comparisons of trees do not flood the line either', async t => {
+  const rig = distant(29, 'dc1', 'dc2')
+  obstacles['its disks are full']!(rig, true)
+  rig.write(400, 'key')
+  rig.run(15_000)
+  const before = rig.line.bytes
+  rig.run(60_000)
+  const share = (rig.line.bytes - before) / (60 * bytesPerSecond)
+  t.ok(share < 0.25, `${share} of the line was used`)
+})

@@ -21,6 +21,8 @@ interface AgentState extends WorkerState {
   isPart: boolean
 }
 
+/** Pause after records have crossed to another datacenter in vain. The senders notice sooner that it has room again. */
+const fullBridgeRestMs = 60_000
 const otherTerms = fault('unavailable', 'the ring, the n of a bucket or the other host has changed: starting over')
 
 /**
@@ -95,5 +97,7 @@ function end(state: AgentState, run: ExchangeRun, why: Fault | undefined, contex
     context.log[isTransient ? 'info' : 'warn']({ ...facts, code: why.code }, `the exchange ended early: ${why.detail}`)
   } else if (pulled + pushed + failed > 0) context.log.info(facts, 'the exchange repaired replicas')
   keep(state, run.comparison, context)
-  endWork(state, ended, run.isIncomplete ? 'again' : 'done', context, state.isPart && !run.isPaused)
+  const { self, peer } = state.messenger!.hosts
+  const restMs = run.hasMetFullDisk && self.dc !== peer.dc ? fullBridgeRestMs : undefined
+  endWork(state, ended, run.isIncomplete ? 'again' : 'done', context, state.isPart && !run.isPaused, restMs)
 }

@@ -32,12 +32,18 @@ export class ExchangeMoves {
   readonly #messenger: ExchangeMessenger
   readonly #figures: ExchangeFigures
   readonly #givesFirst: boolean
+  /** A side whose disk is full gets no more records in this run. It still gives its own. */
+  readonly #full = new Set<Side>()
 
   /** @param givesFirst whether to send our records first, and fetch the peer's only if they have more */
   constructor(messenger: ExchangeMessenger, figures: ExchangeFigures, givesFirst: boolean) {
     this.#messenger = messenger
     this.#figures = figures
     this.#givesFirst = givesFirst
+  }
+
+  get hasMetFullDisk(): boolean {
+    return this.#full.size > 0
   }
 
   *move(differences: readonly Difference[], scope: InWindow): Steps {
@@ -72,6 +78,10 @@ export class ExchangeMoves {
 
   /** Moves the next page of all records of a tree. @returns its last key, unless the tree has no more */
   *movePage(tree: OpenTree, source: Side, after: Key): Steps<{ readonly last: Key | undefined; readonly keys: number }> {
+    if (this.#full.has(otherOf(source))) {
+      tree.note('answer-missing')
+      return { last: after, keys: 0 }
+    }
     const reply = yield* this.#messenger.ask(source, { kind: 'fetch-records-page', partition: tree.partition, n: tree.n, after })
     if (reply.kind !== 'records') throw new Error(`${reply.kind} is no reply to fetch-records-page`)
     yield* this.#merge(otherOf(source), reply.records, [tree])
@@ -80,6 +90,11 @@ export class ExchangeMoves {
 
   /** Takes as many keys from the queue as one reply holds. */
   *#fetch(side: Side, queue: Queue, scope: InWindow): Steps<readonly RecordsOf[]> {
+    if (this.#full.has(otherOf(side))) {
+      for (const [tree, hashes] of queue) if (hashes.length > 0) tree.note('move-failed')
+      queue.clear()
+      return []
+    }
     let room = moveMax
     const batch = [...queue].flatMap(([tree, waiting]) => {
       const hashes = waiting.slice(0, room)
@@ -115,6 +130,7 @@ export class ExchangeMoves {
     const reply = yield* this.#messenger.ask(side, { kind: 'push-records', records, ...(asksBack && { asksBack }) })
     if (reply.kind !== 'records-pushed') throw new Error(`${reply.kind} is no reply to push-records`)
     this.#figures[side === 'self' ? 'pulled' : 'pushed'] += reply.stored
+    if (reply.isFull === true) this.#full.add(side)
     this.#figures.failed += reply.failed
     this.#figures.purged += reply.obsolete.length
     if (reply.failed > 0) for (const tree of trees) if (hashesIn(records, tree).size > 0) tree.note('move-failed')

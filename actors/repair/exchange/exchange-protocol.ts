@@ -141,6 +141,8 @@ export type ExchangeReply =
       readonly kind: 'records-pushed'
       readonly stored: number
       readonly failed: number
+      /** Set if the responder's disk is full, and it stored none of the records. Releases up to 0.6.0 never set it. */
+      readonly isFull?: true
       /** Keys that the responder has purged; the sender should purge them too. */
       readonly obsolete: readonly ObsoleteKey[]
       /**

@@ -49,7 +49,7 @@ export function mergeAsks(
 export function mergedOf(
   records: readonly RecordsOf[],
   replies: VnodeReplies
-): { readonly stored: number; readonly failed: number; readonly obsolete: readonly ObsoleteKey[] } {
+): { readonly stored: number; readonly failed: number; readonly obsolete: readonly ObsoleteKey[]; readonly isFull?: true } {
   let stored = 0
   let failed = 0
   const obsolete: ObsoleteKey[] = []
@@ -64,7 +64,8 @@ export function mergedOf(
       else if (reply?.kind !== 'surplus') failed++
     }
   }
-  return { stored, failed, obsolete }
+  const isFull = stored === 0 && replies.some(reply => reply?.kind === 'failed' && reply.fault.code === 'storage_full')
+  return { stored, failed, obsolete, ...(isFull && { isFull }) }
 }
 
 /** One `compare` per record, to find out whether the host has anything more for its key. */

@@ -127,6 +127,10 @@ export class ExchangeRun {
     return this.#trees.some(({ state }) => state !== 'compared')
   }
 
+  get hasMetFullDisk(): boolean {
+    return this.#passes.moves.hasMetFullDisk
+  }
+
   /** Whether the run has left passes for lack of time. */
   get isPaused(): boolean {
     return this.#trees.some(isOpen)
