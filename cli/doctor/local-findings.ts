@@ -32,8 +32,9 @@ export function localFindings(local: LocalFacts, nowMs: number, hasCluster: bool
     // `startFindings` already reports too little address space to start a host.
     ...machineFindings(local.machine, nowMs).filter(({ code }) => code !== 'address_space')
   ]
-  return findings.map(({ headline: _, ...finding }) => ({
+  return findings.map(finding => ({
     ...finding,
+    ...(finding.headline !== undefined && { headline: `this machine: ${finding.headline}` }),
     severity: hasCluster ? 'warning' : finding.severity,
     detail: `this machine: ${finding.detail}`
   }))

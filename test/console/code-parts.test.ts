@@ -7,7 +7,7 @@ t.test('sentences of findings → whole commands and names are code, and the tex
     "Run `carillon groups remove g --bucket b --prefix 'eu/'` if it is no longer used.",
     'Run `carillon join host-4`, then `carillon commit`.',
     'Run `carillon bucket set NAME n=3` for each bucket.',
-    'Run `carillon remove --datacenter` again.',
+    'Run `carillon remove --datacenter dc2` again.',
     'Start it with `--newcomers wait`, then run `carillon replace h1 NEW` and `carillon commit`.',
     'Give up with `carillon groups skip`; `carillon groups` names the keys.',
     'At least 1,000 jobs of `jobs` are parked',
