@@ -16,7 +16,6 @@ export function takeRingEvent(state: GossipState, event: RingEvent, context: Gos
   const { clusterFile } = context.resources
   // A restart would forget the step. A later round takes it.
   if (event.kind === 'advance' && clusterFile.isDeferred === true) return
-  const { closings } = state
   const before = state.own
   const input = {
     own: before,
@@ -25,7 +24,7 @@ export function takeRingEvent(state: GossipState, event: RingEvent, context: Gos
     seating: state.cluster,
     isHealingPostponed: postponedMsOf(state) > 0,
     // A view that still waits for the file may open the reads again.
-    isClosed: before.closing !== '' && closings.published === closings.made && hasSettled(state, before.closing, context),
+    isClosed: before.closing !== '' && state.published.closings === state.closings && hasSettled(state, before.closing, context),
     ...viewpointOf(state)
   }
   const { written, own, effects } = ringStep(input, event)
@@ -34,7 +33,7 @@ export function takeRingEvent(state: GossipState, event: RingEvent, context: Gos
     state.file.changed(own.promised === undefined ? 'ring' : 'gossip')
   }
   state.own = own
-  if (own.closing !== before.closing) closings.made++
+  if (own.closing !== before.closing) state.closings++
   if (own.promised !== before.promised || own.closing !== before.closing) state.isViewStale = true
   if (own.copied !== before.copied || own.closing !== before.closing) publishSoon(state, context)
   for (const row of written) {

@@ -188,7 +188,9 @@ export const keptFields = [
 /** The terms of a row on which rings, their changes and orders depend. Measurements are not among them. */
 function termsOf(member: Member): string {
   const { standing, state, dc, seat, version, healing } = member
-  const kept = keptFields.map(field => (field === 'healing' ? [healing?.afterMs ?? 0, healing?.postponement] : member[field]))
+  const kept = keptFields.map(field =>
+    field === 'healing' ? [healing?.afterMs ?? 0, healing?.postponement, healing?.disk?.hold?.uid] : member[field]
+  )
   return JSON.stringify([standing, isGone(state), dc, seat, version, kept])
 }
 

@@ -160,8 +160,10 @@ export interface GossipState {
   lastPlan?: { readonly plan: Plan; readonly seenMs: number }
   /** This host's state in changes of the ring. */
   own: OwnState
-  /** How often `own.closing` has changed, and how many of these changes have reached the ring keeper. */
-  readonly closings: { made: number; published: number }
+  /** How often `own.closing` has changed. */
+  closings: number
+  /** The epoch and the `closings` of the last view that the ring keeper has got. Later ones wait for the file. */
+  published: { readonly epoch: string; readonly closings: number }
   drain: Drain
   /** Uids of the hosts that know that this one has left. */
   readonly farewells: Set<number>

@@ -7,7 +7,16 @@ import { isStalled, paceOf } from '../../model/moves/readiness.ts'
 import { movingIn, takeRingEvent } from './gossip-changes.ts'
 import type { SeenMember, ClusterShape, ClusterState } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
-import { commit, type GossipContext, type GossipState, hasSettled, isDirect, ringRowsOf, selfOf } from './gossip-state.ts'
+import {
+  commit,
+  type GossipContext,
+  type GossipState,
+  hasSettled,
+  isDirect,
+  publishSoon,
+  ringRowsOf,
+  selfOf
+} from './gossip-state.ts'
 import { type RingKeeperMessage, ringKeeperOf } from './ring-keeper-protocol.ts'
 
 /** Saves changes, and then sends them to the ring keeper: the threads use no ring or table that a restart would forget. */
@@ -20,7 +29,8 @@ export function publish(state: GossipState, context: GossipContext): void {
   if (state.isRingStale) state.epoch = membershipEpoch(ringRowsOf(state))
   const self = selfOf(state, context)
   const used = boundEpochOf(movingIn(state), ringRowsOf(state)) ?? state.epoch
-  const seen = context.resources.isAside?.() === true ? '' : hasSettled(state, used, context) ? used : self.seen
+  const isUsed = state.published.epoch === used && hasSettled(state, used, context)
+  const seen = context.resources.isAside?.() === true ? '' : isUsed ? used : self.seen
   if (seen !== self.seen) setSelf(state, { ...self, seen }, context)
   const plan = planIn(ringRowsOf(state))?.plan
   if (plan !== undefined) state.lastPlan = { plan, seenMs: context.now() }
@@ -44,8 +54,13 @@ export function publish(state: GossipState, context: GossipContext): void {
     }
     tellKeeper({ kind: 'members', members, cluster, moving, closing: state.own.closing, ...more })
   }
-  const { made } = state.closings
-  state.file.after('ring', () => (state.closings.published = made), 'closings')
+  const published = { epoch: used, closings: state.closings }
+  const notePublished = (): void => {
+    // The next step may have waited for this.
+    if (published.epoch !== state.published.epoch || published.closings !== state.published.closings) publishSoon(state, context)
+    state.published = published
+  }
+  state.file.after('ring', notePublished, 'published')
   // Steps of a ring change wait for the file, so the next round has to try again.
   state.isViewStale = context.resources.clusterFile.isDeferred === true
   state.isTableStale = false

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { saveMsMax } from '../../actors/membership/gossip-file.ts'
+import { gossipAgentOf } from '../../actors/membership/gossip-protocol.ts'
 import { isGone, type Member } from '../../model/membership/membership.ts'
-import { arrivalOf } from '../../model/moves/ring-change.ts'
 import { RingCluster } from '../../simulation/ring-changes/ring-cluster.ts'
 import { JobRig } from './operated-jobs-rig.ts'
 
@@ -93,15 +93,17 @@ t.test(
     const slow = cluster.hosts.machine('h2')
     setDisk(cluster, 'h2', flushMs)
     planLeave(cluster, 'h4')
-    cluster.until('it follows the leave', () => viewed(cluster, 'h2', 'h4')!.standing === 'leaving')
+    let hasCopied = false
+  cluster.hosts.simulation.watch(({ to, message }) => {
+    hasCopied ||= message.kind === 'arrived' && to.address === gossipAgentOf('h2').address
+  })
+  cluster.until('it has its data, and so promises', () => hasCopied)
     cluster.run(slowSaveMs - 1_000)
-    const { epoch, moving } = cluster.watch.viewAt('h1')!
-    const promising = cluster.watch.viewAt('h1')!.hosts.filter(({ arrived }) => arrived === arrivalOf(epoch, moving))
     t.same(
-      promising.map(({ name }) => name),
-      ['h1', 'h3', 'h4']
-    )
-    cluster.hosts.kill('h2', true)
+    ['h1', 'h3', 'h4'].map(at => viewed(cluster, at, 'h2')!.arrived),
+    ['', '', '']
+  )
+  cluster.hosts.kill('h2', true)
     cluster.run(slowSaveMs)
     t.same([slow.saved!.promised, savedRow(cluster, 'h4', 'h4').standing], [undefined, 'leaving'])
     cluster.hosts.start('h2')
