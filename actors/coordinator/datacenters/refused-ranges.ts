@@ -37,6 +37,7 @@ export class RefusedRanges {
   /** The same ranges, by partition and bucket. */
   readonly #partitions = new Map<number, Map<string, RefusedRange>>()
   #trialsMax = 1
+  #failuresInRow = 0
   #restsUntilMs = 0
 
   get size(): number {
@@ -71,6 +72,7 @@ export class RefusedRanges {
     if (range === undefined) return
     this.end(range)
     this.#trialsMax++
+    this.#failuresInRow = 0
     this.#restsUntilMs = 0
   }
 
@@ -85,6 +87,7 @@ export class RefusedRanges {
     this.#turns.clear()
     this.#untried.clear()
     this.#partitions.clear()
+    this.#failuresInRow = 0
     this.#restsUntilMs = 0
   }
 
@@ -104,9 +107,11 @@ export class RefusedRanges {
     return range
   }
 
+  /** The first rests are short whatever the size, since a table that lags behind refuses only for a moment. */
   trialFailed(bytes: number, nowMs: number): void {
     this.#trialsMax = 1
-    this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs + Math.min(restMsMax, restMsMin + bytes / trialBytesPerMs))
+    const restMs = backoffMs(this.#failuresInRow++, firstPauseMs, Math.min(restMsMax, restMsMin + bytes / trialBytesPerMs))
+    this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs + restMs)
   }
 
   #rangeOf({ partition, key }: Place): RefusedRange | undefined {
