@@ -9,6 +9,7 @@ import type { RestoredRecord, RestoreOutcome, RestoreRecord } from './restore-ou
 const measureMs = 1_000
 /** Share of the smallest room that may be restored before the next measurement. A record is in the log and in the table. */
 const shareAtOnce = 1 / 8
+const remedy = 'Free space there, delete keys, or add hosts'
 const needingRoom: ReadonlySet<RestoreOutcome> = new Set(['new', 'merged', 'minted', 'replaced'])
 
 type Restore = (records: readonly RestoreRecord[], isDry: boolean) => Promise<readonly RestoredRecord[]>
@@ -36,7 +37,7 @@ export class RestoreRoom {
       await (this.#measuring ??= this.#measure(view).finally(() => (this.#measuring = undefined)))
     this.#leftBytes -= bytes
     if (this.#full.length === 0) return restore(records, false)
-    const why = `the high-water mark (storage.highWater) is reached on the disk of ${this.#full.join(', ')}`
+    const why = `the high-water mark (storage.highWater) is reached on the disk of ${this.#full.join(', ')}. ${remedy}`
     const looks = await restore(records, true)
     const passing = records.filter((_, at) => looks[at]!.outcome !== 'failed' && !needingRoom.has(looks[at]!.outcome))
     const outcomes = await restore(passing, false)

@@ -350,7 +350,7 @@ export class RestoreRun {
   }
 }
 
-const roomRemedy = 'Free space, delete keys or add hosts, and run it again to continue; or end it with carillon restore --close'
+const roomRemedy = 'Then run it again to continue, or end it with carillon restore --close'
 
 function isLimited({ refusal }: RestoredRecord): boolean {
   return refusal?.code === 'rate_limited'
