@@ -78,6 +78,9 @@ const pollMs = 1_000
 const silenceMs = 10_000
 /** Usual time in which a host gives records that it no longer owns to all owners, and then deletes them. */
 const straysMsMax = 60_000
+/** In one run of so many, each save of the members takes `slowSaveMs`. */
+const slowSavingShare = 3
+const slowSaveMs = 150
 /** Once replicas are equal, a delayed exchange may still transfer records that have already arrived by another path. */
 const lateMs = 25_000
 const readersMsMax = 30_000
@@ -183,6 +186,7 @@ class Run {
       weather,
       encode: encodes,
       mixesForms,
+      saveMs: seed % slowSavingShare === 0 ? slowSaveMs : 0,
       isCold: scenario.isCold === true,
       scanRecordMs: scenario.slowScans && scenario.slowScans.scanMs / fillerPairs,
       ...(pairBytesMax === undefined ? {} : { pairBytesMax }),

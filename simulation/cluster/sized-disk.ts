@@ -1,7 +1,8 @@
+import { reportExpiryMs } from '../../actors/coordinator/admission/full-hosts.ts'
 import type { HostMessage, HostReply } from '../../actors/membership/host-protocol.ts'
 import type { HostRoom } from '../../actors/vnode/shared/store-resources.ts'
 import { HighWater, keptFreeBytes } from '../../model/load/high-water.ts'
-import type { DataBytes, DiskFacts, MachineFacts } from '../../model/machine-facts.ts'
+import { type DataBytes, type DiskFacts, lacksRoom, type MachineFacts } from '../../model/machine-facts.ts'
 import type { Behaviour, Context, SupervisorSpec } from '../../runtime/actor.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
 import type { VirtualDisk } from '../../storage/simulated/virtual-disk.ts'
@@ -20,13 +21,16 @@ export class SizedDisk {
   readonly #disk: VirtualDisk
   readonly #room: HostRoom
   readonly #mark: HighWater
+  readonly #clock: Clock
   #measureAtBytes = 0
+  #refusedUntilMs = 0
 
   /** Measures now, and then for as long as the clock's thread runs. */
   constructor(disk: VirtualDisk, room: HostRoom, highWater: number, clock: Clock) {
     this.#highWater = highWater
     this.#disk = disk
     this.#room = room
+    this.#clock = clock
     this.#mark = new HighWater(highWater)
     room.fullShare = 0
     disk.onWritten = () => {
@@ -43,8 +47,14 @@ export class SizedDisk {
     const { bytes, freeBytes, dataBytes } = this.#disk
     if (!Number.isFinite(bytes)) return
     this.#measureAtBytes = dataBytes + unmeasuredShareMax * keptFreeBytes(this.#highWater, bytes)
+    if (this.#mark.isOver) this.#refusedUntilMs = this.#clock.now() + reportExpiryMs
     const isOver = this.#mark.measure({ bytes, freeBytes })
     if (isOver !== this.#room.fullShare > 0) this.#room.fullShare = isOver ? 1 - freeBytes / bytes : 0
+  }
+
+  /** See `DiskWatch.mayRefuse`. */
+  get lacksRoom(): boolean {
+    return lacksRoom(this.facts) || this.#clock.now() < this.#refusedUntilMs
   }
 
   get data(): DataBytes {
@@ -83,7 +93,8 @@ function descriptionOf({ host, thread, incarnation, resources }: Context<HostMes
   const mailbox = { length: 0, limit: 0, handled: 0, refused: 0 }
   const leaf = { kind: 'host', state: 'running', restarts: 0, mailbox, last_crash: null, children: [] } as const
   const readiness = { ready: true, serves: true, missing: [] }
-  return { kind: 'host-description', host, tree: { name: host, thread, incarnation, ...leaf }, readiness, data: resources.data }
+  const tree = { name: host, thread, incarnation, ...leaf }
+  return { kind: 'host-description', host, tree, readiness, data: resources.data, lacksRoom: resources.lacksRoom }
 }
 
 /** The actors of the main thread of a host that watches its disk. */

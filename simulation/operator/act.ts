@@ -15,10 +15,24 @@ export const actKinds = Object.freeze([
   'read',
   'restarts',
   'settings',
-  'purge'
+  'purge',
+  'full-disks',
+  'wrong-zone',
+  'wrong-dc'
 ] as const)
 
 export type ActKind = (typeof actKinds)[number]
+
+/** The changes that move data. */
+export const moves = Object.freeze(['leave', 'join', 'remove', 'replace', 'weight', 'n'] as const)
+export type Move = (typeof moves)[number]
+
+/**
+ * How little room a move meets. `tight`: no partition fits. `forced`: hardly any does, and the operator overrides the check.
+ * `unsure`: it may fit or not. `above`: the hosts are above their marks already. `shrinks`: room runs out during the move.
+ */
+export const shortages = Object.freeze(['tight', 'forced', 'unsure', 'above', 'shrinks'] as const)
+export type Shortage = (typeof shortages)[number]
 
 /** Plain data. An act first makes the backup or snapshots that it lacks, so any act can be left out of a scenario. */
 export interface Act {
@@ -27,6 +41,9 @@ export interface Act {
   readonly seed: number
   /** For `restarts`: how many; omitted: enough to tell growth from a limit. */
   readonly times?: number
+  /** For `full-disks`; omitted: the seed decides. */
+  readonly move?: Move
+  readonly shortage?: Shortage
   /** What is started before the act, and stays with that cluster: a waiting host, or a second datacenter of one host. */
   readonly beside?: 'spare' | 'datacenter'
 }

@@ -1,3 +1,4 @@
+import { StoreError } from '../../api/client/errors.ts'
 import { bucketOf, keyText } from '../../model/key.ts'
 import { BackupRun } from '../../ops/backup/backup-run.ts'
 import { type NotRestored, type RestoreOptions, RestoreRun } from '../../ops/backup/restore-run.ts'
@@ -88,7 +89,9 @@ async function restore(operator: Operator, backup: Backup, bucket: string | unde
     const run = new RestoreRun(site.cutRequests(operator.anyHost()), operator.directory, site.clock, options, each =>
       refusals.push(each)
     )
-    await insist(site, 'the restore', () => run.run(backup.cut, signal).catch(error => makeRoom(operator, error)))
+    await insist(site, 'the restore', () =>
+      run.run(backup.cut, signal).catch(error => clearPlainKeys(operator, backup, buckets, error))
+    )
     for (const name of buckets) {
       if (way === '--mirror') expected.buckets.set(name, [backup.expected.properties(name)])
       else expected.restoreProperties(backup.expected, name, way === '--as-new' || isForeign || operator.hasForgotten)
@@ -117,9 +120,12 @@ async function restore(operator: Operator, backup: Backup, bucket: string | unde
 }
 
 /** A restore is refused if a bucket that needs its type has plain keys. The operator deletes them, as it is told, and tries again. */
-async function makeRoom(operator: Operator, error: unknown): Promise<never> {
-  const [, bucket] = /the bucket (\S+) has keys of type plain: delete them first/.exec(String(error)) ?? []
-  if (bucket !== undefined) await operator.clearAt(operator.anyHost(), bucket, '')
+async function clearPlainKeys(operator: Operator, backup: Backup, buckets: readonly string[], error: unknown): Promise<never> {
+  const isPlain = (model: Expected, bucket: string): boolean => (model.properties(bucket).type ?? 'plain') === 'plain'
+  if (error instanceof StoreError && error.code === 'bad_request')
+    for (const bucket of buckets)
+      if (isPlain(operator.expected, bucket) && !isPlain(backup.expected, bucket))
+        await operator.clearAt(operator.anyHost(), bucket, '')
   throw error
 }
 

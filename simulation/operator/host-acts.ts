@@ -4,7 +4,7 @@ import { entriesOf } from '../../model/causal-context.ts'
 import { bucketOf, type Key, keyOfText, keyText, partitionOf, positionOf } from '../../model/key.ts'
 import type { Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import type { MachineSnapshot } from '../cluster/simulated-cluster.ts'
+import type { MachineOptions, MachineSnapshot } from '../cluster/simulated-cluster.ts'
 import { type Act, pick, shuffled } from './act.ts'
 import { noticeMs } from './bucket-acts.ts'
 import { Expected, without } from './expected.ts'
@@ -75,17 +75,7 @@ export async function loseHosts(operator: Operator): Promise<void> {
   await operator.awaitService()
   const gone = shuffled(site.hosts, dice).slice(0, pick([1, 2, 2], dice))
   const at = pick(without(site.hosts, gone), dice)
-  for (const key of await keysOnlyAt(operator, gone)) operator.expected.lose(key)
-  operator.snapshots = undefined
-  operator.hasForgotten = true
-  ports.say(`gone for good: ${gone.join(', ')}`)
-  for (const host of gone) {
-    cluster.kill(host, true)
-    site.lost.add(host)
-  }
-  const isDown = async (): Promise<boolean> =>
-    (await site.describe(at)).view.hosts.every(({ name, state }) => !gone.includes(name) || state === 'down')
-  for (let polls = 0; polls < 30 && !(await isDown()); polls++) site.wait(2_000)
+  await loseMachines(operator, at, gone)
   const way = new WayBack(site, ports.say)
   const remedies = ['replace', 'remove', 'empty disk']
   const usual = pick(remedies, dice)
@@ -94,7 +84,11 @@ export async function loseHosts(operator: Operator): Promise<void> {
     const remedy = operator.chance(0.7) ? usual : pick(remedies, dice)
     if (remedy === 'remove') await way.remove(at, host)
     else if (remedy === 'replace') {
-      const request = { change: 'replace', host: startNewcomer(operator, true), replaces: host } as const
+      const request = {
+        change: 'replace',
+        host: startNewcomer(operator, { asksFirst: true, zone: site.zoneOf(host) }),
+        replaces: host
+      } as const
       await way.command(`replace ${host} ${request.host}`, () => site.admin(at, 'plan.stage', request))
       isStaged = true
     } else {
@@ -108,16 +102,34 @@ export async function loseHosts(operator: Operator): Promise<void> {
   await way.awaitService()
 }
 
+/** Kills hosts for good, and waits until `at` considers them down. */
+export async function loseMachines(operator: Operator, at: string, gone: readonly string[]): Promise<void> {
+  const { site, ports } = operator
+  for (const key of await keysOnlyAt(operator, gone)) operator.expected.lose(key)
+  operator.snapshots = undefined
+  operator.hasForgotten = true
+  ports.say(`gone for good: ${gone.join(', ')}`)
+  for (const host of gone) {
+    site.cluster.kill(host, true)
+    site.lost.add(host)
+  }
+  const isDown = async (): Promise<boolean> =>
+    (await site.describe(at)).view.hosts.every(({ name, state }) => !gone.includes(name) || state === 'down')
+  for (let polls = 0; polls < 30 && !(await isDown()); polls++) site.wait(2_000)
+}
+
+export async function growTo(operator: Operator, hosts: number): Promise<void> {
+  while (operator.site.hosts.length < hosts) await launch(operator, false)
+}
+
 /** A new host joins while clients work, by itself or by a plan. It may die on the way, and is then removed. */
 export async function launch(operator: Operator, dies = operator.chance(0.3)): Promise<void> {
   const { site, ports } = operator
   const at = operator.anyHost()
-  // If one host lets newcomers wait, they all do.
-  const { members } = site.cluster.machine(at).saved!
-  const asksFirst = operator.chance(0.5) || members.some(member => member.asksFirst === true)
+  const asksFirst = operator.chance(0.5) || site.doNewcomersWait
   const checkLoad = dies ? undefined : ports.startLoad(site.hosts)
   operator.snapshots = undefined
-  const host = startNewcomer(operator, asksFirst)
+  const host = startNewcomer(operator, { asksFirst })
   if (asksFirst) await admit(operator, at, [host])
   const way = new WayBack(site, ports.say)
   if (dies) {
@@ -136,10 +148,10 @@ export async function launch(operator: Operator, dies = operator.chance(0.3)): P
 
 export async function startBystander(operator: Operator, kind: NonNullable<Act['beside']>): Promise<void> {
   const { site, ports } = operator
-  const { name } = site.cluster.add(kind === 'spare' ? { asksFirst: true } : { dc: 'dc2' })
+  const name = addNewcomer(operator, kind === 'spare' ? { asksFirst: true } : { dc: 'dc2' })
   ports.say(`${name} is launched as a ${kind}`)
   site.bystanders.add(name)
-  site.cluster.start(name)
+  site.cluster.arrive(name)
   site.wait(noticeMs)
   await operator.awaitService()
 }
@@ -174,11 +186,23 @@ export async function restartOften(operator: Operator, { times = restartsDefault
   if (parts() > youngParts + laterPartsMax) ports.check.report('I39', key, text)
 }
 
-function startNewcomer({ site, ports }: Operator, asksFirst: boolean): string {
-  const { name } = site.cluster.add({ asksFirst })
-  ports.say(`${name} is launched${asksFirst ? ', and waits' : ''}`)
-  site.cluster.start(name)
-  if (asksFirst) site.wait(noticeMs)
+interface NewcomerOptions extends Pick<MachineOptions, 'asksFirst' | 'dc'> {
+  /** Default: the zone with the fewest hosts. */
+  readonly zone?: string
+}
+
+/** Sets up a machine like the others. Its host starts with `arrive`. */
+export function addNewcomer({ site }: Operator, { zone = site.zones[0]!, ...options }: NewcomerOptions): string {
+  const { highWater } = site.cluster.machine(site.running[0]!)
+  return Object.assign(site.cluster.add({ ...options, hasCome: false }), { settings: { zone }, highWater }).name
+}
+
+function startNewcomer(operator: Operator, options: NewcomerOptions): string {
+  const { site, ports } = operator
+  const name = addNewcomer(operator, options)
+  ports.say(`${name} is launched${options.asksFirst === true ? ', and waits' : ''}`)
+  site.cluster.arrive(name)
+  if (options.asksFirst === true) site.wait(noticeMs)
   return name
 }
 

@@ -11,8 +11,10 @@ import type { SimulatedCluster } from '../cluster/simulated-cluster.ts'
 import type { Act, ActKind } from './act.ts'
 import { backUp, moveToNewCluster, restoreHere } from './backup-acts.ts'
 import { clear, purge, read, returnStale } from './bucket-acts.ts'
-import { admit, launch, loseHosts, putBack, restartOften, startBystander, takeSnapshots } from './host-acts.ts'
+import { admit, growTo, launch, loseHosts, putBack, restartOften, startBystander, takeSnapshots } from './host-acts.ts'
 import { Operator, type OperatorPorts } from './operator.ts'
+import { launchInWrongDatacenter, launchInWrongZone } from './place-acts.ts'
+import { moveOnFullDisks } from './room-acts.ts'
 import { changeSettings } from './setting-acts.ts'
 import { DeadEnd } from './way-back.ts'
 
@@ -23,15 +25,18 @@ const plays: Readonly<Record<ActKind, (operator: Operator, act: Act) => Promise<
   'new-cluster': moveToNewCluster,
   snapshot: takeSnapshots,
   'put-back': putBack,
-  lose: operator => growToThree(operator).then(() => loseHosts(operator)),
+  lose: operator => growTo(operator, 3).then(() => loseHosts(operator)),
   launch: operator => launch(operator),
-  return: operator => growToThree(operator).then(() => returnStale(operator)),
+  return: operator => growTo(operator, 3).then(() => returnStale(operator)),
   clear,
   read,
   // A lone host that others could join takes a new epoch at each start: see docs/decisions/0046-epochs-are-used-again.md.
-  restarts: (operator, act) => growToThree(operator).then(() => restartOften(operator, act)),
-  settings: operator => growToThree(operator).then(() => changeSettings(operator)),
-  purge: operator => purge(operator, true)
+  restarts: (operator, act) => growTo(operator, 3).then(() => restartOften(operator, act)),
+  settings: operator => growTo(operator, 3).then(() => changeSettings(operator)),
+  purge: operator => purge(operator, true),
+  'full-disks': moveOnFullDisks,
+  'wrong-zone': launchInWrongZone,
+  'wrong-dc': launchInWrongDatacenter
 })
 
 /**
@@ -81,8 +86,4 @@ async function endPlans(operator: Operator): Promise<void> {
     view.hosts.flatMap(host => (takesPart(host) ? [] : host.name))
   )
   await operator.awaitService()
-}
-
-async function growToThree(operator: Operator): Promise<void> {
-  while (operator.site.hosts.length < 3) await launch(operator, false)
 }

@@ -123,9 +123,9 @@ export class Operator {
   }
 
   /** @throws {StoreError} */
-  async configureAt(host: string, bucket: string, properties: PropertyChanges): Promise<void> {
+  async configureAt(host: string, bucket: string, properties: PropertyChanges, ignoresRoom = false): Promise<void> {
     this.ports.say(`at ${host}: carillon bucket ${bucket} ${JSON.stringify(properties)}`)
-    await this.site.admin(host, 'bucket-set', { bucket, properties })
+    await this.site.admin(host, 'bucket-set', { bucket, properties, ...(ignoresRoom && { ignore_room: true }) })
     const all = Object.entries({ ...this.expected.properties(bucket), ...properties })
     this.expected.buckets.set(bucket, [Object.fromEntries(all.filter(([, value]) => value !== null))])
   }
@@ -169,6 +169,17 @@ export class Operator {
     this.keys.add(key)
     if (values.length === 0) expected.set(key, [], this.event())
     else expected.set(key, isSet ? union(expected.entry(key).must, values) : values.slice(0, 1))
+  }
+
+  /** Clears a bucket that no backup or snapshot has, and stops checking its keys. */
+  async discard(bucket: string): Promise<void> {
+    await insist(this.site, 'the clear', () => this.clearAt(this.anyHost(), bucket, ''))
+    await this.verifyKeys('a clear')
+    for (const key of this.keys) {
+      if (bucketOf(key) !== bucket) continue
+      this.keys.delete(key)
+      this.expected.keys.delete(key)
+    }
   }
 
   /** Reads keys at one host, but not their twins. The results may be stale or fail; only their effects are checked. */

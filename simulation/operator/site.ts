@@ -7,11 +7,13 @@ import { Store } from '../../api/client/store.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
+import { isGone, type Member } from '../../model/membership/membership.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import type { Sibling } from '../../model/versions/siblings.ts'
 import { Admin } from '../../ops/admin.ts'
 import { adminAnswer } from '../../ops/admin-requests.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
+import type { HealthReason } from '../../ops/findings/health-table.ts'
 import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'
 import { type Clock, pause } from '../../runtime/time/clock.ts'
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts'
@@ -85,6 +87,34 @@ export class Site {
 
   get running(): string[] {
     return this.hosts.filter(name => this.cluster.machine(name).isRunning)
+  }
+
+  /** If one host lets newcomers wait, they all do. */
+  get doNewcomersWait(): boolean {
+    return this.#members.some(({ asksFirst, state }) => asksFirst === true && !isGone(state))
+  }
+
+  /** The zones of the hosts and of those that are set up to join, starting with the one that has the fewest. */
+  get zones(): string[] {
+    const coming = this.cluster.machines.filter(({ name, hasCome }) => !hasCome && !this.lost.has(name))
+    const zones = [...this.hosts.map(host => this.zoneOf(host)), ...coming.flatMap(({ settings }) => settings?.zone ?? [])]
+    const countOf = (zone: string): number => zones.filter(each => each === zone).length
+    return [...new Set(zones)].sort().sort((a, b) => countOf(a) - countOf(b))
+  }
+
+  /** The zone that the ring has for a host, or else that of its settings. */
+  zoneOf(host: string): string {
+    const member = this.#members.find(({ name, state }) => name === host && !isGone(state))
+    return member?.zone ?? this.cluster.machine(host).settings!.zone!
+  }
+
+  get #members(): readonly Member[] {
+    return this.running.map(host => this.cluster.machine(host).saved?.members).find(members => members !== undefined)!
+  }
+
+  /** Why the cluster is not healthy, according to a host. All hosts have to watch their disks. @throws {StoreError} */
+  async healthReasons(host: string): Promise<readonly HealthReason[]> {
+    return (await this.admin(host, 'cluster', {})).health.reasons
   }
 
   /** All keys and records on the hosts' disks. */

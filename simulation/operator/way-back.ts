@@ -13,7 +13,7 @@ export class DeadEnd extends Error {
 }
 
 const pollMs = 1_000
-const patienceMs = 180_000
+export const patienceMs = 180_000
 /** The operator asks what a change waits for after this many polls. */
 const pollsPerQuestion = 10
 const namedRemoval = /carillon remove (h\d+)( --accept-loss)?/g
@@ -63,7 +63,7 @@ export class WayBack {
     const site = this.#site
     const endMs = site.clock.now() + patienceMs
     for (let polls = 1; ; polls++) {
-      const obstacle = await this.#obstacle()
+      const obstacle = await this.obstacle()
       if (obstacle === undefined) return
       if (site.clock.now() >= endMs) throw new DeadEnd(`no command is left to try after ${patienceMs / 1000} s: ${obstacle}`)
       const [at = ''] = site.running
@@ -81,7 +81,8 @@ export class WayBack {
     for (const change of await Promise.all([plan, ...changes])) this.#answers.push(...(change?.waits_for ?? []))
   }
 
-  async #obstacle(): Promise<string | undefined> {
+  /** @returns what keeps the cluster from full service; undefined if nothing does */
+  async obstacle(): Promise<string | undefined> {
     const site = this.#site
     const views: RingViews = new Map()
     for (const host of site.hosts) {
