@@ -105,16 +105,17 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
   const main: Ref<HostMessage> = refTo(addressOf(threadAddressOf(host.name, 'main'), 'host'))
   const left = (): void => system.signal<HostMessage>(main, { kind: 'left' })
   const usersFile = usersFileIn(host.data)
+  const saveUsers = (table: UserTable) =>
+    usersFile.save(table, writer).then(
+      () => undefined,
+      (error: unknown) => storageFault(error, `saving the users at ${host.name}`, false)
+    )
   let usersInUse: UserTable = {}
   let { isAside } = settings
   const run = runPortIn(host.data, settings.runId, (name, why) => seat.tell(name, why))
   const resources = resourcesOf(settings, left, run, () => seat.tell(epochsSettled, undefined), {
     load: () => usersFile.load(),
-    save: (table, done) =>
-      void usersFile.save(table, writer).then(
-        () => done(undefined),
-        (error: unknown) => done(storageFault(error, `saving the users at ${host.name}`, false))
-      ),
+    save: (table, takeEnd) => void saveUsers(table).then(takeEnd),
     use: table => seat.tell(usersChanged, table),
     inUse: () => usersInUse
   })

@@ -47,16 +47,16 @@ export class HeldClusterFile implements ClusterFile {
   }
 
   save(state: ClusterState, done: Done): void {
-    void this.#writer
-      .run(replace => replace(this.#path, clusterText(state, this.#directory)))
-      .then(
-        () => {
-          this.#state = state
-          this.#deferred = undefined
-          done(undefined)
-        },
-        (error: Error) => (failureOf(() => this.#held.check()) === undefined ? done(error.message) : this.#defer(state, done))
-      )
+    void this.#writer.run(async replace => {
+      try {
+        await replace(this.#path, clusterText(state, this.#directory))
+      } catch (error) {
+        return failureOf(() => this.#held.check()) === undefined ? done((error as Error).message) : this.#defer(state, done)
+      }
+      this.#state = state
+      this.#deferred = undefined
+      done(undefined)
+    })
   }
 
   /** Saves the state that waits, if there is one. Call it only while the writer is not busy. */

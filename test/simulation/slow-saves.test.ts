@@ -94,16 +94,16 @@ t.test(
     setDisk(cluster, 'h2', flushMs)
     planLeave(cluster, 'h4')
     let hasCopied = false
-  cluster.hosts.simulation.watch(({ to, message }) => {
-    hasCopied ||= message.kind === 'arrived' && to.address === gossipAgentOf('h2').address
-  })
-  cluster.until('it has its data, and so promises', () => hasCopied)
+    cluster.hosts.simulation.watch(({ to, message }) => {
+      hasCopied ||= message.kind === 'arrived' && to.address === gossipAgentOf('h2').address
+    })
+    cluster.until('it has its data, and so promises', () => hasCopied)
     cluster.run(slowSaveMs - 1_000)
     t.same(
-    ['h1', 'h3', 'h4'].map(at => viewed(cluster, at, 'h2')!.arrived),
-    ['', '', '']
-  )
-  cluster.hosts.kill('h2', true)
+      ['h1', 'h3', 'h4'].map(at => viewed(cluster, at, 'h2')!.arrived),
+      ['', '', '']
+    )
+    cluster.hosts.kill('h2', true)
     cluster.run(slowSaveMs)
     t.same([slow.saved!.promised, savedRow(cluster, 'h4', 'h4').standing], [undefined, 'leaving'])
     cluster.hosts.start('h2')
