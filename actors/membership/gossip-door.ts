@@ -58,7 +58,8 @@ export function knockAtDoor(state: GossipState, context: GossipContext): void {
 /** Logs why this host waits. It can tell that only once it knows the members. */
 function explainWaiting(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
-  if (self.isWaiting !== true) return
+  // One that lacks room has said so.
+  if (self.isWaiting !== true || self.healing?.disk?.hold !== undefined) return
   const misplacement = doubtfulZoneOf(self, state.members.members)
   if (!isFirst(state, `waiting ${misplacement?.kind}`)) return
   if (misplacement === undefined)

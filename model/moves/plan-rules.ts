@@ -2,6 +2,7 @@ import { type Fault, fault } from '../fault.ts'
 import { limits } from '../limits.ts'
 import { displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
 import { afterChange, namedIn } from './plan.ts'
+import { addHostRemedy } from './readiness.ts'
 import { atTurn, beingRemoved } from './ring-change.ts'
 import { isWeight, type StagedChange } from './staged-plan.ts'
 
@@ -43,7 +44,7 @@ export function whyNotPlanned(changes: readonly StagedChange[], { members, hosts
     )
     const left = ringMembers(after).length
     if (change.kind === 'leave' && left < hostsNeeded) {
-      const detail = `without ${nameOf(change.uid)} only ${left} hosts would remain, but buckets need ${hostsNeeded} replicas: add another host first`
+      const detail = `without ${nameOf(change.uid)} only ${left} hosts would remain, but buckets need ${hostsNeeded} replicas: ${addHostRemedy}`
       return bad(detail, { limit: hostsNeeded, size: left })
     }
   }
