@@ -50,6 +50,12 @@ export class RoomProbe {
     const refusals: StoreError[] = []
     for (let sets = 0; sets < setsPerProbe; sets++) refusals.push(...(await this.#set()))
     const reasons = await ask()
+    // Refusals for room use up the client's retries, so its last attempt may meet a change of the ring, and report that.
+    const lacksRoom = [...before, ...reasons].some(({ code }) => code === 'no_room')
+    const other = refusals.find(
+      ({ code, outcome }) => code !== 'storage_full' && !(lacksRoom && code === 'unavailable' && outcome === 'refused')
+    )
+    if (other !== undefined) ports.check.report('I57', undefined, `a set fails while disks are nearly full: ${other.message}`)
     const [refusal] = refusals
     if (refusal !== undefined && servesAllKeys([...before, ...reasons]))
       ports.check.report('I57', undefined, `health says that every key can be written, but a set is refused: ${refusal.message}`)
@@ -57,7 +63,7 @@ export class RoomProbe {
     return { isWritable: refusal === undefined, reasons }
   }
 
-  /** @returns the refusal for lack of room, if there was one */
+  /** @returns its error, if it failed */
   async #set(): Promise<StoreError[]> {
     const operator = this.#operator
     const name = operator.event()
@@ -68,9 +74,7 @@ export class RoomProbe {
       operator.expected.set(key, error === undefined ? [name] : [])
     }
     if (error === undefined) this.#names.push(name)
-    else if (error.code === 'storage_full') return [error]
-    else operator.ports.check.report('I57', key, `a set fails while disks are nearly full: ${error.message}`)
-    return []
+    return error === undefined ? [] : [error]
   }
 
   async #delete(): Promise<void> {
