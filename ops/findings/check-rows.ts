@@ -10,7 +10,7 @@ const failingMsMax = 2 * 60_000
 const behindMsMax = 5 * 60_000
 
 /** A group, and the flags by which commands tell it from its namesakes. */
-interface GroupNamed {
+export interface GroupNamed {
   readonly group: string
   readonly flags: string
 }
