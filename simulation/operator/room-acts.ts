@@ -181,7 +181,9 @@ class ShortMove {
     const { site, ports } = operator
     ports.say(`the operator takes back ${ready.text}`)
     await insist(site, `taking back ${ready.text}`, ready.takeBack!)
-    const needsRoom = shortage === 'shrinks' || shortage === 'above'
+    // A host erases what it has fetched only once all owners have confirmed their copies, which a dead one cannot do.
+    const hasDeadOwner = site.cluster.present.some(({ name }) => site.lost.has(name))
+    const needsRoom = hasDeadOwner || shortage === 'shrinks' || shortage === 'above'
     await this.#probeUntil(`${ready.text} was taken back, but room is still lacking`, async ({ isWritable, reasons }) => {
       const lacking = reasons.filter(reason => hostsNamedBy(reason).length > 0 && !(needsRoom && reason.code === 'no_room'))
       return lacking[0]?.detail ?? (isWritable || needsRoom ? [] : 'writes are refused')
