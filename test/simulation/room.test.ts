@@ -228,3 +228,15 @@ t.test(
     t.same([rig.failures(), rig.lost(), rig.cluster.crashes], [none, 0, []])
   }
 )
+
+t.test('room: a host is full, and misses new keys → it can leave, and no key is lost', async t => {
+  const rig = new FullCluster(4, 0.3)
+  rig.cluster.resize('h4', rig.cluster.machine('h4').disk.dataBytes)
+  const missed = Array.from({ length: 60 }, (_, index) => keyOfText('b', `missed${index}`))
+  const written = missed.filter(key => rig.client.put('h1', key, value)?.kind === 'written')
+  t.ok(written.length > missed.length / 2)
+  rig.run(heardMs)
+  rig.commit([leave])
+  t.ok(rig.cluster.simulation.runUntil(() => !rig.roles().includes('leaving') && rig.roles() !== 'up up up up', 120_000, 1_000))
+  t.same([rig.lost(), written.filter(key => rig.client.values('h1', key)?.join() !== value)], [0, []])
+})

@@ -24,6 +24,9 @@ export interface Difference {
 /** Hashes of the keys that are still to be fetched from one side. */
 type Queue = Map<OpenTree, readonly number[]>
 
+/** When this host sends its records. `first`: the peer's are then fetched only if they have more. */
+export type Giving = 'first' | 'last' | 'never'
+
 /** Limit on the keys that one message requests. */
 const moveMax = 512
 
@@ -31,15 +34,14 @@ const moveMax = 512
 export class ExchangeMoves {
   readonly #messenger: ExchangeMessenger
   readonly #figures: ExchangeFigures
-  readonly #givesFirst: boolean
+  readonly #gives: Giving
   /** A side whose disk is full gets no more records in this run. It still gives its own. */
   readonly #full = new Set<Side>()
 
-  /** @param givesFirst whether to send our records first, and fetch the peer's only if they have more */
-  constructor(messenger: ExchangeMessenger, figures: ExchangeFigures, givesFirst: boolean) {
+  constructor(messenger: ExchangeMessenger, figures: ExchangeFigures, gives: Giving) {
     this.#messenger = messenger
     this.#figures = figures
-    this.#givesFirst = givesFirst
+    this.#gives = gives
   }
 
   get hasMetFullDisk(): boolean {
@@ -50,7 +52,7 @@ export class ExchangeMoves {
     const wanted: Queue = new Map(differences.map(each => [each.tree, each.wanted]))
     const given: Queue = new Map(differences.map(each => [each.tree, each.given]))
     const trees = differences.map(({ tree }) => tree)
-    while (this.#givesFirst && hasKeys(given)) {
+    while (this.#gives === 'first' && hasKeys(given)) {
       const records = yield* this.#fetch('self', given, scope)
       const richer = yield* this.#merge('peer', records, trees, true)
       if (richer !== undefined) dropSettled(wanted, records, richer)
@@ -62,7 +64,7 @@ export class ExchangeMoves {
       for (const { pairs } of records) for (const [key, siblings] of pairs) received.set(key, digestOf(siblings))
       yield* this.#merge('self', records, trees)
     }
-    while (hasKeys(given)) {
+    while (this.#gives !== 'never' && hasKeys(given)) {
       const records = yield* this.#fetch('self', given, scope)
       const news = records.map(each => ({
         ...each,
@@ -78,6 +80,7 @@ export class ExchangeMoves {
 
   /** Moves the next page of all records of a tree. @returns its last key, unless the tree has no more */
   *movePage(tree: OpenTree, source: Side, after: Key): Steps<{ readonly last: Key | undefined; readonly keys: number }> {
+    if (source === 'self' && this.#gives === 'never') return { last: undefined, keys: 0 }
     if (this.#full.has(otherOf(source))) {
       tree.note('answer-missing')
       return { last: after, keys: 0 }

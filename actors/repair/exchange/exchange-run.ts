@@ -1,4 +1,6 @@
 import { limits } from '../../../model/limits.ts'
+import { levelOf } from '../../../model/load/high-water.ts'
+import { isOfDisk } from '../../../model/membership/disk-health.ts'
 import { type Comparison, nameOf, resumed } from '../../../model/repair/comparison.ts'
 import { decodeRoots, digestOfRoots } from '../../../model/repair/root-list.ts'
 import { decodeWords, differingChildren, encodeWords } from '../../../model/repair/tree-codec.ts'
@@ -11,7 +13,7 @@ import { periodsOf } from '../../ring/periods.ts'
 import type { Steps } from '../steps.ts'
 import { askOf, ExchangeDescent, type Portion } from './exchange-descent.ts'
 import type { ExchangeMessenger } from './exchange-messenger.ts'
-import { ExchangeMoves } from './exchange-moves.ts'
+import { ExchangeMoves, type Giving } from './exchange-moves.ts'
 import { type PassTerms, stepPasses } from './exchange-pass.ts'
 import type { ExchangeFigures, KeysOf } from './exchange-protocol.ts'
 import {
@@ -99,8 +101,7 @@ export class ExchangeRun {
     this.#all = new Set(trees.map(tree => new OpenTree(tree, runMs)))
     this.#trees = part === undefined ? [...this.#all] : sharesWithin([...this.#all], part)
     this.figures.trees = this.#trees.length
-    // A host that was away has outdated records for most differing keys. Fetch them only if they turn out to contain something new.
-    const moves = new ExchangeMoves(messenger, this.figures, arrival === undefined && peer.isBack && !self.isBack)
+    const moves = new ExchangeMoves(messenger, this.figures, givingOf(self, peer, arrival !== undefined))
     this.#descent = new ExchangeDescent(messenger, moves)
     const window = this.#wire >= wireOfWindows ? this.#begun.window : undefined
     this.#passes = {
@@ -266,6 +267,15 @@ export class ExchangeRun {
     if (window === undefined || trees.length === 0) return
     yield* this.#messenger.askBoth({ kind: 'close-windows', window, asks: trees.map(({ partition, n }) => [partition, n]) })
   }
+}
+
+/** @param takesOver whether this host checks what it has fetched from the peer */
+function givingOf(self: HostView, peer: HostView, takesOver: boolean): Giving {
+  // A host that was away has outdated records for most differing keys. Fetch them only if they turn out to contain something new.
+  if (!takesOver) return peer.isBack && !self.isBack ? 'first' : 'last'
+  // The new owner only has to lack nothing. A source that cannot store what it has missed must still be able to leave.
+  const isIll = peer.degraded !== undefined && isOfDisk(peer.degraded)
+  return isIll || (peer.disk !== undefined && levelOf(peer.disk) === 'exhausted') ? 'never' : 'last'
 }
 
 function byName<T extends Share>(roots: readonly T[]): ReadonlyMap<string, T> {

@@ -49,7 +49,7 @@ function stateAfterMove({ taken = keys.length, sent = keys, failed = 0 }: Move):
   }
   const pushed: ExchangeReply = { kind: 'records-pushed', stored: sent.length - failed, failed, obsolete: [] }
   const difference = { tree, wanted: keys.map(treeHashOf), given: [] }
-  messenger.carryOut(new ExchangeMoves(messenger, figures, false).move([difference], {}), () => {})
+  messenger.carryOut(new ExchangeMoves(messenger, figures, 'last').move([difference], {}), () => {})
   messenger.receive({ kind: 'go-on' })
   for (const { kind, replyTo } of requests) {
     context.correlation = replyTo.correlation
