@@ -43,6 +43,8 @@ export class ListAdoption {
   readonly #intakes = new Map<number, number>()
   #correlation: number
   #askedMs = Number.NEGATIVE_INFINITY
+  /** The request that has no reply yet, and the list here that it is for. */
+  #open: { readonly request: LendRequest; readonly bucket?: string; readonly list?: number } | undefined
   #writes = 0
   #hasFailed = false
 
@@ -62,7 +64,13 @@ export class ListAdoption {
 
   remind(order: AdoptLists, context: ListerContext): void {
     this.#order = order
-    if (context.now() - this.#askedMs >= askMs) this.#ask(context)
+    if (context.now() - this.#askedMs < askMs) return
+    const { request, bucket, list } = this.#open ?? {}
+    const hasLapsed = bucket !== undefined && context.resources.shared.changes.held(bucket)?.id !== list
+    if (request === undefined || hasLapsed || this.#hasFailed) return this.#ask(context)
+    // The first reply still counts, since a source with a slow disk needs longer than this for each.
+    this.#askedMs = context.now()
+    context.send(listerOn(this.#sources.at(-1)!), request)
   }
 
   receive(message: LendReply | Extract<ListerStep, { kind: 'adopt' }>, context: ListerContext): void {
@@ -82,6 +90,7 @@ export class ListAdoption {
   #ask(context: ListerContext): void {
     const { changes } = context.resources.shared
     const correlation = ++this.#correlation
+    this.#open = undefined
     if (this.#writes > 0 || this.#hasFailed) return
     if (this.#loans?.length === 0) {
       this.#sources.pop()
@@ -92,12 +101,17 @@ export class ListAdoption {
     this.#askedMs = context.now()
     const loan = this.#loans?.at(-1)
     const replyTo = context.replyRef<LendReply>(correlation)
-    if (loan === undefined) return context.send(listerOn(source), { kind: 'name-lists', replyTo })
+    if (loan === undefined) {
+      this.#open = { request: { kind: 'name-lists', replyTo } }
+      return context.send(listerOn(source), this.#open.request)
+    }
     if (!changes.makeRoom()) return void context.after(roomMs, { kind: 'adopt', correlation })
     const { bucket, partitions, after } = loan
     // From here on, new writes have their notes in this list.
-    this.#intakeOf(changes.follow(bucket, loan.idleMs, context), context)
-    context.send(listerOn(source), { kind: 'lend-notes', bucket, partitions, after, replyTo })
+    const list = changes.follow(bucket, loan.idleMs, context)
+    this.#intakeOf(list, context)
+    this.#open = { request: { kind: 'lend-notes', bucket, partitions, after, replyTo }, bucket, list: list.id }
+    context.send(listerOn(source), this.#open.request)
   }
 
   #take(loan: Loan, lent: NotesLent, context: ListerContext): void {

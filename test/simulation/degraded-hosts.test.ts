@@ -107,6 +107,20 @@ t.test('degraded: a host with a slow disk is told to leave → it does', async t
   )
 })
 
+t.test('degraded: a bucket is followed, and each flush of a host takes 3 s → it leaves with its list of changes', async t => {
+  const rig = new JobRig(4, { hosts: 4 })
+  await rig.setUp({ type: 'consistent' })
+  const feed = rig.store.bucket('load').changes()
+  await rig.during(feed.ready())
+  await forAll(rig, key => rig.store.bucket('load').set(key, 1))
+  setDisks(rig, 3_000, 'h4')
+  await rig.admin('h1', 'plan.stage', { change: 'leave', host: 'h4' })
+  await rig.admin('h1', 'plan.commit', {})
+  const hosts = async () => (await rig.describe('h1')).view.hosts.map(({ name }) => name)
+  for (let turn = 0; turn < 30 && (await hosts()).length > 3; turn++) rig.wait(5_000)
+  t.same(await hosts(), ['h1', 'h2', 'h3'])
+})
+
 async function listedIn(rig: JobRig, bucket: string): Promise<number> {
   return (await rig.during(Readable.from(rig.store.bucket(bucket).keys()).toArray())).length
 }
