@@ -57,8 +57,9 @@ export function withZoneIfAlone(stored: Member, members: readonly Member[], zone
  * have put the old one on the ring meanwhile.
  */
 export function correctsZone(stored: Member, members: readonly Member[], zone: string): boolean {
-  if (stored.isWaiting !== true || isGone(stored.state) || zone === stored.zone || zone === defaultZone) return false
-  return doubtfulZoneOf(stored, members) !== undefined
+  if (stored.isWaiting !== true || isGone(stored.state) || zone === stored.zone) return false
+  const doubt = doubtfulZoneOf(stored, members)
+  return doubt !== undefined && (zone !== defaultZone || doubt.expected.includes(zone))
 }
 
 /**
