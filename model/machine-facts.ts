@@ -53,6 +53,8 @@ export interface DiskFacts extends Partial<DataBytes> {
   readonly used_bytes: number
   /** What counts as free for the high-water mark: see docs/storage.md. Releases up to 0.6.0 leave it out. */
   readonly free_bytes?: number
+  /** What the table's records take, without the log and the reserve. Releases up to 0.6.0 leave it out. */
+  readonly table_bytes?: number
   /** Seconds until the disk is full at the pace of up to an hour; null if it is not filling, or not known yet. */
   readonly full_in_seconds: number | null
   /** What that forecast rests on. Earlier releases leave it out. */

@@ -1,6 +1,6 @@
 import { type DiskSize, diskSizeOf, levelOf } from '../../model/load/high-water.ts'
 import type { DiskFacts } from '../../model/machine-facts.ts'
-import { type DiskUse, isGone, type Member, type RoomHold } from '../../model/membership/membership.ts'
+import { type DiskUse, isGone, type Member, ringMembers, type RoomHold } from '../../model/membership/membership.ts'
 import { needsSeat } from '../../model/moves/joint-join.ts'
 import { planIn } from '../../model/moves/plan.ts'
 import { isUnfounded } from '../../model/moves/readiness.ts'
@@ -15,10 +15,12 @@ import { askForMachine } from './host-protocol.ts'
 
 /** Time between two measurements. A newcomer measures in every round, since its disk fills quickly. */
 const diskPeriodMs = 2_000
-/** Each announcement makes all hosts compare and save their rows. So figures have to change by this share of the scarcest room. */
+/** Each announcement makes all hosts compare their rows. So figures have to change by this share of the scarcest room. */
 const stepShareOfRoom = 0.02
 /** The smallest such step, as a share of this host's disk or of its data, whichever gives less. */
 const stepShareMin = 0.005
+/** Even if all disks are ample, the data is announced after it has changed by this share, and by this much: a newcomer's may not be. */
+const dataStep = Object.freeze({ share: 0.05, bytesMin: 4 * 2 ** 20 })
 /** A newcomer whose disk ran full tries again once it has this many times the space. */
 const retryFactor = 1.1
 
@@ -39,25 +41,26 @@ export function takeDisk(state: GossipState, facts: DiskFacts, context: GossipCo
   const self = selfOf(state, context)
   if (facts.bytes === 0 || isGone(self.state)) return
   const size = diskSizeOf(facts, context.resources.diskHighWater ?? 0)
-  const dataBytes = Math.max(0, (facts.data_bytes ?? 0) - (facts.data_free_bytes ?? 0))
+  const ownBytes = Math.max(0, (facts.data_bytes ?? 0) - (facts.data_free_bytes ?? 0))
+  const dataBytes = facts.table_bytes ?? ownBytes
   const before = self.healing?.disk
   const disk: DiskUse = {
     dataBytes,
     roomBytes: Math.max(0, size.freeBytes - size.keptBytes),
     ...(speaks(state, wireOfCheckedChanges) && { size, hold: before?.hold })
   }
-  if (before === undefined || differs(before, disk, stepBytesOf(state, size, dataBytes))) announce(state, { disk }, context)
-  if (disk.size !== undefined) judgeJoin(state, size, size.freeBytes + dataBytes, context)
+  if (before === undefined || differs(state, before, disk, size)) announce(state, { disk }, context)
+  if (disk.size !== undefined) judgeJoin(state, size, size.freeBytes + ownBytes, context)
 }
 
-function stepBytesOf(state: GossipState, { bytes }: DiskSize, dataBytes: number): number {
-  const rooms = ringRowsOf(state).flatMap(({ state, healing }) => (isGone(state) ? [] : (healing?.disk?.roomBytes ?? [])))
-  return Math.max(stepShareOfRoom * Math.min(...rooms), stepShareMin * Math.min(bytes, dataBytes))
-}
-
-function differs(a: DiskUse, b: DiskUse, stepBytes: number): boolean {
+function differs(state: GossipState, a: DiskUse, b: DiskUse, { bytes }: DiskSize): boolean {
   if ((a.size && levelOf(a.size)) !== (b.size && levelOf(b.size))) return true
-  return Math.abs(a.dataBytes - b.dataBytes) > stepBytes || Math.abs(a.roomBytes - b.roomBytes) > stepBytes
+  const rooms = ringRowsOf(state).flatMap(({ state, healing }) => (isGone(state) ? [] : (healing?.disk?.roomBytes ?? [])))
+  const stepBytes = Math.max(stepShareOfRoom * Math.min(...rooms), stepShareMin * Math.min(bytes, b.dataBytes))
+  const dataStepBytes = Math.max(dataStep.share * b.dataBytes, Math.min(dataStep.bytesMin, stepShareMin * bytes))
+  return (
+    Math.abs(a.dataBytes - b.dataBytes) > Math.min(stepBytes, dataStepBytes) || Math.abs(a.roomBytes - b.roomBytes) > stepBytes
+  )
 }
 
 /**
@@ -91,15 +94,23 @@ function planOfJoin({ uid }: Member, members: readonly Member[]): number {
   return plan?.isCommitted === true && plan.changes.some(change => change.uid === uid) ? plan.id : 0
 }
 
-/** The estimate does not apply to a plan, which had it at its commit or overrode it. */
+/**
+ * The estimate decides once for each attempt, because it would count twice what the owners fetch meanwhile. It does not apply to a
+ * plan, which had it at its commit or overrode it.
+ */
 function hostWithoutRoom(state: GossipState, self: Member, plan: number): number | undefined {
-  if (state.room.overflow !== undefined) return self.uid
+  if (state.room.overflow !== undefined) {
+    state.room.isEstimated = false
+    return self.uid
+  }
   const members = ringRowsOf(state).filter(member => !isGone(member.state))
-  if (plan !== 0 || state.cluster === undefined || hasAmpleRoom(members)) return undefined
+  if (plan !== 0 || state.cluster === undefined || state.room.isEstimated) return undefined
   const wantsToJoin = ({ state, isWaiting, healing }: Member): boolean =>
     state === 'joining' && (isWaiting !== true || healing?.disk?.hold !== undefined)
   const newcomers = members.filter(each => each === self || (needsSeat(each, members) && wantsToJoin(each)))
-  const obstacle = obstacleToJoin(self, newcomers, ringRowsOf(state), state.cluster)
+  const obstacle = hasAmpleRoom(members) ? undefined : obstacleToJoin(self, newcomers, ringRowsOf(state), state.cluster)
+  state.room.isEstimated =
+    obstacle === undefined && ringMembers(members).every(owner => owner.state === 'down' || diskOf(owner) !== undefined)
   return obstacle && members.find(member => member.name === obstacle.host && diskOf(member) === obstacle.disk)?.uid
 }
 

@@ -198,6 +198,8 @@ export interface HealingCount {
 export interface RoomWatch {
   /** When the disk is measured again. */
   nextMs: number
+  /** Whether this newcomer's join was found to fit, with the figures of all owners. */
+  isEstimated: boolean
   /** Set once the disk has run full during a join: the space that it had, and the plan of that attempt, or 0. */
   overflow?: { readonly spaceBytes: number; readonly plan: number } | undefined
 }

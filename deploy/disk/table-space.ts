@@ -28,6 +28,7 @@ export class TableSpace {
   readonly #parts: TableSpaceParts
   readonly #ended: Readonly<Record<'done' | 'failed', Counter>>
   #dataBytes = 0
+  #tableFileBytes = 0
   #running: Compaction | undefined
   #last: CompactionState | undefined
 
@@ -47,6 +48,13 @@ export class TableSpace {
     const folders = [directory, tableDirectory(directory), logDirectory(directory), join(directory, 'audit')]
     failureOf(() => (this.#dataBytes = bytesIn(folders)))
     return { data_bytes: this.#dataBytes, data_free_bytes: writer.reusableBytes, data_saved_bytes: writer.savedBytes }
+  }
+
+  /** What the records take. If the file cannot be read, its last size counts. */
+  get tableBytes(): number {
+    const { directory, writer } = this.#parts
+    failureOf(() => (this.#tableFileBytes = statSync(tableFiles(directory).data).size))
+    return Math.max(0, this.#tableFileBytes - writer.reusableBytes)
   }
 
   /**

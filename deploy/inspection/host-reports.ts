@@ -167,6 +167,7 @@ export class HostReports {
           disk()?.isOver,
           {
             growth: history.diskGrowth,
+            table_bytes: space.tableBytes,
             ...space.bytes()
           },
           space.reclaimableBytes

@@ -8,7 +8,7 @@ import type { BucketSizes } from './bucket-sizes.ts'
 
 type DatacenterRing = Pick<RingView, 'hosts' | 'owners'>
 
-/** Records take at most this many times their bytes on a disk. The rest of a small store is its log and its reserve. */
+/** Records take at most this many times their bytes on a disk. The rest of a small table is what every table has. */
 const overheadMax = 4
 
 /**
@@ -25,7 +25,7 @@ export async function whyNoRoomForN(
   const before = propertiesOf(table, bucket, defaults).n
   const rings = [view, ...(view.others ?? [])]
   const disks = rings.flatMap(({ hosts }) => hosts.flatMap(({ disk }) => disk ?? []))
-  const allBytes = dataBytesOf(view)
+  const allBytes = Math.max(...rings.map(dataBytesOf))
   if (n <= before || disks.every(disk => writableBytesOf(disk) >= allBytes)) return undefined
   const { sizes } = await count()
   const copiesOf = (name: string): number => preferenceOf(view.owners, 0, propertiesOf(table, name, defaults).n).length

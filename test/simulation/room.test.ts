@@ -23,8 +23,8 @@ class FullCluster {
   readonly #operator: Operator
   #probes = 0
 
-  constructor(hosts: number, share: number) {
-    const options = { seed: 1, hosts, partitions: 64, threads: 1, placement: 'spread', diskHighWater: highWater } as const
+  constructor(hosts: number, share: number, placement: 'spread' | 'teams' = 'spread') {
+    const options = { seed: 1, hosts, partitions: 64, threads: 1, placement, diskHighWater: highWater, encode: true } as const
     ;({ cluster: this.cluster, client: this.client } = servingCluster({ ...options, isRepairing: true }))
     this.#operator = new Operator(this.cluster)
     for (const key of keys) this.client.put('h1', key, value, undefined, { level: 'all' })
@@ -239,4 +239,16 @@ t.test('room: a host is full, and misses new keys → it can leave, and no key i
   rig.commit([leave])
   t.ok(rig.cluster.simulation.runUntil(() => !rig.roles().includes('leaving') && rig.roles() !== 'up up up up', 120_000, 1_000))
   t.same([rig.lost(), written.filter(key => rig.client.values('h1', key)?.join() !== value)], [0, []])
+})
+
+t.test('room: owners above their mark gain a few partitions in a slow join → it does not start over', async t => {
+  const rig = new FullCluster(4, 0.85, 'teams')
+  rig.cluster.network.narrow(['h1', 'h2', 'h3', 'h4'], ['h5'], 15_000)
+  rig.launch(3 * rig.dataBytes)
+  const seen = new Set<string | undefined>()
+  for (let seconds = 0; seconds < 90 && !seen.has('up'); seconds++, rig.run(1_000)) seen.add(rig.roles().split(' ')[4])
+  t.same(
+    [...seen].filter(role => role !== undefined),
+    ['joining', 'up']
+  )
 })
