@@ -192,7 +192,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     absences: new Map(),
     isClockApart: false,
     healing: { countedMs: context.now(), downMs: new Map(), postponement: { id: 0, passedMs: 0 } },
-    room: { nextMs: 0, isEstimated: false },
+    room: { askedMs: Number.NEGATIVE_INFINITY, isEstimated: false },
     figures: figuresOf(context)
   }
 }

@@ -15,6 +15,8 @@ import { askForMachine } from './host-protocol.ts'
 
 /** Time between two measurements. A newcomer measures in every round, since its disk fills quickly. */
 const diskPeriodMs = 2_000
+/** A lone host has no change to check. Only a restore reads its figures, for the mark. */
+const lonePeriodMs = 60_000
 /** Each announcement makes all hosts compare their rows. So figures have to change by this share of the scarcest room. */
 const stepShareOfRoom = 0.02
 /** The smallest such step, as a share of this host's disk or of its data, whichever gives less. */
@@ -24,7 +26,7 @@ const dataStep = Object.freeze({ share: 0.05, bytesMin: 4 * 2 ** 20 })
 /** A newcomer whose disk ran full tries again once it has this many times the space. */
 const retryFactor = 1.1
 
-/** Called in each round. A lone host has no change to check. */
+/** Called in each round. */
 export function measureDisk(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
   if (!state.isSettled || isGone(self.state)) return
@@ -32,8 +34,13 @@ export function measureDisk(state: GossipState, context: GossipContext): void {
   // A member has gone back to a release that would drop these figures from the row, and so never agree on its digest.
   if (disk?.size !== undefined && !speaks(state, wireOfCheckedChanges))
     announce(state, { disk: { dataBytes: disk.dataBytes, roomBytes: disk.roomBytes } }, context)
-  if (context.resources.diskHighWater === undefined || state.present < 2 || context.now() < state.room.nextMs) return
-  state.room.nextMs = context.now() + (self.standing === 'joining' && self.isWaiting !== true ? 0 : diskPeriodMs)
+  const periodMs = self.standing === 'joining' && self.isWaiting !== true ? 0 : state.present < 2 ? lonePeriodMs : diskPeriodMs
+  if (
+    context.resources.diskHighWater === undefined ||
+    context.now() < state.room.askedMs + (disk === undefined ? Math.min(periodMs, diskPeriodMs) : periodMs)
+  )
+    return
+  state.room.askedMs = context.now()
   askForMachine(state.nextSequence++, diskPeriodMs, context)
 }
 

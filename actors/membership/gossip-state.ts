@@ -196,8 +196,8 @@ export interface HealingCount {
 
 /** See `gossip-room.ts`. */
 export interface RoomWatch {
-  /** When the disk is measured again. */
-  nextMs: number
+  /** When the disk was last measured. */
+  askedMs: number
   /** Whether this newcomer's join was found to fit, with the figures of all owners. */
   isEstimated: boolean
   /** Set once the disk has run full during a join: the space that it had, and the plan of that attempt, or 0. */

@@ -16,6 +16,8 @@ export interface DiskOutlook {
   readonly peakBytes: number
   /** Growth once those copies are deleted; negative if the host ends with less. */
   readonly netBytes: number
+  /** Set for the successor of a dead host: until it has its data, no other host can join. */
+  readonly isNeeded?: boolean
 }
 
 /**
@@ -40,8 +42,9 @@ export function outlookOf(
     const disk = member && diskOf(member)
     if (member === undefined || disk === undefined) return []
     const bytesOf = (replicas: number): number => Math.round(replicas * replicaBytes - (strayBytes.get(member.uid) ?? 0))
+    const isNeeded = turns.flat().some(change => change.kind === 'replace' && change.isDead && change.uid === member.uid)
     const net = (after.get(host) ?? 0) - (before.get(host) ?? 0)
-    return { host, disk, peakBytes: Math.max(0, bytesOf(gained.get(host) ?? 0)), netBytes: bytesOf(net) }
+    return { host, disk, peakBytes: Math.max(0, bytesOf(gained.get(host) ?? 0)), netBytes: bytesOf(net), isNeeded }
   })
 }
 
@@ -62,10 +65,12 @@ export function diskOf({ healing }: Member): DiskSize | undefined {
 
 /**
  * A host that ends with more data has to stay below its high-water mark. One that ends with less may pass the mark meanwhile, or a
- * full cluster could not be relieved.
+ * full cluster could not be relieved. For the same reason, so may one that `isNeeded`.
  */
-export function fits({ disk, peakBytes, netBytes }: DiskOutlook): boolean {
-  return (netBytes <= 0 || netBytes <= writableBytesOf(disk)) && (peakBytes === 0 || peakBytes <= movableBytesOf(disk))
+export function fits({ disk, peakBytes, netBytes, isNeeded = false }: DiskOutlook): boolean {
+  return (
+    (isNeeded || netBytes <= 0 || netBytes <= writableBytesOf(disk)) && (peakBytes === 0 || peakBytes <= movableBytesOf(disk))
+  )
 }
 
 /** The most that a sentence names. */

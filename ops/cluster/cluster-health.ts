@@ -3,8 +3,7 @@ import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import { handoverIn } from '../../actors/ring/handover.ts'
 import { misplacedIn } from '../../actors/ring/misplaced-hosts.ts'
 import { takesPart } from '../../actors/ring/participants.ts'
-import { progressOf } from '../../actors/ring/resize.ts'
-import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import { type HostView, hostsOfAll, isReachable, preferenceOf, type RingView } from '../../actors/ring/ring-view.ts'
 import { lockBucket } from '../../model/key.ts'
 import { levelOf } from '../../model/load/high-water.ts'
 import { isOfDisk } from '../../model/membership/disk-health.ts'
@@ -134,18 +133,18 @@ function unreadyReasons(host: HostView, missing: readonly string[] | undefined):
 /** The hosts of this datacenter that should fetch data, and have no room for it. */
 function stalledReasons(view: RingView, table: BucketTable): HealthReason[] {
   const { hosts, owners, future } = view
-  const unfilled = Object.values(table).flatMap(entry =>
-    entry.resize?.former.some(({ n }) => n < (entry.properties.n ?? view.replicas)) === true
-      ? progressOf(entry.resize, view).unfilled
-      : []
-  )
+  // A host's own progress says nothing here: it covers only the exchanges that this host leads.
+  const furtherOwners = Object.values(table).flatMap(({ resize, properties: { n = view.replicas } }) => {
+    const filled = Math.min(n, ...(resize?.former.map(former => former.n) ?? []))
+    return filled === n ? [] : [...owners.keys()].flatMap(partition => preferenceOf(owners, partition, n).slice(filled))
+  })
   return hosts.flatMap((host, index) => {
     const level = host.disk === undefined || !isReachable(host) ? 'roomy' : levelOf(host.disk)
     if (level === 'roomy') return []
     const gains = future.some((list, partition) => list.includes(index) && owners[partition]?.includes(index) !== true)
     if (level === 'exhausted' && gains && !hasCopied(host, arrivalOf(view.epoch, view.moving)))
       return reasonOf('move_lacks_room', host.name, { change: 'ring' })
-    return unfilled.some(({ uid }) => uid === host.uid) ? reasonOf('move_lacks_room', host.name, { change: 'n' }) : []
+    return furtherOwners.includes(index) ? reasonOf('move_lacks_room', host.name, { change: 'n' }) : []
   })
 }
 

@@ -252,3 +252,12 @@ t.test('room: owners above their mark gain a few partitions in a slow join → i
     ['joining', 'up']
   )
 })
+
+t.test('room: a host of a cluster above its mark dies → a successor of its size replaces it', async t => {
+  const rig = new FullCluster(3, 0.83)
+  rig.cluster.kill('h3', true)
+  const host = rig.launch(rig.cluster.machine('h3').disk.bytes, true)
+  rig.run(20_000)
+  t.ok(Array.isArray(rig.commit([{ kind: 'replace', host, replaced: 'h3' }])))
+  t.ok(rig.reaches('up up up'))
+})
