@@ -8,7 +8,7 @@ import { diskOf, obstacleToJoin } from '../../model/moves/room.ts'
 import { wireOfCheckedChanges } from '../../model/wire-version.ts'
 import { takeRingEvent } from './gossip-changes.ts'
 import { announce } from './gossip-healing.ts'
-import { type GossipContext, type GossipState, ringRowsOf, selfOf, speaks } from './gossip-state.ts'
+import { type GossipContext, type GossipState, type JoinAttempt, ringRowsOf, selfOf, speaks } from './gossip-state.ts'
 import { askForMachine } from './host-protocol.ts'
 
 /* Keeps the figures of this host's disk in its row, and holds its join back while they leave no room. */
@@ -83,8 +83,9 @@ function judgeJoin(state: GossipState, size: DiskSize, spaceBytes: number, conte
   if (!isJoining && held === undefined) return
   const plan = planOfJoin(self, members)
   const { room } = state
-  if (isJoining && levelOf(size) === 'exhausted') room.overflow = { spaceBytes, plan }
-  else if (room.overflow?.plan !== plan || spaceBytes > retryFactor * room.overflow.spaceBytes) room.overflow = undefined
+  const attempt = { spaceBytes, plan, hosts: state.present }
+  if (isJoining && levelOf(size) === 'exhausted') room.overflow = attempt
+  else if (room.overflow !== undefined && isWorthRetrying(room.overflow, attempt)) room.overflow = undefined
   // An aborted plan leaves its newcomers waiting like spares.
   const isWanted = needsSeat(self, members) && (isJoining || plan !== 0 || held?.plan === 0)
   const uid = isWanted && !isUnfounded(state.members.members, state.dc) ? hostWithoutRoom(state, self, plan) : undefined
@@ -93,6 +94,10 @@ function judgeJoin(state: GossipState, size: DiskSize, spaceBytes: number, conte
   if (hold !== undefined && isJoining)
     context.metrics.counter('joins_held_for_room_total', 'Times that this host dropped out of a join for lack of room').add()
   takeRingEvent(state, { kind: 'room', hold, resumes: isWanted && plan === 0 }, context)
+}
+
+function isWorthRetrying(failed: JoinAttempt, now: JoinAttempt): boolean {
+  return now.plan !== failed.plan || now.hosts > failed.hosts || now.spaceBytes > retryFactor * failed.spaceBytes
 }
 
 /** The id of the committed plan that lets this host join; 0 if there is none. */

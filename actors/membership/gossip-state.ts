@@ -200,8 +200,17 @@ export interface RoomWatch {
   askedMs: number
   /** Whether this newcomer's join was found to fit, with the figures of all owners. */
   isEstimated: boolean
-  /** Set once the disk has run full during a join: the space that it had, and the plan of that attempt, or 0. */
-  overflow?: { readonly spaceBytes: number; readonly plan: number } | undefined
+  /** Set once the disk has run full during a join. */
+  overflow?: JoinAttempt | undefined
+}
+
+export interface JoinAttempt {
+  /** What the disk can hold of this host's data. */
+  readonly spaceBytes: number
+  /** Id of the plan that lets it join; 0 if there is none. */
+  readonly plan: number
+  /** Number of members, newcomers included. */
+  readonly hosts: number
 }
 
 /** Removals of bucket properties, by how long this host has known them. */

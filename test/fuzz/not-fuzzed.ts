@@ -13,6 +13,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'actors/membership/gossip-wire.ts': parts,
   'actors/vnode/changes/change-list.ts': own,
   'actors/vnode/changes/change-lists.ts': own,
+  'actors/vnode/moves/vnode-restore.ts': own,
   'actors/vnode/repair/vnode-repair.ts': own,
   'actors/wire.ts': parts,
   'model/sorted-keys.ts': own,
