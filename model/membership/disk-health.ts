@@ -71,7 +71,8 @@ export class DiskHealth {
     const looks = operation === 0 ? 0 : operation === this.#operation ? this.#looks.at(-1)! + 1 : 1
     this.#operation = operation
     if (this.#looks.push(looks) > diskTerms.windowLooks) this.#looks.shift()
-    if (looks >= diskTerms.slowLooks) this.#slowMs = nowMs
+    // A store that is full refuses writes, and so has no slow ones.
+    if (looks >= diskTerms.slowLooks || backlogShare >= diskTerms.fullShare) this.#slowMs = nowMs
     const hangs = looks >= diskTerms.hangingLooks
     if (this.mark === undefined) {
       if (!hangs && !this.#isSlow()) return

@@ -34,6 +34,12 @@ t.test('disk health: flushes hang, or take 500 ms → marked within 3 s, and ful
   t.same(disk.run(1, 5, 0.5).run(5, 5).mark, { cause: 'disk_slow', isFull: true })
 })
 
+t.test('disk health: a slow host is full, and so begins no writes → the mark stays until it has caught up', async t => {
+  const disk = new WatchedDisk().run(5, 5).run(300, 1, 0.9)
+  t.same(disk.mark, { cause: 'disk_slow', isFull: true })
+  t.equal(disk.run(130, 1, 0).mark, undefined)
+})
+
 t.test('disk health: relapses → the calm period doubles up to its limit, and starts over after a good while', async t => {
   const disk = new WatchedDisk()
   const seconds = (): number => disk.run(1, 16).calmMs() / 1_000
