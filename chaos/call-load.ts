@@ -7,7 +7,9 @@ import type { ChaosHost } from './chaos-host.ts'
 import { Tally } from './tally.ts'
 import { codeOf } from './workload.ts'
 
-const pauseMs = 250
+const pauseMsMin = 250
+/** A pause lasts this many times as long as the call before it. Otherwise the load alone makes calls time out on a small machine. */
+const pauseFactor = 3
 const answerMsMax = 5_000
 /** So many that each host is likely to be the first owner of some. */
 const locksPerHost = 8
@@ -66,7 +68,7 @@ export class CallLoad {
       } catch (error) {
         tally.failure(codeOf(error), startMs, (error as Error).message)
       }
-      await wait(pauseMs)
+      await wait(Math.max(pauseMsMin, pauseFactor * (performance.now() - startMs)))
     }
   }
 
