@@ -1,4 +1,5 @@
 // test: seconds 240
+import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -57,6 +58,13 @@ async function outlast(t: Test, disk: string, store: Store, stop: () => Promise<
   }
   const resumed = () => until('writes resume', async () => (await write(20)).length === 0, timeoutMs)
   const moved = () => until('the log is in the table', watchLog(data), timeoutMs)
+  // The log stays small on a nearly full disk, so the disk is ample until the last moment.
+  const writeAndFill = async (): Promise<void> => {
+    execFileSync('mount', ['-o', 'remount,size=1g', disk])
+    t.same(await write(1_600), [])
+    execFileSync('mount', ['-o', 'remount,size=120m', disk])
+    fillDisk(others)
+  }
   t.same(await write(400), [])
   await moved()
   for (const time of ['first', 'second']) {
@@ -68,8 +76,7 @@ async function outlast(t: Test, disk: string, store: Store, stop: () => Promise<
       if (!hasMoved()) return false
       rmSync(others, { force: true })
       await resumed()
-      t.same(await write(1_600), [])
-      fillDisk(others)
+      await writeAndFill()
       hasMoved = watchLog(data)
       return false
     }
@@ -86,8 +93,7 @@ async function outlast(t: Test, disk: string, store: Store, stop: () => Promise<
     await moved()
     await until('the reserve is back', () => statSync(reserve, { throwIfNoEntry: false })?.size === 8 * 1024 * 1024)
   }
-  t.same(await write(1_600), [])
-  fillDisk(others)
+  await writeAndFill()
   await stop()
   rmSync(others)
   return acknowledged
