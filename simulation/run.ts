@@ -78,7 +78,7 @@ const pollMs = 1_000
 const silenceMs = 10_000
 /** Usual time in which a host gives records that it no longer owns to all owners, and then deletes them. */
 const straysMsMax = 60_000
-/** In one run of so many, each save of the members takes `slowSaveMs`. */
+/** In one of this many runs, each save of the members takes `slowSaveMs`. */
 const slowSavingShare = 3
 const slowSaveMs = 150
 /** Once replicas are equal, a delayed exchange may still transfer records that have already arrived by another path. */

@@ -17,7 +17,7 @@ const tightBytes = 4_000
 /** A disk that was above its mark takes writes again once it has a tenth of the space above the mark below it too. */
 const resumingShare = 0.15
 const pollMs = 1_000
-/** The operator acts once health has named a lack of room in so many polls. */
+/** The operator acts once health has named a lack of room in this number of polls. */
 const pollsShort = 4
 /** Each remedy helps at least one disk for good, except the first. */
 const remediesMax = 12

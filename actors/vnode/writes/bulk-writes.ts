@@ -24,7 +24,7 @@ const heldBytesMax = 32 * 1024 * 1024
 
 /**
  * Holds back the writes that no client waits for, while the table lags behind: hints, repairs, restored records, and those of other
- * datacenters. Their senders have only so many in flight, so the table sets the pace, and the rest of the memory table is left to
+ * datacenters. Their senders limit how many are in flight, so the table sets the pace, and the rest of the memory table is left to
  * requests. A write that finds no room in time is refused as `overloaded`.
  */
 export class BulkWrites {
