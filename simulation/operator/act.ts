@@ -34,6 +34,9 @@ export type Move = (typeof moves)[number]
 export const shortages = Object.freeze(['tight', 'forced', 'unsure', 'above', 'shrinks'] as const)
 export type Shortage = (typeof shortages)[number]
 
+/** What the operator does about a lack of room. */
+export type Remedy = 'take back' | 'delete' | 'enlarge'
+
 /** Plain data. An act first makes the backup or snapshots that it lacks, so any act can be left out of a scenario. */
 export interface Act {
   readonly kind: ActKind
@@ -44,6 +47,7 @@ export interface Act {
   /** For `full-disks`; omitted: the seed decides. */
   readonly move?: Move
   readonly shortage?: Shortage
+  readonly firstRemedy?: Remedy
   /** What is started before the act, and stays with that cluster: a waiting host, or a second datacenter of one host. */
   readonly beside?: 'spare' | 'datacenter'
 }

@@ -1,7 +1,7 @@
 import { entryOf } from '../../actors/ring/bucket-table.ts'
 import { participantsOf } from '../../actors/ring/participants.ts'
 import type { HealthReason } from '../../ops/findings/health-table.ts'
-import { type Act, type Move, moves, pick, type Shortage, shortages, shuffled } from './act.ts'
+import { type Act, type Move, moves, pick, type Remedy, type Shortage, shortages, shuffled } from './act.ts'
 import { noticeMs } from './bucket-acts.ts'
 import { announceMs, Disks, watchDisks } from './disks.ts'
 import { union, without } from './expected.ts'
@@ -25,7 +25,7 @@ const remediesMax = 12
 /** Tries a change while the disks are nearly full, and gets it done by the remedies that refusals and health name. */
 export async function moveOnFullDisks(operator: Operator, act: Act): Promise<void> {
   const { site, dice } = operator
-  const { move = pick(moves, dice), shortage = pick(shortages, dice) } = act
+  const { move = pick(moves, dice), shortage = pick(shortages, dice), firstRemedy } = act
   await growFor(operator, move)
   await watchDisks(operator)
   operator.snapshots = undefined
@@ -38,7 +38,7 @@ export async function moveOnFullDisks(operator: Operator, act: Act): Promise<voi
   const disks = new Disks(operator)
   const ready = await prepareMove(operator, move, at)
   operator.ports.say(`${ready.text}, with the shortage ${shortage}`)
-  await new ShortMove({ operator, at, move, shortage, ready, disks, probe }).play()
+  await new ShortMove({ operator, at, move, shortage, firstRemedy, ready, disks, probe }).play()
   await operator.verify(`${ready.text} on full disks`)
   disks.enlarge(site.running)
   if (move === 'n') await operator.configure(ballast, { n: null })
@@ -53,6 +53,7 @@ interface Parts {
   readonly at: string
   readonly move: Move
   readonly shortage: Shortage
+  readonly firstRemedy: Remedy | undefined
   readonly ready: ReadyMove
   readonly disks: Disks
   readonly probe: RoomProbe
@@ -161,13 +162,14 @@ class ShortMove {
 
   /** Takes any remedy that the reasons offer at first, and then enlarges the disks that they name. */
   async #relieve(first: readonly HealthReason[]): Promise<void> {
-    const { operator, ready, disks } = this.#parts
+    const { operator, firstRemedy, ready, disks } = this.#parts
     for (let reasons = first, remedies = 0; reasons.length > 0; reasons = await this.#follow(), remedies++) {
       const details = reasons.map(({ detail }) => detail).join('; ')
       operator.ports.say(`health: ${details}`)
       if (remedies === remediesMax) throw new DeadEnd(`after ${remediesMax} remedies, ${details}`)
       const mayTakeBack = ready.takeBack !== undefined && reasons.some(({ code }) => code !== 'no_room')
-      const remedy = remedies > 0 ? 'enlarge' : pick(mayTakeBack ? firstRemedies : ['delete', 'enlarge'], operator.dice)
+      const offered: readonly Remedy[] = mayTakeBack ? firstRemedies : ['delete', 'enlarge']
+      const remedy = remedies > 0 ? 'enlarge' : (firstRemedy ?? pick(offered, operator.dice))
       if (remedy === 'take back') await this.#takeBack()
       else if (remedy === 'delete') await this.#deleteBallast()
       else disks.enlarge(union(reasons.flatMap(hostsNamedBy), []))

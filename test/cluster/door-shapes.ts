@@ -58,7 +58,7 @@ export async function shapes(t: Test, { http, cluster, raw, stores }: DoorRig): 
   await t.test('/api/v1/ring → 256 preference lists of three distinct hosts, the same at every host', async t => {
     const shown = await Promise.all([0, 1, 2].map(async host => (await http(host, 'GET', '/api/v1/ring')).json))
     const [first] = shown
-    t.same(Object.keys(first), ['epoch', 'partitions', 'replicas', 'placement', 'owners'])
+    t.same(Object.keys(first), ['epoch', 'partitions', 'replicas', 'placement', 'placement_in_effect', 'owners'])
     fits(t, first, { epoch: epochPattern, partitions: 256, replicas: 3 })
     t.equal(first.owners.length, 256)
     t.ok(first.owners.every((owners: string[]) => [...owners].sort().join() === names.join()))

@@ -4,6 +4,7 @@ import { askAdmin } from '../../cli/connection/cluster-shapes.ts'
 import { accessOf } from '../../model/access/access.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import type { JobsShown } from '../../ops/jobs/job-words.ts'
+import { wireRange } from '../../model/wire-version.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { JobRig, signal } from './operated-jobs-rig.ts'
 
@@ -69,8 +70,12 @@ t.test('jobs in each state, stale pointers and no worker → counted, listed and
   fits(t, await rig.carillon('jobs -b orders'), { status: 1, out: /orders +\? .*could not be counted/s })
   rig.wait(20_000)
   t.match((await rig.carillon('jobs -b orders')).out, /too few hosts answer/)
-  const earlier = { admin: () => rig.admin('h2', 'unknown' as 'jobs', {}) }
-  await rejectsWith(t, askAdmin(earlier as never, 'jobs', {}, 1_000, 'jobs'), { code: 'not_found', message: /upgrade all hosts/ })
+  const unknownAt = (wire: number) => {
+    const admin = async (name: string) => (name === 'cluster' ? { hosts: [], wire } : rig.admin('h2', 'unknown' as 'jobs', {}))
+    return askAdmin({ admin } as never, 'jobs', {}, 1_000, 'jobs')
+  }
+  await rejectsWith(t, unknownAt(wireRange.most - 1), { code: 'not_found', message: /upgrade all hosts/ })
+  await rejectsWith(t, unknownAt(wireRange.most), { code: 'not_found', message: /^(?!.*upgrade)/ })
 })
 
 t.test('repair and drop: more than a page of jobs without pointers, behind more stale pointers than a count follows', async t => {

@@ -25,17 +25,17 @@ async function play(hosts: number, act: Act, meddle?: (step: string, cluster: Si
 }
 
 const shortMoves = [
-  ['leave', 'tight', 11, 'it is refused, and done with larger disks', /^refused: /m],
-  ['join', 'tight', 15, 'the newcomers wait until their disks are larger', /^health: h5/m],
-  ['remove', 'shrinks', 21, 'it waits, is taken back, and done later', /^the operator takes back/m],
-  ['replace', 'forced', 24, 'it waits, is taken back, and done later', /^the operator takes back/m],
-  ['weight', 'shrinks', 29, 'health names the lack of room until writes work again', /^health: /m],
-  ['n', 'forced', 32, 'deletes make room', /^the operator deletes/m]
+  ['leave', 'tight', 11, undefined, 'it is refused, and done with larger disks', /^refused: /m],
+  ['join', 'tight', 15, 'enlarge', 'the newcomers wait until their disks are larger', /^health: h5/m],
+  ['remove', 'shrinks', 21, 'take back', 'it waits, is taken back, and done later', /^the operator takes back/m],
+  ['replace', 'forced', 24, 'take back', 'it waits, is taken back, and done later', /^the operator takes back/m],
+  ['weight', 'shrinks', 29, undefined, 'health names the lack of room until writes work again', /^health: /m],
+  ['n', 'forced', 32, 'delete', 'deletes make room', /^the operator deletes/m]
 ] as const
 
-for (const [move, shortage, seed, result, step] of shortMoves)
+for (const [move, shortage, seed, firstRemedy, result, step] of shortMoves)
   t.test(`I57: 4 hosts, the move ${move} with the shortage ${shortage} → ${result}`, async t => {
-    const { violations, steps } = await play(4, { kind: 'full-disks', seed, move, shortage })
+    const { violations, steps } = await play(4, { kind: 'full-disks', seed, move, shortage, ...(firstRemedy && { firstRemedy }) })
     t.same(violations, [])
     t.ok(step.test(steps), steps)
   })
