@@ -24,7 +24,7 @@ const ttlSeconds = 86_400
 const lookMs = 250
 const fillerBytes = 256 * 1024
 const fillersPerRound = 64
-const fillersAtATime = 4
+const fillersAtATime = 1
 
 /** Large values fill a memory table within seconds. */
 export const illDiskFlags = { 'pair-bytes-max': 2 * fillerBytes }
