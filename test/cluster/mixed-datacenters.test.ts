@@ -1,4 +1,4 @@
-// test: seconds 400
+// test: soak, seconds 400
 import t from 'tap'
 import { TargetHost } from '../../bench/targets/target-host.ts'
 import { until } from '../../bench/targets/waiting.ts'

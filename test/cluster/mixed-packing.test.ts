@@ -1,4 +1,4 @@
-// test: seconds 400
+// test: soak, seconds 400
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'

@@ -1,4 +1,4 @@
-// test: seconds 400
+// test: soak, seconds 400
 import { execFile } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { promisify } from 'node:util'

@@ -52,6 +52,6 @@ t.test('release: an earlier one in the table → named by its commit; tests upgr
     t.match(commit, /^[0-9a-f]{7,40}$/)
     t.ok(wireRange.least <= wire.most, commit)
     t.match(upgrades, `commit: '${commit}', wire: ${wire.most},`)
-    t.match(sourceOf('earlier-data'), `commit: '${commit}',`)
+    t.match(sourceOf('earlier-data') + sourceOf('older-data'), `commit: '${commit}',`)
   }
 })

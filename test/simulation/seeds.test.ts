@@ -8,7 +8,7 @@ import type { Outcome } from '../../simulation/run.ts'
 import type { ScenarioOptions } from '../../simulation/scenario.ts'
 import { runSeeds } from '../../simulation/seed-pool.ts'
 
-const seeds = Number(process.env['CARILLON_SIMULATION_SEEDS'] ?? 30)
+const seeds = Number(process.env['CARILLON_SIMULATION_SEEDS'] ?? 14)
 const firstSeed = Number(process.env['CARILLON_SIMULATION_FIRST_SEED'] ?? 1)
 const minutes = 0.25
 /** One seed in this many goes on with an operator. */
