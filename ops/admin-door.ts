@@ -9,7 +9,7 @@ import { type Fault, fault, isFault } from '../model/fault.ts'
 import { limits } from '../model/limits.ts'
 import type { Log } from '../runtime/log.ts'
 import type { Admin } from './admin.ts'
-import { adminAnswer } from './admin-requests.ts'
+import { adminReply } from './admin-requests.ts'
 import { StoreError } from '../api/client/errors.ts'
 import { type DoorConnection, headersOf } from '../api/nats/connection.ts'
 import { faultReply, sendReply } from '../api/nats/kv-reply.ts'
@@ -106,7 +106,7 @@ export class AdminDoor {
     try {
       const note = (act: Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>): void =>
         this.#audit.act({ ...act, door: 'nats', address: null, inbox, identity: this.#identity, user: user ?? null })
-      const payload = await adminAnswer(this.#admin, name, data, note, access)
+      const payload = await adminReply(this.#admin, name, data, note, access)
       const size = Buffer.byteLength(payload)
       if (size > replyBytesMax) {
         this.#refuse(

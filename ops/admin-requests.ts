@@ -2,6 +2,7 @@ import { type Access, fullAccess } from '../model/access/access.ts'
 import { type Named, needRefusal } from '../model/access/need.ts'
 import type { Act } from '../model/audit/audit.ts'
 import { fault } from '../model/fault.ts'
+import { framedReply, isFramed } from '../model/framed-reply.ts'
 import { isObject } from '../model/value-checks.ts'
 import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
 import { jsonTextOf } from '../model/json-text.ts'
@@ -9,6 +10,8 @@ import type { Admin } from './admin.ts'
 import { effectOf, requests } from './operations.ts'
 import { type Call, valuesOf } from './parameter.ts'
 import { checkMembers, type Members, valid } from '../api/request-members.ts'
+
+type Note = (act: Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>) => void
 
 /**
  * Answers one admin request that arrived over NATS.
@@ -23,9 +26,30 @@ export async function adminAnswer(
   admin: Admin,
   name: string,
   payload: Uint8Array,
-  note: (act: Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>) => void = () => {},
+  note: Note = () => {},
   sender: Access = fullAccess
 ): Promise<string> {
+  return textOf(await resultOf({ admin, sender }, name, payload, note))
+}
+
+/** As `adminAnswer`, for a door whose replies may be bytes: see `framedReply`. */
+export async function adminReply(
+  admin: Admin,
+  name: string,
+  payload: Uint8Array,
+  note: Note,
+  sender: Access
+): Promise<string | Uint8Array> {
+  const result = await resultOf({ admin, sender, takesFrames: true }, name, payload, note)
+  return isFramed(result) ? framedReply(result) : textOf(result)
+}
+
+function textOf(result: unknown): string {
+  return typeof result === 'string' ? result : JSON.stringify(result)
+}
+
+async function resultOf(caller: Omit<Call, 'door' | 'body'>, name: string, payload: Uint8Array, note: Note): Promise<unknown> {
+  const { admin, sender } = caller
   const operation = requests.get(name)
   if (operation === undefined) {
     const known = [...requests.keys()].join(', ')
@@ -35,11 +59,10 @@ export async function adminAnswer(
   const body = membersOf(payload)
   const why = sender === fullAccess ? undefined : needRefusal(sender, right, namedIn(body))
   if (why !== undefined) throw errorOf(fault('forbidden', why))
-  const answer = async (): Promise<string> => {
+  const answer = async (): Promise<unknown> => {
     if (checksMembers !== true) checkMembers(body, Object.keys(parameters))
-    const call: Call = { admin, door: 'nats', sender, body }
-    const result = await handle(admin, valuesOf(parameters, body, call), call)
-    return typeof result === 'string' ? result : JSON.stringify(result)
+    const call: Call = { door: 'nats', body, ...caller }
+    return await handle(admin, valuesOf(parameters, body, call), call)
   }
   if (audit === 'never' || (audit !== 'always' && effectOf(operation, body) === 'reads')) return answer()
   // Steps that differ only in their cursor share an entry.

@@ -11,6 +11,8 @@ export interface Call {
   readonly sender: Access
   /** The JSON object that was sent. Over HTTP it lacks the parameters of the path and the query. */
   readonly body: Members
+  /** Whether the result may have bytes: see `framedReply`. */
+  readonly takesFrames?: boolean
   /** For long work over HTTP: whether the caller is still connected. Each call keeps the connection from timing out. */
   readonly isAwaited?: () => boolean
 }

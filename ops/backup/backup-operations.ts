@@ -23,7 +23,7 @@ export const backupOperations = {
   'backup-page': operation({
     ...backup,
     summary: 'A page of its records',
-    handle: (admin, _, { body }) => admin.backup.page(body)
+    handle: (admin, _, { body, takesFrames }) => admin.backup.page(body, takesFrames)
   }),
   'backup-piece': operation({
     ...backup,

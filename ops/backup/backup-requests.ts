@@ -15,6 +15,7 @@ import {
   keyLengthOf,
   systemKeysEnd
 } from '../../model/key.ts'
+import { encodeParcel } from '../../actors/vnode/moves/parcel.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { MalformedBytes } from '../../model/versions/dot-codec.ts'
@@ -93,7 +94,9 @@ export class BackupAdmin {
     return { children: Buffer.from(await childrenOf(this.#core, view, query)).toString('base64') }
   }
 
-  async page(request: Members) {
+  /** @param takesFrames the records may go as one parcel, if the request asks for that */
+  async page(request: Members, takesFrames = false) {
+    const wantsFrame = takesFrames && flagOf(request, 'frame')
     const after = request['after'] === undefined ? undefined : keyOfText(stringOf(request, 'after'))
     const query = {
       partition: wholeOf(request, 'partition'),
@@ -112,10 +115,12 @@ export class BackupAdmin {
     // A former owner may have erased its records before it read the page.
     await this.#unmoved(query.partition, placement)
     const pairs: SentRecord[] = []
-    for (const { key, siblings } of page.pairs)
+    const isFramed = wantsFrame && page.pairs.every(({ siblings }) => siblings.length <= limits.backupRecordBytesMax)
+    for (const { key, siblings } of isFramed ? [] : page.pairs)
       pairs.push(keyBase64Of(key), await sendRecord(siblings, piece => this.#keep(piece)))
     return {
       pairs,
+      ...(isFramed && { frame: encodeParcel(page.pairs) }),
       next: page.next === undefined ? null : keyBase64Of(page.next),
       same: page.same,
       corrupt: page.corrupt,

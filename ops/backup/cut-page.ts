@@ -64,8 +64,8 @@ type Reading = CutPageQuery & { readonly after: Key }
 
 const work = 'backup'
 const sourceMs = 10_000
-/** Size limit of the records before base64, so that they fit into a NATS message along with one more record. */
-const pageBytesMax = 384 * 1024
+/** Size limit of the records before base64, so that they fit into a NATS message. It is above what one owner sends. */
+const pageBytesMax = 640 * 1024
 
 /**
  * One page of a partition in key order: the merged knowledge of its owners, its hints and what other datacenters owe. These are
@@ -175,7 +175,7 @@ async function owedPage(core: StoreCore, host: HostView, tag: number, { partitio
 async function ownerPage(
   core: StoreCore,
   host: HostView,
-  { partition, after, pairsMax, below, known }: Reading
+  { partition, after, pairsMax, below, known, bucket }: Reading
 ): Promise<Source> {
   if (!isReadable(host)) throw errorOf(silent(host, partition))
   const message = {
@@ -184,7 +184,7 @@ async function ownerPage(
     pairsMax,
     keysOnly: false,
     work,
-    ...(below === undefined ? { known } : { below })
+    ...(below === undefined ? { known, ...(bucket !== undefined && { end: `${bucket}\x01` as Key }) } : { below })
   } as const
   const reply = await answered(askVnode(core, host, partition, message, sourceMs))
   if (reply?.kind !== 'page') throw errorOf(silent(host, partition))

@@ -1,4 +1,5 @@
 import type { GroupName } from '../../actors/feed/groups/group-protocol.ts'
+import { damagedParcel, decodeParcel } from '../../actors/vnode/moves/parcel.ts'
 import { errorOf, StoreError } from '../../api/client/errors.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
 import { fault } from '../../model/fault.ts'
@@ -31,6 +32,16 @@ export interface PageRead {
   readonly next: Key | undefined
   readonly corrupt: readonly string[]
   readonly oversized: readonly Key[]
+}
+
+interface PageReply {
+  /** The records are in one of these two. Hosts of 0.6.0 or older send no frame. */
+  readonly pairs: readonly SentRecord[]
+  readonly frame?: Uint8Array
+  readonly same?: readonly number[]
+  readonly next: string | null
+  readonly corrupt: readonly string[]
+  readonly oversized: readonly string[]
 }
 
 export interface PageWanted {
@@ -90,16 +101,15 @@ export class CutRequests {
       ...(after === undefined ? {} : { after: keyBase64Of(after) }),
       known: known.map(([last, root]) => [keyBase64Of(last), root]),
       pairs_max: pairsMax,
+      frame: true,
       ...(bucket === undefined ? {} : { bucket })
     }
-    const reply = shaped<{ pairs: SentRecord[]; same?: number[]; next: string | null; corrupt: string[]; oversized: string[] }>(
-      await this.#cluster.admin('backup-page', request, requestMs),
-      'pairs',
-      'backup-page'
-    )
+    const reply = shaped<PageReply>(await this.#cluster.admin('backup-page', request, requestMs), 'pairs', 'backup-page')
     if (wanted.owing.length > 0 && !('owing' in reply))
       throw errorOf(fault('unavailable', 'a host of an earlier release cannot read what other datacenters owe: upgrade it'))
-    const pairs: PartRecord[] = []
+    const framed = reply.frame === undefined ? [] : decodeParcel(reply.frame)
+    if (framed === undefined) throw errorOf(damagedParcel)
+    const pairs = framed.map(({ key, siblings }): PartRecord => ({ key, record: siblings }))
     for (let at = 0; at < reply.pairs.length; at += 2) {
       const record = await receiveRecord(reply.pairs[at + 1]!, place => this.#takePiece(place))
       pairs.push({ key: keyOf(reply.pairs[at] as string), record })

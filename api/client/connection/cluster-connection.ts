@@ -6,6 +6,7 @@ import { tlsFailureOf } from '../../../bus/nats/nats-tls.ts'
 import { performance } from '../../../bus/real-time.ts'
 import { adminSubject, pairLimitHeader, ringSubject, timeHeader } from '../../../bus/subjects/subject.ts'
 import { userOf } from '../../../model/access/user-token.ts'
+import { membersOfFramed } from '../../../model/framed-reply.ts'
 import { backoffMs } from '../../../model/backoff.ts'
 import { fault, faultStatus, type Fault, type FaultCode } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
@@ -124,6 +125,8 @@ export class ClusterConnection {
     const subject = adminSubject(this.#cluster, name, this.#user)
     const { data: reply } = await this.#requestUntilHeard(subject, Buffer.from(JSON.stringify(request)), timeoutMs, signal)
     if (reply.length === 0) return undefined
+    const framed = membersOfFramed(reply)
+    if (framed !== undefined) return framed
     const text = textOfBytes(reply)
     try {
       return JSON.parse(text)
