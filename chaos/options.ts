@@ -47,6 +47,8 @@ export interface ChaosOptions {
   readonly hosts: number
   /** Data threads of each host. */
   readonly threads: number
+  /** Whether the hosts divide their tables at once. */
+  readonly divides: boolean
   readonly datacenters: number
   /** Clients of each workload. */
   readonly clients: number
@@ -75,6 +77,7 @@ export const usage = `npm run chaos -- [options]
   --workload LIST  any of ${workloadKinds.join(',')}; default all
   --hosts N        number of hosts, 3 to 9; default 5, 3 for hanging-disk, or 4 for slow-disk. With two datacenters: the total, an even number, default 6
   --threads N      data threads of each host, 1 to ${threadsMax}; default 1
+  --divided        the hosts divide their tables in their first seconds
   --clients N      clients of each workload; default 6. With two datacenters: half of them in each
   --keys N         keys of each workload; default 300
   --pause MS       longest pause of a client between two operations: less load; default 20
@@ -104,6 +107,7 @@ const flags = {
   scenario: text,
   rounds: text,
   kills: flag,
+  divided: flag,
   plain: flag,
   keep: flag,
   json: flag,
@@ -153,6 +157,7 @@ export function readOptions(args: readonly string[]): ChaosOptions {
     workloads: list('workload', workloadKinds),
     hosts,
     threads: Math.floor(number('threads', 1, 1, threadsMax)),
+    divides: values['divided'] === true,
     datacenters: isDouble ? 2 : 1,
     clients: Math.floor(number('clients', 6, 1, 200)),
     keys: Math.floor(number('keys', 300, 1, 1_000_000)),

@@ -58,7 +58,7 @@ export async function setStage({
   flags,
   hasTls = false
 }: StageOptions): Promise<Stage> {
-  const { hosts, datacenters, threads } = options
+  const { hosts, datacenters, threads, divides } = options
   const cluster = await ChaosCluster.make({
     hosts,
     begins: begins ?? hosts,
@@ -68,7 +68,7 @@ export async function setStage({
     diskMegabytes,
     skewed,
     hasTls,
-    flags: { threads, ...flags }
+    flags: { threads, ...(divides && { 'storage-divide-bytes': 1 }), ...flags }
   })
   report.onEnd(() => cluster.stop())
   report.say(`${cluster.members.length} hosts, ready after ${((await cluster.start()) / 1000).toFixed(1)} s`)

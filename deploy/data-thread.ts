@@ -31,6 +31,7 @@ import { CountingDotClock } from '../storage/dot-clock.ts'
 import { diskOperations } from '../storage/file-operations.ts'
 import { LmdbStore } from '../storage/lmdb-store.ts'
 import { ReadCacheWriter } from '../storage/read-cache.ts'
+import { DiskBudget } from '../storage/table/disk-budget.ts'
 import { connectTableWriter } from '../storage/table/table-writer-protocol.ts'
 import { FlushWatch, timedFlushes } from '../storage/log/timed-flushes.ts'
 import { takeSavedChanges } from './disk/changes-file.ts'
@@ -305,6 +306,7 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
   const flushes = metrics.histogram('log_flush_seconds', 'Time to make a batch of the commit log durable', durationBounds)
   const now = () => systemClock.now()
   const watch = new FlushWatch(now)
+  const diskBudget = new DiskBudget(settings.diskBudget)
   const disk = settings.takesFaults ? new FaultyDisk() : undefined
   const readCache = settings.readCache && new ReadCacheWriter(settings.readCache)
   const opened = LmdbStore.open({
@@ -320,8 +322,9 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
     files: timedFlushes(disk?.files ?? diskOperations, now, ms => {
       flushes.record(ms / 1000)
       watch.flushed(ms)
+      diskBudget.felt('flush', ms)
     }),
-    isDiskSlow: watch.isDiskSlow,
+    diskBudget,
     format: encryption?.cipher
   })
   const faulty = disk && new FaultyStore(opened, disk)

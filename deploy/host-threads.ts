@@ -520,6 +520,7 @@ export class HostThreads {
       listEra: this.#identity.listEra,
       epoch: this.#identity.takeEpoch(index),
       storage: channel.port1,
+      diskBudget: this.#known.table.diskBudget,
       epochs: epochs.port1,
       store,
       use: this.#use,

@@ -1,6 +1,5 @@
 import { randomInt } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
-import { join } from 'node:path'
 import { type LogLevel, logLevels } from '../model/log/log-level.ts'
 import { type LogPart, logPartOf } from '../model/log/log-part.ts'
 import { PartLevels } from '../model/log/part-levels.ts'
@@ -12,7 +11,8 @@ import { identityIn, openIdentity } from '../storage/directory/host-identity.ts'
 import { checkGeneration, checkMissingTable } from '../storage/log/log-position.ts'
 import { renameStateFiles } from '../storage/directory/state-files.ts'
 import { checkCopiedTable } from '../storage/table/table-check.ts'
-import { tableDirectory } from '../storage/table/table.ts'
+import { checkRootIsThere } from '../storage/table/table-opening.ts'
+import { rootFile } from '../storage/table/table.ts'
 import { readConfiguration } from './configuration/configuration.ts'
 import type { HostSettings, SettingName } from './configuration/configuration-schema.ts'
 import { type HostLogger, logInto } from './configuration/host-logger.ts'
@@ -121,7 +121,7 @@ async function run(
     const namesake = settings.busServers.length > 0 ? undefined : await under('data_refused', () => namesakeOf(settings))
     if (namesake !== undefined) throw new HostStartError('data_refused', namesake)
     if (embedding !== undefined) await under('data_refused', () => claimForProgram(settings))
-    const table = join(tableDirectory(settings.data), 'data.mdb')
+    const table = rootFile(settings.data).data
     const origin = (): string => String(statSync(table, { bigint: true, throwIfNoEntry: false })?.birthtimeNs)
     await under('data_refused', async () => {
       const last = identityIn(settings.data)
@@ -129,6 +129,7 @@ async function run(
       if (!isEmbedded && last?.name === settings.name && last.cluster === settings.cluster)
         await setAsideIfHealed(settings.data, log)
       checkGeneration(settings.data, last?.generation)
+      checkRootIsThere(settings.data)
       const warning = existsSync(table) ? undefined : checkMissingTable(settings.data, isEmbedded || isAloneIn(settings.data))
       if (warning !== undefined) {
         log.warn({}, warning)

@@ -33,6 +33,7 @@ import { HostStartError, under } from './host-start-error.ts'
 import { withCertificates } from './security/host-secrets.ts'
 import { HostStore } from './host-store.ts'
 import { HostFiles } from './disk/host-files.ts'
+import { LostParts } from './disk/lost-parts.ts'
 import { LostRecords } from './disk/lost-records.ts'
 import { LogDamage } from './disk/log-damage.ts'
 import { HostTable } from './disk/host-table.ts'
@@ -104,6 +105,7 @@ export class RunningHost implements Host {
   readonly #audit: HostAudit
   readonly #logDamage: LogDamage
   readonly #lostRecords: LostRecords
+  readonly #lostParts: LostParts
   readonly #natsLives = new ServerLives()
   #nats: NatsServer | undefined
   #monitor: MonitorDoor | undefined
@@ -146,13 +148,10 @@ export class RunningHost implements Host {
     const reload = (users: readonly User[]) => this.#nats?.reload({ users: withCertificates(settings, users) })
     const use = (users: readonly User[]) => Promise.all([this.#threads?.renewUsers(users), reload(users)])
     this.#users = new HostUsers({ ...common, settings, use, accepted: async table => this.#threads?.confirmUsers(table) })
-    this.#logDamage = new LogDamage({
-      data: settings.data,
-      log: logOf(log, 'storage'),
-      metrics: this.#metrics,
-      renew: () => this.#threads!.renew('damaged-log'),
-      warn: text => embedding?.warn('CARILLON_LOG_DAMAGED', text)
-    })
+    const renew = (): void => this.#threads!.renew('damaged-log')
+    const losses = { data: settings.data, log: logOf(log, 'storage'), metrics: this.#metrics, renew }
+    this.#logDamage = new LogDamage({ ...losses, warn: text => embedding?.warn('CARILLON_LOG_DAMAGED', text) })
+    this.#lostParts = new LostParts({ ...losses, warn: text => embedding?.warn('CARILLON_PARTS_LOST', text) })
     this.#lostRecords = new LostRecords(settings.data, text => embedding?.warn('CARILLON_RECORDS_LOST', text))
     this.#lock = lock
     this.#identity = identity
@@ -205,7 +204,7 @@ export class RunningHost implements Host {
       this.#monitor = await this.#openMonitor()
       if (this.#nats !== undefined)
         this.#routes = await HostRoutes.watch(this.#nats, this.#settings, this.#certificate?.material, logOf(this.#log, 'bus'))
-      const { data, storageCompression } = this.#settings
+      const { data } = this.#settings
       waitsFor = () => 'the storage keys'
       const encryption = await under('data_refused', () =>
         HostEncryption.open(this.#settings, systemClock, logOf(this.#log, 'storage'), this.#metrics)
@@ -213,16 +212,16 @@ export class RunningHost implements Host {
       this.#encryption = encryption
       waitsFor = () => 'the table and the recovery of its log'
       const table = await under('data_refused', () =>
-        HostTable.open(
-          data,
-          this.#identity.generation,
-          storageCompression,
-          encryption?.cipher,
-          this.#log,
-          this.#metrics,
-          this.#logDamage,
-          () => threads.restateVersion()
-        )
+        HostTable.open({
+          settings: this.#settings,
+          generation: this.#identity.generation,
+          cipher: encryption?.cipher,
+          log: this.#log,
+          metrics: this.#metrics,
+          onDamage: this.#logDamage,
+          partLosses: this.#lostParts,
+          restateVersion: () => threads.restateVersion()
+        })
       )
       this.#table = table
       this.#files = this.#watchFiles(table)
@@ -249,6 +248,7 @@ export class RunningHost implements Host {
       this.#certificate?.follow(threads, this.#nats)
       this.#users.start()
       encryption?.follow(threads, table)
+      table.beginUpkeep()
       this.#disk = await watchDisk(this.#settings, table, threads, this.#log, this.#metrics)
     } catch (error) {
       progress.cancel()
@@ -457,7 +457,9 @@ export class RunningHost implements Host {
       storageFacts: () => ({
         log_damage: this.#logDamage.facts(),
         table_stall: this.#files?.stall,
-        has_lost_records: this.#lostRecords.hasAny
+        has_lost_records: this.#lostRecords.hasAny,
+        damaged_parts: this.#lostParts.kept || undefined,
+        undivided: this.#table?.undivided
       }),
       natsServerVersion: this.#nats?.version,
       leave: () => void this.stop()

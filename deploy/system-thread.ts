@@ -211,6 +211,7 @@ function resourcesOf(
     epochs: { unsettled: settings.unsettled, settle },
     users,
     left,
+    scrub: { bytesPerSecond: host.scrubBytesPerSecond, periodMs: host.scrubPeriodMs },
     exchange: { bytesPerSecondMax: host.repairBytesPerSecond },
     periods: {
       ...periodDefaults,

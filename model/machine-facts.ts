@@ -23,6 +23,15 @@ export interface MachineFacts {
   readonly table_stall?: TableStall | undefined
   /** Damaged records without another copy were dropped, and an operator has yet to delete their list. */
   readonly has_lost_records?: boolean
+  /** Kept files of parts that were replaced by empty ones, if there are any. */
+  readonly damaged_parts?: number | undefined
+  /** Set while the table is one file, although it is too large for that. */
+  readonly undivided?: Undivided | undefined
+}
+
+export interface Undivided {
+  /** What keeps it from dividing itself; missing if it waits for a command. */
+  readonly why?: string
 }
 
 export interface TableStall {
@@ -45,6 +54,10 @@ export interface DataBytes {
   readonly data_free_bytes: number
   /** Bytes by which compression has shrunk the stored records. Releases up to 0.4.0 leave it out. */
   readonly data_saved_bytes?: number
+  /** Number of files into which the table is divided, if it is. */
+  readonly table_parts?: number
+  /** From 0 to 1, while the table is being divided. */
+  readonly dividing_share?: number
 }
 
 /** Earlier releases leave out the `DataBytes`. */

@@ -124,6 +124,9 @@ export const wireOfJobStates = 19
 /** First version in which changes of the ring are checked for room, and for a newcomer's zone and datacenter. */
 export const wireOfCheckedChanges = 21
 
+/** First version in which a compaction can divide the table. */
+export const wireOfParts = 21
+
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
 

@@ -1,5 +1,5 @@
 import type { ChangeOrder, ChangeReply, GossipMessage } from '../actors/membership/gossip-protocol.ts'
-import type { CompactionState, Packing } from '../actors/membership/host-protocol.ts'
+import type { CompactionState, CompactionTerms } from '../actors/membership/host-protocol.ts'
 import type { RingKeeperMessage, RingKeeperReply } from '../actors/membership/ring-keeper-protocol.ts'
 import { propertiesOf } from '../actors/ring/bucket-table.ts'
 import { hostsOfAll, type HostView, ownersOf, type RingView } from '../actors/ring/ring-view.ts'
@@ -14,7 +14,7 @@ import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
 import { fault } from '../model/fault.ts'
 import { bucketFault, keyFault, keyOf, partitionOf, positionOf } from '../model/key.ts'
 import { isGone } from '../model/membership/membership.ts'
-import { wireOfPacking, wireOfParcels, wireRangeOf } from '../model/wire-version.ts'
+import { wireOfPacking, wireOfParcels, wireOfParts, wireRangeOf } from '../model/wire-version.ts'
 import { ActorAdmin } from './actors/actors.ts'
 import { RecordingAdmin } from './actors/recording.ts'
 import { AuditAdmin } from './audit/audit.ts'
@@ -267,12 +267,12 @@ export class Admin {
   async compaction(
     host: string,
     question: 'begin-compaction' | 'describe-compaction',
-    packing?: Packing
+    { packing, divide }: CompactionTerms = {}
   ): Promise<CompactionShown> {
-    const [wire, act] = packing === undefined ? [wireOfParcels, 'compact'] : [wireOfPacking, 'pack']
+    const [wire, act] = divide ? [wireOfParts, 'divide'] : packing ? [wireOfPacking, 'pack'] : [wireOfParcels, 'compact']
     if (host !== this.#host && this.#hostsNamed(host).every(({ version }) => wireRangeOf(version).most < wire))
       throw badRequest(`${host} runs a release that cannot ${act}: upgrade it first`)
-    const message = { kind: question, ...(packing && { packing }) }
+    const message = { kind: question, ...(packing && { packing }), ...(divide && { divide }) }
     const { kind: _, ...shown } = await askHost(this.#core, host, message, 'compaction-state', this.#timeoutMs)
     return shown
   }

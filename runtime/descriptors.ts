@@ -32,13 +32,25 @@ export function canOpen(count: number): boolean {
  * how many are taken at least, by all threads and by the program around the host. Only Linux tells the limit.
  */
 export function isAtReserve(use: keyof typeof reserveShares): boolean {
+  const { limit, free } = descriptorsLeft() ?? {}
+  return free !== undefined && free < reserveShares[use] * Math.min(reserveMax, limit! / 4)
+}
+
+/** Whether so many descriptors are free. Where it can, it tells that without taking them from other threads. */
+export function hasDescriptors(count: number): boolean {
+  const left = descriptorsLeft()
+  return left === undefined ? canOpen(count) : left.free >= count
+}
+
+/** @returns undefined if the system does not tell */
+function descriptorsLeft(): { readonly limit: number; readonly free: number } | undefined {
   let fd: number | undefined
   try {
     fd = openSync('/proc/self/limits', 'r')
     const limit = Number(/^Max open files +(\d+)/m.exec(readFileSync(fd, 'latin1'))?.[1] ?? Number.POSITIVE_INFINITY)
-    return limit - fd < reserveShares[use] * Math.min(reserveMax, limit / 4)
+    return { limit, free: limit - fd }
   } catch (error) {
-    return isShortage(error)
+    return isShortage(error) ? { limit: Number.POSITIVE_INFINITY, free: 0 } : undefined
   } finally {
     if (fd !== undefined) closeSync(fd)
   }

@@ -23,7 +23,7 @@ const forHosts = ['nats-server', 'promtool', 'openssl', 'python3', 'tc', 'mkfs.e
 const onCurrentNats = { programs: ['nats-server', 'openssl', 'python3'], needsAptLists: true, natsServer: currentNatsServer }
 const testCommand = 'scripts/test.mjs --no-skips'
 /** Ends a command that hangs. Each test file has a shorter limit of its own. */
-const commandSecondsMax = 4_500
+const commandSecondsMax = 4_800
 
 /** A part has `commands` for Node, or `folders` of tests. The folders of several parts share one run, so that no core idles. */
 const parts = {
@@ -35,7 +35,7 @@ const parts = {
     needsRoot: true,
     commands: [
       'scripts/chaos.mjs --no-skips --minutes 0.25 --seed 21',
-      'scripts/chaos.mjs --no-skips --scenario power-loss --rounds 1 --seed 1'
+      'scripts/chaos.mjs --no-skips --scenario power-loss --rounds 1 --seed 1 --divided'
     ]
   },
   units: {

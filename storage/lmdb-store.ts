@@ -2,7 +2,6 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
-import type { RangeOptions, Transaction } from 'lmdb'
 import { assert, costlyAssertions } from '../model/assertion.ts'
 import { fault, type Fault } from '../model/fault.ts'
 import { type Key, systemKeysEnd } from '../model/key.ts'
@@ -19,7 +18,7 @@ import { logExtension, segmentNameOf } from './log/log-segment.ts'
 import { Entry, MemoryTable, type Section } from './memory-table.ts'
 import { SegmentRoom } from './segment-room.ts'
 import { TableRecords } from './packing/table-records.ts'
-import { type OutdatedPage, outdatedPage, outdatedRecordsMax, partitionsIn } from './records/outdated-records.ts'
+import { type OutdatedPage, outdatedPage, outdatedRecordsMax } from './records/outdated-records.ts'
 import { plainFormat, type RecordFormat } from './records/record.ts'
 import {
   type Completion,
@@ -35,18 +34,12 @@ import {
 } from './record-store.ts'
 import type { ReadCacheWriter } from './read-cache.ts'
 import { RefusedWrites } from './refused-writes.ts'
-import {
-  logDirectory,
-  openTableForReading,
-  tableDirectory,
-  tableMapOf,
-  tableRecord,
-  type Table,
-  tablePrefixCharacters
-} from './table/table.ts'
+import { DiskBudget } from './table/disk-budget.ts'
+import { logDirectory, partsDirectory, type Table, tableDirectory, tableRecord } from './table/table.ts'
 import { TablePrefetcher } from './table/table-prefetcher.ts'
 import { directoryStampOf, stepRecords, TableSummaries } from './table/table-summaries.ts'
-import type { TableWriterPort } from './table/table-writer-protocol.ts'
+import { type TablePairs, TableViews } from './table/table-views.ts'
+import type { StoreOrder, TableWriterPort } from './table/table-writer-protocol.ts'
 import { checkedPaths, logFolderCheck } from './log/log-folder.ts'
 import { lastSegmentOf } from './log/log-position.ts'
 
@@ -72,8 +65,8 @@ export interface LmdbStoreOptions {
   readonly sealAfterMs?: number
   readonly lazyFlushMs?: number
   readonly files?: FileOperations
-  /** See `FlushWatch`. Default: never. */
-  readonly isDiskSlow?: () => boolean
+  /** The host's; default: one of its own. */
+  readonly diskBudget?: DiskBudget
   /** Default: records are not encrypted. The table writer must know the same keys. */
   readonly format?: RecordFormat | undefined
 }
@@ -84,8 +77,6 @@ const sealAfterMsDefault = 1_000
 /** A segment is compared with the room on the disk whenever it has grown by this much. */
 const roomCheckBytes = 64 * 1024
 const lazyFlushMsDefault = 100
-/** How long reads share one transaction. While it is open, LMDB cannot reuse pages. */
-const viewMs = 100
 /** How long a compaction waits for the log to reach the table, and how often it checks. */
 const emptyLogMsMax = 10_000
 const emptyLogPollMs = 50
@@ -121,8 +112,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   /** For reads that are not cached. In Node's pool they would lie between written records, which the memory table keeps alive. */
   readonly #slabs = new Slabs()
   readonly #refused = new RefusedWrites(setImmediate)
-  #table: Table
-  #readRange: (range: RangeOptions) => TablePairs
+  readonly #views: TableViews
   readonly #format: RecordFormat
   readonly #records: TableRecords
   readonly #summaries: TableSummaries
@@ -150,10 +140,6 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   #failing: Fault | undefined
   #probeAtMs = 0
   failures = 0
-  /** The transaction of reads. Left to itself, the library would begin one, and set a timer, in each turn. */
-  #view: { readonly transaction: Transaction; readonly timer: NodeJS.Timeout } | undefined
-  /** A table that is mapped in pieces keeps all pieces that a transaction has read. */
-  readonly #keepsViews: boolean
   #closed = false
   #released = false
   #writes = 0
@@ -172,20 +158,20 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       }
       rmSync(join(directory, file), { force: true })
     }
-    return new LmdbStore(options, openTableForReading(options.directory))
+    const { thread, threads = 1 } = options
+    return new LmdbStore(options, new TableViews(options.directory, partition => partition % threads === thread % threads))
   }
 
-  private constructor(options: LmdbStoreOptions, table: Table) {
-    this.#table = table
-    this.#readRange = rangeReader(this.#table)
-    this.#keepsViews = !tableMapOf(options.directory).inPieces
+  private constructor(options: LmdbStoreOptions, views: TableViews) {
+    this.#views = views
+    const rootOf = (): Table | undefined => (views.isDivided ? views.root : undefined)
     this.#format = options.format ?? plainFormat
-    this.#records = new TableRecords(this.#format)
-    this.#summaries = new TableSummaries(directoryStampOf(options.directory), this.#format)
+    this.#records = new TableRecords(this.#format, rootOf)
+    this.#summaries = new TableSummaries(directoryStampOf(options.directory), this.#format, rootOf)
     this.#thread = options.thread
     this.#tableWriter = options.tableWriter
-    const folders = new PinnedFiles([options.directory, tableDirectory(options.directory)])
-    options.tableWriter.onOrder?.(order => (order === 'reopen' ? this.#reopen(options, folders) : this.#emptyLog()))
+    const folders = new PinnedFiles([options.directory, tableDirectory(options.directory), partsDirectory(options.directory)])
+    options.tableWriter.onOrder?.(order => this.#obey(order, folders))
     options.tableWriter.onHalt?.(why => {
       this.#halted = why
       if (why !== undefined) this.#moved?.()
@@ -195,11 +181,11 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#cache = cache
     this.#readCache = options.readCache
     this.prefetcher = new TablePrefetcher({
-      directory: options.directory,
       threads: options.threads ?? 1,
-      isEnabled: this.#keepsViews,
-      isDiskSlow: options.isDiskSlow,
-      table: () => this.#table,
+      isEnabled: () => views.isMappedWhole,
+      budget: options.diskBudget ?? new DiskBudget(),
+      fileOf: partition => views.fileOf(partition),
+      sweep: options.tableWriter.sweep?.bind(options.tableWriter),
       isInMemory: (partition, key) => this.#memory.get(partition, key) !== undefined || cache?.has(partition, key) === true
     })
     this.#memoryBytesMax = options.memoryTableBytesMax ?? limits.memoryTableBytesMax
@@ -212,7 +198,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
         directory: logDirectory(options.directory),
         thread: options.thread,
         generation: options.generation,
-        lastSegment: lastSegmentOf(this.#table, options),
+        lastSegment: lastSegmentOf(views.root, options),
         segmentBytes: options.segmentBytes ?? limits.logSegmentBytes,
         batchBytesMax: options.batchBytesMax ?? limits.logBatchBytesMax,
         sealAfterMs: options.sealAfterMs ?? sealAfterMsDefault,
@@ -236,15 +222,14 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   }
 
   #readTable(partition: number, key: Key, cache: HotCache | undefined): Uint8Array | undefined {
-    if (this.#view === undefined && this.#keepsViews)
-      this.#view = { transaction: this.#table.useReadTransaction(), timer: setTimeout(this.#endView, viewMs).unref() }
+    const { table, view } = this.#views.viewedFileOf(partition)
     const startMs = performance.now()
-    const framed = tableRecord(this.#table, partition, key, this.#view)
+    const framed = tableRecord(table, partition, key, view)
     this.prefetcher.read(performance.now() - startMs)
     if (framed === undefined) return undefined
     try {
       const allocate = (bytes: number): Buffer => (cache ?? this.#slabs).allocate(bytes)
-      const record = this.#records.read(this.#table, framed, partition, key, allocate, this.#view)
+      const record = this.#records.read(table, framed, partition, key, allocate, view)
       cache?.put(partition, key, record)
       return record
     } catch (error) {
@@ -253,12 +238,17 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     }
   }
 
-  readonly #unframe: Unframe = (framed, partition, key) => this.#records.read(this.#table, framed, partition, key)
+  readonly #unframe: Unframe = (framed, partition, key) => this.#records.read(this.#tableOf(partition), framed, partition, key)
 
-  readonly #endView = (): void => {
-    clearTimeout(this.#view?.timer)
-    this.#view?.transaction.done()
-    this.#view = undefined
+  #tableOf(partition: number): Table {
+    return this.#views.fileOf(partition).table
+  }
+
+  #obey(order: StoreOrder, folders: PinnedFiles): Promise<void> | undefined {
+    if (order === 'empty-log') return this.#emptyLog()
+    if (this.#released) return Promise.resolve()
+    if (order === 'renew') return Promise.resolve(this.#views.renew())
+    return this.#reopen(order === 'reopen' ? undefined : Number(order.split(' ')[1]), folders)
   }
 
   /** Without this, a compaction would copy the values that were deleted just before it. */
@@ -274,20 +264,17 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
    * The new file holds the same as the old one. A failure is thrown at once and ends the thread, which would read stale records.
    * @returns undefined while the folders are away. Until they are back, the old file and the memory table have every record
    */
-  #reopen({ directory }: LmdbStoreOptions, folders: PinnedFiles): Promise<void> | undefined {
-    if (this.#released) return Promise.resolve()
-    const old = this.#table
-    this.#endView()
+  #reopen(part: number | undefined, folders: PinnedFiles): Promise<void> | undefined {
+    let old: Table | undefined
     try {
       folders.check()
-      this.#table = openTableForReading(directory)
+      old = this.#views.reopen(part)
     } catch (error) {
       if (failureOf(() => folders.check()) === undefined) throw error
       return undefined
     }
-    this.#readRange = rangeReader(this.#table)
-    this.#log.dropSpares(0)
-    return this.prefetcher.settled().then(() => old.close())
+    if (part === undefined) this.#log.dropSpares(0)
+    return this.prefetcher.settled().then(() => old?.close())
   }
 
   write(partition: number, key: Key, record: Uint8Array, durability: Durability, completion: Completion): boolean {
@@ -373,8 +360,10 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     isReverse = false
   ): StorePage {
     const newer = this.#memory.after(partition, after, end)
-    const older = this.#readRange(tableRange(partition, after, end, isReverse))
-    const page = mergedPage(older, isReverse ? newer.reverse() : newer, partition, isReverse, pairsMax, bytesMax, this.#unframe)
+    const older = this.#views.fileOf(partition).pairs(tableRange(partition, after, end, isReverse))
+    const page = this.prefetcher.watching(partition, () =>
+      mergedPage(older, isReverse ? newer.reverse() : newer, partition, isReverse, pairsMax, bytesMax, this.#unframe)
+    )
     this.#corruptRecords += page.corrupt.length
     if (page.next !== undefined && !isReverse) this.prefetcher.scanned(partition, page.next, page.pairs.length, pairsMax)
     return page
@@ -382,7 +371,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
 
   keys(partition: number, after: Key, keysMax: number, end: Key): KeyPage {
     const range = { limit: keysMax, ...tableRange(partition, after, end, false) }
-    const stored = [...(Object.create(this.#table, forScans) as Table).getKeys(range)] as Key[]
+    const stored = this.#views.fileOf(partition).keys(range) as Key[]
     const next = stored[keysMax - 1]
     const newer = this.#memory.after(partition, after, next === undefined ? end : (`${next}\0` as Key))
     if (newer.length === 0) return { keys: stored, next }
@@ -397,32 +386,33 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
 
   /** The table may already have some entries of the memory table. They then replace themselves, which changes nothing. */
   summary(partition: number): Summary | undefined {
-    const summary = this.#summaries.read(this.#table, partition)
+    const table = this.#tableOf(partition)
+    const summary = this.#summaries.read(table, partition)
     if (summary === undefined) return undefined
     for (const { key, record } of this.#memory.after(partition, systemKeysEnd))
-      if (!this.#summaries.change(this.#table, summary, partition, key, record)) return undefined
+      if (!this.#summaries.change(table, summary, partition, key, record)) return undefined
     return summary
   }
 
   recount(partition: number, done: (outcome: Recount) => void): void {
     this.#tableWriter.recount(partition, (outcome, after) => {
       if (this.#released) return
-      if (outcome !== 'more') this.#table.resetReadTxn()
+      if (outcome !== 'more') this.#tableOf(partition).resetReadTxn()
       if (after === undefined || !this.prefetcher.areScansCold()) return done(outcome)
-      this.prefetcher.fetchScan(partition, after, stepRecords, () => done(outcome))
+      this.prefetcher.fetchScan(partition, after, stepRecords, () => done(outcome), { end: undefined })
     })
   }
 
   /** Partitions of this thread that have records in the table. @param threads number of the host's data threads */
   partitions(threads: number): readonly number[] {
-    return [...partitionsIn(this.#table)].filter(partition => partition % threads === this.#thread)
+    return this.#views.partitions().filter(partition => partition % threads === this.#thread)
   }
 
   /**
    * Keys of the table whose records are not in the current format or under the current encryption key, starting after `after`.
    */
   outdated(partition: number, after: Key | undefined, keysMax: number): OutdatedPage {
-    const page = outdatedPage(this.#table, partition, after, keysMax, this.#format)
+    const page = outdatedPage(this.#tableOf(partition), partition, after, keysMax, this.#format)
     if (page.next !== undefined) this.prefetcher.scanned(partition, page.next, outdatedRecordsMax)
     return page
   }
@@ -477,9 +467,9 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     for (const segment of this.#moving) this.#tableWriter.putBack?.(segment, true)
     for (const segment of left) this.#tableWriter.putBack?.(segment, false)
     this.#released = true
-    this.#endView()
+    this.#views.renew()
     await this.prefetcher.close()
-    await this.#table.close()
+    await this.#views.close()
   }
 
   // ---- the log's owner
@@ -521,8 +511,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     assert(this.#moving.size > 0 || this.#movingBytes === 0, 'only segments on their way to the table count as moving')
     assert(recycled || spare === undefined, 'the table writer returns a file only on request')
     if (spare !== undefined) this.#log.recycle(spare)
-    this.#endView()
-    this.#table.resetReadTxn()
+    this.#views.renew()
     this.#memory.drop(segment.number)
     // No writes since: keep one file for the next, since reuse is quicker than appending, and free the others.
     if (this.#moving.size === 0 && this.#memory.pairs === 0) this.#log.dropSpares(sparesIdle)
@@ -530,25 +519,6 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
 }
 
 type Unframe = (framed: Buffer, partition: number, key: Key) => Uint8Array
-type TablePairs = Iterator<{ readonly key: string; readonly value: Buffer }>
-
-const forScans = {
-  // A scan verifies and copies each record before it reads the next, so the library need not copy it too.
-  decoder: { value: { decode: (bytes: Buffer) => bytes } },
-  decoderCopies: { value: true },
-  // Leaves the partition out. A key that is sliced from a longer string is slow to compare.
-  readKey: { value: (bytes: Buffer, start: number, end: number) => bytes.latin1Slice(start + tablePrefixCharacters, end) }
-}
-
-/** Reads one range at a time. `getRange` costs more than a seek, so it is called once: each iteration reads its options again. */
-function rangeReader(table: Table): (range: RangeOptions) => TablePairs {
-  const options: RangeOptions = {}
-  const pairs = (Object.create(table, forScans) as Table).getRange(options)
-  return range => {
-    Object.assign(options, range)
-    return pairs[Symbol.iterator]()
-  }
-}
 
 /**
  * Reads one page of a partition, in which entries of the memory table override those of the table.

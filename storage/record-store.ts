@@ -59,6 +59,14 @@ export interface StoreFigures {
   readonly isDiskTight?: boolean
 }
 
+/** A scan of background work. Its reads keep to the disk's budget. */
+export interface BulkScan {
+  /** Where the whole scan ends; undefined: with the partition. */
+  readonly end: Key | undefined
+  /** As in `RecordStore.scan`. */
+  readonly bytesMax?: number | undefined
+}
+
 /** Reads pages of a store elsewhere, so that its thread does not wait for the disk. `done` is called once, in a later turn. */
 export interface Prefetcher {
   /** If false, no key is cold. */
@@ -67,7 +75,7 @@ export interface Prefetcher {
   isCold(partition: number, key: Key): boolean
   fetch(partition: number, key: Key, done: () => void): void
   areScansCold(): boolean
-  fetchScan(partition: number, after: Key | undefined, pairsMax: number, done: () => void): void
+  fetchScan(partition: number, after: Key | undefined, pairsMax: number, done: () => void, bulk?: BulkScan): void
   /** As `areScansCold`, for a scan that asks before each seek. It can test the disk, so only recent waits count. */
   areRangesCold(): boolean
   /** Fetches the first `pairsMax` pairs of a range in each of the partitions. */

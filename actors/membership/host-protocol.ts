@@ -78,11 +78,7 @@ export type HostMessage =
    * Starts a compaction unless one is running, or describes the last one. The reply is `compaction-state`, or `refused`. Releases
    * before wire version 11 do not answer.
    */
-  | {
-      readonly kind: 'begin-compaction' | 'describe-compaction'
-      readonly packing?: Packing | undefined
-      readonly replyTo: Ref<HostReply>
-    }
+  | (CompactionTerms & { readonly kind: 'begin-compaction' | 'describe-compaction'; readonly replyTo: Ref<HostReply> })
   /** A good backup that began at this time is complete. The reply is `backup-noted`. Earlier releases do not answer. */
   | { readonly kind: 'note-backup'; readonly beganMs: number; readonly replyTo: Ref<HostReply> }
   /** Returns load figures of this host. The reply is `host-load`. */
@@ -174,10 +170,16 @@ export interface ProfileState {
 /** Whether a table packs its records with dictionaries. */
 export type Packing = 'on' | 'off'
 
-/** A host's last compaction. */
-export interface CompactionState {
+/** What a compaction does besides returning space. */
+export interface CompactionTerms {
   /** Set if it also packs or unpacks the records. */
-  readonly packing?: Packing
+  readonly packing?: Packing | undefined
+  /** Set if it also divides a table that is one file. */
+  readonly divide?: true | undefined
+}
+
+/** A host's last compaction. */
+export interface CompactionState extends CompactionTerms {
   readonly state: 'running' | 'done' | 'failed'
   /** Wall-clock time of its beginning, which also identifies it. */
   readonly began_ms: number

@@ -56,9 +56,11 @@ export interface SystemResources {
 export interface ScrubSettings {
   /** Limit on the records read for verification. */
   readonly bytesPerSecond: number
+  /** Mean pause between two passes. */
+  readonly periodMs: number
 }
 
-export const scrubDefaults: ScrubSettings = Object.freeze({ bytesPerSecond: 8 * 1024 * 1024 })
+export const scrubDefaults: ScrubSettings = Object.freeze({ bytesPerSecond: 8 * 1024 * 1024, periodMs: 86_400_000 })
 
 /** Settings for the pace of exchanges, in bytes per second. */
 export interface ExchangeSettings {

@@ -9,7 +9,7 @@ import { capacityDefaults } from '../../model/capacity/capacity-plan.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
-import { tableFiles } from '../../storage/table/table.ts'
+import { rootFile } from '../../storage/table/table.ts'
 import { connectTableWriter, type TableWriterRequest } from '../../storage/table/table-writer-protocol.ts'
 import { startTableWriter, type TableWriter } from '../../storage/table/table-writer.ts'
 import { orderOf } from '../everyday/calls.ts'
@@ -48,7 +48,7 @@ export async function tableCounts(folder: string, keys: number, kind: keyof type
     const compressTo = 1 - writer.savedBytes / keys / (valueBytes + known.recordBytes.value)
     const plan = { ...capacityDefaults, keys, keyBytes, valueBytes, compressTo, readsPerSecond: 0, rewritten: 0, hostCpu: 2 }
     const estimate = (writesPerSecond: number) => capacityOf({ ...plan, writesPerSecond }, plan.n).host
-    const usedBytes = statSync(tableFiles(directory).data).size - writer.reusableBytes
+    const usedBytes = statSync(rootFile(directory).data).size - writer.reusableBytes
     const rows = [
       within(`${kind} values: bytes a pair`, estimate(0).disk.table / keys, usedBytes / keys, { compress_to: compressTo })
     ]

@@ -13,7 +13,7 @@ import {
   openTableForReading,
   openTableForWriting,
   type Table,
-  tableFiles,
+  rootFile,
   type TableKey,
   tablePrefix
 } from '../../storage/table/table.ts'
@@ -80,15 +80,15 @@ function packedRecord(partition: number, key: Key, counter: number, value: Uint8
 
 /** The stamp goes with the table, so that its summaries stay valid. */
 async function copyTable(from: string, to: string): Promise<void> {
-  copyFileSync(tableFiles(from).data, tableFiles(to).data)
-  await flushFile(tableFiles(to).data)
+  copyFileSync(rootFile(from).data, rootFile(to).data)
+  await flushFile(rootFile(to).data)
   const [source, target] = [logDirectory(from), logDirectory(to)]
   for (const stamp of readdirSync(target).filter(isStamp)) rmSync(join(target, stamp))
   for (const stamp of readdirSync(source).filter(isStamp)) copyFileSync(join(source, stamp), join(target, stamp))
 }
 
 export async function withTables<T>(directories: readonly string[], read: (tables: Table[]) => T | Promise<T>): Promise<T> {
-  const tables = directories.map(directory => openTableForReading(directory, true))
+  const tables = directories.map(directory => openTableForReading(directory, 'walk'))
   try {
     return await read(tables)
   } finally {

@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander'
 import type { Packing } from '../../actors/membership/host-protocol.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import { bytesText, printable } from '../../api/wording.ts'
-import { wireOfPacking } from '../../model/wire-version.ts'
+import { wireOfPacking, wireOfParts } from '../../model/wire-version.ts'
 import type { CompactionShown } from '../../ops/admin.ts'
 import { isUp } from '../../ops/cluster/host-states.ts'
 import { answered } from '../../ops/host-questions.ts'
@@ -17,6 +17,7 @@ import { jsonLine } from '../text/silent-host.ts'
 interface Flags extends AdminFlags {
   readonly host?: string
   readonly packing?: Packing
+  readonly divide?: true
 }
 
 const pollMs = 250
@@ -24,22 +25,26 @@ const pollMs = 250
 const missesMax = 5
 
 export const notes = `
-The host copies its table, so its disk needs room for the bytes in use; otherwise it refuses. It continues if you interrupt the
+The host copies its table, so its disk needs room for the bytes in use, or for one part of a divided table; otherwise it refuses. It continues if you interrupt the
 command. If it is already compacting, the command waits for that.
 
 New directories pack small records with dictionaries. --packing on makes an older one do so, and packs what it holds. Releases up
 to 0.4.0 then refuse the directory. --packing off unpacks it for them. Both last until the other is given.
 
---json prints {host, state, began_ms, done_share, bytes_before, bytes_after, error}, and packing if it was given.`
+A new directory divides its table into a file for each partition once it is large. --divide makes any directory do so now. There
+is no way back, and releases up to 0.6.0 refuse the directory.
+
+--json prints {host, state, began_ms, done_share, bytes_before, bytes_after, error}, and packing or divide if they were given.`
 
 export function define(command: Command, terminal: Terminal): void {
   command
     .description('Return the space that deleted values have left in the files of one host, while it serves.')
     .option('--host <NAME>', 'the host to compact (default: the first that answers)')
     .addOption(new Option('--packing <MODE>', 'also pack or unpack its records').choices(['on', 'off']))
+    .option('--divide', 'also divide its table into a file for each partition')
   addAdminOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
-      const direct = await connectionForPacking(terminal, cluster, flags)
+      const direct = await directConnection(terminal, cluster, flags)
       try {
         await compact(terminal, direct ?? cluster, flags)
       } finally {
@@ -50,15 +55,16 @@ export function define(command: Command, terminal: Terminal): void {
 }
 
 /**
- * Hosts up to 0.4.0 cannot pass `--packing` on. While the cluster has one, the request goes straight to the host that it is for.
+ * Earlier releases cannot pass `--packing` or `--divide` on. While the cluster has one, the request goes straight to its host.
  * @returns undefined if that is not needed, or the host's own address does not answer from here
  */
-async function connectionForPacking(terminal: Terminal, cluster: Cluster, flags: Flags): Promise<Cluster | undefined> {
-  if (flags.packing === undefined || flags.host === undefined) return undefined
+async function directConnection(terminal: Terminal, cluster: Cluster, flags: Flags): Promise<Cluster | undefined> {
+  if ((flags.packing ?? flags.divide) === undefined || flags.host === undefined) return undefined
+  const [needed, act] = flags.divide ? [wireOfParts, 'divide'] : [wireOfPacking, 'pack']
   const { wire, hosts } = await describeCluster(cluster, flags.timeout)
   const host = hosts.find(each => each.name === flags.host && isUp(each))
-  if ((wire ?? 0) >= wireOfPacking || host === undefined) return undefined
-  if (host.wire.most < wireOfPacking) throw new CommandFailure(`${host.name} runs a release that cannot pack: upgrade it first`)
+  if ((wire ?? 0) >= needed || host === undefined) return undefined
+  if (host.wire.most < needed) throw new CommandFailure(`${host.name} runs a release that cannot ${act}: upgrade it first`)
   return answered(terminal.connect({ ...clusterOptionsOf(terminal, flags), servers: [host.nats] }))
 }
 
@@ -66,13 +72,18 @@ async function compact(terminal: Terminal, cluster: Cluster, flags: Flags): Prom
   const begun = await askAdmin(
     cluster,
     'compact',
-    { ...(flags.host !== undefined && { host: flags.host }), ...(flags.packing && { packing: flags.packing }) },
+    {
+      ...(flags.host !== undefined && { host: flags.host }),
+      ...(flags.packing && { packing: flags.packing }),
+      ...(flags.divide && { divide: true })
+    },
     flags.timeout,
     'state'
   )
-  if (flags.packing !== undefined && begun.packing !== flags.packing)
+  const ignored = (['packing', 'divide'] as const).find(name => flags[name] !== undefined && begun[name] !== flags[name])
+  if (ignored !== undefined)
     throw new CommandFailure(
-      'the host that answered does not know --packing, and began a plain compaction: name a newer one in --servers'
+      `the host that answered does not know --${ignored}, and began a plain compaction: name a newer one in --servers`
     )
   const ended = await awaitEnd(terminal, cluster, begun, flags.timeout)
   const { host, bytes_before: before, bytes_after: after, error } = ended

@@ -15,7 +15,7 @@ import { Failure } from './notes.tsx'
 /** What the disk of one host holds, when it will be full, and a button to compact the host's table. */
 export function DiskCard({ host, disk }: { readonly host: HostShown; readonly disk: DiskUse | undefined }) {
   const path = `api/v1/compact?host=${encodeURIComponent(host.name)}`
-  const { data_saved_bytes: saved = 0 } = host
+  const { data_saved_bytes: saved = 0, table_parts: parts, dividing_share: dividing } = host
   const colour = useHostColour()(host.name)
   const [begun, setBegun] = useState<CompactionShown | undefined>()
   const polled = usePoll<CompactionShown>(begun && path)
@@ -25,8 +25,8 @@ export function DiskCard({ host, disk }: { readonly host: HostShown; readonly di
     <ConfirmButton label="Compact" act={async () => setBegun(await post<CompactionShown>(path))}>
       <p>
         {oneLine(host.name, 64)} copies its table while it serves, and returns the space that deleted values have left
-        {host.data_free_bytes === undefined ? '' : `: about ${bytesText(host.data_free_bytes)}`}. Its disk needs room for the
-        copy.
+        {host.data_free_bytes === undefined ? '' : `: about ${bytesText(host.data_free_bytes)}`}. Its disk needs room for the copy
+        {parts === undefined ? '' : ' of one part at a time'}.
       </p>
     </ConfirmButton>
   )
@@ -51,6 +51,8 @@ export function DiskCard({ host, disk }: { readonly host: HostShown; readonly di
         </>
       )}
       {saved > 0 && <p>Compression saves {bytesText(saved)} of its records.</p>}
+      {parts !== undefined && <p>Its table is divided into {parts} files, which shrink by themselves.</p>}
+      {dividing !== undefined && <p role="status">Its table is being divided: {Math.floor(100 * dividing)} % done.</p>}
       <Failure text={polled.failure && `Can’t follow the compaction: ${polled.failure}.`} />
       {compaction !== undefined && <p role="status">{compactionWords(compaction)}</p>}
     </Card>

@@ -1,3 +1,4 @@
+import { scrubDefaults } from '../../actors/ring/system-resources.ts'
 import { applies } from './setting-change.ts'
 import { Type } from './setting-types.ts'
 
@@ -21,5 +22,31 @@ export const storageSettings = {
     onChange: applies(),
     description:
       'Share of the disk that clients may fill. Above it, they can read and delete, and new values are refused (`storage_full`) unless a quorum of the key’s owners has room. Repair and moves between hosts go on in the space that is left, so that hosts can be added. 0: all but 5 %, or all but 2 GiB on a larger disk. 1: writes are refused only once the disk is full.'
+  }),
+  storageDivideBytes: Type.Integer({
+    key: 'storage.divideBytes',
+    default: 0,
+    minimum: 0,
+    maximum: 2 ** 50,
+    onChange: applies('A divided table stays divided.'),
+    description:
+      'Size at which the table divides itself into a file for each partition. 0: a quarter of the memory, and at least 1 GiB. Directories that 0.6.0 or an earlier release has created divide only by `carillon compact --divide`.'
+  }),
+  scrubBytesPerSecond: Type.Integer({
+    key: 'scrub.bytesPerSecond',
+    default: scrubDefaults.bytesPerSecond,
+    minimum: 64 * 1024,
+    maximum: 1024 * 1024 * 1024,
+    onChange: applies(),
+    description:
+      'Most bytes per second that each data thread reads to verify its records. It reads less while requests wait for the disk.'
+  }),
+  scrubPeriodMs: Type.Integer({
+    key: 'scrub.periodMs',
+    default: scrubDefaults.periodMs,
+    minimum: 60_000,
+    maximum: 366 * 86_400_000,
+    onChange: applies('A shorter period also moves the pass that is already planned.'),
+    description: 'Mean pause between two passes of the scrub, which verifies every record.'
   })
 }

@@ -3,13 +3,14 @@ import { dirname, join } from 'node:path'
 import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
 import type { RunPort } from '../../actors/ring/system-resources.ts'
 import { type HostRun, type RunHistory, withRun, withTick } from '../../model/membership/host-run.ts'
-import { isGone } from '../../model/membership/membership.ts'
+import { isGone, type Member } from '../../model/membership/membership.ts'
 import { versionWithRange, wireRefusal } from '../../model/wire-version.ts'
 import { replaceFile, replaceFileLater } from '../../storage/directory/durable-file.ts'
 import { identityIn, type IdentityTerms, otherHostOf } from '../../storage/directory/host-identity.ts'
-import { hasMark } from '../../storage/directory/packing-marks.ts'
+import { hasMark } from '../../storage/directory/table-marks.ts'
 import { stateFile } from '../../storage/directory/state-files.ts'
 import { versionedContent } from '../../storage/directory/versioned-file.ts'
+import { hasParts } from '../../storage/table/table.ts'
 import { type Configuration, nameFile } from '../configuration/configuration.ts'
 import { isLoopback } from '../configuration/configuration-security.ts'
 import { replaceWithReserve } from './disk-reserve.ts'
@@ -22,8 +23,11 @@ const formatVersion = 1
 const packedVersion = 2
 /** Its version in a cluster with teams, packed or not. Releases up to 0.5.0 would compute another ring under the same epoch. */
 const teamsVersion = 3
+/** Its version while the table has parts, whatever else holds. Releases up to 0.6.0 would take the root for an empty table. */
+const dividedVersion = 4
 
 function versionFor({ cluster }: ClusterState, directory: string): number {
+  if (hasParts(directory)) return dividedVersion
   if (cluster.placement === 'teams') return teamsVersion
   return hasMark(directory, 'packed') ? packedVersion : formatVersion
 }
@@ -140,6 +144,13 @@ export function claimForProgram({ data, name, cluster }: Configuration['settings
   if (found === undefined || !existsSync(join(data, nameFile))) replaceFile(join(data, nameFile), `${name}\n`)
 }
 
+/** The other hosts that hold partitions, as far as the directory knows. */
+export function ownersBeside(directory: string): Member[] {
+  const name = identityIn(directory)?.name
+  const members = clusterFileIn(directory).load()?.members ?? []
+  return members.filter(each => each.name !== name && !isGone(each.state) && ['up', 'leaving'].includes(each.standing))
+}
+
 /** Whether the directory holds a cluster of one host. Such a host cannot join another cluster. */
 export function isAloneIn(directory: string): boolean {
   return (
@@ -163,7 +174,7 @@ export function clusterFileIn(
   return {
     load() {
       if (!existsSync(path)) return undefined
-      return versionedContent(readFileSync(path, 'utf8'), path, teamsVersion)['state'] as ClusterState
+      return versionedContent(readFileSync(path, 'utf8'), path, dividedVersion)['state'] as ClusterState
     },
     save: state => replaceWithReserve(path, clusterText(state, tableIn))
   }
@@ -188,7 +199,7 @@ export function restateVersion(directory: string): boolean {
 export function stateToRestate(directory: string): ClusterState | 'missing' | 'right' {
   const path = stateFile(directory, 'cluster')
   if (!existsSync(path)) return 'missing'
-  const { version, state } = versionedContent(readFileSync(path, 'utf8'), path, teamsVersion)
+  const { version, state } = versionedContent(readFileSync(path, 'utf8'), path, dividedVersion)
   return version === versionFor(state as ClusterState, directory) ? 'right' : (state as ClusterState)
 }
 

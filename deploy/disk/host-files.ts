@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TableStall } from '../../model/machine-facts.ts'
 import type { HeldDirectory } from '../../storage/directory/held-directory.ts'
-import { markFile } from '../../storage/directory/packing-marks.ts'
+import { markFile } from '../../storage/directory/table-marks.ts'
 import { stateFile } from '../../storage/directory/state-files.ts'
 import { isStamp } from '../../storage/table/table-summaries.ts'
 import { logDirectory } from '../../storage/table/table.ts'
@@ -23,6 +23,7 @@ export class HostFiles {
       join(data, nameFile),
       markFile(data, 'packs'),
       markFile(data, 'packed'),
+      markFile(data, 'divides'),
       ...stamps.map(file => join(logDirectory(data), file))
     ]
     held.pin(options.table)

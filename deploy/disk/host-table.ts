@@ -1,6 +1,6 @@
 import type { MessagePort } from 'node:worker_threads'
 import type { ActorDescription } from '../../runtime/actor.ts'
-import type { Compression } from '../../model/versions/value-coding.ts'
+import type { Undivided } from '../../model/machine-facts.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import { addressSpaceLeft, spareAddressSpace } from '../../storage/table/address-space.ts'
@@ -12,8 +12,26 @@ import { tableMapOf } from '../../storage/table/table.ts'
 import type { Halt, RecoveryReport, StoreOrder, TableWriterRequest } from '../../storage/table/table-writer-protocol.ts'
 import { startTableWriter, type TableWriter } from '../../storage/table/table-writer.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
+import { systemClock } from '../../runtime/time/system-clock.ts'
+import { memoryBytes } from '../../storage/table/part-sweeper.ts'
+import type { PartLosses } from '../../storage/table/table-opening.ts'
+import type { HostSettings } from '../configuration/configuration-schema.ts'
+import { ownersBeside } from './cluster-file.ts'
+import { TableUpkeep, type UpkeepParts } from './table-upkeep.ts'
 import { TableSpace } from './table-space.ts'
 import type { Fault } from '../../model/fault.ts'
+
+export interface TableTerms {
+  readonly settings: Pick<HostSettings, 'data' | 'storageCompression' | 'storageDivideBytes'>
+  readonly generation: number
+  /** undefined: records are not encrypted. */
+  readonly cipher: RecordCipher | undefined
+  readonly log: Log
+  readonly metrics: Metrics
+  readonly onDamage: DamageListener
+  readonly partLosses: PartLosses
+  restateVersion(this: void): Promise<void>
+}
 
 /**
  * The host's table and its only writer. It runs on the main thread, because a terminated writer would leave LMDB locked, and only
@@ -25,33 +43,31 @@ export class HostTable {
   /** The data threads, each with what to call when it has obeyed the last order. */
   readonly #ports = new Map<MessagePort, (() => void) | undefined>()
   readonly space: TableSpace
+  readonly #upkeepParts: UpkeepParts
+  #upkeep: TableUpkeep | undefined
   /** Called after each attempt to move a segment to the table. */
   onAttempt: (() => void) | undefined
 
-  private constructor(directory: string, writer: TableWriter, log: Log, metrics: Metrics) {
+  private constructor(terms: TableTerms, writer: TableWriter, log: Log) {
+    const { settings, metrics, restateVersion } = terms
+    const { data: directory, storageDivideBytes: divideBytes } = settings
     this.#writer = writer
     this.#log = log
     metrics.observe('table_failures_total', 'Failed attempts to write to the table', () => writer.figures().failures)
-    this.space = new TableSpace({ directory, writer, log, metrics, tellStores: order => this.#tellStores(order) })
+    this.space = new TableSpace({ directory, writer, log, metrics, restateVersion, tellStores: order => this.#tellStores(order) })
+    const peerBytes = (): number[] => ownersBeside(directory).flatMap(({ healing }) => healing?.disk?.dataBytes ?? [])
+    const sizes = { divideBytes, memoryBytes: memoryBytes(), peerBytes }
+    this.#upkeepParts = { directory, space: this.space, clock: systemClock, log, ...sizes }
   }
 
   /**
    * Opens the table, and moves the logs of earlier runs into it.
-   * @param compression whether the table writer compresses records
-   * @param cipher undefined: records are not encrypted
-   * @throws {Error} the table's file is damaged, or does not belong to the log
+   * @throws {Error} the table's files are damaged, or do not belong to the log
    */
-  static async open(
-    directory: string,
-    generation: number,
-    compression: Compression,
-    cipher: RecordCipher | undefined,
-    hostLog: Log,
-    metrics: Metrics,
-    onDamage: DamageListener,
-    restateVersion: () => Promise<void>
-  ): Promise<HostTable> {
-    const log = logOf(hostLog, 'storage')
+  static async open(terms: TableTerms): Promise<HostTable> {
+    const { settings, generation, cipher: format, metrics, onDamage, partLosses, restateVersion } = terms
+    const { data: directory, storageCompression: compression } = settings
+    const log = logOf(terms.log, 'storage')
     spareAddressSpace()
     const map = tableMapOf(directory)
     if (map.inPieces)
@@ -60,10 +76,34 @@ export class HostTable {
         'address space is short, so the table is mapped in pieces and reads are slow: raise the limit (ulimit -v)'
       )
     const packing = { restateVersion, ...packingReports(log, metrics) }
-    const { writer, report } = await startTableWriter({ directory, generation, compression, format: cipher, onDamage, packing })
+    const { writer, report } = await startTableWriter({
+      directory,
+      generation,
+      compression,
+      format,
+      onDamage,
+      packing,
+      partLosses
+    })
     if (report.segments > 0) log.info({ ...report }, 'the commit log of the last run was moved to the table')
     reportCompression(writer, metrics)
-    return new HostTable(directory, writer, log, metrics)
+    reportBudget(writer, metrics)
+    return new HostTable(terms, writer, log)
+  }
+
+  /** For the data threads: see `DiskBudget`. */
+  get diskBudget(): SharedArrayBuffer {
+    return this.#writer.diskBudget.memory
+  }
+
+  /** From now on, the table divides and compacts itself. Call it once the threads run. */
+  beginUpkeep(): void {
+    this.#upkeep = new TableUpkeep(this.#upkeepParts)
+  }
+
+  /** See `TableUpkeep.undivided`. */
+  get undivided(): Undivided | undefined {
+    return this.#upkeep?.undivided
   }
 
   /** @param port its other end belongs to a data thread */
@@ -129,6 +169,7 @@ export class HostTable {
   }
 
   async close(): Promise<void> {
+    this.#upkeep?.close()
     for (const port of this.#ports.keys()) port.close()
     await this.#writer.close()
   }
@@ -165,6 +206,19 @@ function packingReports(log: Log, metrics: Metrics): Pick<PackingHost, 'repaired
       hasWarned = true
     }
   }
+}
+
+function reportBudget(writer: TableWriter, metrics: Metrics): void {
+  const figure = (name: string, help: string, read: (figures: TableWriter['diskBudget']['figures']) => number): void =>
+    metrics.observe(name, help, () => read(writer.diskBudget.figures))
+  figure('disk_budget_rate', 'Requests a second that background work may send to the disk', ({ rate }) => Math.round(rate))
+  figure('disk_budget_spent_total', 'Requests that background work has sent to the disk', ({ spent }) => Math.round(spent))
+  figure(
+    'disk_budget_held_seconds_total',
+    'Time that background work has waited for the disk’s budget',
+    ({ heldMs }) => heldMs / 1_000
+  )
+  metrics.observe('table_sweeps_total', 'Parts of the table that were read in order for a scan', () => writer.sweeps)
 }
 
 function reportCompression(writer: TableWriter, metrics: Metrics): void {

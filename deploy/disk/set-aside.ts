@@ -10,7 +10,7 @@ import { flushFolder, replaceFile } from '../../storage/directory/durable-file.t
 import { type IdentityFile, identityIn } from '../../storage/directory/host-identity.ts'
 import { stateFile } from '../../storage/directory/state-files.ts'
 import { bytesIn } from '../../storage/table/table-map.ts'
-import { logDirectory, tableDirectory } from '../../storage/table/table.ts'
+import { logDirectory, partsDirectory, tableDirectory } from '../../storage/table/table.ts'
 import { hostSettingsSchema } from '../configuration/configuration-schema.ts'
 import { clusterFileIn } from './cluster-file.ts'
 import { HeldDirectory } from '../../storage/directory/held-directory.ts'
@@ -114,5 +114,5 @@ async function deleteCopy(copy: string): Promise<void> {
 }
 
 function bytesOf(copies: readonly string[]): number {
-  return bytesIn(copies.flatMap(copy => [tableDirectory(copy), logDirectory(copy)]))
+  return bytesIn(copies.flatMap(copy => [tableDirectory(copy), partsDirectory(copy), logDirectory(copy)]))
 }

@@ -8,7 +8,10 @@ const valueNames = [
   'hotCacheBytes',
   'keyIndexBytes',
   'storageCompression',
-  'storageHighWater'
+  'storageHighWater',
+  'storageDivideBytes',
+  'scrubBytesPerSecond',
+  'scrubPeriodMs'
 ] as const
 const keyNames = ['storageKeys', 'storageKeysFile', 'storageKeysCommand'] as const
 

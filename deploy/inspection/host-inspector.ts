@@ -195,10 +195,10 @@ function answerLater<T>(
 
 function compactionReply(
   host: string,
-  { kind, packing }: Extract<HostMessage, { kind: `${string}-compaction` }>,
+  { kind, packing, divide }: Extract<HostMessage, { kind: `${string}-compaction` }>,
   space: HostInspection['space']
 ): HostReply {
-  const state = kind === 'begin-compaction' ? space.compact(packing) : space.state()
+  const state = kind === 'begin-compaction' ? space.compact({ packing, divide }) : space.state()
   return isFault(state) ? refused(state) : { kind: 'compaction-state', host, ...state }
 }
 

@@ -76,7 +76,7 @@ export interface ReportedParts {
   readonly settings: HostSettings
   readonly threads: HostThreads
   readonly space: TableSpace
-  storageFacts(): Pick<MachineFacts, 'log_damage' | 'table_stall' | 'has_lost_records'>
+  storageFacts(): Pick<MachineFacts, 'log_damage' | 'table_stall' | 'has_lost_records' | 'damaged_parts' | 'undivided'>
   readonly actuator: Actuator
   readonly audit: HostAudit
   readonly log: HostLog

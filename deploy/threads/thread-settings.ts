@@ -65,6 +65,8 @@ export interface DataThreadSettings extends CommonSettings {
   readonly epoch: Epoch
   /** Port to the table writer. */
   readonly storage: MessagePort
+  /** The memory of the host's `DiskBudget`. */
+  readonly diskBudget: SharedArrayBuffer
   /** Port for requesting another epoch: see `epoch-port.ts`. */
   readonly epochs: MessagePort
   readonly store: StoreSettings

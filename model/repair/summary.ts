@@ -3,6 +3,7 @@ import { bucketOf, type Key, keyLengthOf } from '../key.ts'
 import { isEntry } from '../mergeable/entry.ts'
 import { expiryTimes, hasValue } from '../mergeable/folded.ts'
 import { MerkleTree, treeFanOut } from './merkle-tree.ts'
+import type { Siblings } from '../versions/siblings.ts'
 import { decodeSiblings, digestOf } from '../versions/siblings-codec.ts'
 import { MalformedValue, plainRecordLength } from '../versions/value-coding.ts'
 
@@ -31,8 +32,7 @@ export class BucketSummary {
   }
 
   /** @param sign 1 adds the record, -1 removes it @throws {MalformedBytes | MalformedValue} before anything is changed */
-  count(key: Key, record: Uint8Array, sign: 1 | -1): void {
-    const siblings = decodeSiblings(record)
+  count(key: Key, record: Uint8Array, sign: 1 | -1, siblings = decodeSiblings(record)): void {
     const { context, versions } = siblings
     const only = versions.length === 1 && !isEntry(versions[0]!) && !versions[0]!.tombstone ? versions[0]! : undefined
     const expiresMs = only === undefined ? expiryTimes(versions).reduce((a, b) => Math.min(a, b), never) : only.expiresMs || never
@@ -108,14 +108,19 @@ export class Summary {
    * Counts a write or an erasure.
    * @returns false if a record cannot be decoded, or the summary cannot have included `before`. It must then be discarded
    */
-  change(key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined): boolean {
+  change(
+    key: Key,
+    before: Uint8Array | undefined,
+    after: Uint8Array | undefined,
+    decoded?: readonly [before: Siblings | undefined, after: Siblings | undefined]
+  ): boolean {
     const name = bucketOf(key)
     const known = this.buckets.get(name)
     const bucket = known ?? new BucketSummary()
     try {
-      if (before !== undefined) bucket.count(key, before, -1)
+      if (before !== undefined) bucket.count(key, before, -1, decoded?.[0])
       if (before !== undefined && bucket.isNegative) return false
-      if (after !== undefined) bucket.count(key, after, 1)
+      if (after !== undefined) bucket.count(key, after, 1, decoded?.[1])
     } catch (error) {
       if (error instanceof MalformedBytes || error instanceof MalformedValue) return false
       throw error

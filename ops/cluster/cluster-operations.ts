@@ -9,6 +9,7 @@ const compaction = json('The compaction', {
   host: text(),
   state: choice(['running', 'done', 'failed']),
   packing: choice(['on', 'off'], 'Present if the request had it'),
+  divide: flag('Present if it divides the table'),
   began_ms: whole('Milliseconds since 1970'),
   done_share: number(),
   bytes_before: whole('Size of all files of the host'),
@@ -147,11 +148,15 @@ export const clusterOperations = {
         ['on', 'off'],
         '',
         'Also pack the records with dictionaries from now on, or unpack them for 0.4.0'
+      ),
+      divide: parameter.flag(
+        'Also divide the table into a file for each partition. Releases up to 0.6.0 then refuse the directory'
       )
     },
     reply: { ...compaction, status: 202 },
     errors: [400, 404, 507],
-    handle: (admin, { host, packing }) => admin.compaction(host, 'begin-compaction', packing || undefined)
+    handle: (admin, { host, packing, divide }) =>
+      admin.compaction(host, 'begin-compaction', { packing: packing || undefined, divide: divide || undefined })
   }),
   compaction: operation({
     summary: 'Progress or outcome of the last compaction of a host',

@@ -47,6 +47,9 @@ export interface HostShown extends ClockShown {
   readonly data_free_bytes?: number
   /** Bytes by which compression has shrunk its records. */
   readonly data_saved_bytes?: number
+  /** See `DataBytes`. */
+  readonly table_parts?: number
+  readonly dividing_share?: number
   /** Whole seconds since the host started; absent if it did not report them. */
   readonly uptime_seconds?: number
 }

@@ -25,3 +25,12 @@ export function lossFindings(hasLostRecords = false): Finding[] {
   if (!hasLostRecords) return []
   return found('records_lost', 'damaged records had no other copy and were dropped, so their keys read as absent')
 }
+
+/** See `MachineFacts.damaged_parts`. */
+export function partFindings(damaged = 0): Finding[] {
+  if (damaged === 0) return []
+  return found(
+    'parts_lost',
+    `${counted(damaged, 'part')} of the table could not be used, and the keys there are lost unless another host has them`
+  )
+}

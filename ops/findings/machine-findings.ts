@@ -4,7 +4,7 @@ import type { MachineFacts } from '../../model/machine-facts.ts'
 import { diskFindings } from './disk-findings.ts'
 import type { Finding } from './finding.ts'
 import { found } from './health-table.ts'
-import { logFindings, lossFindings, stallFindings } from './log-findings.ts'
+import { logFindings, lossFindings, partFindings, stallFindings } from './log-findings.ts'
 
 /** Listen backlog that a host needs when all of its clients reconnect at once. */
 const waitingConnectionsMin = 512
@@ -21,7 +21,9 @@ export function machineFindings(machine: MachineFacts, nowMs: number, host = 'NA
     ...diskFindings(machine.disk),
     ...stallFindings(machine.table_stall),
     ...lossFindings(machine.has_lost_records),
+    ...partFindings(machine.damaged_parts),
     ...spaceFindings(machine, host),
+    ...divisionFindings(machine, host),
     ...certificateFindings(machine, nowMs),
     ...memoryFindings(machine),
     ...fileFindings(machine),
@@ -34,6 +36,13 @@ export function machineFindings(machine: MachineFacts, nowMs: number, host = 'NA
 function spaceFindings({ disk: { data_bytes: bytes = 0, data_free_bytes: free = 0 } }: MachineFacts, host: string): Finding[] {
   if (free < Math.max(freeInsideBytesMin, bytes / 2)) return []
   return found('free_in_files', `${bytesText(free)} of the ${bytesText(bytes)} in the host’s files are free`, { host })
+}
+
+function divisionFindings({ undivided, disk }: MachineFacts, host: string): Finding[] {
+  if (undivided === undefined) return []
+  const what = `the table has ${bytesText(disk.table_bytes ?? 0)} in one file`
+  const { why } = undivided
+  return found('table_undivided', why === undefined ? what : { what: `${what}, and cannot be divided`, why }, { host })
 }
 
 function certificateFindings({ certificate_expires_ms: expiresMs }: MachineFacts, nowMs: number): Finding[] {

@@ -42,6 +42,18 @@ export const machineRows = {
     cause: 'files do not shrink when keys are deleted',
     remedy: ({ host }) => `run carillon compact --host ${host}, unless new data will fill them`
   }),
+  table_undivided: checkRow<{ host: string }>({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'joins and backups read a large file leaf by leaf, and it does not shrink by itself',
+    remedy: ({ host }) => `run carillon compact --divide --host ${host}; see docs/storage.md#a-divided-table`
+  }),
+  parts_lost: checkRow({
+    severity: 'problem',
+    mayRefuse: false,
+    cause: 'a file in table/parts was missing, damaged, or from another time or table',
+    remedy: 'check the disk, then move table/parts/*.damaged out of the data directory; see docs/storage.md#a-lost-part'
+  }),
   log_damaged: checkRow({
     severity: 'problem',
     mayRefuse: false,

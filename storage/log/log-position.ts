@@ -3,7 +3,7 @@ import { rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { flushFolder } from '../directory/durable-file.ts'
-import { hasMark } from '../directory/packing-marks.ts'
+import { hasMark } from '../directory/table-marks.ts'
 import {
   bySegment,
   logExtension,
@@ -15,7 +15,7 @@ import {
 } from './log-segment.ts'
 import { readSegment, type SegmentContent } from './segment-reader.ts'
 import { summariesStart, type TableChange } from '../table/table-summaries.ts'
-import { logDirectory, type Table, tableFiles } from '../table/table.ts'
+import { hasParts, logDirectory, rootFile, type Table } from '../table/table.ts'
 import { logFolderCheck } from './log-folder.ts'
 
 /** How much of the log the table holds. */
@@ -42,6 +42,8 @@ const positionKey = summariesStart
  * `cluster.json` keeps it out only while that file is there. It fails to parse this, and quotes ten characters in its error.
  */
 const packedNotice = 'needs >0.4'
+/** The same for a table with parts, which releases up to 0.6.0 would take for empty. */
+const dividedNotice = 'needs >0.6'
 /** The thread in the names of the marks. No host has that many. */
 const markThread = 65_534
 /** The mark with this number says that there is another one. A copy may miss that one while it is renamed. */
@@ -81,7 +83,7 @@ export function checkGeneration(directory: string, generation: number | undefine
 export function checkMissingTable(directory: string, isAlone: boolean): string | undefined {
   const log = logDirectory(directory)
   if (!existsSync(log)) return undefined
-  const missing = `${tableFiles(directory).data} is missing`
+  const missing = `${rootFile(directory).data} is missing`
   if (isAlone && segmentsIn(directory).length > 0)
     throw new Error(`${missing}, but the log has writes for it: move the table back, or move ${log} away to start without data`)
   if (!readdirSync(log).some(isMark)) return undefined
@@ -92,7 +94,7 @@ export function checkMissingTable(directory: string, isAlone: boolean): string |
 function positionIn(table: Table): Position | undefined {
   const bytes = table.getBinary(positionKey)
   if (bytes === undefined || bytes.length <= 4 || bytes.readUInt32LE(0) !== crc32(bytes.subarray(4))) return undefined
-  return JSON.parse(bytes.toString('utf8', 4).replace(packedNotice, '')) as Position
+  return JSON.parse(bytes.toString('utf8', 4).replace(packedNotice, '').replace(dividedNotice, '')) as Position
 }
 
 /** The number after which a new thread continues. No name is used twice, so a file that returns cannot pass for a new one. */
@@ -149,7 +151,9 @@ export class LogPosition {
   async readLeftover(name: SegmentName, next: SegmentName | undefined): Promise<SegmentContent> {
     const isEnded = next !== undefined && isBefore(name, next) && !startsSeries(next)
     const path = join(logDirectory(this.#directory), segmentFile(name))
-    return await readSegment(path, name, { isEnded, followsLoss: this.#lossBefore(name) !== undefined })
+    // A floor must not reach a part that has lost the records below it.
+    const followsLoss = this.#lossBefore(name) !== undefined || hasMark(this.#directory, 'accept-loss')
+    return await readSegment(path, name, { isEnded, followsLoss })
   }
 
   #lossBefore(name: SegmentName): SegmentName | undefined {
@@ -165,7 +169,7 @@ export class LogPosition {
     const before = this.#position ?? firstPosition
     const loss = this.#lossBefore(name) ?? (damage.length > 0 ? name : undefined)
     const begun = { ...before, loss, numbers: { ...before.numbers, [name.thread]: name.number } }
-    // The note shares the commit of the first records. A retry must not start before both have ended.
+    // In a single file, the note shares the commit of the first records. A retry must not start before both have ended.
     const commits = [this.#save({ ...begun, last: { name, entries, isDone: false } }), apply()]
     await Promise.allSettled(commits)
     await Promise.all(commits)
@@ -195,7 +199,7 @@ export class LogPosition {
     }
   }
 
-  /** Adds or removes `packedNotice`, as the next segment would. Call it between segments. */
+  /** Adds or removes a notice, as the next segment would. Call it between segments. */
   async restate(): Promise<void> {
     if (this.#position !== undefined) await this.#save(this.#position)
   }
@@ -226,7 +230,7 @@ export class LogPosition {
   }
 
   async #save(position: Position): Promise<void> {
-    const notice = hasMark(this.#directory, 'packed') ? packedNotice : ''
+    const notice = hasParts(this.#directory) ? dividedNotice : hasMark(this.#directory, 'packed') ? packedNotice : ''
     const bytes = Buffer.concat([Buffer.alloc(4), Buffer.from(notice + JSON.stringify(position))])
     bytes.writeUInt32LE(crc32(bytes.subarray(4)))
     await this.#commit([positionKey, bytes])

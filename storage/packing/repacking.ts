@@ -1,8 +1,8 @@
 import { type Key, systemKeysEnd } from '../../model/key.ts'
-import { partitionsIn } from '../records/outdated-records.ts'
 import { tableRange } from '../table/spacers.ts'
-import { type Table, tablePrefix, tablePrefixCharacters } from '../table/table.ts'
+import { tablePrefix, tablePrefixCharacters } from '../table/table.ts'
 import { Turn } from '../table/turn.ts'
+import type { WrittenTable } from '../table/written-table.ts'
 import type { NewRecord, TablePacking } from './table-packing.ts'
 
 /** Records of one step. Higher: segments wait longer. Lower: more flushes. */
@@ -11,7 +11,9 @@ const stepRecords = 1_024
 /** What a repacking needs from the table writer. */
 export interface RepackedTable {
   readonly packing: TablePacking
-  table(): Table
+  readonly table: WrittenTable
+  /** Resolves when no thread has a snapshot from before this call. */
+  renewReaders(): Promise<unknown>
   /** Runs `work` as an attempt between two segments. */
   step<T>(work: () => Promise<T>): Promise<T>
   /** Resolves when they are committed. @param records in key order */
@@ -34,12 +36,13 @@ export async function repack(source: RepackedTable, isOn: boolean, progress: (sh
   // No record is packed with these any more, so none needs them after a whole pass.
   const unwanted = await source.step(async () => (isOn ? dictionaries.superseded() : dictionaries.names()))
   if (dictionaries.names().length > 0) await pass(source, share => progress(isOn ? (1 + share) / 2 : share))
+  await source.renewReaders()
   await source.step(() => dictionaries.remove(unwanted))
   if (!isOn) await source.step(() => packing.lowerVersion())
 }
 
 async function pass(source: RepackedTable, progress: (share: number) => void): Promise<void> {
-  const partitions = await source.step(async () => [...partitionsIn(source.table())])
+  const partitions = await source.step(async () => [...source.table.partitions()])
   for (const [index, partition] of partitions.entries()) {
     for (let after: Key | undefined = systemKeysEnd; after !== undefined; ) {
       progress(index / partitions.length)
@@ -51,7 +54,7 @@ async function pass(source: RepackedTable, progress: (share: number) => void): P
 
 /** @returns the key to continue after; undefined at the end of the partition */
 async function rewriteNext(source: RepackedTable, partition: number, after: Key): Promise<Key | undefined> {
-  const table = source.table()
+  const { table } = source.table.fileOf(partition)
   const turn = new Turn()
   await turn.next()
   const range = { limit: stepRecords, ...tableRange(partition, after, undefined, false) }

@@ -2,7 +2,8 @@ import { randomInt } from 'node:crypto'
 import type { Key } from '../../model/key.ts'
 import type { RecordFormat } from '../records/record.ts'
 import type { TableChange } from '../table/table-summaries.ts'
-import { type Table, tablePrefix, tableRecord } from '../table/table.ts'
+import { tablePrefix, tableRecord } from '../table/table.ts'
+import type { WrittenTable } from '../table/written-table.ts'
 import {
   copyPartitions,
   dictionariesMax,
@@ -19,9 +20,9 @@ import type { Dictionary } from './packed-payload.ts'
 const bucketDictionariesMax = 16
 
 /** What packing needs from the table writer. */
-export interface WrittenTable {
-  table(): Table
-  /** Resolves when these changes, as one transaction, and all earlier ones are durable. */
+export interface PackedTable {
+  readonly table: WrittenTable
+  /** Resolves when these changes to the root, as one transaction, and all earlier changes to any file are durable. */
   commit(changes: readonly TableChange[]): Promise<void>
 }
 
@@ -35,7 +36,7 @@ interface Listed {
 
 /** The table writer's list of dictionaries, and the only code that writes them. */
 export class TableDictionaries {
-  readonly #writer: WrittenTable
+  readonly #writer: PackedTable
   readonly #format: RecordFormat
   /** Each dictionary that the table may have, even if its commit is in flight or has failed. Oldest first within a bucket. */
   #listed: Listed[]
@@ -44,10 +45,10 @@ export class TableDictionaries {
   /** Starts at random, since records may still name a dictionary of which no trace is left. */
   #lastId = randomInt(2 ** 32)
 
-  constructor(writer: WrittenTable, format: RecordFormat) {
+  constructor(writer: PackedTable, format: RecordFormat) {
     this.#writer = writer
     this.#format = format
-    const table = writer.table()
+    const { table } = writer.table.root
     this.#listed = dictionaryNames(table)
       .map(name => ({ name, content: readDictionary(table, format, name), ...partsOfName(name) }))
       .sort((a, b) => (a.content?.serial ?? 0) - (b.content?.serial ?? 0))
@@ -106,7 +107,9 @@ export class TableDictionaries {
     for (const listed of this.#listed) {
       const { name, bucket, content } = listed
       if (content === undefined) continue
-      const damaged = copyPartitions.filter(at => readDictionary(this.#writer.table(), this.#format, name, [at]) === undefined)
+      const damaged = copyPartitions.filter(
+        at => readDictionary(this.#writer.table.root.table, this.#format, name, [at]) === undefined
+      )
       const due = copyPartitions.filter(at => damaged.includes(at) || !this.#isCurrent(at, name))
       if (due.length > 0) await this.#write(listed, due)
       for (const _ of damaged) repaired(bucket)
@@ -114,12 +117,12 @@ export class TableDictionaries {
   }
 
   #isCurrent(partition: number, name: Key): boolean {
-    const framed = tableRecord(this.#writer.table(), partition, name)
+    const framed = tableRecord(this.#writer.table.root.table, partition, name)
     return framed !== undefined && this.#format.isCurrent(framed)
   }
 
   #write({ name, content }: Listed, partitions: readonly number[]): Promise<void> {
-    const table = this.#writer.table()
+    const { table } = this.#writer.table.root
     return this.#writer.commit(
       partitions.map(at => [tablePrefix(at) + name, framedCopy(table, this.#format, at, name, content!)])
     )

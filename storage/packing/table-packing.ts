@@ -1,15 +1,14 @@
 import { assert } from '../../model/assertion.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
-import { hasMark, removeMark, setMark } from '../directory/packing-marks.ts'
+import { hasMark, removeMark, setMark } from '../directory/table-marks.ts'
 import { CorruptRecord } from '../record-store.ts'
-import { partitionsIn } from '../records/outdated-records.ts'
 import { framedRecord, hasPackedFlag } from '../records/record.ts'
 import { inflatedPayload, type TableCompression } from '../table/table-compression.ts'
-import { tablePrefix } from '../table/table.ts'
+import { type Table, tablePrefix } from '../table/table.ts'
 import { BucketSamples, type Sample, sampleKeys } from './bucket-samples.ts'
 import { type Dictionary, pack, packedBytesMax } from './packed-payload.ts'
 import { sharedStretches } from './shared-stretches.ts'
-import { TableDictionaries, type WrittenTable } from './table-dictionaries.ts'
+import { TableDictionaries, type PackedTable } from './table-dictionaries.ts'
 import type { TableRecords } from './table-records.ts'
 
 /** A new dictionary must shrink a sample to this share of what it takes now. */
@@ -45,7 +44,7 @@ export interface NewRecord {
 export class TablePacking {
   readonly dictionaries: TableDictionaries
   readonly #directory: string
-  readonly #writer: WrittenTable
+  readonly #writer: PackedTable
   readonly #records: TableRecords
   readonly #compression: TableCompression | undefined
   readonly #host: PackingHost | undefined
@@ -53,13 +52,7 @@ export class TablePacking {
   #isOn: boolean
 
   /** Without `compression` or `host`, no record is packed. */
-  constructor(
-    directory: string,
-    writer: WrittenTable,
-    records: TableRecords,
-    compression?: TableCompression,
-    host?: PackingHost
-  ) {
+  constructor(directory: string, writer: PackedTable, records: TableRecords, compression?: TableCompression, host?: PackingHost) {
     this.#directory = directory
     this.#writer = writer
     this.#records = records
@@ -86,7 +79,7 @@ export class TablePacking {
   /** The smallest form of a record from the log: packed, with deflated values, or as it is. */
   toStore(framed: Buffer, partition: number, key: Key): NewRecord {
     const mayPack = this.#isOn && key > systemKeysEnd && framed.length > 0 && framed.length <= packedBytesMax
-    const payload = mayPack ? this.#records.peek(this.#writer.table(), framed, partition, key) : undefined
+    const payload = mayPack ? this.#records.peek(this.#tableOf(partition), framed, partition, key) : undefined
     const packed = (payload && this.#packed(payload, partition, key)) ?? framed
     const isBest = framed.length < surelyBestBytes && packed.length <= framed.length / 2
     const deflated = isBest ? undefined : this.#compression?.toStore(framed, partition, key)
@@ -101,7 +94,7 @@ export class TablePacking {
     if (!hasPackedFlag(stored) && (!this.#isOn || stored.length > packedBytesMax)) return undefined
     let payload: Uint8Array
     try {
-      payload = this.#records.read(this.#writer.table(), stored, partition, key)
+      payload = this.#records.read(this.#tableOf(partition), stored, partition, key)
     } catch (error) {
       if (error instanceof CorruptRecord) return undefined
       throw error
@@ -109,6 +102,10 @@ export class TablePacking {
     const packed = this.#isOn ? this.#packed(payload, partition, key) : undefined
     if (packed === undefined ? !hasPackedFlag(stored) : packed.equals(stored)) return undefined
     return { framed: packed ?? framedRecord(this.#records.format, partition, key, payload), payload }
+  }
+
+  #tableOf(partition: number): Table {
+    return this.#writer.table.fileOf(partition).table
   }
 
   #packed(payload: Uint8Array, partition: number, key: Key): Buffer | undefined {
@@ -132,8 +129,8 @@ export class TablePacking {
 
   /** One half of the sample makes a dictionary, and the other half judges it. */
   #betterStretches(bucket: string, sample: Sample): Buffer | undefined {
-    const table = this.#writer.table()
     const records = [...sample].flatMap(([key, partition]) => {
+      const table = this.#tableOf(partition)
       const framed = table.getBinary(tablePrefix(partition) + key)
       const payload = framed && this.#records.peek(table, framed, partition, key)
       return payload === undefined ? [] : [{ bytes: payload.length, payload: inflatedPayload(payload) }]
@@ -170,10 +167,9 @@ export class TablePacking {
   async releaseIfEmpty(bucket: string): Promise<void> {
     const names = this.dictionaries.names(bucket)
     if (names.length === 0) return
-    const table = this.#writer.table()
-    for (const partition of partitionsIn(table)) {
+    for (const partition of this.#writer.table.partitions()) {
       const prefix = tablePrefix(partition) + bucket
-      const [key] = table.getKeys({ start: `${prefix}\0`, end: `${prefix}\x01`, limit: 1 })
+      const [key] = this.#tableOf(partition).getKeys({ start: `${prefix}\0`, end: `${prefix}\x01`, limit: 1 })
       if (key !== undefined) return
     }
     await this.dictionaries.remove(names)

@@ -11,14 +11,20 @@ import { packedBytesMax, unpack } from './packed-payload.ts'
 const scratch = Buffer.allocUnsafeSlow(packedBytesMax)
 const inScratch = (bytes: number): Buffer => (bytes <= scratch.length ? scratch.subarray(0, bytes) : Buffer.allocUnsafe(bytes))
 
+/** The file with the dictionaries, if that is not the file of the records. */
+export type RootOf = () => Table | undefined
+
 /** Turns the records of a table into their payloads: it verifies, decrypts and unpacks them, in that order. */
 export class TableRecords {
   readonly format: RecordFormat
   /** By id. Never stale: a dictionary does not change, and its id is not used again. */
   readonly #stretches = new Map<number, Buffer>()
 
-  constructor(format: RecordFormat) {
+  readonly #rootOf: RootOf
+
+  constructor(format: RecordFormat, rootOf: RootOf = () => undefined) {
     this.format = format
+    this.#rootOf = rootOf
   }
 
   /**
@@ -50,7 +56,17 @@ export class TableRecords {
   }
 
   #load(table: Table, id: number, key: Key, view: GetOptions | undefined): Buffer | undefined {
-    const stretches = readDictionary(table, this.format, dictionaryName(id, bucketOf(key)), undefined, view)?.stretches
+    const root = this.#rootOf()
+    // A dictionary is committed before its records, and is removed only once no thread has a snapshot with such a record.
+    root?.resetReadTxn()
+    const name = dictionaryName(id, bucketOf(key))
+    const stretches = readDictionary(
+      root ?? table,
+      this.format,
+      name,
+      undefined,
+      root === undefined ? view : undefined
+    )?.stretches
     if (this.#stretches.size >= dictionariesMax) this.#stretches.clear()
     if (stretches !== undefined) this.#stretches.set(id, stretches)
     return stretches

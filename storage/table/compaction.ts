@@ -1,23 +1,30 @@
-import { existsSync, rmSync, statfsSync, statSync } from 'node:fs'
-import { chmod, type FileHandle, open, rename, rm } from 'node:fs/promises'
+import { statfsSync } from 'node:fs'
+import { type FileHandle, open } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
 import { assert } from '../../model/assertion.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
-import { flushFile, flushFolder } from '../directory/durable-file.ts'
+import { failureOf } from '../directory/pinned-files.ts'
+import { type DiskBudget, requestBytes } from './disk-budget.ts'
 import { spacersBetween } from './spacers.ts'
-import { openTableCopy, type Table, tableDirectory, tableFiles, type TableKey, tablePrefixCharacters } from './table.ts'
-import { changeBytes, TableCommits } from './table-commits.ts'
+import { changeBytes } from './table-commits.ts'
+import { TableCopy } from './table-copy.ts'
+import { type Layout, newLayout, partitionOfEntry } from './table-layout.ts'
 import { TablePrefetcher } from './table-prefetcher.ts'
 import type { TableChange } from './table-summaries.ts'
 import type { StoreOrder } from './table-writer-protocol.ts'
+import { entriesOf, type Table, tableDirectory, type TableKey, tablePrefix, tablePrefixCharacters } from './table.ts'
 import { Turn } from './turn.ts'
-import { failureOf, PinnedFiles } from '../directory/pinned-files.ts'
+import type { WrittenFile, WrittenTable } from './written-table.ts'
 
 /** Bytes that one round copies, apart from changed records. Higher: more memory. Lower: more flushes. */
 const roundBytesDefault = 4 * 1024 * 1024
-/** Memory for the keys that changed during one round. Beyond it, the copy cannot keep up with the writes. */
+/** Changed keys are copied at most this often, since each may have a page and a file to itself. */
+const catchUpMs = 10_000
+/** The writer is held for the last changes once they are this few, or no longer become fewer. */
+const lastChangesMax = 4_096
+/** Memory for the keys that have changed since they were last copied. Beyond it, the copy cannot keep up with the writes. */
 const changedBytesMax = 128 * 1024 * 1024
 /** Memory that a changed key takes apart from its characters. */
 const changedKeyBytes = 80
@@ -27,25 +34,40 @@ const keptBytesMax = 256 * 1024 * 1024
 /** What a compaction needs from the table writer. */
 export interface CompactedTable {
   readonly directory: string
-  readonly table: Table
+  readonly table: WrittenTable
+  readonly budget: DiskBudget
+  /** See `PartSweeper.sweep`. */
+  sweep(this: void, part: number): Promise<boolean>
+  /** See `LogPosition.restate`. */
+  restate(): Promise<void>
   /** Runs `work` between two segments. All earlier writes are committed, and later ones wait. */
   inOrder(work: () => Promise<void>): Promise<void>
   /** Repeats `work` until it succeeds or the writer is closed. */
   retry(work: () => Promise<void>, stalled: (why: Fault) => void): Promise<void>
   /** See `TableWriter.check`. */
   check(this: void): void
-  /** From now on, the writer uses this table. */
-  replace(table: Table): void
+  /** See `WrittenTable.replace`. */
+  replace(files: readonly WrittenFile[], layout: Layout | undefined): void
 }
 
 export interface CompactionOptions {
+  /** The part to compact; default: the root, or the only file. */
+  readonly part?: number | undefined
+  /** Divides a table that is one file. */
+  readonly division?: {
+    /** The cluster's number. */
+    readonly partitions: number
+    /** Resolves once the directory's version durably follows `hasParts`. */
+    restateVersion(): Promise<void>
+  }
   /** Sends the order to every store at once. Resolves when all have obeyed or ended. */
-  tellStores(order: StoreOrder): Promise<unknown>
+  tellStores(this: void, order: StoreOrder): Promise<unknown>
   /** The replacement of the table has begun, and an attempt to complete it failed. It is retried. */
   stalled(this: void, why: Fault): void
   readonly roundBytes?: number
+  readonly catchUpMs?: number
   /** For tests: called and awaited at each point after which a crash finds other files. */
-  readonly reached?: (point: 'round' | 'copied' | 'renamed' | 'replaced') => unknown
+  readonly reached?: (point: 'begun' | 'round' | 'copied' | 'renamed' | 'replaced') => unknown
 }
 
 /** Bytes of the table's disk that a copy may still take, and those that it must leave free. */
@@ -54,30 +76,27 @@ export function roomForCopy(directory: string): { readonly freeBytes: number; re
   return { freeBytes: bavail * bsize, keptBytes: Math.ceil(Math.min(keptBytesMax, (blocks * bsize) / 10)) }
 }
 
-/** Deletes what a crash during a compaction left. If that had just replaced the table, this makes the replacement durable. */
-export async function clearCompaction(directory: string): Promise<void> {
-  const { data, copy, copyLock } = tableFiles(directory)
-  for (const path of [copy, copyLock]) rmSync(path, { force: true })
-  if (existsSync(data)) await flushFolder(tableDirectory(directory))
-}
-
 /**
- * Copies the table to a new file with full pages, which then replaces it. Entries are copied as they are stored, whatever they
- * mean. The table writer continues meanwhile. Each round first copies the entries that it has changed, and then the next ones in
- * key order. Only the last round holds the writer up.
+ * Copies one file of the table to a new one with full pages, which then replaces it. A division copies it to a root and parts
+ * instead. Entries are copied as they are stored, whatever they mean, in rounds and in key order. The table writer continues
+ * meanwhile, and the entries that it changes are copied again. Only the last of those hold it up.
  *
- * Until one rename replaces the table, the copy counts for nothing, and a start deletes it.
+ * Until one rename replaces the file, the copy counts for nothing, and a start deletes it.
  * @see docs/internals/storage.md#compaction
  */
 export class Compaction {
   readonly #source: CompactedTable
   readonly #options: CompactionOptions
+  readonly #file: WrittenFile
+  /** Set for a division. */
+  readonly #layout: Layout | undefined
+  readonly #copy: TableCopy
   readonly #prefetcher: TablePrefetcher
   readonly #turn = new Turn(1)
-  /** Entries that were read in this turn, and are not yet passed to the copy. */
+  /** Entries that were read, and are not yet passed to the copy. */
   readonly #unwritten: TableChange[] = []
   #isWriterHeld = false
-  /** Keys written since the round began. Some may not be committed yet. */
+  /** Keys written since the last ones were taken. Some may not be committed yet. */
   #changed = new Set<TableKey>()
   #changedBytes = 0
   /** The last key that was copied in key order. */
@@ -88,32 +107,36 @@ export class Compaction {
   #replacedBytes: number | undefined
   /** Entries copied in key order. */
   #copied = 0
+  #leftAtRest = Number.POSITIVE_INFINITY
   /** Resolves once the old file is freed. If it rejects, the copy is deleted. */
   readonly done: Promise<void>
 
   constructor(source: CompactedTable, options: CompactionOptions) {
     this.#source = source
     this.#options = options
-    const { directory, table } = source
-    this.#prefetcher = new TablePrefetcher({
-      directory,
-      threads: 2,
-      isEnabled: true,
-      table: () => table,
-      isInMemory: () => false
-    })
+    const { directory, table, budget, sweep } = source
+    const { part, division } = options
+    assert(division === undefined || (table.layout === undefined && part === undefined), 'a table is divided only once')
+    this.#file = part === undefined ? table.root : table.parts[part]!
+    const layout = (this.#layout = division && newLayout(division.partitions))
+    this.#copy = new TableCopy({ directory, source: this.#file, parts: layout?.steps.length ?? table.parts.length, layout })
+    const fetched = { table: this.#file.table, path: this.#file.paths.data, part }
+    const terms = { threads: 2, isEnabled: () => true, isInMemory: () => false, budget, sweep }
+    this.#prefetcher = new TablePrefetcher({ fileOf: () => fetched, ...terms })
     this.done = this.#run()
   }
 
   /** Progress, from 0 to just under 1. */
   get doneShare(): number {
     // The replaced table may be closed.
-    return Math.min(0.99, this.#replacedBytes === undefined ? this.#copied / (entriesOf(this.#source.table) || 1) : 1)
+    return Math.min(0.99, this.#replacedBytes === undefined ? this.#copied / (entriesOf(this.#file.table) || 1) : 1)
   }
 
   /** Size of the file that will be deleted: first the copy, then the old table. */
   get spareBytes(): number {
-    return this.#replacedBytes ?? statSync(tableFiles(this.#source.directory).copy, { throwIfNoEntry: false })?.size ?? 0
+    let bytes = this.#replacedBytes
+    if (bytes === undefined) failureOf(() => (bytes = this.#copy.bytes))
+    return bytes ?? 0
   }
 
   /** Whether the table's paths may already lead to the copy. */
@@ -128,40 +151,55 @@ export class Compaction {
   }
 
   async #run(): Promise<void> {
-    const { directory, table } = this.#source
-    const files = tableFiles(directory)
-    await this.#options.tellStores('empty-log')
+    const { part, division, tellStores, reached } = this.#options
+    const [file, copy] = [this.#file, this.#copy]
+    if (part === undefined) await tellStores('empty-log')
     // Freeing a large file takes seconds. With this handle, that happens in Node's pool instead of the thread that closes LMDB.
-    const old = await open(files.data, 'r')
-    const unwatch = watchWrites(table, key => this.#noteChange(key))
-    let copy: Table | undefined
-    let commits: TableCommits | undefined
+    const old = await open(file.paths.data, 'r')
+    const unwatch = watchWrites(file.table, key => this.#noteChange(key))
     let reopened: Promise<unknown> | undefined
     try {
       // LMDB writes its lock file through a map, which kills the process on a full disk.
       this.#checkRoom()
-      const target = (copy = openTableCopy(directory))
-      const writes = (commits = new TableCommits(target, files.copy))
-      const pinned = new PinnedFiles([files.copy, files.copyLock])
-      await chmod(files.copy, (await old.stat()).mode)
-      while (await this.#round(writes)) await this.#options.reached?.('round')
+      await copy.create((await old.stat()).mode)
+      await reached?.('begun')
+      await this.#copyAll()
+      // Earlier releases have to refuse the directory before the new root counts.
+      if (division !== undefined) await this.#restate()
       await this.#holdingWriter(async () => {
-        await this.#complete(target, writes)
+        await this.#complete()
         const { size } = await old.stat()
         this.#source.check()
-        pinned.check()
         this.#replacedBytes = size
-        assert(this.#changed.size === 0 && writes.isIdle, 'the copy has every write before it replaces the table')
-        await this.#rename()
-        this.#source.replace(target)
-        reopened = this.#options.tellStores('reopen')
-        await this.#options.reached?.('replaced')
+        assert(this.#changed.size === 0 && copy.isIdle, 'the copy has every write before it replaces the table')
+        await copy.takePlace()
+        await reached?.('renamed')
+        // There is no way back. The writer must not delete another segment until the new file is durably in place.
+        this.#source.replace(await copy.install(step => this.#source.retry(step, this.#options.stalled)), this.#layout)
+        reopened = tellStores(part === undefined ? 'reopen' : `reopen ${part}`)
+        await reached?.('replaced')
       })
     } finally {
       unwatch()
       await reopened
-      await commits?.ended()
-      await this.#free(reopened === undefined ? copy : table, old)
+      await this.#free(reopened !== undefined, old)
+    }
+  }
+
+  /** Copies all entries, and then most of those that have changed meanwhile. */
+  async #copyAll(): Promise<void> {
+    const catchUp = async (isAll: boolean): Promise<void> =>
+      await this.#copyKeys(await this.#holdingWriter(async () => this.#takeChanged(isAll)))
+    for (let caughtUpMs = performance.now(); await this.#round(); await this.#options.reached?.('round')) {
+      const isDue = performance.now() - caughtUpMs >= (this.#options.catchUpMs ?? catchUpMs)
+      if (!isDue && this.#changedBytes < changedBytesMax / 4) continue
+      await catchUp(false)
+      caughtUpMs = performance.now()
+    }
+    for (let before = Number.POSITIVE_INFINITY; this.#changed.size > lastChangesMax && this.#changed.size < 0.9 * before; ) {
+      before = this.#changed.size
+      this.#checkRoom()
+      await catchUp(true)
     }
   }
 
@@ -178,7 +216,7 @@ export class Compaction {
     const keys = [...this.#changed].filter(key => isAll || key <= this.#last)
     this.#changed = new Set()
     this.#changedBytes = 0
-    this.#source.table.resetReadTxn()
+    this.#file.table.resetReadTxn()
     return keys
   }
 
@@ -189,46 +227,59 @@ export class Compaction {
   }
 
   /** @returns whether entries are left */
-  async #round(copy: TableCommits): Promise<boolean> {
+  async #round(): Promise<boolean> {
+    const { budget } = this.#source
+    const bytes = this.#options.roundBytes ?? roundBytesDefault
+    await this.#prefetch(bytes)
+    await budget.turn(() => this.#abandoned !== undefined)
+    if (this.#abandoned !== undefined) throw this.#abandoned
     this.#checkRoom()
-    await this.#copyKeys(copy, await this.#holdingWriter(async () => this.#takeChanged(false)))
-    const [began, copiedBefore] = [performance.now(), this.#copied]
-    const hasMore = await this.#copyNext(copy)
-    // Resting as long as it has worked leaves the CPU and the disk to requests for half of the time.
-    if (hasMore) await Promise.all([wait(performance.now() - began), this.#prefetch(this.#copied - copiedBefore)])
-    return hasMore
+    const [beganMs, leftBefore] = [performance.now(), this.#left]
+    const hasMore = await this.#copyNext(bytes)
+    if (!hasMore) return false
+    budget.spend(bytes / requestBytes)
+    // Resting as long as it has worked leaves the CPU to requests for half of the time, unless the table would outrun the copy.
+    const [copied, gained] = [leftBefore - this.#left, this.#leftAtRest - this.#left]
+    this.#leftAtRest = this.#left
+    if (2 * gained >= copied) await wait(performance.now() - beganMs)
+    return true
+  }
+
+  /** About how many entries are still to be copied in key order. */
+  get #left(): number {
+    return entriesOf(this.#file.table) - this.#copied
   }
 
   /** Reads the pages of the next round in Node's pool, so that the table writer's thread seldom waits for the disk. */
-  async #prefetch(entries: number): Promise<void> {
-    const partition = (this.#last.charCodeAt(0) << 8) | this.#last.charCodeAt(1)
-    const after = this.#last.slice(tablePrefixCharacters) as Key
-    if (this.#prefetcher.areScansCold())
-      await new Promise<void>(done => this.#prefetcher.fetchScan(partition, after, entries, done))
+  async #prefetch(bytesMax: number): Promise<void> {
+    const { table } = this.#file
+    const [next = ''] = table.getKeys({ start: this.#last === '' ? tablePrefix(0) : `${this.#last}\0`, limit: 1 })
+    const partition = partitionOfEntry(next)
+    if (partition === undefined || !this.#prefetcher.areScansCold()) return
+    const after = next.slice(tablePrefixCharacters) as Key
+    await new Promise<void>(done =>
+      this.#prefetcher.fetchScan(partition, after, entriesOf(table), done, { end: undefined, bytesMax })
+    )
   }
 
-  async #copyKeys(copy: TableCommits, keys: TableKey[]): Promise<void> {
+  async #copyKeys(keys: TableKey[]): Promise<void> {
     let bytes = 0
     for (const key of keys.sort()) {
-      bytes += this.#put(key, this.#source.table.getBinary(key))
-      if (bytes > roundBytesDefault || this.#turn.isOver) {
-        await this.#write(copy)
-        await this.#turn.next()
-      }
+      bytes += this.#put(key, this.#file.table.getBinary(key))
+      if (this.#turn.isOver) await this.#turn.next()
       if (bytes > roundBytesDefault) {
         bytes = 0
-        await copy.committed()
+        await this.#write()
       }
       if (this.#abandoned !== undefined) throw this.#abandoned
     }
-    await this.#write(copy)
-    await copy.committed()
+    await this.#write()
   }
 
   /** Each slice reads a new snapshot, since an open one would keep the writer from reusing pages. @returns as `#round` */
-  async #copyNext(copy: TableCommits): Promise<boolean> {
-    const { table } = this.#source
-    let bytesLeft = this.#options.roundBytes ?? roundBytesDefault
+  async #copyNext(bytes: number): Promise<boolean> {
+    const { table } = this.#file
+    let bytesLeft = bytes
     let hasMore = true
     while (hasMore && bytesLeft > 0) {
       await this.#turn.next()
@@ -242,9 +293,8 @@ export class Compaction {
         hasMore = bytesLeft <= 0 || this.#turn.isOver
         if (hasMore) break
       }
-      await this.#write(copy)
     }
-    await copy.committed()
+    await this.#write()
     return hasMore
   }
 
@@ -255,36 +305,19 @@ export class Compaction {
     return changeBytes(change)
   }
 
-  async #write(copy: TableCommits): Promise<void> {
-    for (const changes of copy.slices(this.#unwritten.splice(0), changeBytes)) await copy.write(changes)
+  #write(): Promise<void> {
+    return this.#copy.write(this.#unwritten.splice(0))
   }
 
-  /** The last round. After it, the copy equals the table and is durable. */
-  async #complete(copy: Table, writes: TableCommits): Promise<void> {
-    const { directory, table } = this.#source
-    await this.#copyKeys(writes, this.#takeChanged(true))
-    copy.resetReadTxn()
+  /** Copies the last changes. The copy then equals the file, and is durable. */
+  async #complete(): Promise<void> {
+    await this.#copyKeys(this.#takeChanged(true))
+    const [counted, found] = [entriesOf(this.#file.table), this.#copy.entries]
     // LMDB silently skips the entries of a damaged page.
-    if (entriesOf(copy) !== entriesOf(table))
-      throw new Error(
-        `the table counts ${entriesOf(table)} entries, but has ${entriesOf(copy)}, so it is damaged: replace this host`
-      )
-    await flushFile(tableFiles(directory).copy)
+    if (found !== counted)
+      throw new Error(`the table counts ${counted} entries, but has ${found}, so it is damaged: replace this host`)
+    await this.#copy.complete()
     await this.#options.reached?.('copied')
-  }
-
-  /**
-   * Threads share an open environment by the inode of its lock file, and both are open. So a thread that starts now gets the old
-   * or the new one, never a mixture. After a crash, LMDB fills either lock file anew.
-   */
-  async #rename(): Promise<void> {
-    const { data, lock, copy, copyLock } = tableFiles(this.#source.directory)
-    assert(this.#isWriterHeld, 'the table is replaced only while its writer waits')
-    await rename(copy, data)
-    await this.#options.reached?.('renamed')
-    // There is no way back. The writer must not delete another segment until the new file is durably in place.
-    await this.#source.retry(() => rename(copyLock, lock), this.#options.stalled)
-    await this.#source.retry(() => flushFolder(tableDirectory(this.#source.directory)), this.#options.stalled)
   }
 
   /** Waiting for the writer can be interrupted, since the writer may itself be waiting for the space that the copy takes. */
@@ -305,18 +338,21 @@ export class Compaction {
     }
   }
 
-  async #free(unused: Table | undefined, old: FileHandle): Promise<void> {
-    const { copy, copyLock } = tableFiles(this.#source.directory)
+  async #free(isReplaced: boolean, old: FileHandle): Promise<void> {
     await this.#prefetcher.close()
-    await unused?.close()
+    if (isReplaced) await this.#file.table.close()
     // If the directory has moved, its next start deletes the copy.
-    const paths = failureOf(this.#source.check) === undefined ? [copy, copyLock] : []
-    await Promise.all([old.close(), ...paths.map(path => rm(path, { force: true }))])
+    else await this.#copy.discard(failureOf(this.#source.check) === undefined)
+    await old.close()
+    // If this fails, the next start opens the way back to earlier releases.
+    if (!isReplaced && this.#layout !== undefined) void this.#restate().catch(() => {})
   }
-}
 
-function entriesOf(table: Table): number {
-  return (table.getStats() as { readonly entryCount: number }).entryCount
+  /** Has both the directory and the table say which releases may open them. */
+  async #restate(): Promise<void> {
+    await this.#options.division!.restateVersion()
+    await this.#source.restate()
+  }
 }
 
 /** Reports each key that is written or removed through this object, whatever code does it. @returns a function that stops it */

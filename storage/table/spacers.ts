@@ -17,6 +17,7 @@ const spacersOfPartition = ['0', '1']
  * prefix, so no scan reads it.
  */
 const base: TableKey = '\0'
+export const baseSpacer: [TableKey, Buffer] = [base, Buffer.alloc(spacerBytes)]
 
 /**
  * Gives each partition a last page of its own. LMDB fills a leaf if pairs are appended at its end, but halves it if they are

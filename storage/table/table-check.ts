@@ -1,15 +1,15 @@
 import { spawn } from 'node:child_process'
-import { closeSync, existsSync, fstatSync, openSync, readSync, truncateSync } from 'node:fs'
+import { closeSync, existsSync, fstatSync, openSync, readSync, statSync, truncateSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
-import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ownLaunch } from '../../model/node-launch.ts'
 import { patience } from '../../model/patience.ts'
 import { PageSet, runPagesMax } from './page-set.ts'
+import { bytesIn } from './table-map.ts'
 import { TablePage } from './table-page.ts'
-import { tableDirectory } from './table.ts'
+import { partPathsIn, rootFile } from './table.ts'
 
-const whatToDo = 'empty the data directory and let the host take its data from the replicas, or restore a backup'
+export const refillOrRestore = 'empty the data directory and let the host take its data from the replicas, or restore a backup'
 const metaBytes = 4096
 const metaMagic = 0xbeefc0de
 const metaVersion = 2
@@ -52,20 +52,38 @@ interface TableFile {
  * @see LMDB, mdb.c, mdb_page_flush: P_LOOSE
  */
 export async function checkTable(directory: string): Promise<void> {
-  const damage = tableDamage(directory)
-  if (damage !== undefined) throw new Error(damage)
-  const file = tableFile(directory)
-  const newest = file === undefined ? undefined : newestOf(file)
-  if (file === undefined || newest === undefined) return
-  const { path, size } = file
-  const needed = (newest.lastPage + 1) * newest.pageBytes
-  if (size >= needed) return
-  const broken = await walkTable(directory)
-  if (broken !== undefined) {
-    throw new Error(`${path} is truncated: it has ${size} bytes, its meta page counts ${needed}, and ${broken}; ${whatToDo}`)
+  const [damage] = (await checkFiles([rootFile(directory).data])).values()
+  if (damage !== undefined) throw new Error(`${damage}: ${refillOrRestore}`)
+}
+
+/** As `checkTable`, for the parts of a divided one. @returns what is wrong with those that cannot be used, by index */
+export async function checkParts(paths: readonly string[]): Promise<Map<number, string>> {
+  const faults = await checkFiles(paths)
+  for (const [part, path] of paths.entries())
+    if (!statSync(path, { throwIfNoEntry: false })?.size) faults.set(part, `${path} is missing or empty`)
+  return faults
+}
+
+async function checkFiles(paths: readonly string[]): Promise<Map<number, string>> {
+  const faults = new Map<number, string>()
+  const short: { readonly index: number; readonly file: TableFile; readonly needed: number }[] = []
+  for (const [index, path] of paths.entries()) {
+    const file = tableFile(path)
+    if (file === undefined) continue
+    const [damage, newest] = [metaDamage(file), newestOf(file)]
+    const needed = newest === undefined ? 0 : (newest.lastPage + 1) * newest.pageBytes
+    if (damage !== undefined) faults.set(index, damage)
+    else if (file.size < needed) short.push({ index, file, needed })
   }
-  // If a page of the free list is missing, its reader now gets an error instead of running past the end of the file.
-  truncateSync(path, needed)
+  // Most short files are intact, and one process walks them all.
+  const areIntact = short.length > 1 && (await walkFiles(short.map(({ file }) => file.path))) === undefined
+  for (const { index, file, needed } of short) {
+    const broken = areIntact ? undefined : await walkFiles([file.path])
+    // If a page of the free list is missing, its reader now gets an error instead of running past the end of the file.
+    if (broken === undefined) truncateSync(file.path, needed)
+    else faults.set(index, `${file.path} is truncated: it has ${file.size} bytes, its meta page counts ${needed}, and ${broken}`)
+  }
+  return faults
 }
 
 /**
@@ -73,21 +91,27 @@ export async function checkTable(directory: string): Promise<void> {
  * pages that those lead to, and each page names the transaction that wrote it.
  *
  * It reads one level of the tree at a time, in the order of the file. So its speed is the disk's throughput, not its latency.
- * @param onProgress called after each read, with the bytes of the pages that were checked so far, and those of the file
+ * @param onProgress called after each read, with the bytes of the pages that were checked so far, and those of all files
  * @throws {Error} if the pages come from different times
  */
 export async function checkCopiedTable(
   directory: string,
   onProgress?: (bytes: number, fileBytes: number) => void
 ): Promise<void> {
-  const file = tableFile(directory)
-  const meta = file && newestOf(file)
-  if (file === undefined || meta === undefined) return
+  const files = [rootFile(directory).data, ...partPathsIn(directory)].flatMap(path => tableFile(path) ?? [])
+  const fileBytes = files.reduce((sum, { size }) => sum + size, 0)
+  let bytes = 0
+  for (const file of files) await checkCopiedFile(file, more => onProgress?.((bytes += more), fileBytes))
+}
+
+async function checkCopiedFile(file: TableFile, onChecked: (bytes: number) => void): Promise<void> {
+  const meta = newestOf(file)
+  if (meta === undefined) return
   const { pageBytes } = meta
   const pages = Math.min(meta.lastPage + 1, Math.floor(file.size / pageBytes))
   const changed = (number: number): Error =>
     new Error(
-      `${file.path} changed while it was copied, so its pages come from different times (page ${number}): ${whatToDo}. See docs/recovery.md`
+      `${file.path} changed while it was copied, so its pages come from different times (page ${number}): ${refillOrRestore}. See docs/recovery.md`
     )
   let below = new PageSet(pages)
   const follow = (number: number | undefined): void => {
@@ -99,7 +123,7 @@ export async function checkCopiedTable(
   const bytes = Buffer.alloc(runPagesMax * pageBytes)
   const handle = await open(file.path, 'r')
   try {
-    for (let depth = 0, checked = 0; !below.isEmpty; depth++) {
+    for (let depth = 0; !below.isEmpty; depth++) {
       const level = below
       below = new PageSet(pages)
       for (const run of level.runs()) {
@@ -110,8 +134,7 @@ export async function checkCopiedTable(
           if (depth > levelsMax || page.number !== number || page.transaction > meta.transaction) throw changed(number)
           for (let index = page.nodes - 1; index >= 0; index--) follow(page.childOf(index))
         }
-        checked += run.length
-        onProgress?.(checked * pageBytes, file.size)
+        onChecked(run.length * pageBytes)
       }
     }
   } finally {
@@ -121,17 +144,17 @@ export async function checkCopiedTable(
 
 /** @returns what is wrong with the table's meta pages; undefined if they are intact */
 export function tableDamage(directory: string): string | undefined {
-  const file = tableFile(directory)
-  if (file === undefined) return undefined
-  const { path, first, second } = file
-  if (first === undefined && second === undefined) return `${path} has no intact meta page: ${whatToDo}`
-  if (first === undefined || second === undefined) return `${path} has lost one of its two meta pages: ${whatToDo}`
-  return undefined
+  const file = tableFile(rootFile(directory).data)
+  return file && metaDamage(file)
+}
+
+function metaDamage({ path, first, second }: TableFile): string | undefined {
+  if (first === undefined && second === undefined) return `${path} has no intact meta page`
+  return first === undefined || second === undefined ? `${path} has lost one of its two meta pages` : undefined
 }
 
 /** @returns undefined if there is no table, or nothing was ever stored in it */
-function tableFile(directory: string): TableFile | undefined {
-  const path = join(tableDirectory(directory), 'data.mdb')
+function tableFile(path: string): TableFile | undefined {
   if (!existsSync(path)) return undefined
   const fd = openSync(path, 'r')
   try {
@@ -182,13 +205,17 @@ function metaIn(page: Buffer): Meta | undefined {
  * @returns what is wrong; undefined if nothing is
  */
 export function walkTable(directory: string): Promise<string | undefined> {
+  return walkFiles([rootFile(directory).data, ...partPathsIn(directory)])
+}
+
+function walkFiles(paths: readonly string[]): Promise<string | undefined> {
   return new Promise(resolve => {
     const program = fileURLToPath(
       new URL(import.meta.url.endsWith('.ts') ? './table-walk.ts' : './table-walk.js', import.meta.url)
     )
     const { execArgv, env } = ownLaunch(process)
-    const child = spawn(process.execPath, [...execArgv, program, directory], { env, stdio: ['ignore', 'ignore', 'pipe'] })
-    const size = tableFile(directory)?.size ?? 0
+    const child = spawn(process.execPath, [...execArgv, program, ...paths], { env, stdio: ['ignore', 'ignore', 'pipe'] })
+    const size = bytesIn([], paths)
     const timer = setTimeout(() => child.kill('SIGKILL'), Math.max(walkMsMin, size / walkBytesPerMs))
     let errorText = ''
     child.stderr.on('data', (chunk: Buffer) => {
@@ -200,7 +227,7 @@ export function walkTable(directory: string): Promise<string | undefined> {
       const why = [signal === null ? `status ${code}` : `signal ${signal}`, errorText.trim().slice(0, 500)]
         .filter(Boolean)
         .join(': ')
-      resolve(code === 0 ? undefined : `the check of the table in ${directory} ended with ${why}`)
+      resolve(code === 0 ? undefined : `its check ended with ${why}`)
     })
   })
 }

@@ -2,7 +2,7 @@ import { assert } from '../../model/assertion.ts'
 import type { TableFigures } from './table-map.ts'
 import { ampleRoom, commitRoom, secureRoom } from './table-room.ts'
 import type { TableChange } from './table-summaries.ts'
-import type { Table } from './table.ts'
+import type { Table, TableKey } from './table.ts'
 
 /** Pages that a change may need besides its bytes: its leaf and two levels above it, each with a neighbour or a split. */
 const changePages = 6
@@ -18,7 +18,16 @@ const sliceEntriesMax = 8_192
  */
 export const inFlightChangesMax = 8_192
 
+/** As `inFlightChangesMax`, in pages, for each of a table's many parts. A part has one commit in flight. */
+const partCommitPages = 64
+/** Pages that a change takes if it has a leaf to itself: the leaf, and a share of the page above it. */
+const lonePages = 1.25
+/** One key in so many is tested for whether it shares its leaf with the next. */
+const probeEvery = 8
+
 interface Figures extends TableFigures {
+  readonly treeLeafPageCount: number
+  readonly entryCount: number
   readonly free: { readonly treeLeafPageCount: number; readonly overflowPages: number }
 }
 
@@ -30,6 +39,7 @@ interface Figures extends TableFigures {
 export class TableCommits {
   readonly #table: Table
   readonly #path: string
+  readonly #isPart: boolean
   #figures: Figures
   /** Resolves when all writes so far are passed to LMDB or refused. */
   #passed: Promise<void> = Promise.resolve()
@@ -43,8 +53,9 @@ export class TableCommits {
   #failure: unknown
 
   /** @param path the table's file */
-  constructor(table: Table, path: string) {
+  constructor(table: Table, path: string, isPart = false) {
     expectCommitFailures()
+    this.#isPart = isPart
     this.#table = table
     this.#path = path
     this.#figures = table.getStats() as unknown as Figures
@@ -54,13 +65,32 @@ export class TableCommits {
     return this.#inFlight.size === 0
   }
 
-  /** Splits entries into parts for one `write` each. The fuller the disk is, the smaller they are. */
-  *slices<T>(entries: readonly T[], bytesOf: (entry: T) => number): Generator<T[]> {
+  /** Splits entries, which are in key order, for one `write` each. The fuller the disk is, the smaller the slices are. */
+  *slices<T>(entries: readonly T[], bytesOf: (entry: T) => number, keyOf: (entry: T) => TableKey): Generator<T[]> {
+    const { pageSize, treeLeafPageCount: leaves, entryCount } = this.#figures
+    const isProbed = this.#isPart && entries.length * lonePages > partCommitPages
+    const sharedPages = leaves / (entryCount || 1)
+    let leafPages = lonePages
     for (let from = 0, to = 0; from < entries.length; from = to) {
       const end = Math.min(entries.length, from + sliceEntriesMax)
-      for (let room = commitRoom(this.#path); room > 0 && to < end; to++) room -= this.#roomFor(bytesOf(entries[to]!))
+      let pages = this.#isPart ? partCommitPages : Number.POSITIVE_INFINITY
+      for (let room = commitRoom(this.#path, this.#isPart); room > 0 && pages > 0 && to < end; to++) {
+        const [entry, next] = [entries[to]!, entries[to + 1]]
+        if (isProbed && to % probeEvery === 0 && next !== undefined)
+          leafPages = leaves < partCommitPages / 2 || this.#areNeighbours(keyOf(entry), keyOf(next)) ? sharedPages : lonePages
+        const bytes = bytesOf(entry)
+        room -= this.#roomFor(bytes)
+        // A page that splits is left half empty.
+        pages -= Math.max(leafPages, (2 * bytes) / pageSize)
+      }
       yield entries.slice(from, to)
     }
+  }
+
+  /** Whether the table has no key between these. */
+  #areNeighbours(start: TableKey, end: TableKey): boolean {
+    const [between] = this.#table.getKeys({ start, end, exclusiveStart: true, limit: 1 })
+    return between === undefined
   }
 
   /**
@@ -92,7 +122,8 @@ export class TableCommits {
     const { pageSize, free } = this.#figures
     let bytes = transactionPages * pageSize + Math.min(freeListBytesMax, (free.treeLeafPageCount + free.overflowPages) * pageSize)
     for (const change of changes) bytes += this.#roomFor(changeBytes(change))
-    while (this.#inFlightChanges > inFlightChangesMax) await Promise.race(this.#inFlight.keys()).catch(this.#fail)
+    const changesMax = this.#isPart ? 0 : inFlightChangesMax
+    while (this.#inFlightChanges > changesMax) await Promise.race(this.#inFlight.keys()).catch(this.#fail)
     if (!this.#hasRoom(bytes)) await this.#makeRoom(bytes)
     if (this.#failure !== undefined) return
     this.#securedBytes -= bytes
@@ -119,7 +150,8 @@ export class TableCommits {
     if (this.#hasRoom(bytes)) return
     assert(this.isIdle, 'the table is extended only between commits')
     this.#figures = this.#table.getStats() as unknown as Figures
-    this.#securedBytes = await secureRoom(this.#path, (this.#figures.lastPageNumber + 1) * this.#figures.pageSize, bytes)
+    const usedBytes = (this.#figures.lastPageNumber + 1) * this.#figures.pageSize
+    this.#securedBytes = await secureRoom(this.#path, usedBytes, bytes, this.#isPart)
   }
 
   #track(commit: Promise<unknown>): void {

@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks'
 import { MalformedBytes } from '../../model/versions/dot-codec.ts'
-import { type Key, systemKeysEnd } from '../../model/key.ts'
+import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Sibling, Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/versions/siblings-codec.ts'
@@ -15,6 +15,9 @@ import {
 import { framedRecord, plainFormat, type RecordFormat, recordHeaderBytes } from '../records/record.ts'
 import { UnknownKey } from '../records/record-cipher.ts'
 import { CorruptRecord } from '../record-store.ts'
+
+/** After this many records of a bucket in a row that did not shrink, only one in so many is tried. */
+const vainMax = 32
 
 /** Statistics of records large enough to be considered, since the table writer started. */
 export interface TableCompressionFigures {
@@ -47,6 +50,9 @@ export class TableCompression {
   #plainBytes = 0
   #storedBytes = 0
   #spentMs = 0
+  /** The bucket of the last record, and how many of its records in a row have not shrunk. */
+  #bucket = ''
+  #vain = 0
 
   /** @param now monotonic, in ms */
   constructor(now: () => number = () => performance.now(), format: RecordFormat = plainFormat) {
@@ -58,6 +64,9 @@ export class TableCompression {
   /** @returns the record to store: `framed` itself, or a smaller record of the same versions */
   toStore(framed: Buffer, partition: number, key: Key): Buffer {
     if (framed.length < limits.deflatedBytesMin) return framed
+    const bucket = bucketOf(key)
+    if (bucket !== this.#bucket) [this.#bucket, this.#vain] = [bucket, 0]
+    if (this.#vain >= vainMax && this.#vain % vainMax !== 0) return this.#leave(framed)
     const startedMs = this.#now()
     const accruedMs = (startedMs - this.#atMs) * limits.tableCompressionShareMax
     this.#allowanceMs = Math.min(limits.tableCompressionMsMax, this.#allowanceMs + accruedMs)
@@ -70,14 +79,18 @@ export class TableCompression {
     const spentMs = this.#now() - startedMs
     this.#spentMs += spentMs
     this.#allowanceMs -= spentMs
-    if (record === undefined) {
-      this.#left++
-      return framed
-    }
+    if (record === undefined) return this.#leave(framed)
+    this.#vain = 0
     this.#smaller++
     this.#plainBytes += framed.length
     this.#storedBytes += record.length
     return record
+  }
+
+  #leave(framed: Buffer): Buffer {
+    this.#left++
+    this.#vain++
+    return framed
   }
 
   figures(): TableCompressionFigures {
@@ -126,8 +139,8 @@ export function smallerRecord(
 }
 
 /** Bytes by which the deflated values of a payload have shrunk. */
-export function deflateSaving(payload: Uint8Array): number {
-  return plainRecordLength(siblingsIn(payload)?.versions ?? [], 0)
+export function deflateSaving(payload: Uint8Array, siblings = siblingsIn(payload)): number {
+  return plainRecordLength(siblings?.versions ?? [], 0)
 }
 
 /** The payload before its values were deflated; itself if they are malformed. */
@@ -142,7 +155,7 @@ export function inflatedPayload(payload: Uint8Array): Uint8Array {
 }
 
 /** @returns undefined if the bytes are damaged */
-function siblingsIn(payload: Uint8Array): Siblings | undefined {
+export function siblingsIn(payload: Uint8Array): Siblings | undefined {
   try {
     return decodeSiblings(payload)
   } catch (error) {

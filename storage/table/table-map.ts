@@ -17,6 +17,7 @@ export interface TableMap {
 
 const usualBytes = 2 ** 40
 const smallestBytes = 2 ** 32
+const smallestPartBytes = 2 ** 30
 /** A process has 128 TiB of address space, but no free stretch that is much longer than this. */
 const largestBytes = 2 ** 45
 /** Limit on a map that follows its disk. A compaction needs a second map, and some file systems report exabytes. */
@@ -48,12 +49,21 @@ export function tableMapFor(left: number, dataBytes: number, diskBytes = 0): Tab
   return { bytes: wanted, inPieces: true }
 }
 
-/** Total size of all files in the folders. */
-export function bytesIn(folders: readonly string[]): number {
-  return folders
-    .filter(folder => existsSync(folder))
-    .flatMap(folder => readdirSync(folder).map(name => statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0))
-    .reduce((total, size) => total + size, 0)
+/**
+ * As `tableMapFor`, for each part of a divided table. Together they take a quarter of the address space that is left, or more if
+ * they need it.
+ * @param partBytes size of the largest one
+ */
+export function partMapFor(left: number, partBytes: number, parts: number): TableMap {
+  const share = 2 ** Math.floor(Math.log2(Math.max(1, Math.min(largestBytes, left / 4) / parts)))
+  const needed = smallestPartBytes * Math.ceil(Math.max(1, growthMin * partBytes) / smallestPartBytes)
+  return { bytes: Math.max(share, needed), inPieces: needed > share && parts * needed > left - addressesBesideMap }
+}
+
+/** Total size of all files in the folders, and of further files. */
+export function bytesIn(folders: readonly string[], files: readonly string[] = []): number {
+  const inFolders = folders.flatMap(folder => (existsSync(folder) ? readdirSync(folder) : []).map(name => join(folder, name)))
+  return [...inFolders, ...files].reduce((total, path) => total + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0)
 }
 
 /** Size figures reported by LMDB. */
@@ -73,15 +83,16 @@ export interface TableFigures {
 export function mapProblem(
   { mapSize, lastPageNumber, pageSize }: TableFigures,
   pairs: number,
-  bytes: number
+  bytes: number,
+  isPart = false
 ): string | undefined {
   const used = (lastPageNumber + 1) * pageSize
   // In the worst case, each pair is on a page of its own, which is copied along with the page above it.
   const copied = Math.min(used, 2 * pairs * pageSize)
   if (used + copied + 3 * bytes < mapSize) return undefined
   const gigabytes = (size: number): string => `${(size / 2 ** 30).toFixed(1)} GiB`
-  const sizes = `the table has ${gigabytes(used)} and a map of ${gigabytes(mapSize)}`
-  if (mapSize >= usualBytes) return `${sizes}: restart the host, which then takes a larger map`
+  const sizes = `${isPart ? 'a part of the table' : 'the table'} has ${gigabytes(used)} and a map of ${gigabytes(mapSize)}`
+  if (mapSize >= usualBytes || isPart) return `${sizes}: restart the host, which then takes a larger map`
   return `${sizes}, since address space is short: restart the host, which then maps it in pieces, or raise the limit (ulimit -v)`
 }
 

@@ -1,32 +1,57 @@
 import { type FileHandle, open } from 'node:fs/promises'
-import { totalmem } from 'node:os'
-import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
-import { setTimeout as wait } from 'node:timers/promises'
 import type { KeyRange } from '../../model/key-range.ts'
 import { type Key, keyBefore } from '../../model/key.ts'
 import { endOfPairs, tableRange } from './spacers.ts'
-import type { Prefetcher } from '../record-store.ts'
+import type { BulkScan, Prefetcher } from '../record-store.ts'
+import type { DiskBudget } from './disk-budget.ts'
+import { memoryBytes, sweepPiece, sweepPieceBytes } from './part-sweeper.ts'
 import { type Meta, newestMeta } from './table-check.ts'
 import { TablePage } from './table-page.ts'
-import { type Table, tableDirectory, type TableKey, tablePrefix } from './table.ts'
+import { type Table, type TableKey, tablePrefix } from './table.ts'
+
+/** One file of the table. */
+interface FetchedFile {
+  readonly table: Table
+  readonly path: string
+  readonly part: number | undefined
+}
 
 export interface PrefetcherParts {
-  readonly directory: string
   /** Number of the host's data threads. */
   readonly threads: number
   /** False if the table is mapped in pieces: a prefetch would map them, and then drop them. */
-  readonly isEnabled: boolean
-  /** Whether writes wait for the disk. */
-  readonly isDiskSlow?: (() => boolean) | undefined
-  readonly table: () => Table
+  readonly isEnabled: () => boolean
+  readonly budget: DiskBudget
+  readonly fileOf: (partition: number) => FetchedFile
+  /** See `PartSweeper.sweep`. */
+  readonly sweep?: ((part: number) => Promise<boolean>) | undefined
   readonly isInMemory: (partition: number, key: Key) => boolean
   /** Number of times that the process has waited for a mapped page. */
   readonly faults?: () => number
 }
 
-/** Keys that are fetched one after another, by one thread of the pool. */
+/** How the page of a background scan is fetched. */
+interface Pace {
+  readonly bytesMax: number | undefined
+  /** From then on, the page no longer waits for the budget. */
+  readonly dueMs: number
+}
+
+/** Whether a background scan is worth a sweep. */
+interface Verdict {
+  readonly end: Key | undefined
+  readonly isLong: boolean
+  /** When its last page was fetched. */
+  atMs: number
+  /** Set once a page has waited for the disk all the same, since the kernel has not kept the part. */
+  isEvicted: boolean
+}
+
+/** Keys of one file that are fetched one after another, by one thread of the pool. */
 interface Batch {
+  /** Any partition of that file. */
+  readonly partition: number
   readonly keys: TableKey[]
   readonly done: (() => void)[]
 }
@@ -41,6 +66,7 @@ const prefetchesPerMs = 256
 const prefetchesMax = 1_024
 const requestKeysMax = 4
 const scanKeysMax = 16
+const cachedKeysMax = 256
 /** Batches that may wait before scans are no longer fetched ahead. */
 const scanBatchesMax = 256
 /** Scans are prefetched for this long after a page fault. */
@@ -49,11 +75,18 @@ const scansColdMs = 2_000
 const faultsCheckMs = 4
 /** Node's thread pool also writes the logs and the table, so prefetches leave two of its threads alone. */
 const poolThreads = (Number(process.env['UV_THREADPOOL_SIZE']) || 4) - 2
-/** How much of the file is read in order for each page that a scan had to wait for, and in which pieces. */
+/** How much of the file is read in order for each page that a scan had to wait for. */
 const sweepBytesPerFault = 512 * 1024
-const sweepPieceBytes = 256 * 1024
-/** Pause after each piece while writes wait for the disk. */
-const sweepPauseMs = 8
+/** A background scan has its part swept if it asks for this many pairs at once, and for this share of the part in all. */
+const sweptPairsMin = 64
+const sweptShareMin = 1 / 8
+/** That share is estimated again after such a pause of the scan. */
+const scanPauseMs = 10_000
+/** So many faults during one page are not those of other threads. */
+const evictedFaultsMin = 16
+/** The page of a background scan waits this long for a sweep, and this long in all. Its request would expire otherwise. */
+const sweepWaitMsMax = 2_000
+const pageWaitMsMax = 3_000
 
 /**
  * Reads pages of the table on Node's thread pool, so that the data thread then finds them in the page cache. Node cannot ask the
@@ -69,6 +102,10 @@ export class TablePrefetcher implements Prefetcher {
   readonly #inFlight = new Set<Promise<unknown>>()
   /** For each partition, the page after the one that was scanned last. */
   readonly #ahead = new Map<number, { readonly after: Key; readonly pairsMax: number; readonly fetched: Promise<void> }>()
+  /** For each partition, the terms of its last scan if that is background work. */
+  readonly #bulk = new Map<number, BulkScan | undefined>()
+  /** For each partition, that of its last background scan. */
+  readonly #verdicts = new Map<number, Verdict>()
   #busyLanes = 0
   #scanLanes = 0
   #left = 0
@@ -100,11 +137,12 @@ export class TablePrefetcher implements Prefetcher {
     if (faults === this.#faultsAtStall) return
     this.#faultsAtStall = faults
     this.stalls++
+    this.#parts.budget.felt('read', tookMs)
     const paidMs = (nowMs - tookMs - this.#stalledAtMs) * stalledShareMax
     this.#stalledMs = Math.max(0, this.#stalledMs - paidMs) + tookMs * (1 - stalledShareMax)
     this.#stalledAtMs = nowMs
     if (this.#stalledMs < stalledMsMax) return
-    if (this.#parts.isEnabled && !this.#isClosed) this.#left = Math.min(prefetchesMax, this.#left + tookMs * prefetchesPerMs)
+    if (this.#parts.isEnabled() && !this.#isClosed) this.#left = Math.min(prefetchesMax, this.#left + tookMs * prefetchesPerMs)
   }
 
   get isOn(): boolean {
@@ -119,7 +157,9 @@ export class TablePrefetcher implements Prefetcher {
     this.#left--
     this.prefetches++
     const last = this.#requests.at(-1)
-    if (last === undefined || last.keys.length >= requestKeysMax) this.#requests.push({ keys: [], done: [] })
+    const { fileOf } = this.#parts
+    const joins = last !== undefined && last.keys.length < requestKeysMax && fileOf(last.partition) === fileOf(partition)
+    if (!joins) this.#requests.push({ partition, keys: [], done: [] })
     const batch = this.#requests.at(-1)!
     batch.keys.push(tablePrefix(partition) + key)
     batch.done.push(done)
@@ -127,7 +167,7 @@ export class TablePrefetcher implements Prefetcher {
   }
 
   areScansCold(): boolean {
-    if (!this.#parts.isEnabled || this.#isClosed || this.#scans.length >= scanBatchesMax) return false
+    if (!this.#parts.isEnabled() || this.#isClosed || this.#scans.length >= scanBatchesMax) return false
     const nowMs = performance.now()
     if (nowMs >= this.#checksFaultsAtMs) {
       const faults = this.#faults()
@@ -142,7 +182,8 @@ export class TablePrefetcher implements Prefetcher {
     return nowMs < this.#scansColdUntilMs
   }
 
-  fetchScan(partition: number, after: Key | undefined, pairsMax: number, fetched: () => void): void {
+  fetchScan(partition: number, after: Key | undefined, pairsMax: number, fetched: () => void, bulk?: BulkScan): void {
+    this.#bulk.set(partition, bulk)
     const ahead = this.#ahead.get(partition)
     this.#ahead.delete(partition)
     const isAhead = ahead !== undefined && ahead.after === after && 2 * ahead.pairsMax >= pairsMax
@@ -171,8 +212,42 @@ export class TablePrefetcher implements Prefetcher {
       this.#ahead.set(partition, { after, pairsMax, fetched: this.#fetchPage(partition, after, pairs) })
   }
 
+  /** Reads a page of a scan, and notes if a swept part had to come from the disk. */
+  watching<T>(partition: number, read: () => T): T {
+    const verdict = this.#bulk.get(partition) && this.#verdicts.get(partition)
+    if (verdict?.isLong !== true || verdict.isEvicted || performance.now() - verdict.atMs > scanPauseMs) return read()
+    const faults = this.#faults()
+    const page = read()
+    verdict.isEvicted = this.#faults() - faults >= evictedFaultsMin
+    return page
+  }
+
   async #fetchPage(partition: number, after: Key | undefined, pairsMax: number): Promise<void> {
-    await this.#track(this.#fetchRanges([partition], after === undefined ? {} : { after }, pairsMax))
+    const bulk = this.#bulk.get(partition)
+    const pace = bulk && { bytesMax: bulk.bytesMax, dueMs: performance.now() + pageWaitMsMax }
+    const fetch = async (): Promise<void> => {
+      if (bulk !== undefined && pairsMax >= sweptPairsMin && (await this.#sweepPart(partition, after, bulk.end))) return
+      await this.#fetchRanges([partition], after === undefined ? {} : { after }, pairsMax, pace)
+    }
+    await this.#track(fetch())
+  }
+
+  /** @returns whether the whole part is in the page cache, so that no leaf has to be fetched */
+  async #sweepPart(partition: number, after: Key | undefined, end: Key | undefined): Promise<boolean> {
+    const { path, part } = this.#parts.fileOf(partition)
+    if (part === undefined || this.#parts.sweep === undefined) return false
+    let verdict = this.#verdicts.get(partition)
+    if (verdict === undefined || verdict.end !== end || performance.now() - verdict.atMs > scanPauseMs) {
+      const range = tableRange(partition, after, end, false)
+      const isLong = await withFile(path, async file => {
+        const meta = await newestMeta(file)
+        const leaves = Math.ceil(meta.leaves * sweptShareMin)
+        return (await leafKeys(file, meta, range.start, range.end as TableKey, leaves)).length >= leaves
+      })
+      this.#verdicts.set(partition, (verdict = { end, isLong, atMs: 0, isEvicted: false }))
+    }
+    verdict.atMs = performance.now()
+    return verdict.isLong && (await within(sweepWaitMsMax, this.#parts.sweep(part))) && !verdict.isEvicted
   }
 
   /** Resolves when nothing that has started so far uses the table any more. */
@@ -203,7 +278,9 @@ export class TablePrefetcher implements Prefetcher {
       if (batch === undefined) return
       this.#busyLanes++
       if (isScan) this.#scanLanes++
-      void this.#track(this.#prefetch(batch.keys)).then(() => {
+      const startMs = performance.now()
+      void this.#track(this.#prefetch(batch)).then(() => {
+        if (!isScan) this.#parts.budget.felt('read', (performance.now() - startMs) / batch.keys.length)
         this.#busyLanes--
         if (isScan) this.#scanLanes--
         for (const fetched of batch.done) fetched()
@@ -212,72 +289,112 @@ export class TablePrefetcher implements Prefetcher {
     }
   }
 
-  async #prefetch(keys: TableKey[]): Promise<void> {
-    if (!this.#isClosed) await this.#parts.table().prefetch(keys)
+  async #prefetch({ partition, keys }: Batch): Promise<void> {
+    if (!this.#isClosed) await this.#parts.fileOf(partition).table.prefetch(keys)
   }
 
-  async #fetchKeys(keys: readonly TableKey[]): Promise<void> {
-    const batches: Promise<void>[] = []
-    for (let at = 0; at < keys.length; at += scanKeysMax)
-      batches.push(new Promise(done => this.#scans.push({ keys: keys.slice(at, at + scanKeysMax), done: [done] })))
-    this.#advance()
-    await Promise.all(batches)
+  /** @param keys by partition */
+  async #fetchKeys(keys: ReadonlyMap<number, readonly TableKey[]>, pace: Pace | undefined): Promise<void> {
+    const { budget } = this.#parts
+    const left = [...keys].map(([partition, own]) => ({ partition, keys: [...own] })).filter(each => each.keys.length > 0)
+    const batchesMax = pace === undefined ? Number.POSITIVE_INFINITY : Math.max(1, this.#lanes - 1)
+    // Cached pages cost the disk nothing, so larger batches follow them.
+    for (let width = scanKeysMax; left.length > 0; ) {
+      if (pace !== undefined) await budget.turn(() => this.#isClosed || performance.now() >= pace.dueMs)
+      const [fetched, faults] = [[] as Promise<void>[], this.#faults()]
+      let asked = 0
+      while (left.length > 0 && fetched.length < batchesMax) {
+        const batch = { partition: left[0]!.partition, keys: left[0]!.keys.splice(0, width) }
+        if (left[0]!.keys.length === 0) left.shift()
+        asked += batch.keys.length
+        fetched.push(new Promise(done => this.#scans.push({ ...batch, done: [done] })))
+      }
+      this.#advance()
+      await Promise.all(fetched)
+      const reads = Math.min(this.#faults() - faults, asked)
+      if (pace !== undefined) budget.spend(reads)
+      width = reads < fetched.length ? Math.min(cachedKeysMax, 4 * width) : scanKeysMax
+    }
   }
 
   async #fetchRanges(
     partitions: readonly number[],
     { after, end, isReverse = false }: Partial<KeyRange>,
-    pairsMax: number
+    pairsMax: number,
+    pace?: Pace
   ): Promise<void> {
+    const { fileOf } = this.#parts
     const rangeIn = (partition: number) => tableRange(partition, after, end, isReverse)
     const faults = this.#faults()
-    const { meta, keys } = await this.#withFile(async file => {
-      const meta = await newestMeta(file)
-      const count = Math.ceil((1.25 * pairsMax * meta.leaves) / meta.entries) + 1
-      const branches = new Map<number, TablePage>()
-      const keys: TableKey[] = []
-      for (const partition of partitions) {
-        // A scan also reads the first key beyond its range.
-        const edge = isReverse ? tablePrefix(partition) : endOfPairs(partition)
-        keys.push(...(await leafKeys(file, meta, rangeIn(partition).start, edge, count, branches)))
-      }
-      return { meta, keys }
-    })
-    await this.#fetchKeys(keys)
+    const [leaves, withOverflow] = [new Map<number, TableKey[]>(), new Map<number, number>()]
+    let root: { readonly path: string; readonly meta: Meta } | undefined
+    for (const path of new Set(partitions.map(partition => fileOf(partition).path)))
+      await withFile(path, async file => {
+        const meta = await newestMeta(file)
+        const pairs = Math.min(pairsMax, pairsIn(pace?.bytesMax, meta))
+        const count = Math.ceil((1.25 * pairs * meta.leaves) / meta.entries) + 1
+        const branches = new Map<number, TablePage>()
+        for (const partition of partitions.filter(each => fileOf(each).path === path)) {
+          // A scan also reads the first key beyond its range.
+          const edge = isReverse ? tablePrefix(partition) : endOfPairs(partition)
+          leaves.set(partition, await leafKeys(file, meta, rangeIn(partition).start, edge, count, branches))
+          if (meta.overflowPages > meta.leaves / 8) withOverflow.set(partition, pairs)
+          if (fileOf(partition).part === undefined) root = { path, meta }
+        }
+      })
+    await this.#fetchKeys(leaves, pace)
+    if (this.#isClosed) return
     // Large values have pages of their own. Their keys can be listed now without a wait.
-    if (meta.overflowPages > meta.leaves / 8 && !this.#isClosed)
-      await this.#fetchKeys(partitions.flatMap(each => [...this.#parts.table().getKeys({ limit: pairsMax, ...rangeIn(each) })]))
-    const bytes = Math.min(this.#faults() - faults, keys.length) * sweepBytesPerFault
-    if (bytes >= sweepPieceBytes && !this.#isSweeping) void this.#track(this.#sweep(meta, bytes))
+    const keysIn = (partition: number, limit: number) => [...fileOf(partition).table.getKeys({ limit, ...rangeIn(partition) })]
+    await this.#fetchKeys(new Map([...withOverflow].map(([partition, limit]) => [partition, keysIn(partition, limit)])), pace)
+    const bytes = Math.min(this.#faults() - faults, [...leaves.values()].flat().length) * sweepBytesPerFault
+    if (root !== undefined && bytes >= sweepPieceBytes && !this.#isSweeping)
+      void this.#track(this.#sweep(root.path, root.meta, bytes))
   }
 
   /**
-   * The pages of a range are scattered over the file, and a disk reads in order many times faster. So if the whole table fits
-   * the page cache, cold scans also read it from end to end.
+   * The pages of a range are scattered over a single file, and a disk reads in order many times faster. So if the whole table
+   * fits the page cache, cold scans also read it from end to end.
    */
-  async #sweep({ lastPage, pageBytes }: Meta, bytes: number): Promise<void> {
+  async #sweep(path: string, { lastPage, pageBytes }: Meta, bytes: number): Promise<void> {
     const pieces = Math.ceil((lastPage * pageBytes) / sweepPieceBytes)
-    if (pieces * sweepPieceBytes > Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY) / 2) return
+    if (pieces * sweepPieceBytes > memoryBytes() / 2) return
     this.#isSweeping = true
+    const { budget } = this.#parts
     const piece = Buffer.allocUnsafeSlow(sweepPieceBytes)
-    await this.#withFile(async file => {
+    await withFile(path, async file => {
       for (let read = 0; read < Math.min(bytes, lastPage * pageBytes) && !this.#isClosed; read += sweepPieceBytes) {
         // Each data thread starts at a place of its own.
         this.#sweptTo = ((this.#sweptTo ?? Math.floor(Math.random() * pieces)) + 1) % pieces
-        await file.read(piece, 0, sweepPieceBytes, this.#sweptTo * sweepPieceBytes)
-        if (this.#parts.isDiskSlow?.() === true) await wait(sweepPauseMs)
+        await sweepPiece(file, piece, this.#sweptTo * sweepPieceBytes, budget)
+        await budget.turn(() => this.#isClosed)
       }
     }).finally(() => (this.#isSweeping = false))
   }
+}
 
-  async #withFile<T>(use: (file: FileHandle) => Promise<T>): Promise<T> {
-    const file = await open(join(tableDirectory(this.#parts.directory), 'data.mdb'), 'r')
-    try {
-      return await use(file)
-    } finally {
-      await file.close()
-    }
+/** About how many pairs a page with this limit of bytes has at most. A file takes up to twice as much for them. */
+function pairsIn(bytesMax: number | undefined, { leaves, overflowPages, pageBytes, entries }: Meta): number {
+  return bytesMax === undefined
+    ? Number.POSITIVE_INFINITY
+    : Math.ceil((2 * bytesMax * entries) / ((leaves + overflowPages) * pageBytes))
+}
+
+async function withFile<T>(path: string, use: (file: FileHandle) => Promise<T>): Promise<T> {
+  const file = await open(path, 'r')
+  try {
+    return await use(file)
+  } finally {
+    await file.close()
   }
+}
+
+/** Resolves with the work, or with false after a time. */
+function within(ms: number, work: Promise<boolean>): Promise<boolean> {
+  return new Promise(resolve => {
+    const timer = setTimeout(resolve, ms, false)
+    void work.then(resolve).finally(() => clearTimeout(timer))
+  })
 }
 
 /**

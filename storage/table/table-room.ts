@@ -27,8 +27,9 @@ export function ampleRoom(path: string): number {
 }
 
 /** How much of the disk one commit should need at most. */
-export function commitRoom(path: string): number {
-  return commitRoomOf(ampleRoom(path) + ampleBytes)
+export function commitRoom(path: string, isPart = false): number {
+  const ample = ampleRoom(path)
+  return isPart && ample < smallCommit.bytesMax ? smallCommit.bytesMin : commitRoomOf(ample + ampleBytes)
 }
 
 /** As `commitRoom`, for a disk with this many bytes available. */
@@ -42,11 +43,12 @@ export function commitRoomOf(availableBytes: number): number {
  * by appending zeros, so the commit logs cannot take it first. LMDB prefers its reusable pages, and while those suffice, the same
  * zeros serve each commit. No commit may be in flight.
  * @param usedBytes where LMDB's last page ends
+ * @param isPart no room is taken ahead, since that would be taken for each part
  * @returns the bytes that commits may now take, at least `neededBytes`
  * @throws {Error} with the code `ENOSPC` if there is no such room
  */
-export async function secureRoom(path: string, usedBytes: number, neededBytes: number): Promise<number> {
-  const wantedBytes = neededBytes + commitsAhead * commitRoom(path)
+export async function secureRoom(path: string, usedBytes: number, neededBytes: number, isPart: boolean): Promise<number> {
+  const wantedBytes = neededBytes + (isPart ? 0 : commitsAhead * commitRoom(path))
   const isOverwritten = process.platform === 'linux' && overwriting.includes(statfsSync(path).type)
   // Half of the free space is left to the commit logs, which are written meanwhile.
   const room = isOverwritten ? await extend(path, usedBytes, wantedBytes) : freeBytes(path) / 2

@@ -4,12 +4,13 @@ import { join } from 'node:path'
 import { MalformedBytes } from '../../model/versions/dot-codec.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import { BucketSummary, Summary } from '../../model/repair/summary.ts'
+import type { Siblings } from '../../model/versions/siblings.ts'
 import { endOfPairs } from './spacers.ts'
 import { logExtension, segmentFile, segmentNameOf, spareExtension } from '../log/log-segment.ts'
-import { TableRecords } from '../packing/table-records.ts'
+import { type RootOf, TableRecords } from '../packing/table-records.ts'
 import { framedRecord, hasPackedFlag, plainFormat, type RecordFormat, recordHeaderBytes } from '../records/record.ts'
 import { bodyBytesOf } from '../records/record-cipher.ts'
-import { deflateSaving } from './table-compression.ts'
+import { deflateSaving, siblingsIn } from './table-compression.ts'
 import { savedIn, savingsEntry } from './table-savings.ts'
 import { CorruptRecord, type Recount, scanPageBytesMax } from '../record-store.ts'
 import { logDirectory, type Table, type TableKey, tablePrefix, tablePrefixCharacters, tableRecord } from './table.ts'
@@ -65,9 +66,9 @@ export class TableSummaries {
   protected readonly records: TableRecords
 
   /** @param format that of the records; summaries are not encrypted */
-  constructor(stamp: number | undefined, format: RecordFormat) {
+  constructor(stamp: number | undefined, format: RecordFormat, rootOf?: RootOf) {
     this.stamp = stamp
-    this.records = new TableRecords(format)
+    this.records = new TableRecords(format, rootOf)
   }
 
   /**
@@ -123,6 +124,7 @@ export class TableSummaries {
 interface Counted {
   /** undefined if there is no record. */
   readonly payload: Uint8Array | undefined
+  readonly siblings?: Siblings | undefined
   readonly savedBytes: number
 }
 
@@ -161,7 +163,7 @@ export class SummaryWriter extends TableSummaries {
           return
         }
         savedBytes += after.savedBytes - before.savedBytes
-        if (summary?.change(key, before.payload, after.payload) === false) summary = undefined
+        if (summary?.change(key, before.payload, after.payload, [before.siblings, after.siblings]) === false) summary = undefined
         if (!isRecounted) return
         recount.savedBytes += after.savedBytes - before.savedBytes
         if (!recount.summary.change(key, before.payload, after.payload)) this.#recounts.delete(partition)
@@ -182,7 +184,10 @@ export class SummaryWriter extends TableSummaries {
     // Reading may overwrite `framed`.
     const packedBytes = hasPackedFlag(framed) ? bodyBytesOf(framed) : undefined
     const payload = known ?? this.records.peek(table, framed, partition, key)
-    return payload && { payload, savedBytes: packedBytes === undefined ? deflateSaving(payload) : payload.length - packedBytes }
+    if (payload === undefined) return undefined
+    const siblings = siblingsIn(payload)
+    const savedBytes = packedBytes === undefined ? deflateSaving(payload, siblings) : payload.length - packedBytes
+    return { payload, siblings, savedBytes }
   }
 
   /** Counts the next records of a partition. @returns the outcome, and what to commit before it is reported */
@@ -197,7 +202,8 @@ export class SummaryWriter extends TableSummaries {
     for (const { key, value } of table.getRange({ start, end: endOfPairs(partition) })) {
       recount.after = key.slice(tablePrefixCharacters) as Key
       const record = this.#counted(table, value, partition, recount.after)
-      if (record === undefined || !summary.change(recount.after, undefined, record.payload)) summary.damaged++
+      if (record === undefined || !summary.change(recount.after, undefined, record.payload, [undefined, record.siblings]))
+        summary.damaged++
       recount.savedBytes += record?.savedBytes ?? 0
       bytes += (record?.payload ?? value).length
       if (++records >= stepRecords || bytes >= scanPageBytesMax) return ['more', []]

@@ -21,6 +21,8 @@ export type TableWriterRequest =
   | { readonly kind: 'recover'; readonly id: number; readonly thread: number }
   /** See `RecordStore.recount`. */
   | { readonly kind: 'recount'; readonly id: number; readonly partition: number }
+  /** See `PartSweeper.sweep`. */
+  | { readonly kind: 'sweep'; readonly id: number; readonly part: number }
 
 export type TableWriterReply =
   /** The segment is durably in the table. `spare`: the file that may be reused. */
@@ -32,13 +34,16 @@ export type TableWriterReply =
   | { readonly kind: 'recovered'; readonly id: number; readonly report: RecoveryReport }
   /** `after`: where the next step continues. */
   | { readonly kind: 'recounted'; readonly id: number; readonly outcome: Recount; readonly after: Key | undefined }
+  | { readonly kind: 'swept'; readonly id: number; readonly isCached: boolean }
 
 /**
  * What a compaction asks of each data thread, which sends the same message back when it is done.
  * - `empty-log`: move the writes so far to the table
- * - `reopen`: the table's file was replaced; open the new one before any later reply is handled, and close the old one
+ * - `renew`: end all snapshots of the table
+ * - `reopen`: the table's root or only file was replaced; open the new one before any later reply is handled, and close the old one
+ * - `reopen PART`: the same for a part
  */
-export type StoreOrder = 'empty-log' | 'reopen'
+export type StoreOrder = 'empty-log' | 'renew' | 'reopen' | `reopen ${number}`
 
 /** Tells a data thread to refuse all writes with this fault, since the host's files are not in place. Without one, writes resume. */
 export interface Halt {
@@ -70,6 +75,7 @@ export interface TableWriterPort {
   onOrder?(obey: (order: StoreOrder) => Promise<void> | undefined): void
   onHalt?(halt: (why: Fault | undefined) => void): void
   recount(partition: number, done: (outcome: Recount, after: Key | undefined) => void): void
+  sweep?(part: number): Promise<boolean>
 }
 
 /** Connection to the table writer for the supervisor of the data threads. */
@@ -149,6 +155,13 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
       const id = ++ids
       waiting.set(id, reply => reply.kind === 'recounted' && done(reply.outcome, reply.after))
       port.postMessage({ kind: 'recount', id, partition } satisfies TableWriterRequest)
+    },
+    sweep(part) {
+      const id = ++ids
+      return new Promise(resolve => {
+        waiting.set(id, reply => resolve(reply.kind === 'swept' && reply.isCached))
+        port.postMessage({ kind: 'sweep', id, part } satisfies TableWriterRequest)
+      })
     },
     recover(thread, stalled) {
       const id = ++ids

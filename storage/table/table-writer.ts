@@ -1,20 +1,20 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
-import { open, rename, rm, statfs, unlink } from 'node:fs/promises'
+import { rename, rm, statfs, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { setTimeout as wait } from 'node:timers/promises'
 import { assert } from '../../model/assertion.ts'
 import { backoffMs } from '../../model/backoff.ts'
-import { bucketOf, type Key } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
+import type { Key } from '../../model/key.ts'
 import type { Compression } from '../../model/versions/value-coding.ts'
-import { clearCompaction, Compaction, type CompactionOptions } from './compaction.ts'
+import { AttemptCommits } from './attempt-commits.ts'
+import { Compaction, type CompactionOptions } from './compaction.ts'
 import { flushFile, flushFolder } from '../directory/durable-file.ts'
-import { setMark } from '../directory/packing-marks.ts'
+import { hasMark, removeMark, setMark } from '../directory/table-marks.ts'
 import { repack } from '../packing/repacking.ts'
 import { type NewRecord, type PackingHost, TablePacking } from '../packing/table-packing.ts'
 import { TableRecords } from '../packing/table-records.ts'
-import { Spacers } from './spacers.ts'
-import { directFlag } from '../file-operations.ts'
+import { DiskBudget } from './disk-budget.ts'
+import { PartSweeper } from './part-sweeper.ts'
+import { RecordWrites } from './record-writes.ts'
 import { isMark, LogPosition, segmentsIn } from '../log/log-position.ts'
 import {
   damagedExtension,
@@ -25,20 +25,15 @@ import {
   spareExtension
 } from '../log/log-segment.ts'
 import { plainFormat, type RecordFormat } from '../records/record.ts'
-import { placeLength, placeStart, type SegmentContent } from '../log/segment-reader.ts'
+import type { SegmentContent } from '../log/segment-reader.ts'
 import { type DamageListener, SealedSegments } from '../log/sealed-segments.ts'
 import { storageFault } from '../storage-fault.ts'
-import { checkTable } from './table-check.ts'
-import { TableCommits } from './table-commits.ts'
 import { TableCompression, type TableCompressionFigures } from './table-compression.ts'
-import { mapProblem, reusableBytes, type TableFigures } from './table-map.ts'
-import { bytesAfter } from './table-room.ts'
-import { savedInAll } from './table-savings.ts'
+import { openWrittenTable, type PartLosses } from './table-opening.ts'
 import { ensureStamp, isStamp, SummaryWriter, type TableChange } from './table-summaries.ts'
 import type { RecoveryReport, TableWriterReply, TableWriterRequest } from './table-writer-protocol.ts'
-import { logDirectory, openTableForWriting, tableDirectory, tableFiles, tablePrefix, type Table } from './table.ts'
-import { Turn } from './turn.ts'
-import { PinnedFiles } from '../directory/pinned-files.ts'
+import { logDirectory, rootFile, type Table } from './table.ts'
+import type { WrittenFile, WrittenTable } from './written-table.ts'
 import { logFolderCheck } from '../log/log-folder.ts'
 import { WaitingSegments } from '../log/waiting-segments.ts'
 import { segmentVerdict } from '../log/segment-verdict.ts'
@@ -60,6 +55,8 @@ export interface TableWriterOptions {
   readonly onDamage?: DamageListener
   /** Default: no record is packed. */
   readonly packing?: PackingHost
+  /** Default: a table that lacks a part is refused. */
+  readonly partLosses?: PartLosses
 }
 
 export interface TableWriterFigures {
@@ -82,14 +79,8 @@ const uncompressed: TableCompressionFigures = Object.freeze({
 const retryMsDefault = 1_000
 /** Pauses between attempts grow to this multiple of the first, since each attempt reads its whole segment. */
 const retryGrowthMax = 4
-/** Bytes passed to LMDB before waiting for the commit. Bounds the memory of one transaction. */
-const commitBytesMax = 32 * 1024 * 1024
-
-/**
- * Under a light load, a segment is moved in small commits with pauses. In a large table each pair has a page of its own, and the
- * logs' flushes would wait behind thousands of them.
- */
-const spread = Object.freeze({ segmentBytesMax: 4 * 1024 * 1024, leavesMin: 2_048, commitsMax: 100, pairsMin: 16, pauseMs: 20 })
+/** A larger segment is moved without pauses. */
+const spreadBytesMax = 4 * 1024 * 1024
 
 /** If a write fails with less free space than this, the disk is considered full. */
 const fullBelowBytes = 8 * 1024 * 1024
@@ -103,12 +94,12 @@ type Reply = (reply: TableWriterReply) => void
 export class TableWriter {
   readonly #directory: string
   readonly #retryMs: number
-  #table: Table
-  #spacers: Spacers
-  #pinned: PinnedFiles
+  readonly #table: WrittenTable
+  readonly diskBudget = new DiskBudget()
+  readonly #sweeper = new PartSweeper(this.diskBudget)
   readonly #checkFolder: () => void
   /** The writes of the attempt that is running. Between attempts, no commit is in flight. */
-  #running: TableCommits | undefined
+  #running: AttemptCommits | undefined
   #compaction: Compaction | undefined
   readonly #generation: number | undefined
   readonly #isTableNew: boolean
@@ -120,8 +111,6 @@ export class TableWriter {
   readonly #compression: TableCompression | undefined
   readonly #packing: TablePacking
   #isRepairQueued = false
-  /** Known until the next attempt ends. */
-  #savedBytes: number | undefined
   #tail: Promise<unknown> = Promise.resolve()
   #closed = false
   #wakeRetry: (() => void) | undefined
@@ -136,29 +125,26 @@ export class TableWriter {
   #attempts = 0
   #failure: Fault | undefined
 
-  constructor(options: TableWriterOptions) {
+  /** Use `startTableWriter`. */
+  constructor(options: TableWriterOptions, table: WrittenTable, isTableNew: boolean) {
     this.#directory = options.directory
     this.#retryMs = options.retryMs ?? retryMsDefault
-    mkdirSync(tableDirectory(options.directory), { recursive: true })
     mkdirSync(logDirectory(options.directory), { recursive: true })
     this.#generation = options.generation
     this.#onDamage = options.onDamage
-    this.#isTableNew = !existsSync(join(tableDirectory(options.directory), 'data.mdb'))
-    if (this.#isTableNew && options.packing !== undefined) setMark(options.directory, 'packs')
-    this.#table = openTableForWriting(options.directory)
-    this.#spacers = new Spacers(this.#table)
-    this.#pinned = pinTable(options.directory)
+    this.#isTableNew = isTableNew
+    this.#table = table
     this.#checkFolder = logFolderCheck(options.directory)
     const commit = async (changes: readonly TableChange[]): Promise<void> => {
-      await this.#commits.write(changes)
-      await this.#awaitFlush()
+      await this.#commits.of(table.root).write(changes)
+      await this.#commits.durable()
     }
-    this.#position = new LogPosition(options.directory, this.#table, change => commit([change]))
-    const records = new TableRecords(options.format ?? plainFormat)
-    this.#summaries = new SummaryWriter(ensureStamp(options.directory), records.format)
+    this.#position = new LogPosition(options.directory, table.root.table, change => commit([change]))
+    const rootOf = (): Table | undefined => table.layout && table.root.table
+    const records = new TableRecords(options.format ?? plainFormat, rootOf)
+    this.#summaries = new SummaryWriter(ensureStamp(options.directory), records.format, rootOf)
     this.#compression = options.compression === 'deflate' ? new TableCompression(options.now, options.format) : undefined
-    const written = { table: () => this.#table, commit }
-    this.#packing = new TablePacking(options.directory, written, records, this.#compression, options.packing)
+    this.#packing = new TablePacking(options.directory, { table, commit }, records, this.#compression, options.packing)
     this.#waiting = new WaitingSegments(options.directory)
   }
 
@@ -166,10 +152,12 @@ export class TableWriter {
   handle(request: TableWriterRequest, reply: Reply): void {
     if (request.kind === 'copy') return this.#sealed.takeCopy(request.segment)
     if (request.kind === 'put-back') return this.#waiting.keepCopy(request)
+    if (request.kind === 'sweep')
+      return void this.#sweep(request.part).then(isCached => reply({ kind: 'swept', id: request.id, isCached }))
     if (request.kind === 'seal') this.#waiting.add(request)
     if (request.kind === 'recover') this.#sealed.threadEnded(request.thread)
     // A store that closes or has fallen behind does not ask for its file back.
-    const isUnhurried = request.kind === 'seal' && request.recycle && request.bytes <= spread.segmentBytesMax
+    const isUnhurried = request.kind === 'seal' && request.recycle && request.bytes <= spreadBytesMax
     if (isUnhurried) this.#unhurried++
     void this.#inOrder(() =>
       this.#retryUntilDone(request.id, reply, async () => {
@@ -187,6 +175,7 @@ export class TableWriter {
     return this.#inOrder(async () => {
       if (!this.#isTableNew) await this.#position.check()
       const report = await this.#attempt(() => this.#recover(undefined))
+      if (hasMark(this.#directory, 'accept-loss')) await removeMark(this.#directory, 'accept-loss')
       await this.#attempt(() => this.#packing.repair())
       return report
     })
@@ -209,7 +198,7 @@ export class TableWriter {
   /** @throws {Error} if the paths of the directory or the table no longer lead to the files that are open */
   check(): void {
     this.#checkFolder()
-    if (this.#compaction?.isReplacing !== true) this.#pinned.check()
+    if (this.#compaction?.isReplacing !== true) this.#table.check()
   }
 
   /** Starts a compaction, unless one is running. @returns the one that runs */
@@ -220,14 +209,15 @@ export class TableWriter {
       {
         directory: this.#directory,
         table: this.#table,
+        budget: this.diskBudget,
+        sweep: part => this.#sweep(part),
+        restate: () => this.#step(() => this.#position.restate()),
         inOrder: work => this.#inOrder(work),
         retry: (work, stalled) => this.#retryUntilDone(0, reply => reply.kind === 'stalled' && stalled(reply.fault), work),
         check: () => this.check(),
-        replace: table => {
+        replace: (files, layout) => {
           assert(this.#running === undefined, 'the table is replaced only between attempts')
-          this.#table = table
-          this.#pinned = pinTable(this.#directory)
-          this.#spacers = new Spacers(table)
+          this.#table.replace(files, layout)
         }
       },
       options
@@ -242,16 +232,41 @@ export class TableWriter {
     return this.#waiting.bytes
   }
 
-  /** See `reusableBytes`. This includes the room after the last page: see `secureRoom`. */
+  /** See `FileSizes`. */
+  get usedBytes(): number {
+    return this.#sum(file => file.sizes.usedBytes)
+  }
+
   get reusableBytes(): number {
-    if (this.#closed) return 0
-    const figures = this.#table.getStats() as unknown as Parameters<typeof reusableBytes>[0]
-    return reusableBytes(figures) + bytesAfter(tableFiles(this.#directory).data, (figures.lastPageNumber + 1) * figures.pageSize)
+    return this.#sum(file => file.sizes.reusableBytes)
+  }
+
+  /** See `WrittenTable.evenlyReusableBytes`. */
+  get evenlyReusableBytes(): number {
+    return this.#closed ? 0 : this.#table.evenlyReusableBytes
   }
 
   /** Bytes by which compression has shrunk the records that the table holds. */
   get savedBytes(): number {
-    return this.#closed ? 0 : (this.#savedBytes ??= savedInAll(this.#table))
+    return this.#sum(file => file.savedBytes)
+  }
+
+  /** Empty if the table is one file. */
+  get parts(): readonly Pick<WrittenFile, 'sizes'>[] {
+    return this.#closed ? [] : this.#table.parts
+  }
+
+  /** Number of parts that were read in order for a scan. */
+  get sweeps(): number {
+    return this.#sweeper.sweeps
+  }
+
+  #sum(figure: (file: WrittenFile) => number): number {
+    return this.#closed ? 0 : this.#table.sum(figure)
+  }
+
+  #sweep(part: number): Promise<boolean> {
+    return this.#sweeper.sweep(this.#table.parts[part]?.paths.data ?? '')
   }
 
   get canPack(): boolean {
@@ -259,9 +274,12 @@ export class TableWriter {
   }
 
   /** See `repack`. Run one at a time. */
-  async repack(isOn: boolean, progress: (share: number) => void): Promise<void> {
-    const write = (partition: number, records: ReadonlyMap<Key, NewRecord>): Promise<void> => this.#rewrite(partition, records)
-    await repack({ packing: this.#packing, table: () => this.#table, step: work => this.#step(work), write }, isOn, progress)
+  async repack(isOn: boolean, progress: (share: number) => void, tellStores?: CompactionOptions['tellStores']): Promise<void> {
+    const write = (partition: number, records: ReadonlyMap<Key, NewRecord>): Promise<void> =>
+      this.#writes().rewrite(partition, records)
+    const renewReaders = async (): Promise<unknown> => await tellStores?.('renew')
+    const source = { packing: this.#packing, table: this.#table, write, renewReaders }
+    await repack({ ...source, step: work => this.#step(work) }, isOn, progress)
     await this.#step(() => this.#position.restate())
   }
 
@@ -285,6 +303,7 @@ export class TableWriter {
     this.#sealed.close()
     this.#wakeRetry?.()
     this.#compaction?.abandon('the host stops')
+    await this.#sweeper.close()
     await this.#compaction?.done.catch(() => {})
     await this.#tail
     assert(this.#running === undefined, 'the table is closed only between attempts')
@@ -311,7 +330,7 @@ export class TableWriter {
 
   /** @returns undefined if a segment is left to recovery */
   async #serve(
-    request: Exclude<TableWriterRequest, { kind: 'copy' | 'put-back' }>,
+    request: Exclude<TableWriterRequest, { kind: 'copy' | 'put-back' | 'sweep' }>,
     reply: Reply
   ): Promise<TableWriterReply | undefined> {
     const { id } = request
@@ -323,13 +342,12 @@ export class TableWriter {
   /** Runs work that writes to the table. Even if it fails, its commits end before the next attempt reads the summaries. */
   async #attempt<T>(work: () => Promise<T>): Promise<T> {
     assert(this.#running === undefined, 'the table writer makes one attempt at a time')
-    const commits = (this.#running = new TableCommits(this.#table, tableFiles(this.#directory).data))
+    const commits = (this.#running = new AttemptCommits())
     try {
       return await work()
     } finally {
       await commits.ended()
       this.#running = undefined
-      this.#savedBytes = undefined
       this.#attempts++
     }
   }
@@ -349,7 +367,7 @@ export class TableWriter {
     })
   }
 
-  get #commits(): TableCommits {
+  get #commits(): AttemptCommits {
     assert(this.#running !== undefined, 'the table is written only within an attempt')
     return this.#running
   }
@@ -366,7 +384,7 @@ export class TableWriter {
         this.#failures++
         this.#compaction?.abandon('a write to the table failed: see the log of the host')
         this.#summaries.forget()
-        this.#spacers.forget()
+        for (const { spacers } of this.#table.files) spacers.forget()
         this.#failure = storageFault(await this.#explained(error), 'moving the commit log to the table', false)
         reply({ kind: 'stalled', id, fault: this.#failure })
         await this.#pause(backoffMs(pauses, this.#retryMs, retryGrowthMax * this.#retryMs))
@@ -447,106 +465,34 @@ export class TableWriter {
   }
 
   async #apply(content: SegmentContent, compresses: boolean): Promise<void> {
-    const figures = this.#table.getStats() as unknown as TableFigures & { readonly treeLeafPageCount: number }
-    const total = pairsIn(content)
-    const problem = mapProblem(figures, total, content.bytes.length)
-    if (problem !== undefined) throw new Error(problem)
-    const turn = new Turn()
-    const commits = this.#commits
-    const pairsBefore = this.#pairs
-    let bytes = 0
-    const shrunkBuckets = new Set<string>()
-    let pausedAt = this.#pairs
-    for (const partition of [...content.partitions.keys()].sort((a, b) => a - b)) {
-      const pairs = content.partitions.get(partition)!
-      const recordOf = (key: Key): NewRecord => {
-        const place = pairs.get(key)!
-        const framed = content.bytes.subarray(placeStart(place), placeStart(place) + placeLength(place))
-        bytes += framed.length
-        if (framed.length === 0) shrunkBuckets.add(bucketOf(key))
-        return compresses ? this.#packing.toStore(framed, partition, key) : { framed }
-      }
-      await commits.write(this.#spacers.missing(partition))
-      let left = pairs.size
-      for (const keys of commits.slices([...pairs.keys()].sort(), key => key.length + placeLength(pairs.get(key)!))) {
-        await commits.write(await this.#changesOf(partition, keys, recordOf, turn))
-        await this.#packing.learn()
-        left -= keys.length
-        // The rest of the partition builds on the summary of this part, so this part must not fail after it.
-        if (bytes <= commitBytesMax && left === 0) continue
-        bytes = 0
-        await commits.committed()
-      }
-      // The more segments wait, the fewer pauses each of them gets.
-      const isDue = this.#pairs - pausedAt >= Math.max(spread.pairsMin, (total * this.#queued) / spread.commitsMax)
-      if (!isDue || this.#unhurried < this.#queued || figures.treeLeafPageCount < spread.leavesMin || this.#closed) continue
-      pausedAt = this.#pairs
-      await commits.committed()
-      await wait(spread.pauseMs)
-    }
-    assert(this.#pairs - pairsBefore === total, 'each pair of a segment is written once')
-    await this.#awaitFlush()
-    for (const bucket of shrunkBuckets) await this.#packing.releaseIfEmpty(bucket)
+    await this.#writes().segment(content, compresses)
     this.#segments++
   }
 
-  /** Replaces records of the table by other forms of themselves. */
-  async #rewrite(partition: number, records: ReadonlyMap<Key, NewRecord>): Promise<void> {
-    const bytesOf = (key: Key): number => key.length + records.get(key)!.framed.length
-    for (const keys of this.#commits.slices([...records.keys()], bytesOf)) {
-      const bytes = keys.reduce((sum, key) => sum + bytesOf(key), 0)
-      const problem = mapProblem(this.#table.getStats() as unknown as TableFigures, keys.length, bytes)
-      if (problem !== undefined) throw new Error(problem)
-      await this.#commits.write(await this.#changesOf(partition, keys, key => records.get(key)!, new Turn()))
-      await this.#commits.committed()
-    }
-  }
-
-  /** The writes of some keys of a partition, and of its summary. */
-  async #changesOf(
-    partition: number,
-    keys: readonly Key[],
-    recordOf: (key: Key) => NewRecord,
-    turn: Turn
-  ): Promise<TableChange[]> {
-    const prefix = tablePrefix(partition)
-    const summary = this.#summaries.begin(this.#table, partition, keys)
-    const changes: TableChange[] = []
-    for (const key of keys) {
-      const { framed: record, payload } = recordOf(key)
-      summary.count(key, record, payload)
-      changes.push([prefix + key, record.length === 0 ? undefined : record])
-      const isDue = (++this.#pairs & 0x3f) === 0 || record.length >= limits.deflatedBytesMin
-      if (isDue && turn.isOver) await turn.next()
-    }
-    return changes.concat(summary.changes())
+  #writes(): RecordWrites {
+    return new RecordWrites({
+      table: this.#table,
+      commits: this.#commits,
+      summaries: this.#summaries,
+      packing: this.#packing,
+      counted: () => void this.#pairs++,
+      unhurried: () => (this.#unhurried < this.#queued || this.#closed ? 0 : this.#queued)
+    })
   }
 
   /** A failure is not retried here, because segments would wait behind it. */
   async #recount(id: number, partition: number): Promise<TableWriterReply> {
     try {
-      const [outcome, changes] = this.#summaries.recount(this.#table, partition)
-      await this.#commits.write(changes)
-      await this.#commits.committed()
+      const file = this.#table.fileOf(partition)
+      const [outcome, changes] = this.#summaries.recount(file.table, partition)
+      await this.#commits.of(file).write(changes)
+      await this.#commits.of(file).committed()
       // The scrub has each partition counted, and so checks the dictionaries too.
       if (outcome !== 'more') await this.#packing.repair()
       return { kind: 'recounted', id, outcome, after: this.#summaries.positionOf(partition) }
     } catch {
       this.#failures++
       return { kind: 'recounted', id, outcome: 'failed', after: undefined }
-    }
-  }
-
-  /** Waits until all writes so far are committed and durable. */
-  async #awaitFlush(): Promise<void> {
-    await this.#commits.committed()
-    // LMDB writes its meta page with O_DSYNC, which is not enough on every system.
-    if (directFlag !== 0) return
-    const file = await open(join(tableDirectory(this.#directory), 'data.mdb'), 'r+')
-    try {
-      await file.datasync()
-    } finally {
-      await file.close()
     }
   }
 
@@ -574,17 +520,6 @@ export class TableWriter {
   }
 }
 
-function pinTable(directory: string): PinnedFiles {
-  const { data, lock } = tableFiles(directory)
-  return new PinnedFiles([data, lock])
-}
-
-function pairsIn({ partitions }: SegmentContent): number {
-  let pairs = 0
-  for (const { size } of partitions.values()) pairs += size
-  return pairs
-}
-
 export interface StartedTableWriter {
   readonly writer: TableWriter
   readonly report: RecoveryReport
@@ -592,9 +527,11 @@ export interface StartedTableWriter {
 
 /** Opens the table and recovers remaining segments. Run it on the main thread before any data thread opens its store. */
 export async function startTableWriter(options: TableWriterOptions): Promise<StartedTableWriter> {
-  await clearCompaction(options.directory)
-  await checkTable(options.directory)
-  const writer = new TableWriter(options)
+  const { directory } = options
+  const isTableNew = !existsSync(rootFile(directory).data)
+  const table = await openWrittenTable(directory, options.partLosses)
+  if (isTableNew && options.packing !== undefined) for (const mark of ['packs', 'divides'] as const) setMark(directory, mark)
+  const writer = new TableWriter(options, table, isTableNew)
   try {
     return { writer, report: await writer.recover() }
   } catch (error) {

@@ -1,11 +1,11 @@
-import { existsSync, statfsSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readdirSync, statfsSync, statSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import { type GetOptions, open, type RootDatabase } from 'lmdb'
 import type { Key } from '../../model/key.ts'
 import { addressSpaceLeft } from './address-space.ts'
 import { lz4 } from '../packing/packed-payload.ts'
 import { writeKey } from '../records/record.ts'
-import { bytesIn, tableMapFor, type TableMap } from './table-map.ts'
+import { bytesIn, partMapFor, tableMapFor, type TableMap } from './table-map.ts'
 
 /** Subfolders of the data directory for the LMDB environment and the log segments. */
 export function tableDirectory(directory: string): string {
@@ -16,10 +16,49 @@ export function logDirectory(directory: string): string {
   return join(directory, 'log')
 }
 
-/** LMDB's two files, and those of the copy that a compaction writes. */
-export function tableFiles(directory: string): Readonly<Record<'data' | 'lock' | 'copy' | 'copyLock', string>> {
-  const path = (name: string): string => join(tableDirectory(directory), name)
-  return { data: path('data.mdb'), lock: path('lock.mdb'), copy: path('copy.mdb'), copyLock: path('copy.mdb-lock') }
+export function partsDirectory(directory: string): string {
+  return join(tableDirectory(directory), 'parts')
+}
+
+/** Holds the parts until their division is complete. */
+export function newPartsDirectory(directory: string): string {
+  return `${partsDirectory(directory)}.new`
+}
+
+/** Whether the table is divided, or is being divided. Releases up to 0.6.0 must then refuse the directory. */
+export function hasParts(directory: string): boolean {
+  return existsSync(newPartsDirectory(directory)) || existsSync(partsDirectory(directory))
+}
+
+/** The two files of an LMDB environment. */
+export interface TableFile {
+  readonly data: string
+  readonly lock: string
+}
+
+/** The only file of the table, or the root of a divided one. */
+export function rootFile(directory: string): TableFile {
+  return { data: join(tableDirectory(directory), 'data.mdb'), lock: join(tableDirectory(directory), 'lock.mdb') }
+}
+
+/** The file that a compaction writes. */
+export function copyFile(directory: string): TableFile {
+  return fileAt(join(tableDirectory(directory), 'copy.mdb'))
+}
+
+export function partFile(directory: string, part: number, folderOf = partsDirectory): TableFile {
+  return fileAt(join(folderOf(directory), `${String(part).padStart(3, '0')}.mdb`))
+}
+
+/** Any file but the root. */
+export function fileAt(data: string): TableFile {
+  return { data, lock: `${data}-lock` }
+}
+
+/** The paths of the parts that are there. */
+export function partPathsIn(directory: string): string[] {
+  const folder = partsDirectory(directory)
+  return (existsSync(folder) ? readdirSync(folder) : []).filter(name => name.endsWith('.mdb')).map(name => join(folder, name))
 }
 
 /** A key of the table: two characters of partition, big endian, then the key. So the table is sorted by partition, then key. */
@@ -38,6 +77,8 @@ export type Table = RootDatabase<Buffer, TableKey>
 
 /** Maximum number of read transactions, including those of external tools. */
 const readersMax = 1024
+/** The same for a part, which few threads read. Each reader takes 64 bytes of the lock file. */
+const partReadersMax = 256
 
 /** Partition of the key being looked up, kept here to avoid concatenating prefix and key. -1: the key includes its prefix. */
 let lookedUp = -1
@@ -56,23 +97,22 @@ const keyEncoder = {
 
 /** Opens the table for the only thread that writes. */
 export function openTableForWriting(directory: string): Table {
-  return openTable(directory, false)
+  return openFile(rootFile(directory), tableMapOf(directory), 'write')
 }
 
-/** Creates the file that will replace the table. */
-export function openTableCopy(directory: string): Table {
-  return openTable(directory, false, tableFiles(directory).copy)
+/** Opens the table for threads that read. It uses no write transaction, so a thread that dies leaves no lock behind. */
+export function openTableForReading(directory: string, use: 'read' | 'walk' = 'read'): Table {
+  return openFile(rootFile(directory), tableMapOf(directory), use)
 }
 
-/**
- * Opens the table for threads that read. It uses no write transaction, so a thread that dies leaves no lock behind.
- * @param readsAll for a process that walks the whole table, and so gains from the kernel's read-ahead
- */
-export function openTableForReading(directory: string, readsAll = false): Table {
-  if (!existsSync(join(tableDirectory(directory), 'data.mdb'))) {
-    throw new Error(`there is no table in ${directory}: the table writer must be started before the stores are opened`)
-  }
-  return openTable(directory, true, undefined, readsAll)
+export function entriesOf(table: Table): number {
+  return (table.getStats() as { readonly entryCount: number }).entryCount
+}
+
+/** The map that would be chosen now for each of this many parts. */
+export function partMapOf(directory: string, parts: number): TableMap {
+  const sizes = partPathsIn(directory).map(path => statSync(path, { throwIfNoEntry: false })?.size ?? 0)
+  return partMapFor(addressSpaceLeft(), Math.max(bytesIn([tableDirectory(directory)]) / parts, ...sizes), parts)
 }
 
 /** The map that would be chosen now. */
@@ -90,16 +130,23 @@ function diskBytesOf(directory: string): number {
   }
 }
 
-function openTable(directory: string, readOnly: boolean, file?: string, readsAll = false): Table {
+/**
+ * @param use `walk` reads everything, and so gains from the kernel's read-ahead
+ * @throws {Error} if a file that is only read is missing
+ */
+export function openFile({ data }: TableFile, map: TableMap, use: 'read' | 'walk' | 'write'): Table {
+  const readOnly = use === 'read' || use === 'walk'
+  if (readOnly && !existsSync(data))
+    throw new Error(`there is no table in ${data}: the table writer must be started before the stores are opened`)
   // Later, no file descriptor may be free.
   lz4()
-  const map = tableMapOf(directory)
+  const isRoot = basename(data) === 'data.mdb'
   const options = {
-    path: file ?? tableDirectory(directory),
+    path: isRoot ? dirname(data) : data,
     encoding: 'binary' as const,
     keyEncoder,
     readOnly,
-    noSubdir: file !== undefined,
+    noSubdir: !isRoot,
     // A commit ends when its pages, and then the meta page, are durable. Without sync, a power failure could make the table
     // unreadable. With a writable map, a full disk would kill the process.
     overlappingSync: false,
@@ -107,8 +154,8 @@ function openTable(directory: string, readOnly: boolean, file?: string, readsAll
     mapSize: map.bytes,
     remapChunks: map.inPieces,
     // The kernel would read up to 512 KB around each missing page. Scans have a prefetch of their own, except in pieces.
-    noReadAhead: !map.inPieces && !readsAll,
-    maxReaders: readersMax
+    noReadAhead: !map.inPieces && use !== 'walk',
+    maxReaders: /^\d/.test(basename(data)) ? partReadersMax : readersMax
   }
   return open<Buffer, TableKey>(options)
 }

@@ -181,7 +181,9 @@ const troubles: Readonly<Record<string, Trouble>> = {
       {
         ...disk({ used_bytes: 97 * gb, full_in_seconds: 0.7 * day }),
         log_damage: { files: 1, repairs: 0 },
-        has_lost_records: true
+        has_lost_records: true,
+        damaged_parts: 1,
+        undivided: {}
       },
       { table_stall: { cause: 'disk', detail: 'no' }, certificate_expires_ms: 0, address_space_left_bytes: 1 },
       { table_stall: { cause: 'files', detail: 'no' }, memory: { bytes: gb, available_bytes: 1, swapped_bytes: 0 } },

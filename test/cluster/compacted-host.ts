@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
-import { tableFiles } from '../../storage/table/table.ts'
+import { rootFile } from '../../storage/table/table.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { fits } from '../patterns.ts'
 
@@ -22,7 +22,7 @@ export async function compactedHost(t: Test, cluster: DevCluster): Promise<void>
   const store = await connect({ servers })
   t.teardown(() => store.close())
   const bucket = store.bucket('compacted')
-  const before = statSync(tableFiles(data).data).ino
+  const before = statSync(rootFile(data).data).ino
   let isDone = false
   const compacted = carillon('compact').finally(() => (isDone = true))
   for (let number = 0, goesOn = true; goesOn; number++) {
@@ -31,12 +31,12 @@ export async function compactedHost(t: Test, cluster: DevCluster): Promise<void>
     if ((await bucket.get('key'))?.value !== number) t.fail(`write ${number} is not read`)
   }
   fits(t, await compacted, { status: 0, out: new RegExp(`^${name}: [\\d.]+ .iB before, [\\d.]+ .iB after\n$`) })
-  t.not(statSync(tableFiles(data).data).ino, before)
+  t.not(statSync(rootFile(data).data).ino, before)
   fits(t, await store.admin('compaction'), { host: name, state: 'done', done_share: 1 })
   t.match(JSON.stringify(await store.admin('audit')), '"act":"compact"')
 
   const metrics = await (await fetch(`${at}/metrics`)).text()
-  t.ok(Number(/^carillon_data_bytes\S* (\d+)/m.exec(metrics)?.[1]) > statSync(tableFiles(data).data).size / 2)
+  t.ok(Number(/^carillon_data_bytes\S* (\d+)/m.exec(metrics)?.[1]) > statSync(rootFile(data).data).size / 2)
   t.match(metrics, /^carillon_data_free_bytes/m)
   fits(t, JSON.parse((await carillon('status', '--json')).out), { hosts: [{ data_bytes: Number, data_free_bytes: Number }] })
   t.match((await carillon('status')).out, /UPTIME +DATA +RECLAIMABLE.*\n.* \d+ (second|minute)s? +[\d.]+ .iB /)

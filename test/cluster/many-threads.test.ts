@@ -27,16 +27,16 @@ async function startHalfWay(directory: string, threads: number): Promise<void> {
   const { cluster, name } = identityIn(directory)!
   const identity = openIdentity(directory, { cluster, name, threads, randomUint32: () => randomInt(2 ** 32), wallMs: Date.now })
   const onDamage = { lost() {}, repaired() {}, recovered() {} }
-  const table = await HostTable.open(
-    directory,
-    identity.generation,
-    'none',
-    undefined,
-    silentLog,
-    new MetricRegistry(),
+  const table = await HostTable.open({
+    settings: { data: directory, storageCompression: 'none', storageDivideBytes: 0 },
+    generation: identity.generation,
+    cipher: undefined,
+    log: silentLog,
+    metrics: new MetricRegistry(),
     onDamage,
-    () => Promise.resolve()
-  )
+    partLosses: { hasPeers: false, lost() {} },
+    restateVersion: () => Promise.resolve()
+  })
   await divideLists({ directory, identity, threads, table, recordKeys: [], log: silentLog })
   await table.close()
 }

@@ -72,6 +72,8 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'storage/log/log-position.ts': own,
   'storage/directory/host-identity.ts': 'it reads a small file of its own, and checks every member',
   'storage/packing/dictionary-copies.ts': 'it reads its own records after their checksum, and test/storage/ damages them',
+  'model/framed-reply.ts': trusted,
+  'storage/table/table-layout.ts': 'it reads its own records after their checksum, and test/storage/ mixes their files',
   'storage/table/table-page.ts': 'test/storage/ mixes and damages the pages that it reads',
   'storage/table/table-check.ts': 'test/storage/ damages the pages that it reads'
 }

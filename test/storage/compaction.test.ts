@@ -6,7 +6,7 @@ import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { segmentFile } from '../../storage/log/log-segment.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
-import { openTableForReading, tableDirectory, tableFiles } from '../../storage/table/table.ts'
+import { openTableForReading, tableDirectory, rootFile } from '../../storage/table/table.ts'
 import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
 import { Outcome, scanAll } from '../contract/store-harness.ts'
 import { tableWriterOf } from './lmdb-harness.ts'
@@ -27,7 +27,7 @@ async function openStorage(t: Test, sealAfterMs = 2, directory = t.testdir()) {
     directory,
     writer,
     store,
-    size: () => statSync(tableFiles(directory).data).size,
+    size: () => statSync(rootFile(directory).data).size,
     files: () => readdirSync(tableDirectory(directory)).sort(),
     compact: (options: Partial<CompactionOptions> = {}) =>
       writer.compact({ tellStores: obey, stalled: why => t.fail(why.detail), ...options }),
@@ -60,7 +60,7 @@ t.test('compaction: 9 of 10 records are erased → the file shrinks, keeps its p
     numbers(5_000).filter(number => number % 10 > 0),
     undefined
   )
-  chmodSync(tableFiles(storage.directory).data, 0o600)
+  chmodSync(rootFile(storage.directory).data, 0o600)
   const entries = async () => {
     const table = openTableForReading(storage.directory)
     const all = [...table.getRange({ start: '\0' })].map(({ key, value }) => key + value.toString('latin1')).join()
@@ -73,7 +73,7 @@ t.test('compaction: 9 of 10 records are erased → the file shrinks, keeps its p
   await compaction.done
   t.ok(storage.size() < before / 5, `${before} bytes before, ${storage.size()} after`)
   t.ok((await entries()) === entriesBefore)
-  t.equal(statSync(tableFiles(storage.directory).data).mode & 0o777, 0o600)
+  t.equal(statSync(rootFile(storage.directory).data).mode & 0o777, 0o600)
   t.same(storage.files(), ['data.mdb', 'lock.mdb'])
 })
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { checkCopiedTable } from '../../storage/table/table-check.ts'
-import { openTableForReading, openTableForWriting, tableDirectory, tableFiles } from '../../storage/table/table.ts'
+import { openTableForReading, openTableForWriting, tableDirectory, rootFile } from '../../storage/table/table.ts'
 import fc from '../properties.ts'
 
 const keys = Array.from({ length: 300 }, (_, index) => `key-${index}`)
@@ -16,7 +16,7 @@ t.test('a table changes while it is copied → the copy holds what the table hel
   const files: Buffer[] = []
   for (let round = 0; round < 10; round++) {
     await table.transaction(() => keys.forEach((key, index) => void table.put(key, valueOf(index, round))))
-    files.push(readFileSync(tableFiles(top).data))
+    files.push(readFileSync(rootFile(top).data))
   }
   await table.close()
 
@@ -25,7 +25,7 @@ t.test('a table changes while it is copied → the copy holds what the table hel
     const copy = mkdtempSync(join(top, 'copy-'))
     mkdirSync(tableDirectory(copy))
     const start = files[round]!.subarray(0, pages * files[round]!.readUInt32LE(48))
-    writeFileSync(tableFiles(copy).data, Buffer.concat([start, files[laterRound]!.subarray(start.length)]))
+    writeFileSync(rootFile(copy).data, Buffer.concat([start, files[laterRound]!.subarray(start.length)]))
     try {
       await checkCopiedTable(copy)
     } catch (error) {

@@ -1,5 +1,5 @@
-// test: slow, own process
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+// test: slow, own process, seconds 240
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { MessageChannel, Worker } from 'node:worker_threads'
@@ -12,11 +12,11 @@ import type { TableWriterRequest } from '../../storage/table/table-writer-protoc
 import { startTableWriter } from '../../storage/table/table-writer.ts'
 import { put } from '../contract/store-harness.ts'
 import { packingOnly, verifyWrites, writerKey, writerPartitions, writerRecord } from './continuous-writer.ts'
-import { Acknowledged, writeUntilKilled } from './killed-writer.ts'
+import { Acknowledged, dividedCourses, filesAfter, singleCourses, tableFilesIn, writeUntilKilled } from './killed-writer.ts'
 import { tableWriterOf } from './lmdb-harness.ts'
 
 /** Set CARILLON_KILL_ROUNDS=100 for a long run. */
-const rounds = Number(process.env.CARILLON_KILL_ROUNDS ?? 20)
+const rounds = Number(process.env.CARILLON_KILL_ROUNDS ?? 12)
 
 /** Gives the bucket a dictionary, from other partitions than those of the killed writers. @returns the bytes saved so far */
 async function addDictionary(directory: string): Promise<number> {
@@ -31,37 +31,36 @@ async function addDictionary(directory: string): Promise<number> {
   return savedBytes
 }
 
-void t.test(
-  `I2: killed with SIGKILL at ${rounds} random moments, also at each point of a compaction → every acknowledged write is kept`,
-  { timeout: rounds * 5_000 },
-  async t => {
-    const directory = mkdtempSync(join(tmpdir(), 'carillon-kill-'))
-    t.teardown(() => rmSync(directory, { recursive: true, force: true }))
-    const acknowledged = new Acknowledged()
-    let recovered = 0
-    t.ok((await addDictionary(directory)) > 0, 'the bucket is packed')
-    for (let round = 1; round <= rounds; round++) {
-      await writeUntilKilled(directory, round, Math.floor(Math.random() * 200), acknowledged, child => child.kill('SIGKILL'))
-      t.equal(tableDamage(directory), undefined)
-      const { writer, report } = await startTableWriter({ directory })
-      recovered += report.segments
-      t.same(
-        readdirSync(join(directory, 'table'))
-          .filter(file => file.includes('.mdb'))
-          .sort(),
-        ['data.mdb', 'lock.mdb']
-      )
-      if (report.damage.length > 0) t.fail(`round ${round}: ${report.damage.join('; ')}`)
-      const store = LmdbStore.open({ directory, thread: 0, generation: round, tableWriter: tableWriterOf(writer) })
-      verifyWrites(store, acknowledged.any)
-      await store.close()
-      await writer.close()
+for (const [at, courses] of [singleCourses(rounds), ...dividedCourses].entries())
+  void t.test(
+    `I2: killed with SIGKILL at ${courses.length} random moments, also at each point of ${at === 0 ? 'a compaction' : `a division and of a part’s compaction (${at})`} → every acknowledged write is kept`,
+    { timeout: courses.length * 5_000 },
+    async t => {
+      const directory = mkdtempSync(join(tmpdir(), 'carillon-kill-'))
+      t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+      const acknowledged = new Acknowledged()
+      let recovered = 0
+      t.ok((await addDictionary(directory)) > 0, 'the bucket is packed')
+      for (const [index, course] of courses.entries()) {
+        const round = index + 1
+        await writeUntilKilled(directory, round, course, Math.floor(Math.random() * 200), acknowledged, child =>
+          child.kill('SIGKILL')
+        )
+        t.equal(tableDamage(directory), undefined)
+        const { writer, report } = await startTableWriter({ directory })
+        recovered += report.segments
+        t.same(tableFilesIn(directory), filesAfter(course), course.join(' until '))
+        if (report.damage.length > 0) t.fail(`round ${round}: ${report.damage.join('; ')}`)
+        const store = LmdbStore.open({ directory, thread: 0, generation: round, tableWriter: tableWriterOf(writer) })
+        verifyWrites(store, acknowledged.any)
+        await store.close()
+        await writer.close()
+      }
+      t.equal(await walkTable(directory), undefined, 'the table is intact')
+      t.comment(`${acknowledged.any.size} keys, up to number ${acknowledged.highest}, ${recovered} segments recovered`)
+      t.ok(acknowledged.any.size > 0 && recovered > 0)
     }
-    t.equal(await walkTable(directory), undefined, 'the table is intact')
-    t.comment(`${acknowledged.any.size} keys, up to number ${acknowledged.highest}, ${recovered} segments recovered`)
-    t.ok(acknowledged.any.size > 0 && recovered > 0)
-  }
-)
+  )
 
 void t.test(
   'I23: a data thread is terminated while it writes → the table writer and other threads go on, and its writes are recovered',

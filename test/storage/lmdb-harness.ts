@@ -14,7 +14,9 @@ import {
   type TableWriterRequest
 } from '../../storage/table/table-writer-protocol.ts'
 import { startTableWriter, type TableWriter, type TableWriterOptions } from '../../storage/table/table-writer.ts'
-import { openTableForWriting, tablePrefix } from '../../storage/table/table.ts'
+import type { CompactionOptions } from '../../storage/table/compaction.ts'
+import { partitionOfEntry } from '../../storage/table/table-layout.ts'
+import { openFile, partFile, rootFile, type Table, tableMapOf, tablePrefix } from '../../storage/table/table.ts'
 import type { StoreHarness } from '../contract/store-harness.ts'
 import { FaultyFiles } from './faulty-files.ts'
 
@@ -37,6 +39,8 @@ export class LmdbHarness implements StoreHarness {
   report: RecoveryReport | undefined
   /** Gives a compaction's order to the store. */
   tell: (order: StoreOrder) => Promise<void> = () => Promise.resolve()
+  /** If set, `open` first divides the table for this many partitions. */
+  dividesFor: number | undefined
   #store: LmdbStore | undefined
   #generation = 0
 
@@ -63,7 +67,24 @@ export class LmdbHarness implements StoreHarness {
     this.writer = started.writer
     this.report = started.report
     this.#generation++
+    this.tell = () => Promise.resolve()
+    if (this.dividesFor !== undefined && this.writer.parts.length === 0) await this.divide(this.dividesFor)
     return this.#openStore(this.writer)
+  }
+
+  compact(options: Partial<CompactionOptions> = {}): Promise<void> {
+    return this.writer!.compact({ tellStores: order => this.tell(order), stalled: console.error, ...options }).done
+  }
+
+  divide(partitions: number, options: Partial<CompactionOptions> = {}): Promise<void> {
+    return this.compact({ division: { partitions, restateVersion: () => Promise.resolve() }, ...options })
+  }
+
+  /** Opens the file that holds an entry. @param partition undefined: the root */
+  openFileOf(partition: number | undefined, use: 'read' | 'write'): Table {
+    const parts = this.writer?.parts.length ?? 0
+    const file = partition === undefined || parts === 0 ? rootFile(this.directory) : partFile(this.directory, partition % parts)
+    return openFile(file, tableMapOf(this.directory), use)
   }
 
   /** The data thread dies, and the host starts another in its place. */
@@ -112,7 +133,7 @@ export class LmdbHarness implements StoreHarness {
   }
 
   async corrupt(partition: number, key: Key): Promise<void> {
-    const table = openTableForWriting(this.directory)
+    const table = this.openFileOf(partitionOfEntry(tablePrefix(partition) + key), 'write')
     const packed = Buffer.from(table.getBinary(tablePrefix(partition) + key)!)
     packed[packed.length - 1]! ^= 1
     await table.put(tablePrefix(partition) + key, packed)

@@ -8,8 +8,9 @@ import { PackingRig, shapes } from './packing-rig.ts'
 
 for (const seed of [1, 2, 3, 4]) {
   const isEncrypted = seed % 2 === 0
+  const divides = seed > 2
   await t.test(
-    `packing, seed ${seed}${isEncrypted ? ', encrypted' : ''}: events in random order → the table equals its model`,
+    `packing, seed ${seed}${isEncrypted ? ', encrypted' : ''}${divides ? ', divided' : ''}: events in random order → the table equals its model`,
     async t => {
       let secret = Buffer.alloc(32)
       const cipher = isEncrypted ? new RecordCipher([secret]) : undefined
@@ -17,28 +18,28 @@ for (const seed of [1, 2, 3, 4]) {
       const { random, harness } = rig
       const pick = <T>(all: readonly T[]): T => all[random.below(all.length)]!
       const write = () => rig.write(pick(['a', 'ab']), random.below(400), 1_100, pick(Object.values(shapes)))
+      const repack = (isOn: boolean, progress: (share: number) => void = () => {}) =>
+        rig.writer.repack(isOn, progress, order => harness.tell(order))
       const kill = () => harness.kill().then(() => rig.open())
       const events: Record<string, () => Promise<unknown>> = {
         write,
         kill: () => write().then(kill),
         compact: () =>
           Promise.all([
-            rig.writer.compact({
-              tellStores: order => harness.tell(order),
+            harness.compact({
+              part: divides ? random.below(3) : undefined,
               stalled: why => t.fail(why.detail),
               roundBytes: 50_000,
               reached: point => point === 'round' && rig.fill('a', random.below(900), 50, shapes.ticket)
-            }).done,
+            }),
             write()
           ]),
-        pack: () => Promise.all([rig.writer.repack(true, () => {}), write()]),
+        pack: () => Promise.all([repack(true), write()]),
         async 'kill while unpacking'() {
-          await new Promise<void>(
-            halfway => void rig.writer.repack(false, share => share > 0 && halfway()).then(halfway, halfway)
-          )
+          await new Promise<void>(halfway => void repack(false, share => share > 0 && halfway()).then(halfway, halfway))
           await kill()
           t.strictSame(await rig.differences(), [])
-          await rig.writer.repack(true, () => {})
+          await repack(true)
         },
         async drop() {
           await rig.erase(rig.keysOf('a'))
@@ -64,6 +65,7 @@ for (const seed of [1, 2, 3, 4]) {
         }
       }
       for (const bucket of ['a', 'ab', 'ab']) await rig.fill(bucket, 0, 1_100, shapes.ticket)
+      if (divides) await Promise.all([harness.divide(3), write()])
       let withPacked = 0
       for (const left = [...Object.keys(events), ...Object.keys(events)]; left.length > 0; ) {
         const [name] = left.splice(random.below(left.length), 1)
@@ -72,7 +74,7 @@ for (const seed of [1, 2, 3, 4]) {
         if ((await rig.stored()).packed > 0) withPacked++
       }
       t.ok(withPacked > 8, 'most events met packed records')
-      await Promise.all([rig.writer.repack(false, () => {}), write()])
+      await Promise.all([repack(false), write()])
       t.strictSame([await rig.differences(), await rig.dictionaries(), rig.isVersionRaised], [[], [], false])
     }
   )

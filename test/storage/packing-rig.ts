@@ -3,7 +3,7 @@ import { emptyContext, withCounter } from '../../model/causal-context.ts'
 import { bucketOf, type Key, keyOfText } from '../../model/key.ts'
 import { encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { type Random, SeededRandom } from '../../runtime/random.ts'
-import { hasMark } from '../../storage/directory/packing-marks.ts'
+import { hasMark } from '../../storage/directory/table-marks.ts'
 import type { LmdbStore } from '../../storage/lmdb-store.ts'
 import { dictionaryNames } from '../../storage/packing/dictionary-copies.ts'
 import { hasPackedFlag, plainFormat, type RecordFormat } from '../../storage/records/record.ts'
@@ -128,18 +128,18 @@ export class PackingRig {
   }
 
   /** How the table holds these keys. */
-  stored(keys = [...this.model.keys()]): Promise<{ packed: number; grown: number; savedBytes: number }> {
-    return this.inTable(table => {
-      const found = { packed: 0, grown: 0, savedBytes: 0 }
-      for (const key of keys) {
-        const framed = table.getBinary(tablePrefix(partitionOf(key)) + key)!
-        const saved = this.#format.sizeOf(this.model.get(key)!) - framed.length
-        if (hasPackedFlag(framed)) found.packed++
-        if (saved < 0) found.grown++
-        found.savedBytes += saved
-      }
-      return found
-    })
+  async stored(keys = [...this.model.keys()]): Promise<{ packed: number; grown: number; savedBytes: number }> {
+    const tables = partitions.map(partition => this.harness.openFileOf(partition, 'read'))
+    const found = { packed: 0, grown: 0, savedBytes: 0 }
+    for (const key of keys) {
+      const framed = tables[partitionOf(key)]!.getBinary(tablePrefix(partitionOf(key)) + key)!
+      const saved = this.#format.sizeOf(this.model.get(key)!) - framed.length
+      if (hasPackedFlag(framed)) found.packed++
+      if (saved < 0) found.grown++
+      found.savedBytes += saved
+    }
+    for (const table of tables) await table.close()
+    return found
   }
 
   /** In what scans, reads, summaries and the count of saved bytes differ from the model. */

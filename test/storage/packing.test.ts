@@ -1,7 +1,7 @@
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { SeededRandom } from '../../runtime/random.ts'
-import { removeMark } from '../../storage/directory/packing-marks.ts'
+import { removeMark } from '../../storage/directory/table-marks.ts'
 import { copyPartitions } from '../../storage/packing/dictionary-copies.ts'
 import { sharedStretches } from '../../storage/packing/shared-stretches.ts'
 import { TableRecords } from '../../storage/packing/table-records.ts'

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -7,7 +7,7 @@ import { cutPower } from '../../chaos/disk.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
 import { verifyWrites } from './continuous-writer.ts'
-import { Acknowledged, writeUntilKilled } from './killed-writer.ts'
+import { Acknowledged, dividedCourses, filesAfter, singleCourses, tableFilesIn, writeUntilKilled } from './killed-writer.ts'
 import { tableWriterOf } from './lmdb-harness.ts'
 
 /** Set CARILLON_POWER_LOSS_ROUNDS=50 for a long run. */
@@ -26,48 +26,45 @@ function unsupported(): string | undefined {
 }
 
 const skip = unsupported()
-void t.test(
-  `I1: the power fails under load, ${rounds} times, also at each point of a compaction → every write that was acknowledged as flushed is on the disk, and counted`,
-  { timeout: rounds * 20_000, ...(skip === undefined ? {} : { skip }) },
-  async t => {
-    const base = mkdtempSync(join(tmpdir(), 'carillon-power-'))
-    const [image, mount] = [join(base, 'image'), join(base, 'mount')]
-    const directory = join(mount, 'data')
-    mkdirSync(mount)
-    execFileSync('truncate', ['-s', '300M', image])
-    execFileSync('mkfs.ext4', ['-q', image])
-    const mountImage = (): Buffer => execFileSync('mount', ['-o', 'loop', image, mount])
-    mountImage()
-    t.teardown(() => {
-      execFileSync('umount', ['-l', mount])
-      rmSync(base, { recursive: true, force: true })
-    })
-    const acknowledged = new Acknowledged()
-    let recovered = 0
-    for (let round = 1; round <= rounds; round++) {
-      await writeUntilKilled(directory, round, Math.floor(Math.random() * 400), acknowledged, async child => {
-        child.kill('SIGSTOP')
-        await cutPower([mount])
-        child.kill('SIGKILL')
-      })
-      execFileSync('umount', [mount])
+for (const [at, courses] of [singleCourses(rounds), ...dividedCourses].entries())
+  void t.test(
+    `I1: the power fails under load, ${courses.length} times, also at each point of ${at === 0 ? 'a compaction' : `a division and of a part’s compaction (${at})`} → every write that was acknowledged as flushed is on the disk, and counted`,
+    { timeout: courses.length * 20_000, ...(skip === undefined ? {} : { skip }) },
+    async t => {
+      const base = mkdtempSync(join(tmpdir(), 'carillon-power-'))
+      const [image, mount] = [join(base, 'image'), join(base, 'mount')]
+      const directory = join(mount, 'data')
+      mkdirSync(mount)
+      execFileSync('truncate', ['-s', '300M', image])
+      execFileSync('mkfs.ext4', ['-q', image])
+      const mountImage = (): Buffer => execFileSync('mount', ['-o', 'loop', image, mount])
       mountImage()
-      const { writer, report } = await startTableWriter({ directory })
-      recovered += report.segments
-      t.same(
-        readdirSync(join(directory, 'table'))
-          .filter(file => file.includes('.mdb'))
-          .sort(),
-        ['data.mdb', 'lock.mdb']
-      )
-      t.same(report.damage, [], 'only torn tails')
-      const store = LmdbStore.open({ directory, thread: 0, generation: round, tableWriter: tableWriterOf(writer) })
-      const pairs = verifyWrites(store, acknowledged.flushed)
-      t.ok(pairs >= acknowledged.flushed.size)
-      await store.close()
-      await writer.close()
+      t.teardown(() => {
+        execFileSync('umount', ['-l', mount])
+        rmSync(base, { recursive: true, force: true })
+      })
+      const acknowledged = new Acknowledged()
+      let recovered = 0
+      for (const [index, course] of courses.entries()) {
+        const round = index + 1
+        await writeUntilKilled(directory, round, course, Math.floor(Math.random() * 400), acknowledged, async child => {
+          child.kill('SIGSTOP')
+          await cutPower([mount])
+          child.kill('SIGKILL')
+        })
+        execFileSync('umount', [mount])
+        mountImage()
+        const { writer, report } = await startTableWriter({ directory })
+        recovered += report.segments
+        t.same(tableFilesIn(directory), filesAfter(course), course.join(' until '))
+        t.same(report.damage, [], 'only torn tails')
+        const store = LmdbStore.open({ directory, thread: 0, generation: round, tableWriter: tableWriterOf(writer) })
+        const pairs = verifyWrites(store, acknowledged.flushed)
+        t.ok(pairs >= acknowledged.flushed.size)
+        await store.close()
+        await writer.close()
+      }
+      t.comment(`${acknowledged.flushed.size} keys, up to number ${acknowledged.highest}, ${recovered} segments recovered`)
+      t.ok(recovered > 0)
     }
-    t.comment(`${acknowledged.flushed.size} keys, up to number ${acknowledged.highest}, ${recovered} segments recovered`)
-    t.ok(recovered > 0)
-  }
-)
+  )

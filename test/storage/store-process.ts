@@ -4,22 +4,17 @@ import type { CompactionOptions } from '../../storage/table/compaction.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { connectTableWriter, type StoreOrder, type TableWriterRequest } from '../../storage/table/table-writer-protocol.ts'
 import { startTableWriter } from '../../storage/table/table-writer.ts'
-import { ContinuousWriter, packingOnly } from './continuous-writer.ts'
+import { ContinuousWriter, packingOnly, writerPartitions } from './continuous-writer.ts'
+import type { Course } from './killed-writer.ts'
 
 /**
- * What a process does besides writing, by its generation: nothing, compact until it reaches a point and stay there, or compact
- * again and again. Later generations do the first or the last.
- */
-const courses = ['none', 'round', 'copied', 'renamed', 'replaced', 'again'] as const
-
-/**
- * A host's storage as a process that tests kill: `node store-process.js DIRECTORY GENERATION FIRST`. It prints acknowledged
- * numbers, but not before it is where it should be killed.
+ * A host's storage as a process that tests kill: `node store-process.js DIRECTORY GENERATION FIRST WORK POINT`, with the words of
+ * a `Course`. It prints acknowledged numbers, but not before it is where it should be killed.
  */
 if (isMainThread) {
   const [directory, generation, first] = [process.argv[2]!, Number(process.argv[3]), Number(process.argv[4])]
-  const course = courses[generation] ?? (generation % 3 === 0 ? 'again' : 'none')
-  const worker = new Worker(new URL(import.meta.url), { workerData: { directory, course } })
+  const [work, course] = process.argv.slice(5) as unknown as Course
+  const worker = new Worker(new URL(import.meta.url), { workerData: { directory, work, course } })
   await new Promise(resolve => worker.once('message', resolve))
   const store = LmdbStore.open({
     directory,
@@ -48,7 +43,7 @@ if (isMainThread) {
     acknowledged += `${number}\n`
   })
 } else {
-  const { directory, course } = workerData as { directory: string; course: (typeof courses)[number] }
+  const { directory, work, course } = workerData as { directory: string; work: Course[0]; course: Course[1] }
   const port = parentPort!
   const { writer } = await startTableWriter({ directory, ...packingOnly })
   let obeyed: (value?: unknown) => void = () => {}
@@ -63,5 +58,9 @@ if (isMainThread) {
     reached: point => point === course && new Promise(() => port.postMessage('there'))
   }
   await once(port, 'message')
-  if (course !== 'none') for (;;) await writer.compact(options).done
+  const division = { partitions: writerPartitions, restateVersion: () => Promise.resolve() }
+  if (work === 'division') await writer.compact({ division, ...options }).done
+  if (course !== 'none')
+    for (let part = 0; ; part = (part + 1) % writerPartitions)
+      await writer.compact({ part: work === 'table' ? undefined : part, ...options }).done
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { changeBytes, inFlightChangesMax, TableCommits } from '../../storage/table/table-commits.ts'
 import type { TableChange } from '../../storage/table/table-summaries.ts'
-import { openTableForWriting, tableDirectory, tableFiles } from '../../storage/table/table.ts'
+import { openTableForWriting, tableDirectory, rootFile } from '../../storage/table/table.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
 import { rejectsWith } from '../patterns.ts'
@@ -25,10 +25,10 @@ function tableOnSmallDisk(t: Test) {
   mkdirSync(tableDirectory(disk))
   const table = openTableForWriting(disk)
   t.teardown(() => table.close())
-  const path = tableFiles(disk).data
+  const path = rootFile(disk).data
   const write = async (changes: readonly TableChange[]): Promise<void> => {
     const commits = new TableCommits(table, path)
-    for (const slice of commits.slices(changes, changeBytes)) await commits.write(slice)
+    for (const slice of commits.slices(changes, changeBytes, ([key]) => key)) await commits.write(slice)
     await commits.committed()
   }
   return { table, path, write, others: join(disk, 'others') }
@@ -39,7 +39,7 @@ t.test('table: writes come faster than commits → they wait, so transactions st
   mkdirSync(tableDirectory(directory))
   const table = openTableForWriting(directory)
   t.teardown(() => table.close())
-  const commits = new TableCommits(table, tableFiles(directory).data)
+  const commits = new TableCommits(table, rootFile(directory).data)
   let behindMax = 0
   for (let written = 0; written < 30_000; written += 1_000) {
     await commits.write(changesOf(written, 1_000, 10))

@@ -1,10 +1,11 @@
+import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import { emptyContext, withCounter } from '../../model/causal-context.ts'
 import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../model/versions/siblings-codec.ts'
 import { isDeflated, plainVersions } from '../../model/versions/value-coding.ts'
-import { frameRecord, recordHeaderBytes } from '../../storage/records/record.ts'
+import { framedRecord, frameRecord, plainFormat, recordHeaderBytes } from '../../storage/records/record.ts'
 import { TableCompression } from '../../storage/table/table-compression.ts'
 import { put } from '../contract/store-harness.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
@@ -90,4 +91,20 @@ t.test('table compression: its share of the time is used up → further records 
   t.equal(spentMs, 100 * share + 5 + msMax)
   t.equal(plainBytes, 4 * packed.length)
   t.ok(storedBytes < plainBytes / 2)
+})
+
+t.test('table compression: a long run of random values → few are tried, until one shrinks or another bucket comes', async t => {
+  const compression = new TableCompression(clockWithSpareTime())
+  const isSmaller = (value: Uint8Array, key = keys[0]!): boolean => {
+    const framed = framedRecord(plainFormat, partition, key, recordOf(value))
+    return compression.toStore(framed, partition, key) !== framed
+  }
+  const runOfNoise = (): void => {
+    for (let count = 0; count < 40; count++) isSmaller(randomBytes(1_000))
+  }
+  runOfNoise()
+  const results = Array.from({ length: 40 }, () => isSmaller(valueOf(1)))
+  t.same([results.indexOf(true), results.lastIndexOf(false)], [24, 23])
+  runOfNoise()
+  t.ok(isSmaller(valueOf(1), keyOfText('other', 'k')))
 })

@@ -3,10 +3,11 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { type Key, keyOfText } from '../../model/key.ts'
+import { DiskBudget } from '../../storage/table/disk-budget.ts'
 import { endOfPairs } from '../../storage/table/spacers.ts'
 import { newestMeta } from '../../storage/table/table-check.ts'
 import { leafKeys, TablePrefetcher } from '../../storage/table/table-prefetcher.ts'
-import { openTableForWriting, tableDirectory, tablePrefix } from '../../storage/table/table.ts'
+import { openTableForWriting, rootFile, tableDirectory, tablePrefix } from '../../storage/table/table.ts'
 
 const directory = t.testdir()
 const table = openTableForWriting(directory)
@@ -15,16 +16,20 @@ const keys = Array.from({ length: 2_000 }, (_, index) => keyOfText('b', String(i
 await Promise.all([1, 2, 3].flatMap(partition => keys.map(key => table.put(tablePrefix(partition) + key, Buffer.alloc(900)))))
 
 /** A prefetcher whose page faults the test decides, and which notes the keys that it passes to LMDB. */
-function rig() {
-  const disk = { faults: 0, fetched: [] as string[] }
+function rig(part?: number) {
+  const disk = { faults: 0, fetched: [] as string[], swept: [] as number[], faultsEach: 0, fits: false }
   const noting = Object.create(table) as typeof table
   noting.prefetch = ids => {
     disk.fetched.push(...ids)
+    disk.faults += disk.faultsEach * ids.length
     return table.prefetch(ids)
   }
   const isInMemory = (_partition: number, key: Key): boolean => key === keys[0]
-  const parts = { directory, threads: 1, isEnabled: true, table: () => noting, isInMemory, faults: () => disk.faults }
-  return { disk, prefetcher: new TablePrefetcher(parts) }
+  const file = { table: noting, path: rootFile(directory).data, part }
+  const sweep = async (swept: number): Promise<boolean> => disk.swept.push(swept) > 0 && disk.fits
+  const budget = new DiskBudget()
+  const parts = { threads: 1, isEnabled: () => true, fileOf: () => file, isInMemory, faults: () => disk.faults, budget, sweep }
+  return { disk, budget, prefetcher: new TablePrefetcher(parts) }
 }
 
 t.test('prefetch: only page faults that take much of the time start it, and it ends by itself', async t => {
@@ -83,6 +88,45 @@ t.test('prefetch of a scan: the page was fetched ahead → it is not fetched aga
     t.ok(disk.fetched.length > 1)
     t.equal(new Set(disk.fetched).size, disk.fetched.length)
   }
+})
+
+t.test('sweep: only a background scan that wants an eighth of its part asks for one', async t => {
+  const sweptBy = async (part: number | undefined, pairsMax: number, bulk?: { end: Key | undefined }): Promise<number[]> => {
+    const { disk, prefetcher } = rig(part)
+    await new Promise<void>(done => prefetcher.fetchScan(2, keys[0], pairsMax, done, bulk))
+    return disk.swept
+  }
+  t.same(await sweptBy(7, 100, { end: undefined }), [7])
+  t.same(await sweptBy(7, 100, { end: keys[1_000] }), [7], 'a sixth of the file')
+  t.same(await sweptBy(7, 100, { end: keys[500] }), [], 'a twelfth')
+  t.same(await sweptBy(7, 1, { end: undefined }), [], 'a look at the first key')
+  t.same(await sweptBy(7, 100), [], 'a listing')
+  t.same(await sweptBy(undefined, 100, { end: undefined }), [], 'a table that is one file')
+})
+
+t.test('sweep: the part is cached → no leaf is fetched, until a page meets many faults all the same', async t => {
+  const { disk, prefetcher } = rig(7)
+  disk.fits = true
+  const fetchesAfter = async (faults: number): Promise<boolean> => {
+    prefetcher.watching(2, () => (disk.faults += faults))
+    await new Promise<void>(done => prefetcher.fetchScan(2, keys[0], 100, done, { end: undefined }))
+    return disk.fetched.length > 0
+  }
+  t.same([await fetchesAfter(0), await fetchesAfter(2), await fetchesAfter(50)], [false, false, true])
+})
+
+t.test('budget: a background scan is charged for the pages that came from the disk, and a listing for none', async t => {
+  const spentBy = async (faultsEach: number, bulk?: { end: undefined; bytesMax?: number }): Promise<[number, number]> => {
+    const { disk, budget, prefetcher } = rig(7)
+    disk.faultsEach = faultsEach
+    await new Promise<void>(done => prefetcher.fetchScan(2, undefined, 200, done, bulk))
+    return [budget.figures.spent, disk.fetched.length]
+  }
+  const [spent, leaves] = await spentBy(1, { end: undefined })
+  t.same([spent, leaves > 10], [leaves, true])
+  t.same(await spentBy(0, { end: undefined }), [0, leaves])
+  t.same(await spentBy(1), [0, leaves])
+  t.ok((await spentBy(1, { end: undefined, bytesMax: 20_000 }))[0] < leaves / 3, 'its bytes end the page early')
 })
 
 t.test('leaf keys: one for each leaf, and they end with the partition', async t => {

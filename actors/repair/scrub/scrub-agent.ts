@@ -3,7 +3,7 @@ import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { vnodeNameOf } from '../../ring/ring-view.ts'
-import { scrubDefaults } from '../../ring/system-resources.ts'
+import { scrubDefaults, type ScrubSettings } from '../../ring/system-resources.ts'
 import type { ScrubMark } from '../../vnode/repair/damage-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import { drawn, rhythms } from '../work/work-item.ts'
@@ -93,6 +93,10 @@ export const scrubAgent = workerBehaviour<ScrubState, ScrubMessage>({
   summary: state => ({ job: state.args.job, left: state.partitions?.length ?? null, ...state.figures })
 })
 
+function settingsIn({ resources }: ScrubContext): ScrubSettings {
+  return resources.scrub ?? scrubDefaults
+}
+
 /** The number of the thread, which is also that of its first partition. */
 function indexOf({ args }: ScrubState): number {
   return Number(args.subject.slice('data-'.length))
@@ -106,7 +110,7 @@ function ask(state: ScrubState, context: ScrubContext): void {
   const partition = state.partitions?.at(-1)
   if (partition === undefined) {
     // If there are more damaged records than vnodes can track, another pass finds the rest.
-    const { againMs, periodMs } = rhythms.scrub
+    const [{ againMs }, { periodMs }] = [rhythms.scrub, settingsIn(context)]
     const restMs = drawn(state.figures.corrupt > limits.quarantineMax ? againMs : periodMs, context.random())
     return rest(state, restMs, false, context)
   }
@@ -132,7 +136,7 @@ function rest(state: ScrubState, restMs: number, isPart: boolean, context: Scrub
 }
 
 function resume(state: ScrubState, mark: ScrubMark | undefined, context: ScrubContext): void {
-  const { periodMs } = rhythms.scrub
+  const { periodMs } = settingsIn(context)
   state.isResuming = false
   state.attempts = 0
   // A pass that is due or requested reads everything, unless it only replaces a worker that was lost.
@@ -171,6 +175,6 @@ function takePage(state: ScrubState, page: Extract<VnodeReply, { kind: 'scrubbed
     state.partitions?.pop()
     state.figures.partitions++
   }
-  const { bytesPerSecond } = context.resources.scrub ?? scrubDefaults
+  const { bytesPerSecond } = settingsIn(context)
   context.after(((page.bytes + page.keys * keyBytes) * 1_000) / bytesPerSecond, { kind: 'next' })
 }

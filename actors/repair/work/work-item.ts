@@ -58,7 +58,7 @@ interface Rhythm {
 export const rhythms: Readonly<Record<WorkKind, Rhythm>> = {
   handoff: { yieldMs: 0, periodMs: 60_000, againMs: 1_000, firstMs: 1_000, backMs: 200 },
   exchange: { yieldMs: 30_000, periodMs: 20_000, againMs: 2_000, firstMs: 10_000, backMs: 4_000 },
-  // The first run reads the stored schedule.
+  // The first run reads the stored schedule, and each run sets the time of the next.
   scrub: { yieldMs: 600_000, periodMs: 86_400_000, againMs: 5_000, firstMs: 600_000, backMs: 86_400_000 },
   // A run does not end by itself: it lasts as long as this host is the leader.
   scale: { yieldMs: 0, periodMs: 1_000, againMs: 1_000, firstMs: 1_000, backMs: 1_000 },

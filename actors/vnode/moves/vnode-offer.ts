@@ -1,4 +1,4 @@
-import type { Key } from '../../../model/key.ts'
+import { bucketOf, type Key } from '../../../model/key.ts'
 import { digestOf, outlineOf, type SiblingsOutline } from '../../../model/versions/siblings-codec.ts'
 import { refuse, SettledWrites } from '../writes/acknowledgement.ts'
 import type { BulkWrites } from '../writes/bulk-writes.ts'
@@ -22,7 +22,8 @@ interface Offered {
 /** Stores those records of a parcel whose keys are unknown here, and confirms those that are here already. It never merges. */
 export function takeOffer({ partition, floors, records, hints, owed, bulk }: Offered, offer: Offer, context: VnodeContext): void {
   const { frame: parcel, isDry, replyTo } = offer
-  if (context.postpone(offer.work, offer) || (!isDry && bulk.holds(offer, context))) return
+  if (waitsForDisk(partition, offer, context) || context.postpone(offer.work, offer)) return
+  if (!isDry && bulk.holds(offer, context)) return
   const pairs = decodeParcel(parcel)
   if (pairs === undefined) return refuse(replyTo, damagedParcel, context)
   const { store } = context.resources
@@ -52,4 +53,17 @@ export function takeOffer({ partition, floors, records, hints, owed, bulk }: Off
     return 'new'
   })
   writes.close()
+}
+
+/**
+ * Evictions and restores offer records in key order, so their pages are fetched like those of a scan. A restore may be of one bucket.
+ * @returns true if the offer comes again once its records are prefetched
+ */
+function waitsForDisk(partition: number, offer: Offer, context: VnodeContext): boolean {
+  const { store, shared } = context.resources
+  const pairs = shared.cold.wantsPrefetch(offer) ? decodeParcel(offer.frame) : undefined
+  if (pairs?.[0] === undefined) return false
+  const end = offer.work === 'strays' ? undefined : (`${bucketOf(pairs.at(-1)!.key)}\x01` as Key)
+  store.prefetcher.fetchScan(partition, pairs[0].key, pairs.length, context.hold(offer), { end })
+  return true
 }

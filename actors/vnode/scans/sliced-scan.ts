@@ -1,14 +1,17 @@
 import type { Message } from '../../../bus/bus.ts'
 import { type Key, systemKeysEnd } from '../../../model/key.ts'
 import type { Context } from '../../../runtime/actor.ts'
-import type { StorePage } from '../../../storage/record-store.ts'
+import type { BulkScan, StorePage } from '../../../storage/record-store.ts'
 import type { BucketChoice } from '../../ring/key-classes.ts'
 import { scanChosen } from './chosen-keys.ts'
 import type { StoreResources } from '../shared/store-resources.ts'
 
+/** For a slice whose `end` is not that of its scan. */
+type WholeScan = Pick<BulkScan, 'end'>
+
 /** The part of a partition that a scan reads in one turn. The members are those of `RecordStore.scan`. */
 export type Slice = { readonly partition: number; readonly after: Key | undefined; readonly pairsMax: number } & (
-  | { readonly end?: Key | undefined; readonly bytesMax?: number; readonly buckets?: undefined }
+  | { readonly end?: Key | undefined; readonly bytesMax?: number; readonly buckets?: undefined; readonly whole?: WholeScan }
   | { readonly buckets: BucketChoice }
 )
 
@@ -33,11 +36,17 @@ export function scanSlice<M extends Message>(
     // An actor that has postponed too many messages refuses the next. That must not happen to a step, which nothing would repeat.
     const isStep = work !== undefined && message.replyTo === undefined
     const resume = isStep ? () => void context.background(work, message) : context.hold(message)
-    store.prefetcher.fetchScan(partition, after, pairsMax, resume)
+    store.prefetcher.fetchScan(partition, after, pairsMax, resume, work === undefined ? undefined : bulkOf(slice))
     return undefined
   }
   if (work !== undefined && context.postpone(work, message)) return undefined
   return slice.buckets === undefined
     ? store.scan(partition, after, pairsMax, slice.end, slice.bytesMax)
     : scanChosen(store, partition, after ?? systemKeysEnd, pairsMax, slice.buckets)
+}
+
+function bulkOf(slice: Slice): BulkScan {
+  if (slice.buckets === undefined) return { end: (slice.whole ?? slice).end, bytesMax: slice.bytesMax }
+  const { isListed, names } = slice.buckets
+  return { end: isListed ? (`${names.at(-1) ?? ''}\x01` as Key) : undefined }
 }

@@ -24,6 +24,8 @@ type Scan = Extract<VnodeMessage, { kind: 'scan' }>
 
 const nothing = new Uint8Array(0)
 const pageBytesMax = 256 * 1024
+/** Each page of a backup costs the host as much as a hundred of its records. */
+const backupPageBytesMax = 512 * 1024
 /** Limit on the records counted in one turn. */
 const countedMax = 256
 /** Limit on the expired keys that a count subtracts. It has to read them in the same turn as the summary. */
@@ -70,7 +72,12 @@ function sendChanges(
   const last = known.at(-1)?.[0]
   const end = last === undefined ? undefined : (`${last}\0` as Key)
   const pairsMax = Math.min(message.pairsMax, limits.listPageMax)
-  const page = scanSlice({ partition, after, pairsMax, end, bytesMax: pageBytesMax }, work, message, context)
+  const page = scanSlice(
+    { partition, after, pairsMax, end, bytesMax: backupPageBytesMax, whole: { end: message.end } },
+    work,
+    message,
+    context
+  )
   if (page === undefined) return
   const { corrupt, next = last } = page
   repair.foundAll(corrupt, context)

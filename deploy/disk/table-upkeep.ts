@@ -1,0 +1,126 @@
+import { isFault } from '../../model/fault.ts'
+import type { Undivided } from '../../model/machine-facts.ts'
+import type { Log } from '../../runtime/log.ts'
+import { type Cancellable, type Clock, untilNextMs } from '../../runtime/time/clock.ts'
+import { backoffMs } from '../../model/backoff.ts'
+import { hasMark } from '../../storage/directory/table-marks.ts'
+import { failureOf } from '../../storage/directory/pinned-files.ts'
+import { roomForCopy } from '../../storage/table/compaction.ts'
+import type { FileSizes } from '../../storage/table/written-table.ts'
+import type { TableSpace } from './table-space.ts'
+
+const lookMs = 2_000
+/** After a failure, the pause grows from the first to the second. */
+const retryMs = Object.freeze({ first: 10_000, most: 3_600_000 })
+/** By default a table divides at this share of the memory, since all of it is then still cached, but not below this size. */
+const dividedAt = Object.freeze({ memoryShare: 1 / 4, bytesMin: 2 ** 30 })
+/** A growing table looks at the other hosts whenever it has gained this much. */
+const growthBytes = 16 * 1024 * 1024
+/** A part is compacted once this share of it is free, or already at the lower one if the disk is short of room. */
+const freeShares = Object.freeze({ usual: 1 / 3, tight: 1 / 16 })
+/** Commits leave up to about half of this free in any part. */
+const freeBytesMin = 1024 * 1024
+/** The disk is short of room below this multiple of what a compaction has to leave free. */
+const tightFactor = 4
+
+export interface UpkeepParts {
+  readonly directory: string
+  readonly space: Pick<TableSpace, 'isBusy' | 'tableBytes' | 'partSizes' | 'compact' | 'compactPart' | 'outcome'>
+  /** Setting `storage.divideBytes`. */
+  readonly divideBytes: number
+  readonly memoryBytes: number
+  /** What the other owners have announced of their data. */
+  peerBytes(): readonly number[]
+  readonly clock: Clock
+  readonly log: Log
+}
+
+/** Divides a table that has grown large, and then compacts each part that has much free space. */
+export class TableUpkeep {
+  readonly #parts: UpkeepParts
+  /** What each part had free at the last look. */
+  #freeBytes: readonly number[] = []
+  #failures = 0
+  /** What the table is expected to grow to, and its size when that was estimated. */
+  #outlook = { bytes: 0, atBytes: 0 }
+  /** Why the last division has not begun, or has failed. */
+  #obstacle: string | undefined
+  #timer: Cancellable | undefined
+  #isClosed = false
+
+  constructor(parts: UpkeepParts) {
+    this.#parts = parts
+    this.#lookAfter(lookMs)
+  }
+
+  /** Set if the table should be divided, and is not. */
+  get undivided(): Undivided | undefined {
+    const { space, directory, memoryBytes, divideBytes } = this.#parts
+    if (space.partSizes.length > 0 || space.isBusy) return undefined
+    if (this.#obstacle !== undefined) return { why: this.#obstacle }
+    return space.tableBytes > Math.max(memoryBytes, divideBytes) && !hasMark(directory, 'divides') ? {} : undefined
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  #lookAfter(ms: number): void {
+    const look = async (): Promise<void> => {
+      const { space, clock } = this.#parts
+      const hasFailed = !space.isBusy && !(await (space.partSizes.length > 0 ? this.#compactParts() : this.#divide()))
+      this.#failures = hasFailed ? this.#failures + 1 : 0
+      this.#lookAfter(hasFailed ? backoffMs(this.#failures - 1, retryMs.first, retryMs.most) : untilNextMs(clock.now(), lookMs))
+    }
+    if (!this.#isClosed) this.#timer = this.#parts.clock.after(ms, () => void look())
+  }
+
+  /** @returns false after a failure */
+  async #divide(): Promise<boolean> {
+    const { space, directory, divideBytes, memoryBytes, log } = this.#parts
+    const bytesMax = divideBytes || Math.max(dividedAt.bytesMin, memoryBytes * dividedAt.memoryShare)
+    if (this.#expectedBytes() < bytesMax || !hasMark(directory, 'divides')) {
+      this.#obstacle = undefined
+      return true
+    }
+    const begun = space.compact({ divide: true })
+    if (isFault(begun) && this.#obstacle === undefined) log.warn({}, `the table cannot be divided yet: ${begun.detail}`)
+    this.#obstacle = isFault(begun) ? begun.detail : (await space.outcome()).error || undefined
+    return this.#obstacle === undefined
+  }
+
+  /** A newcomer will hold about as much as the others. Dividing first spares it a copy of what it has just fetched. */
+  #expectedBytes(): number {
+    const { tableBytes } = this.#parts.space
+    if (tableBytes >= this.#outlook.atBytes + growthBytes)
+      failureOf(() => {
+        const sizes = this.#parts.peerBytes().toSorted((a, b) => a - b)
+        this.#outlook = { bytes: sizes[sizes.length >> 1] ?? 0, atBytes: tableBytes }
+      })
+    return Math.max(tableBytes, this.#outlook.bytes)
+  }
+
+  /** A part whose free space still grows is being emptied, and waits for the end of that. @returns false after a failure */
+  async #compactParts(): Promise<boolean> {
+    const { space, directory } = this.#parts
+    let share: number = freeShares.usual
+    failureOf(() => {
+      const { freeBytes, keptBytes } = roomForCopy(directory)
+      if (freeBytes < tightFactor * keptBytes) share = freeShares.tight
+    })
+    const isDue = ({ usedBytes, reusableBytes: free }: FileSizes, part: number): boolean =>
+      free >= Math.max(freeBytesMin, share * (usedBytes + free)) && free <= (this.#freeBytes[part] ?? 0) + freeBytesMin / 2
+    const sizes = space.partSizes
+    // The smallest copies come first, and make room for the others.
+    const due = [...sizes.keys()]
+      .filter(part => isDue(sizes[part]!, part))
+      .sort((a, b) => sizes[a]!.usedBytes - sizes[b]!.usedBytes)
+    this.#freeBytes = sizes.map(({ reusableBytes }) => reusableBytes)
+    for (const part of due) {
+      if (this.#isClosed || space.isBusy) break
+      if (!(await space.compactPart(part))) return false
+    }
+    return true
+  }
+}

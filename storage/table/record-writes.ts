@@ -1,0 +1,190 @@
+import { setTimeout as wait } from 'node:timers/promises'
+import { assert } from '../../model/assertion.ts'
+import { bucketOf, type Key } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { placeLength, placeStart, type SegmentContent } from '../log/segment-reader.ts'
+import type { NewRecord, TablePacking } from '../packing/table-packing.ts'
+import type { AttemptCommits } from './attempt-commits.ts'
+import { layoutAfter, layoutEntries, stampEntry } from './table-layout.ts'
+import { mapProblem, type TableFigures } from './table-map.ts'
+import type { SummaryWriter, TableChange } from './table-summaries.ts'
+import { tablePrefix } from './table.ts'
+import { Turn } from './turn.ts'
+import type { WrittenFile, WrittenTable } from './written-table.ts'
+
+/** Bytes passed to LMDB before waiting for the commit. Bounds the memory of one transaction. */
+const commitBytesMax = 32 * 1024 * 1024
+/** Each commit takes a thread of the pool that also flushes the logs. */
+const partsAtOnce = 2
+/**
+ * Under a light load, a segment is moved in small commits with pauses. In a large table each pair has a page of its own, and the
+ * logs' flushes would wait behind thousands of them.
+ */
+const spread = Object.freeze({ usedBytesMin: 8 * 1024 * 1024, commitsMax: 100, pairsMin: 16, pauseMs: 20 })
+
+/** What the writes of one attempt need from the table writer. */
+export interface WriteTerms {
+  readonly table: WrittenTable
+  readonly commits: AttemptCommits
+  readonly summaries: SummaryWriter
+  readonly packing: TablePacking
+  /** A pair was passed to the table. */
+  counted(): void
+  /** The number of segments that wait, this one included, if all of them may be spread. Otherwise 0. */
+  unhurried(): number
+}
+
+/** The records of one partition that are to be written. */
+interface Batch {
+  readonly partition: number
+  /** In order. */
+  readonly keys: readonly Key[]
+  bytesOf(this: void, key: Key): number
+  recordOf(this: void, key: Key): NewRecord
+}
+
+/** Writes records to the table, with the changes of their summaries. Each object serves one attempt. */
+export class RecordWrites {
+  readonly #terms: WriteTerms
+  readonly #turn = new Turn()
+  #pairs = 0
+  /** Bytes passed since the last wait for a commit. */
+  #bytes = 0
+
+  constructor(terms: WriteTerms) {
+    this.#terms = terms
+  }
+
+  /** Resolves when all records of a segment are durable. */
+  async segment(content: SegmentContent, compresses: boolean): Promise<void> {
+    const { table, commits, packing } = this.#terms
+    const shrunkBuckets = new Set<string>()
+    const byFile = new Map<WrittenFile, Batch[]>()
+    let total = 0
+    for (const [partition, places] of [...content.partitions].sort(([a], [b]) => a - b)) {
+      const recordOf = (key: Key): NewRecord => {
+        const place = places.get(key)!
+        const framed = content.bytes.subarray(placeStart(place), placeStart(place) + placeLength(place))
+        if (framed.length === 0) shrunkBuckets.add(bucketOf(key))
+        return compresses ? packing.toStore(framed, partition, key) : { framed }
+      }
+      const bytesOf = (key: Key): number => key.length + placeLength(places.get(key)!)
+      const file = table.fileOf(partition)
+      if (!byFile.has(file)) byFile.set(file, [])
+      byFile.get(file)!.push({ partition, keys: [...places.keys()], bytesOf, recordOf })
+      total += places.size
+    }
+    const { layout, root } = table
+    // The note that the segment has begun has to be durable before any of its records.
+    if (layout !== undefined) await commits.durable([root])
+    const pause = this.#pauses(total)
+    await inLanes([...byFile], partsAtOnce, async ([file, batches]) => {
+      checkMap(file, batches)
+      const stamp = layout && stampEntry(layout, file.part!, layout.step + 1)
+      for (const batch of batches) {
+        await commits.of(file).write(file.spacers.missing(batch.partition))
+        await this.#write(file, { ...batch, keys: batch.keys.toSorted() }, batch === batches.at(-1) ? stamp : undefined)
+        await pause(file)
+      }
+      await commits.of(file).committed()
+    })
+    assert(this.#pairs === total, 'each pair of a segment is written once')
+    await commits.durable()
+    if (layout !== undefined) {
+      const next = layoutAfter(layout, new Set([...byFile.keys()].map(({ part }) => part!)))
+      await commits.of(root).write(layoutEntries(root.table, next))
+      await commits.durable([root])
+      table.layout = next
+    }
+    for (const bucket of shrunkBuckets) await packing.releaseIfEmpty(bucket)
+  }
+
+  /** Replaces records of the table by other forms of themselves. @param records in key order */
+  async rewrite(partition: number, records: ReadonlyMap<Key, NewRecord>): Promise<void> {
+    const file = this.#terms.table.fileOf(partition)
+    const recordOf = (key: Key): NewRecord => records.get(key)!
+    const batch = {
+      partition,
+      keys: [...records.keys()],
+      bytesOf: (key: Key) => key.length + recordOf(key).framed.length,
+      recordOf
+    }
+    checkMap(file, [batch])
+    await this.#write(file, batch, undefined)
+    await this.#terms.commits.durable([file])
+  }
+
+  /** @returns what to await after each partition */
+  #pauses(total: number): (file: WrittenFile) => Promise<void> {
+    const { table, commits } = this.#terms
+    const isLarge = table.sum(file => file.sizes.usedBytes) >= spread.usedBytesMin
+    let pausedAt = 0
+    return async file => {
+      const waiting = isLarge ? this.#terms.unhurried() : 0
+      // The more segments wait, the fewer pauses each of them gets.
+      if (waiting === 0 || this.#pairs - pausedAt < Math.max(spread.pairsMin, (total * waiting) / spread.commitsMax)) return
+      pausedAt = this.#pairs
+      await commits.of(file).committed()
+      await wait(spread.pauseMs)
+    }
+  }
+
+  /** @param last is committed with the last records */
+  async #write(file: WrittenFile, batch: Batch, last: TableChange | undefined): Promise<void> {
+    const commits = this.#terms.commits.of(file)
+    const prefix = tablePrefix(batch.partition)
+    let left = batch.keys.length
+    for (const keys of commits.slices(batch.keys, batch.bytesOf, key => prefix + key)) {
+      const changes = await this.#changesOf(file, batch, keys)
+      left -= keys.length
+      await commits.write(left === 0 && last !== undefined ? [...changes, last] : changes)
+      await this.#terms.packing.learn()
+      // The rest of the partition builds on the summary of this slice, so this slice must not fail after it.
+      if (this.#bytes <= commitBytesMax && left === 0) continue
+      this.#bytes = 0
+      await commits.committed()
+    }
+  }
+
+  /** The writes of some keys of a partition, and of its summary. */
+  async #changesOf({ table }: WrittenFile, { partition, recordOf }: Batch, keys: readonly Key[]): Promise<TableChange[]> {
+    const prefix = tablePrefix(partition)
+    const summary = this.#terms.summaries.begin(table, partition, keys)
+    const changes: TableChange[] = []
+    for (const key of keys) {
+      const { framed: record, payload } = recordOf(key)
+      summary.count(key, record, payload)
+      changes.push([prefix + key, record.length === 0 ? undefined : record])
+      this.#bytes += record.length
+      this.#terms.counted()
+      const isDue = (++this.#pairs & 0x3f) === 0 || record.length >= limits.deflatedBytesMin
+      if (isDue && this.#turn.isOver) await this.#turn.next()
+    }
+    return changes.concat(summary.changes())
+  }
+}
+
+/** @throws {Error} see `mapProblem` */
+function checkMap({ table, part }: WrittenFile, batches: readonly Batch[]): void {
+  let [pairs, bytes] = [0, 0]
+  for (const { keys, bytesOf } of batches) {
+    pairs += keys.length
+    for (const key of keys) bytes += bytesOf(key)
+  }
+  const problem = mapProblem(table.getStats() as unknown as TableFigures, pairs, bytes, part !== undefined)
+  if (problem !== undefined) throw new Error(problem)
+}
+
+/** After a failure, no further item is begun. It ends when all that were begun have ended. */
+async function inLanes<T>(items: T[], lanes: number, work: (item: T) => Promise<void>): Promise<void> {
+  const lane = async (): Promise<void> => {
+    try {
+      while (items.length > 0) await work(items.shift()!)
+    } finally {
+      items.length = 0
+    }
+  }
+  const all = Array.from({ length: lanes }, lane)
+  await Promise.allSettled(all)
+  await Promise.all(all)
+}

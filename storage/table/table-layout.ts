@@ -1,0 +1,106 @@
+import { randomUUID } from 'node:crypto'
+import type { Key } from '../../model/key.ts'
+import { framedRecord, payloadView, plainFormat } from '../records/record.ts'
+import type { TableFigures } from './table-map.ts'
+import { summariesStart, type TableChange } from './table-summaries.ts'
+import { type Table, type TableKey, tablePrefix, tablePrefixCharacters } from './table.ts'
+
+/*
+ * A table is one file, or is divided into a root and parts. A part has the records, spacers and summaries of its partitions. The
+ * root has the log's position, the dictionaries, and the layout. Each part has a stamp, which the layout repeats.
+ * @see docs/decisions/0064-parts.md
+ */
+
+/** Each part takes three descriptors, and keeps the memory of its largest commit. */
+export const partsMax = 256
+
+export interface Layout {
+  /** Drawn when the table is divided. */
+  readonly id: string
+  /** The cluster's number. */
+  readonly partitions: number
+  /** Number of segments that are completely in the parts. */
+  readonly step: number
+  /** By part: the step of the last of those segments that changed it. */
+  readonly steps: readonly number[]
+}
+
+interface Stamp {
+  readonly id: string
+  readonly part: number
+  readonly step: number
+}
+
+/** Follows a partition's prefix in entries that no scan reaches. */
+const beyondScans = '\xff\xff\xff\xff\xff'
+/** Two copies, each on a page of its own. */
+const layoutKeys: readonly TableKey[] = [0, 0xffff].map(partition => `${tablePrefix(partition)}${beyondScans}l`)
+/** It lies on the page of the summaries, which each commit writes anyway. */
+const stampKey: TableKey = `${tablePrefix(0xffff)}${beyondScans}p`
+
+export function newLayout(partitions: number): Layout {
+  return { id: randomUUID(), partitions, step: 0, steps: Array.from({ length: partsFor(partitions) }, () => 0) }
+}
+
+export function partsFor(partitions: number): number {
+  return Math.min(partitions, partsMax)
+}
+
+/** The layout once a further segment is in these parts. */
+export function layoutAfter(layout: Layout, parts: ReadonlySet<number>): Layout {
+  const step = layout.step + 1
+  return { ...layout, step, steps: layout.steps.map((each, part) => (parts.has(part) ? step : each)) }
+}
+
+/** @returns undefined if the table is one file @throws {Error} if both copies are damaged */
+export function layoutIn(root: Table): Layout | undefined {
+  const layout = layoutKeys.reduce<Layout | undefined>((found, key) => found ?? entryIn<Layout>(root, key), undefined)
+  if (layout !== undefined || !layoutKeys.some(key => root.doesExist(key))) return layout
+  throw new Error('the list of the table’s parts is damaged')
+}
+
+export function layoutEntries(root: Table, layout: Layout): TableChange[] {
+  const { pageSize } = root.getStats() as unknown as TableFigures
+  return layoutKeys.map(key => entryOf(key, JSON.stringify(layout).padEnd(pageSize / 2)))
+}
+
+/** Commit it with the last of a segment's changes to the part. */
+export function stampEntry({ id }: Layout, part: number, step: number): TableChange {
+  return entryOf(stampKey, JSON.stringify({ id, part, step } satisfies Stamp))
+}
+
+/** A part may be ahead by the segment that was interrupted. @returns why the file is not this part; undefined if it is */
+export function stampFault(table: Table, layout: Layout, part: number): string | undefined {
+  const stamp = entryIn<Stamp>(table, stampKey)
+  if (stamp === undefined) return 'has no intact stamp'
+  if (stamp.id !== layout.id) return 'belongs to another table'
+  if (stamp.part !== part) return `is part ${stamp.part}`
+  if (stamp.step < layout.steps[part]!) return 'is older than the rest of the table'
+  return stamp.step > layout.step + 1 ? 'is newer than the rest of the table' : undefined
+}
+
+/** The partition whose part holds an entry. @returns undefined for an entry of the root */
+export function partitionOfEntry(key: TableKey): number | undefined {
+  if (key.length <= tablePrefixCharacters) return undefined
+  if (!key.startsWith('\xff\xff', tablePrefixCharacters)) return partitionAt(key, 0)
+  const afterHead = summariesStart.length + tablePrefixCharacters
+  if (!key.startsWith(summariesStart) || key.length < afterHead) return undefined
+  if (key[afterHead] !== '\xff') return partitionAt(key, summariesStart.length)
+  // See `savingsEntry`.
+  return key[afterHead + 1] === 's' ? partitionAt(key, afterHead + 2) : undefined
+}
+
+function partitionAt(key: TableKey, at: number): number {
+  return (key.charCodeAt(at) << 8) | key.charCodeAt(at + 1)
+}
+
+function entryOf(key: TableKey, json: string): TableChange {
+  return [key, framedRecord(plainFormat, 0, key as Key, Buffer.from(json))]
+}
+
+/** @returns undefined if the entry is missing or damaged */
+function entryIn<T>(table: Table, key: TableKey): T | undefined {
+  const framed = table.getBinary(key)
+  const payload = framed && payloadView(framed, 0, key as Key)
+  return payload && (JSON.parse(Buffer.from(payload).toString()) as T)
+}

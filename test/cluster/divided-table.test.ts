@@ -1,0 +1,131 @@
+// test: seconds 300
+import { execFile } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { existsSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import t from 'tap'
+import { TargetCluster } from '../../bench/targets/target-cluster.ts'
+import { until } from '../../bench/targets/waiting.ts'
+import { carillonPath } from '../../deploy/host-process.ts'
+import { connect, openStore, type Store } from '../../index.ts'
+import { stateFile } from '../../storage/directory/state-files.ts'
+import { bytesIn } from '../../storage/table/table-map.ts'
+import { partFile, partsDirectory } from '../../storage/table/table.ts'
+import { fits, rejectsWith } from '../patterns.ts'
+import { temporaryDirectory } from './cluster-rig.ts'
+import { buildOf, checksumsIn, libraryOf, unlessInHistory } from './earlier-build.ts'
+
+/** 0.6.0, the last release whose table is always one file. */
+const beforeParts = '5d7bdd92'
+const patient = { timeoutMs: 30_000 }
+const waitMs = 90_000
+const keys = Array.from({ length: 1_500 }, (_, at) => `k${at}`)
+const valueOf = (key: string) => ({ key, venue: 'Concertgebouw', category: 'balcony', refundable: false })
+const run = (...words: string[]) => promisify(execFile)(process.execPath, words, { timeout: waitMs })
+
+async function eachKey(some: readonly string[], act: (key: string) => Promise<unknown>): Promise<void> {
+  for (let at = 0; at < some.length; at += 100) await Promise.all(some.slice(at, at + 100).map(act))
+}
+
+const fill = (store: Store, some = keys) => eachKey(some, key => store.bucket('b').set(key, valueOf(key), patient))
+
+async function wrongIn(store: Store, options = {}): Promise<string[]> {
+  const wrong: string[] = []
+  await eachKey(keys, async key => {
+    const found = await store.bucket('b').get(key, { ...patient, ...options })
+    if (JSON.stringify(found?.value) !== JSON.stringify(valueOf(key))) wrong.push(key)
+  })
+  return wrong
+}
+
+await t.test(
+  `a directory of ${beforeParts} → it divides only on command, is then refused by that release, and never reads as empty`,
+  { skip: await unlessInHistory(beforeParts) },
+  async t => {
+    const data = join(temporaryDirectory(t), 'store')
+    const earlier = await libraryOf(beforeParts)
+    {
+      await using store = await earlier.openStore({ data })
+      await fill(store)
+    }
+    {
+      await using store = await openStore({ data, storageDivideBytes: 1 })
+      t.same(await wrongIn(store), [])
+      await rejectsWith(t, store.admin('compaction'), { code: 'not_found' })
+    }
+    await (await earlier.openStore({ data })).close()
+    fits(t, JSON.parse((await run(carillonPath, 'compact', '--divide', '--json', '--data', data)).stdout), {
+      state: 'done',
+      divide: true
+    })
+    fits(t, JSON.parse((await run(carillonPath, 'status', '--json', '--data', data)).stdout), {
+      hosts: [{ table_parts: Number }]
+    })
+
+    const before = checksumsIn(data)
+    const message = /has version 4.*use the release that wrote it/
+    await rejectsWith(t, earlier.openStore({ data }), { message })
+    await rejectsWith(t, run(await buildOf(beforeParts), 'host', '--data', data), { message })
+    t.strictSame(checksumsIn(data), before)
+    {
+      await using store = await openStore({ data })
+      t.same(await wrongIn(store), [])
+    }
+    rmSync(partFile(data, 3).data)
+    await rejectsWith(t, openStore({ data }), { code: 'data_refused', message: /003\.mdb is missing.*accept-loss$/ })
+    rmSync(stateFile(data, 'cluster'))
+    await rejectsWith(t, run(await buildOf(beforeParts), 'status', '--data', data), { message: /needs >0\.6/ })
+  }
+)
+
+await t.test(
+  'two encrypted hosts divide while they serve; eight threads, a new key, a lost part and expiries → no key is wrong',
+  async t => {
+    const [first, second] = [1, 2].map(byte => Buffer.alloc(32, byte).toString('base64'))
+    const settings = {
+      CARILLON_PARTITIONS: '16',
+      CARILLON_REPLICAS: '2',
+      CARILLON_STORAGE_DIVIDE_BYTES: '150000',
+      CARILLON_STORAGE_KEYS: first
+    }
+    const cluster = await TargetCluster.start(join(temporaryDirectory(t), 'data'), 2, undefined, undefined, '', settings)
+    t.teardown(() => cluster.stop())
+    const [host, other] = [cluster.hosts[0]!, cluster.hosts[1]!]
+    const { data } = host.place
+    await using store = await connect({ servers: other.nats })
+    const restart = async (changed: NodeJS.ProcessEnv, meanwhile = (): void => {}): Promise<void> => {
+      await host.stop()
+      meanwhile()
+      host.environment = { ...settings, ...changed }
+      host.start()
+      await cluster.ready()
+    }
+    await fill(store)
+    await until(
+      'both are divided',
+      async () => (await fill(store, keys.slice(0, 50)), (await cluster.metric('table_parts')) === 32),
+      waitMs
+    )
+
+    await restart({ CARILLON_THREADS: '8', CARILLON_STORAGE_KEYS: `${second},${first}` })
+    await until('the old key is not needed', async () => (await host.metric('records_under_other_keys')) === 0, waitMs)
+    t.same([await wrongIn(store, { r: 2 }), await host.metric('corrupt_records_total')], [[], 0])
+
+    await restart({ CARILLON_STORAGE_KEYS: second }, () => rmSync(partFile(data, 5).data))
+    t.ok((await store.admin('findings')).findings.some(({ code }) => code === 'parts_lost'))
+    t.ok(existsSync(`${partFile(data, 5).data}.damaged`))
+
+    const bulk = store.bucket('bulk')
+    await bulk.configure({ ttl: 12 })
+    const bytes = () => bytesIn([partsDirectory(data)])
+    const noise = randomBytes(10_000)
+    await eachKey([...keys, ...keys.map(key => `${key}+`)], key => bulk.set(key, noise, patient))
+    await until('the parts have grown', () => bytes() > 25e6, waitMs)
+    await until('they have shrunk again', () => bytes() < 12e6, waitMs)
+
+    await other.stop('SIGKILL')
+    await using alone = await connect({ servers: host.nats })
+    t.same(await wrongIn(alone, { r: 1 }), [], 'the host that lost a part has every key again')
+  }
+)

@@ -1,0 +1,328 @@
+// test: slow
+import {
+  copyFileSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync
+} from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { floorsStart } from '../../actors/ring/floor-codec.ts'
+import { until } from '../../bench/targets/waiting.ts'
+import { type Key, keyOfText } from '../../model/key.ts'
+import { setMark } from '../../storage/directory/table-marks.ts'
+import type { LmdbStore } from '../../storage/lmdb-store.ts'
+import { dictionaryName } from '../../storage/packing/dictionary-copies.ts'
+import { TableCommits } from '../../storage/table/table-commits.ts'
+import { partitionOfEntry } from '../../storage/table/table-layout.ts'
+import { savingsEntry } from '../../storage/table/table-savings.ts'
+import { summariesStart } from '../../storage/table/table-summaries.ts'
+import { partFile, partsDirectory, rootFile, tableDirectory, tablePrefix } from '../../storage/table/table.ts'
+import { recordOf } from '../actors/records.ts'
+import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
+import { isSummaryRight, Outcome, put, scanAll } from '../contract/store-harness.ts'
+import { fits } from '../patterns.ts'
+import { LmdbHarness } from './lmdb-harness.ts'
+
+const partitions = [0, 1, 2, 3]
+const keyAt = (number: number): Key => keyOfText('b', `key-${String(number).padStart(6, '0')}`)
+const numbers = (length: number, from = 0): number[] => Array.from({ length }, (_, at) => from + at)
+
+/** A store in four partitions, and what it should hold. */
+class PartsRig {
+  readonly harness: LmdbHarness
+  readonly expected = new Map<number, string>()
+  readonly losses = {
+    hasPeers: false,
+    told: [] as string[],
+    lost: (faults: readonly string[]) => this.losses.told.push(...faults)
+  }
+  store!: LmdbStore
+  #counter = 0
+
+  constructor(t: Test, directory?: string, sealAfterMs = 2) {
+    this.harness = new LmdbHarness({ sealAfterMs }, directory, { partLosses: this.losses })
+    t.teardown(() => this.harness.end())
+  }
+
+  static async divided(t: Test, keys: number, directory?: string): Promise<PartsRig> {
+    const rig = await new PartsRig(t, directory).open()
+    await rig.change(numbers(keys), 300)
+    await rig.harness.divide(partitions.length)
+    return rig
+  }
+
+  async open(): Promise<this> {
+    this.store = await this.harness.open()
+    return this
+  }
+
+  async stop(): Promise<void> {
+    await this.store.close()
+    await this.harness.kill()
+  }
+
+  pathOf(part: number): string {
+    return partFile(this.harness.directory, part).data
+  }
+
+  /** Resolves when the changes are in the log. @param bytes undefined: erase */
+  async log(changed: readonly number[], bytes: number | undefined): Promise<void> {
+    await Promise.all(
+      changed.map(async number => {
+        const [partition, key, outcome] = [number % partitions.length, keyAt(number), new Outcome()]
+        const record =
+          bytes === undefined ? undefined : Buffer.from(recordOf(1, ++this.#counter, { value: Buffer.alloc(bytes, number) }))
+        if (record === undefined) this.store.erase(partition, key, outcome)
+        else this.store.write(partition, key, record, 'committed', outcome)
+        if ((await outcome.done).fault !== undefined) return
+        if (record === undefined) this.expected.delete(number)
+        else this.expected.set(number, record.toString('latin1'))
+      })
+    )
+  }
+
+  /** Resolves when they are in the table. */
+  async change(changed: readonly number[], bytes: number | undefined): Promise<void> {
+    await this.log(changed, bytes)
+    await this.harness.settled(this.store)
+  }
+
+  /** Numbers of the keys that differ from what is expected, and partitions whose summaries are wrong. */
+  wrong(): unknown[] {
+    const held = new Map(
+      partitions.flatMap(each => scanAll(this.store, each, 500).map(([key, text]) => [Number(key.slice(-6)), text]))
+    )
+    const read = (number: number) =>
+      Buffer.from(this.store.read(number % partitions.length, keyAt(number)) ?? []).toString('latin1')
+    const differs = (number: number) => held.get(number) !== this.expected.get(number) || read(number) !== held.get(number)
+    const keys = [...new Set([...held.keys(), ...this.expected.keys()])].filter(differs)
+    return [...keys, ...partitions.filter(each => !isSummaryRight(this.store, each)).map(each => `summary ${each}`)]
+  }
+}
+
+t.test('layout: each kind of entry → the part of its partition, or the root', async t => {
+  for (const partition of [0, 255, 0xff00, 0xffff]) {
+    const prefix = tablePrefix(partition)
+    const own = [
+      prefix + keyOfText('b', '\xff'),
+      prefix + floorsStart,
+      `${prefix}\xff0`,
+      summariesStart + prefix,
+      `${summariesStart}${prefix}s`
+    ]
+    t.same(
+      [...own, savingsEntry(partition, 1)[0]].map(partitionOfEntry),
+      Array.from({ length: 6 }, () => partition)
+    )
+    t.equal(partitionOfEntry(prefix + dictionaryName(1, 'b')), undefined)
+  }
+  t.same(['\0', summariesStart].map(partitionOfEntry), [undefined, undefined])
+})
+
+t.test('division: records change between all rounds → every record and summary is in its part, also after a restart', async t => {
+  const rig = await new PartsRig(t).open()
+  await rig.change(numbers(2_000), 300)
+  let rounds = 0
+  const some = (): number[] => numbers(30).map(at => (at * 83 + rounds * 1_009) % 2_500)
+  const churn = async (): Promise<void> => {
+    rounds++
+    await rig.change(some(), 200)
+    await rig.change(some().slice(20), undefined)
+    await rig.change(some().slice(0, 2), 40_000)
+  }
+  let late: Promise<void> | undefined
+  const reached = (point: string) => (point === 'round' ? churn() : point === 'copied' && void (late = churn()))
+  await rig.harness.divide(partitions.length, { roundBytes: 100_000, catchUpMs: 100, reached })
+  await late
+  t.ok(rounds > 5, `${rounds} rounds`)
+  t.same(rig.wrong(), [])
+  t.ok(statSync(rootFile(rig.harness.directory).data).size < 100_000, 'the root has no records')
+  await rig.stop()
+  await rig.open()
+  t.same([rig.wrong(), rig.store.partitions(1)], [[], partitions])
+})
+
+t.test('division: the version cannot be raised → the table stays one file, and nothing is left', async t => {
+  const rig = await new PartsRig(t).open()
+  await rig.change(numbers(100), 300)
+  const division = { partitions: 4, restateVersion: () => Promise.reject(new Error('refused')) }
+  await t.rejects(rig.harness.compact({ division }), /refused/)
+  t.same([readdirSync(tableDirectory(rig.harness.directory)).sort(), rig.wrong()], [['data.mdb', 'lock.mdb'], []])
+})
+
+t.test('compaction of a part: most of its records are erased → only its file shrinks, and later writes reach it', async t => {
+  const rig = await PartsRig.divided(t, 8_000)
+  await rig.change(
+    numbers(8_000).filter(number => number % 4 === 1 && number > 800),
+    undefined
+  )
+  const sizes = () => partitions.map(part => statSync(rig.pathOf(part)).size)
+  const before = sizes()
+  t.ok(rig.harness.writer!.evenlyReusableBytes < rig.harness.writer!.reusableBytes / 4, 'the other parts cannot use that space')
+  await rig.harness.compact({ part: 1, reached: point => point === 'begun' && rig.change([1, 9_001], 100) })
+  t.same(
+    sizes().map((size, part) => size < before[part]! / 4),
+    [false, true, false, false]
+  )
+  await rig.change([5, 9_005], 100)
+  await rig.stop()
+  await rig.open()
+  t.same(rig.wrong(), [])
+})
+
+t.test('commits of a part: scattered keys → small slices; neighbours → far larger ones', async t => {
+  const rig = await PartsRig.divided(t, 16_000)
+  const table = rig.harness.openFileOf(0, 'write')
+  t.teardown(() => table.close())
+  const longest = (keys: readonly number[]): number => {
+    const slices = new TableCommits(table, rig.pathOf(0), true).slices(
+      keys,
+      () => 50,
+      number => tablePrefix(0) + keyAt(number)
+    )
+    return Math.max(...[...slices].map(({ length }) => length))
+  }
+  t.ok(longest(numbers(300).map(at => at * 48)) <= 64)
+  t.equal(longest(numbers(300, 20_000)), 300)
+})
+
+t.test('parts in use: one is moved, and then their folder → the check fails until they are back', async t => {
+  const rig = await PartsRig.divided(t, 10)
+  const { writer, directory } = rig.harness
+  // Long after its last change, an unchanged folder spares the look at each part.
+  t.capture(Date, 'now', () => performance.timeOrigin + performance.now() + 60_000)
+  for (const path of [rig.pathOf(1), partsDirectory(directory)]) {
+    writer!.check()
+    await until('file times have moved on', () => Number(statSync(partsDirectory(directory)).ctimeMs) < new Date().getTime() - 20)
+    renameSync(path, join(directory, 'away'))
+    t.throws(() => writer!.check(), /moved or removed/)
+    renameSync(join(directory, 'away'), path)
+  }
+  t.doesNotThrow(() => writer!.check())
+})
+
+/** Ways to spoil part 2 of a stopped store, whose file at an earlier time is `earlier`. */
+const spoilings: Record<string, [spoil: (rig: PartsRig, earlier: string, t: Test) => unknown, why: RegExp]> = {
+  missing: [rig => rmSync(rig.pathOf(2)), /002.mdb is missing/],
+  emptied: [rig => writeFileSync(rig.pathOf(2), ''), /002.mdb is missing or empty/],
+  truncated: [rig => truncateSync(rig.pathOf(2), 5 * 4_096), /002.mdb is truncated/],
+  older: [(rig, earlier) => copyFileSync(earlier, rig.pathOf(2)), /002.mdb is older/],
+  'another part': [rig => copyFileSync(rig.pathOf(1), rig.pathOf(2)), /002.mdb is part 1/],
+  foreign: [
+    async (rig, _, t) => copyFileSync((await PartsRig.divided(t, 10)).pathOf(2), rig.pathOf(2)),
+    /002.mdb belongs to another/
+  ]
+}
+
+for (const [name, [spoil, why]] of Object.entries(spoilings))
+  t.test(
+    `lost part: ${name} → a lone host refuses and changes nothing; with peers, the loss is told and the rest stays`,
+    async t => {
+      const rig = await PartsRig.divided(t, 1_000)
+      const earlier = join(rig.harness.directory, 'earlier')
+      copyFileSync(rig.pathOf(2), earlier)
+      await rig.change(numbers(100), 200)
+      await rig.stop()
+      const right = readFileSync(rig.pathOf(2))
+      await spoil(rig, earlier, t)
+      const spoiled = existsSync(rig.pathOf(2)) ? readFileSync(rig.pathOf(2)) : undefined
+      await t.rejects(rig.open(), why)
+      t.same([rig.losses.told, existsSync(rig.pathOf(2))], [[], spoiled !== undefined])
+      writeFileSync(rig.pathOf(2), right)
+      await rig.open()
+      t.same(rig.wrong(), [], 'the right file is put back')
+      await rig.stop()
+      await spoil(rig, earlier, t)
+      rig.losses.hasPeers = true
+      await rig.open()
+      fits(t, rig.losses.told, [why])
+      for (const number of rig.expected.keys()) if (number % 4 === 2) rig.expected.delete(number)
+      await rig.change([6], 100)
+      await rig.stop()
+      await rig.open()
+      t.same([rig.wrong(), rig.losses.told.length, existsSync(`${rig.pathOf(2)}.damaged`)], [[], 1, true])
+    }
+  )
+
+t.test(
+  'lost part: the operator accepts it, and the log has a value and a floor for it → the value stays, the floor does not',
+  async t => {
+    const rig = new PartsRig(t, undefined, 3_600_000)
+    rig.harness.dividesFor = 4
+    await rig.open()
+    const floor = `${floorsStart}x` as Key
+    await rig.log([2], 100)
+    await put(rig.store, 2, floor, Buffer.from('floor'))
+    await rig.harness.kill()
+    rmSync(rig.pathOf(2))
+    setMark(rig.harness.directory, 'accept-loss')
+    await rig.open()
+    t.same([rig.wrong(), rig.store.read(2, floor), rig.losses.told.length], [[], undefined, 1])
+    await rig.stop()
+    rmSync(rig.pathOf(3))
+    await t.rejects(rig.open(), /003.mdb is missing/, 'the consent is used up')
+  }
+)
+
+t.test('root: missing, from before the division, or older than the parts → the start is refused, and the parts stay', async t => {
+  const rig = await new PartsRig(t).open()
+  const { directory } = rig.harness
+  const [{ data }, kept] = [rootFile(directory), (name: string) => join(directory, name)]
+  await rig.change(numbers(100), 300)
+  copyFileSync(data, kept('single'))
+  await rig.harness.divide(4)
+  copyFileSync(data, kept('early'))
+  for (const bytes of [100, 200, 300]) await rig.change(numbers(100), bytes)
+  await rig.stop()
+  renameSync(data, kept('right'))
+  await t.rejects(rig.open(), /data.mdb is missing/)
+  for (const [name, why] of [['single', /does not belong/] as const, ['early', /is newer than the rest/] as const]) {
+    copyFileSync(kept(name), data)
+    await t.rejects(rig.open(), why)
+  }
+  copyFileSync(kept('right'), data)
+  await rig.open()
+  t.same([rig.wrong(), readdirSync(partsDirectory(directory)).length], [[], 8])
+})
+
+t.test(
+  'full disk: at each point of a division and of a part’s compaction, and amid segments → no write is lost',
+  needsRoot(),
+  async t => {
+    const disk = mounted(t, 'size=32m')
+    const rig = await new PartsRig(t, join(disk, 'data')).open()
+    await rig.change(numbers(2_000), 300)
+    const others = join(disk, 'others')
+    const attempt = async (point: string, begin: (options: object) => Promise<void>): Promise<string> => {
+      const reached = (now: string): void => void (now === point && fillDisk(others))
+      const outcome = await begin({ roundBytes: 50_000, reached }).then(
+        () => 'done',
+        () => 'given up'
+      )
+      await rig.log(numbers(40), 250)
+      rmSync(others)
+      await until('writes work again', async () => (await put(rig.store, 0, floorsStart, Buffer.from('x'))) === undefined)
+      rig.store.erase(0, floorsStart, new Outcome())
+      await rig.change(numbers(40, 20), 150)
+      t.same(rig.wrong(), [], point)
+      return outcome
+    }
+    for (const point of ['begun', 'round']) t.equal(await attempt(point, options => rig.harness.divide(4, options)), 'given up')
+    t.equal(await attempt('renamed', options => rig.harness.divide(4, options)), 'done')
+    for (const point of ['begun', 'round', 'copied', 'renamed'])
+      await attempt(point, options => rig.harness.compact({ part: 1, ...options }))
+    await rig.log(numbers(2_000, 2_000), 300)
+    fillDisk(others)
+    await until('the table stalls', () => rig.harness.writer!.failure !== undefined)
+    await rig.harness.kill()
+    rmSync(others)
+    await rig.open()
+    t.same(rig.wrong(), [])
+  }
+)
