@@ -13,7 +13,7 @@ function constant(value: number, unit: string, what: string, where: string): Con
 
 const batchMetrics = 'carillon_bus_messages_out_total ÷ carillon_bus_batches_out_total, 256 in flight'
 const muchData = 'joins with values of 100 and 500 bytes; bench/targets/much-data.ts checks it'
-const spreadCommits = 'storage/table/table-writer.ts: spread'
+const spreadCommits = 'storage/table/record-writes.ts: spread'
 const idleMeshes = 'meshes of 12 and 30 bare nats-servers'
 
 /**
@@ -87,7 +87,29 @@ export const capacityConstants = Object.freeze({
     'written by each commit: roots, summaries and the list of free pages',
     'estimated; bench/capacity.ts checks it against the bytes written'
   ),
-  scrubSeconds: constant(86_400, 's', 'time in which the scrub reads the whole table', 'docs/storage.md, Damaged records'),
+  dividedBytesMin: constant(2 ** 30, 'B', 'size from which a table divides, at least', 'deploy/disk/table-upkeep.ts'),
+  dividedMemoryShare: constant(0.25, '', 'share of the memory from which it divides', 'deploy/disk/table-upkeep.ts'),
+  partsMax: constant(256, '', 'parts of a divided table, at most', 'storage/table/table-layout.ts'),
+  partCommitPairs: constant(51, '', 'scattered pairs in one commit to a part', 'storage/table/table-commits.ts'),
+  partCommitPages: constant(
+    3,
+    'pages',
+    'written by each commit to a part, besides its tree',
+    'counted: summary, free pages, meta page'
+  ),
+  partMemoryShare: constant(
+    1 / 12,
+    '',
+    'share of the memory that a part should fit',
+    'chosen: a backup reads four, in a third of it'
+  ),
+  sweepPages: constant(64, 'pages', 'read by one request of a sweep', 'storage/table/part-sweeper.ts'),
+  scrubBytes: constant(
+    8 * 2 ** 20,
+    'B/s',
+    'records that the scrub reads on each data thread',
+    'the setting scrub.bytesPerSecond'
+  ),
   heapBytes: constant(
     170e6,
     'B',

@@ -56,9 +56,11 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
   const [reads, writes] = [plan.readsPerSecond * growth, plan.writesPerSecond * growth]
   const pairs = plan.keys * growth * share
   const threads = Math.min(limits.dataThreadsMax, Math.max(1, Math.floor(hostCpu) - 1))
-  const partitions = partitionsFor(plan.keys * growth, hosts, threads, n)
   const recordBytes = plan.valueBytes + known.recordBytes.value + plan.rewritten * (n - 1) * known.vectorEntryBytes.value
   const keyBytes = plan.keyBytes + known.keyBytes.value
+  const copyPages = tablePages(plan.keys * growth, keyBytes, recordBytes * plan.compressTo, plan.keyOrder, 1, 0).used
+  const copyMemories = (copyPages * known.pageBytes.value) / plan.hostMemory
+  const partitions = partitionsFor(plan.keys * growth, hosts, threads, n, copyMemories)
   const entryBytes = keyBytes + recordBytes + known.logEntryBytes.value
   const cachedBytes = recordBytes + known.hotEntryBytes.value
   // Data moved to the table in one batch: the segments of all threads. Larger records do not reduce the number of pairs.
@@ -163,12 +165,16 @@ function iopsOf(plan: CapacityPlan, table: TablePages, load: StoreLoad): Demand[
   const batchSeconds = Math.min(known.segmentSeconds.value, (threads * known.segmentBytes.value) / (writes * entryBytes))
   // Even if new keys ascend, overwrites go anywhere.
   const scatteredShare = plan.keyOrder === 'ascending' ? plan.rewritten : 1
+  const dividedBytes = Math.max(known.dividedBytesMin.value, plan.hostMemory * known.dividedMemoryShare.value)
+  const parts = table.used * known.pageBytes.value < dividedBytes ? 0 : Math.min(table.ends, known.partsMax.value)
+  const scrubbedPages = ((threads * known.scrubBytes.value) / entryBytes) * (table.used / Math.max(1, table.pairs))
   return {
     logFlushes: Math.min(writes, threads * known.flushesMax.value, plan.hostIops * plan.iopsUse * known.flushShareMax.value),
-    tableWrites: writtenPages(table, writes * batchSeconds, scatteredShare, threads) / batchSeconds,
+    tableWrites: writtenPages(table, writes * batchSeconds, scatteredShare, threads, parts) / batchSeconds,
     // A write first reads its record. Branches are few, and stay in the cache.
     coldReads: (reads + writes * scatteredShare) * coldShare * (1 + table.ownPages),
-    scrub: (table.used * coldShare) / known.scrubSeconds.value
+    // A sweep is broken up by the pages that are cached.
+    scrub: scrubbedPages * coldShare * (parts === 0 ? 1 : 1 - coldShare + 1 / known.sweepPages.value)
   }
 }
 

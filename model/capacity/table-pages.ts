@@ -71,14 +71,22 @@ export function tablePages(
  * a long record lie together, and count as one.
  * @param scatteredShare share of the batch that goes to random leaves; the rest goes to the ends of the partitions
  * @param segments number of segments that make up the batch
+ * @param parts those in use; 0 if the table is one file
  */
-export function writtenPages(table: TablePages, batchPairs: number, scatteredShare: number, segments: number): number {
+export function writtenPages(table: TablePages, batchPairs: number, scatteredShare: number, segments: number, parts = 0): number {
   const scattered = batchPairs * scatteredShare
   const appended = batchPairs - scattered
   const ends = pagesHit(table.ends, appended)
   let pages = table.ownPages > 0 ? pagesHit(table.pairs, batchPairs) : 0
   for (let level = table.leaves, pagePairs = table.leafPairs; level > 1; level /= table.fanOut, pagePairs *= table.fanOut)
     pages += pagesHit(level, scattered + Math.max(ends, appended / pagePairs))
+  if (parts > 0) {
+    const commits = Math.max(
+      pagesHit(parts, batchPairs),
+      scattered / known.partCommitPairs.value + pagesHit(parts, batchPairs) / 2
+    )
+    return pages + commits * known.partCommitPages.value + Math.min(segments, batchPairs) * known.commitPages.value
+  }
   const spread = Math.min(
     segments * known.commitsMax.value,
     known.segmentSeconds.value / known.commitPauseSeconds.value,

@@ -216,6 +216,12 @@ t.test('capacity: listed, expiring and deleted keys → memory up to their budge
   for (const holder of many.overBudget) t.ok(few.memory[holder] > 1e7 && few.memory[holder] < 1e8, holder)
 })
 
+t.test('capacity: large values → more partitions, until a host uses all parts of its table', async t => {
+  const partitions = (valueBytes: number) =>
+    capacityOf({ ...plan, keys: 2e8, valueBytes, hostCpu: 2, hostMemory: 8e9 }, 12).host.partitions
+  t.same([100, 1_000, 10_000].map(partitions), [256, 1_024, 1_024])
+})
+
 t.test('capacity: more keys, threads or hosts → more partitions, as far as the ring and the threads bear them', async t => {
   const partitions = (keys: number, hosts: number, hostCpu: number) =>
     capacityOf({ ...plan, keys, hostCpu }, hosts).host.partitions
