@@ -75,14 +75,14 @@ export async function storedPairs(setting: TargetSetting, pairs: number, bytes =
 }
 
 /** Writes all keys. Retries writes that a busy store refuses. */
-export async function writeAll(
-  keys: readonly string[],
-  write: (key: string) => Promise<unknown>,
+export async function writeAll<K>(
+  keys: { readonly length: number; at(index: number): K | undefined },
+  write: (key: K) => Promise<unknown>,
   signal?: AbortSignal
 ): Promise<void> {
   let next = 0
   let reportedMs = performance.now()
-  const writeOne = async (key: string): Promise<void> => {
+  const writeOne = async (key: K): Promise<void> => {
     for (let attempt = 1; ; attempt++) {
       signal?.throwIfAborted()
       try {
@@ -95,7 +95,7 @@ export async function writeAll(
   }
   const worker = async (): Promise<void> => {
     for (let index = next++; index < keys.length; index = next++) {
-      await writeOne(keys[index]!)
+      await writeOne(keys.at(index)!)
       if (performance.now() - reportedMs < progressEveryMs) continue
       reportedMs = performance.now()
       say(`${next} of ${keys.length} keys written`)

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { readStat } from '../peers/process-cpu.ts'
@@ -31,7 +31,7 @@ export function memoryMb(pids: readonly number[], field: 'Pss' | 'Pss_Anon'): nu
 
 /** Disk space that the files of a folder take, in bytes. Holes in sparse files do not count. */
 export function diskBytes(folder: string): number {
-  return filesIn(folder).reduce((sum, file) => sum + statSync(file).blocks * bytesPerBlock, 0)
+  return filesIn(folder).reduce((sum, file) => sum + (statSync(file, { throwIfNoEntry: false })?.blocks ?? 0) * bytesPerBlock, 0)
 }
 
 /** What the processes have read from disks so far, in MB. Reads from the page cache do not count. Needs Linux. */
@@ -42,7 +42,10 @@ export function diskReadMb(pids: readonly number[]): number {
 
 /** Drops the files of a folder from the page cache, and no others. They must be flushed and closed. Needs GNU dd. */
 export async function evictFiles(folder: string): Promise<void> {
-  for (const file of filesIn(folder)) await promisify(execFile)('dd', [`if=${file}`, 'iflag=nocache', 'count=0'])
+  for (const file of filesIn(folder))
+    await promisify(execFile)('dd', [`if=${file}`, 'iflag=nocache', 'count=0']).catch(error => {
+      if (existsSync(file)) throw error
+    })
 }
 
 function filesIn(folder: string): string[] {

@@ -72,7 +72,7 @@ export class TargetCluster {
   }
 
   /** Starts one more host, which joins the cluster. @param program see `start` */
-  join(program?: string): TargetHost {
+  join(program?: string, terms: Partial<Pick<TargetHost, 'environment' | 'launcher'>> = {}): TargetHost {
     const place = this.#places[this.hosts.length]
     if (place === undefined) throw new RangeError(`the cluster already has ${this.hosts.length} hosts: start it with more places`)
     const host = new TargetHost(
@@ -82,7 +82,7 @@ export class TargetCluster {
     )
     this.hosts.push(host)
     host.program = program ?? host.program
-    host.start()
+    Object.assign(host, terms).start()
     return host
   }
 

@@ -24,6 +24,8 @@ export class TargetHost {
   program = carillonPath
   /** More variables for the next start. */
   environment: NodeJS.ProcessEnv = {}
+  /** Words before the command of the next start. The last program has to replace itself by the host. */
+  launcher: readonly string[] = []
   /** Token of the cluster; '' if it needs none. */
   readonly #token: string
   #child: ChildProcess | undefined
@@ -59,7 +61,7 @@ export class TargetHost {
         ...(this.#token === '' ? {} : { CARILLON_TOKEN: this.#token })
       },
       output: process.stderr.fd,
-      command: [process.execPath, this.program]
+      command: [...this.launcher, process.execPath, this.program]
     })
   }
 
