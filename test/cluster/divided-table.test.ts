@@ -18,6 +18,8 @@ import { buildOf, checksumsIn, libraryOf, unlessInHistory } from './earlier-buil
 
 /** 0.6.0, the last release whose table is always one file. */
 const beforeParts = '5d7bdd92'
+/** The first commit of the divided format. */
+const firstParts = 'acf3cb69'
 const patient = { timeoutMs: 30_000 }
 const waitMs = 90_000
 const keys = Array.from({ length: 1_500 }, (_, at) => `k${at}`)
@@ -76,6 +78,23 @@ await t.test(
     await rejectsWith(t, openStore({ data }), { code: 'data_refused', message: /003\.mdb is missing.*accept-loss$/ })
     rmSync(stateFile(data, 'cluster'))
     await rejectsWith(t, run(await buildOf(beforeParts), 'status', '--data', data), { message: /needs >0\.6/ })
+  }
+)
+
+await t.test(
+  `a table that ${firstParts} has divided, with later writes → every key is there`,
+  { skip: await unlessInHistory(firstParts) },
+  async t => {
+    const data = join(temporaryDirectory(t), 'store')
+    {
+      await using earlier = await (await libraryOf(firstParts)).openStore({ data })
+      await fill(earlier, keys.slice(0, 1_200))
+      await earlier.admin('compact', { divide: true })
+      await until('it is divided', async () => (await earlier.admin('compaction')).state === 'done', waitMs)
+      await fill(earlier, keys.slice(1_200))
+    }
+    await using store = await openStore({ data })
+    t.same([await wrongIn(store), existsSync(partFile(data, 0).data)], [[], true])
   }
 )
 
