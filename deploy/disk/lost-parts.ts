@@ -44,7 +44,7 @@ export class LostParts implements PartLosses {
     renew()
     log.error(
       { fault: faults[0], parts: faults.length },
-      'parts of the table cannot be used: the host replaces them by empty ones, keeps its other records, and takes a new identity'
+      'parts of the table cannot be used: the host goes on with the records that it can read, and takes a new identity'
     )
     for (const { detail, remedy } of partFindings(faults.length)) warn(`in ${data}, ${detail}: ${remedy}`)
   }

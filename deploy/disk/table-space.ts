@@ -9,7 +9,7 @@ import type { Log } from '../../runtime/log.ts'
 import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { type Compaction, type CompactionOptions, roomForCopy } from '../../storage/table/compaction.ts'
-import { partsFor } from '../../storage/table/table-layout.ts'
+import { partDescriptors, partsFor } from '../../storage/table/table-layout.ts'
 import { bytesIn } from '../../storage/table/table-map.ts'
 import type { TableWriter } from '../../storage/table/table-writer.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
@@ -19,8 +19,6 @@ import { failureOf } from '../../storage/directory/pinned-files.ts'
 import { clusterFileIn } from './cluster-file.ts'
 
 const refused = { outcome: 'refused' } as const
-/** LMDB holds this many descriptors for each part. */
-const partDescriptors = 3
 /** A division leaves this many to connections. */
 const keptDescriptors = 512
 /** What an empty part takes, with its lock file. */

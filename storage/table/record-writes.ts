@@ -5,7 +5,7 @@ import { limits } from '../../model/limits.ts'
 import { placeLength, placeStart, type SegmentContent } from '../log/segment-reader.ts'
 import type { NewRecord, TablePacking } from '../packing/table-packing.ts'
 import type { AttemptCommits } from './attempt-commits.ts'
-import { layoutAfter, layoutEntries, stampEntry } from './table-layout.ts'
+import { type Layout, layoutAfter, layoutEntries, stampEntry } from './table-layout.ts'
 import { mapProblem, type TableFigures } from './table-map.ts'
 import type { SummaryWriter, TableChange } from './table-summaries.ts'
 import { tablePrefix } from './table.ts'
@@ -74,28 +74,17 @@ export class RecordWrites {
       byFile.get(file)!.push({ partition, keys: [...places.keys()], bytesOf, recordOf })
       total += places.size
     }
-    const { layout, root } = table
-    // The note that the segment has begun has to be durable before any of its records.
-    if (layout !== undefined) await commits.durable([root])
     const pause = this.#pauses(total)
-    await inLanes([...byFile], partsAtOnce, async ([file, batches]) => {
+    await this.#step([...byFile.keys()], async file => {
+      const batches = byFile.get(file)!
       checkMap(file, batches)
-      const stamp = layout && stampEntry(layout, file.part!, layout.step + 1)
       for (const batch of batches) {
         await commits.of(file).write(file.spacers.missing(batch.partition))
-        await this.#write(file, { ...batch, keys: batch.keys.toSorted() }, batch === batches.at(-1) ? stamp : undefined)
+        await this.#write(file, { ...batch, keys: batch.keys.toSorted() }, batch === batches.at(-1))
         await pause(file)
       }
-      await commits.of(file).committed()
     })
     assert(this.#pairs === total, 'each pair of a segment is written once')
-    await commits.durable()
-    if (layout !== undefined) {
-      const next = layoutAfter(layout, new Set([...byFile.keys()].map(({ part }) => part!)))
-      await commits.of(root).write(layoutEntries(root.table, next))
-      await commits.durable([root])
-      table.layout = next
-    }
     for (const bucket of shrunkBuckets) await packing.releaseIfEmpty(bucket)
   }
 
@@ -110,8 +99,28 @@ export class RecordWrites {
       recordOf
     }
     checkMap(file, [batch])
-    await this.#write(file, batch, undefined)
-    await this.#terms.commits.durable([file])
+    await this.#step([file], () => this.#write(file, batch, true))
+  }
+
+  /**
+   * Changes files so that a start notices if one of them is of another time. In a divided table, each of these is durable before
+   * the next: the root's note that the step has begun; the records, each part's ending with its stamp; the root's list of stamps.
+   */
+  async #step(files: readonly WrittenFile[], write: (file: WrittenFile) => Promise<void>): Promise<void> {
+    const { table, commits } = this.#terms
+    const { layout, root } = table
+    const save = async (next: Layout): Promise<void> => {
+      await commits.of(root).write(layoutEntries(root.table, next))
+      await commits.durable([root])
+      table.layout = next
+    }
+    if (layout !== undefined) await save({ ...layout, isBegun: true })
+    await inLanes(files, partsAtOnce, async file => {
+      await write(file)
+      await commits.of(file).committed()
+    })
+    await commits.durable()
+    if (layout !== undefined) await save(layoutAfter(layout, new Set(files.map(({ part }) => part!))))
   }
 
   /** @returns what to await after each partition */
@@ -129,15 +138,18 @@ export class RecordWrites {
     }
   }
 
-  /** @param last is committed with the last records */
-  async #write(file: WrittenFile, batch: Batch, last: TableChange | undefined): Promise<void> {
+  /** @param isLast no further batch of this step is for this file, so its stamp is committed with the last records */
+  async #write(file: WrittenFile, batch: Batch, isLast: boolean): Promise<void> {
     const commits = this.#terms.commits.of(file)
+    const { layout } = this.#terms.table
+    const stamp = isLast && layout !== undefined ? [stampEntry(layout, file.part!, layout.step + 1)] : []
     const prefix = tablePrefix(batch.partition)
     let left = batch.keys.length
+    if (left === 0) return await commits.write(stamp)
     for (const keys of commits.slices(batch.keys, batch.bytesOf, key => prefix + key)) {
       const changes = await this.#changesOf(file, batch, keys)
       left -= keys.length
-      await commits.write(left === 0 && last !== undefined ? [...changes, last] : changes)
+      await commits.write(left === 0 ? changes.concat(stamp) : changes)
       await this.#terms.packing.learn()
       // The rest of the partition builds on the summary of this slice, so this slice must not fail after it.
       if (this.#bytes <= commitBytesMax && left === 0) continue
@@ -176,7 +188,8 @@ function checkMap({ table, part }: WrittenFile, batches: readonly Batch[]): void
 }
 
 /** After a failure, no further item is begun. It ends when all that were begun have ended. */
-async function inLanes<T>(items: T[], lanes: number, work: (item: T) => Promise<void>): Promise<void> {
+async function inLanes<T>(given: readonly T[], lanes: number, work: (item: T) => Promise<void>): Promise<void> {
+  const items = [...given]
   const lane = async (): Promise<void> => {
     try {
       while (items.length > 0) await work(items.shift()!)

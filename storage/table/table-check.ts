@@ -20,6 +20,7 @@ const levelsMax = 64
 /** Time limit of the walk. An intact file needs far less. */
 const walkMsMin = patience.startMs
 const walkBytesPerMs = 1_000
+const notStarted = 'the check of the table could not be started'
 
 export interface Meta {
   readonly pageBytes: number
@@ -81,6 +82,9 @@ async function checkFiles(paths: readonly string[]): Promise<Map<number, string>
     const broken = areIntact ? undefined : await walkFiles([file.path])
     // If a page of the free list is missing, its reader now gets an error instead of running past the end of the file.
     if (broken === undefined) truncateSync(file.path, needed)
+    // That proves nothing, and a damaged part would be replaced.
+    else if (broken.includes(notStarted) || broken.includes('signal SIGKILL'))
+      throw new Error(`${file.path} may be truncated, but ${broken}: start again, or ${refillOrRestore}`)
     else faults.set(index, `${file.path} is truncated: it has ${file.size} bytes, its meta page counts ${needed}, and ${broken}`)
   }
   return faults
@@ -221,7 +225,7 @@ function walkFiles(paths: readonly string[]): Promise<string | undefined> {
     child.stderr.on('data', (chunk: Buffer) => {
       if (errorText.length < 2000) errorText += chunk.toString()
     })
-    child.on('error', error => resolve(`the check of the table could not be started: ${error.message}`))
+    child.on('error', error => resolve(`${notStarted}: ${error.message}`))
     child.on('close', (code, signal) => {
       clearTimeout(timer)
       const why = [signal === null ? `status ${code}` : `signal ${signal}`, errorText.trim().slice(0, 500)]

@@ -11,18 +11,22 @@ import { type Table, type TableKey, tablePrefix, tablePrefixCharacters } from '.
  * @see docs/decisions/0064-parts.md
  */
 
-/** Each part takes three descriptors, and keeps the memory of its largest commit. */
+/** Each part takes descriptors, and keeps the memory of its largest commit. */
 export const partsMax = 256
+/** LMDB holds this many for each part. */
+export const partDescriptors = 3
 
 export interface Layout {
   /** Drawn when the table is divided. */
   readonly id: string
   /** The cluster's number. */
   readonly partitions: number
-  /** Number of segments that are completely in the parts. */
+  /** Number of steps that are completely in the parts. A step is a segment, or a round of repacking. */
   readonly step: number
-  /** By part: the step of the last of those segments that changed it. */
+  /** By part: the last of those steps that changed it. */
   readonly steps: readonly number[]
+  /** The next step may be in some parts already. */
+  readonly isBegun?: boolean
 }
 
 interface Stamp {
@@ -46,10 +50,10 @@ export function partsFor(partitions: number): number {
   return Math.min(partitions, partsMax)
 }
 
-/** The layout once a further segment is in these parts. */
+/** The layout once a further step is in these parts. */
 export function layoutAfter(layout: Layout, parts: ReadonlySet<number>): Layout {
   const step = layout.step + 1
-  return { ...layout, step, steps: layout.steps.map((each, part) => (parts.has(part) ? step : each)) }
+  return { ...layout, step, isBegun: false, steps: layout.steps.map((each, part) => (parts.has(part) ? step : each)) }
 }
 
 /** @returns undefined if the table is one file @throws {Error} if both copies are damaged */
@@ -64,19 +68,27 @@ export function layoutEntries(root: Table, layout: Layout): TableChange[] {
   return layoutKeys.map(key => entryOf(key, JSON.stringify(layout).padEnd(pageSize / 2)))
 }
 
-/** Commit it with the last of a segment's changes to the part. */
+/** Commit it with the last of a step's changes to the part. */
 export function stampEntry({ id }: Layout, part: number, step: number): TableChange {
   return entryOf(stampKey, JSON.stringify({ id, part, step } satisfies Stamp))
 }
 
-/** A part may be ahead by the segment that was interrupted. @returns why the file is not this part; undefined if it is */
+/** A part with this fault is intact, but the root may lack the dictionaries of its records. */
+export const newerFault = 'is newer than the rest of the table'
+
+/** The layout that these parts fit, if each is intact or has the `newerFault`. */
+export function layoutOver(layout: Layout, parts: Iterable<Table>): Layout {
+  return { ...layout, step: Math.max(layout.step, ...[...parts].map(part => entryIn<Stamp>(part, stampKey)!.step)) }
+}
+
+/** A part may be ahead by the step that was interrupted. @returns why the file is not this part; undefined if it is */
 export function stampFault(table: Table, layout: Layout, part: number): string | undefined {
   const stamp = entryIn<Stamp>(table, stampKey)
   if (stamp === undefined) return 'has no intact stamp'
   if (stamp.id !== layout.id) return 'belongs to another table'
   if (stamp.part !== part) return `is part ${stamp.part}`
   if (stamp.step < layout.steps[part]!) return 'is older than the rest of the table'
-  return stamp.step > layout.step + 1 ? 'is newer than the rest of the table' : undefined
+  return stamp.step > layout.step + (layout.isBegun === true ? 1 : 0) ? newerFault : undefined
 }
 
 /** The partition whose part holds an entry. @returns undefined for an entry of the root */

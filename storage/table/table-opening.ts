@@ -1,11 +1,22 @@
 import { appendFileSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { flushFolder } from '../directory/durable-file.ts'
 import { hasMark, markFile, setMark } from '../directory/table-marks.ts'
+import { LogPosition } from '../log/log-position.ts'
 import { damagedExtension } from '../log/log-segment.ts'
 import { checkParts, checkTable, refillOrRestore } from './table-check.ts'
 import { TableCommits } from './table-commits.ts'
-import { type Layout, layoutIn, stampEntry, stampFault } from './table-layout.ts'
+import {
+  type Layout,
+  layoutEntries,
+  layoutIn,
+  layoutOver,
+  newerFault,
+  partDescriptors,
+  stampEntry,
+  stampFault
+} from './table-layout.ts'
 import type { TableMap } from './table-map.ts'
+import type { TableChange } from './table-summaries.ts'
 import {
   copyFile,
   newPartsDirectory,
@@ -44,7 +55,7 @@ export async function openWrittenTable(directory: string, losses: PartLosses | u
   const root = new WrittenFile(openTableForWriting(directory), paths)
   try {
     const layout = await settledLayout(directory, root.table)
-    return new WrittenTable(root, layout && (await openParts(directory, layout, losses)), layout)
+    return layout === undefined ? new WrittenTable(root) : await withParts(directory, root, layout, losses)
   } catch (error) {
     await root.table.close()
     throw error
@@ -76,53 +87,86 @@ async function settledLayout(directory: string, root: Table): Promise<Layout | u
   return layout
 }
 
-async function openParts(directory: string, layout: Layout, losses: PartLosses | undefined): Promise<WrittenFile[]> {
-  const files = layout.steps.map((_, part) => partFile(directory, part))
+async function withParts(
+  directory: string,
+  root: WrittenFile,
+  saved: Layout,
+  losses: PartLosses | undefined
+): Promise<WrittenTable> {
+  const files = saved.steps.map((_, part) => partFile(directory, part))
   const faults = await checkParts(files.map(({ data }) => data))
   const map = partMapOf(directory, files.length)
   const tables = new Map<number, Table>()
+  let layout = saved
   try {
     for (const [part, file] of files.entries()) {
       if (faults.has(part)) continue
       const table = openFile(file, map, 'write')
-      const fault = stampFault(table, layout, part)
-      if (fault === undefined) tables.set(part, table)
-      else {
-        faults.set(part, `${file.data} ${fault}`)
-        await table.close()
-      }
+      const fault = stampFault(table, saved, part)
+      if (fault !== undefined) faults.set(part, `${file.data} ${fault}`)
+      if (fault === undefined || fault === newerFault) tables.set(part, table)
+      else await table.close()
     }
-    if (faults.size > 0) acceptLoss(directory, [...faults.values()], losses)
-    for (const part of faults.keys()) tables.set(part, await emptyPart(directory, layout, part, map))
+    if (faults.size > 0) {
+      // Nothing may change in a directory that is refused after all.
+      await new LogPosition(directory, root.table, () => Promise.resolve()).check()
+      const isRootSuspect = tables.size === 0 || [...faults.keys()].some(part => tables.has(part))
+      acceptLoss(directory, [...faults.values()], isRootSuspect, losses)
+      layout = layoutOver(saved, tables.values())
+      await commit(new TableCommits(root.table, root.paths.data, false), layoutEntries(root.table, layout))
+    }
+    for (const part of faults.keys()) if (!tables.has(part)) tables.set(part, await emptyPart(directory, layout, part, map))
   } catch (error) {
     await Promise.all([...tables.values()].map(table => table.close()))
-    throw error
+    if (!/too many open files/i.test(String(error))) throw error
+    const needs = `the table’s ${files.length} parts need ${files.length * partDescriptors} file descriptors`
+    throw new Error(`too many files are open, and ${needs}: raise the limit (ulimit -n)`, { cause: error })
   }
-  return files.map((file, part) => new WrittenFile(tables.get(part)!, file, part))
+  return new WrittenTable(
+    root,
+    files.map((file, part) => new WrittenFile(tables.get(part)!, file, part)),
+    layout
+  )
 }
 
-/** The mark stays until the log is recovered: see `LogPosition.readLeftover`. */
-function acceptLoss(directory: string, faults: readonly string[], losses: PartLosses | undefined): void {
-  if (losses === undefined || !(losses.hasPeers || hasMark(directory, 'accept-loss'))) {
+/**
+ * The mark stays until the log is recovered: see `LogPosition.readLeftover`.
+ * @param isRootSuspect the right root may still make the table whole, so only the operator decides
+ */
+function acceptLoss(directory: string, faults: readonly string[], isRootSuspect: boolean, losses: PartLosses | undefined): void {
+  if (losses === undefined || !((losses.hasPeers && !isRootSuspect) || hasMark(directory, 'accept-loss'))) {
     const others = faults.length === 1 ? '' : `, and ${faults.length - 1} other parts of the table cannot be used either`
-    const ways = `put the right files back, or restore a backup. To go on without their keys, create the empty file`
-    throw new Error(`${faults[0]}${others}: ${ways} ${markFile(directory, 'accept-loss')}`)
+    const ways = isRootSuspect
+      ? `put back the files that belong together with ${rootFile(directory).data}, or ${refillOrRestore}`
+      : 'put the right files back, or restore a backup'
+    const consent = `To go on with the keys that can be read, create the empty file ${markFile(directory, 'accept-loss')}`
+    throw new Error(`${faults[0]}${others}: ${ways}. ${consent}`)
   }
   losses.lost(faults)
   setMark(directory, 'accept-loss')
+}
+
+async function commit(commits: TableCommits, changes: readonly TableChange[]): Promise<void> {
+  await commits.write(changes)
+  await commits.committed()
+}
+
+/** A file that an earlier start has kept may be the only one with its records. */
+function unusedName(path: string): string {
+  let name = path + damagedExtension
+  for (let number = 2; existsSync(name); number++) name = `${path}.${number}${damagedExtension}`
+  return name
 }
 
 /** Keeps what is there as evidence, or an empty file. After a crash in between, the part is still unusable. */
 async function emptyPart(directory: string, layout: Layout, part: number, map: TableMap): Promise<Table> {
   const file = partFile(directory, part)
   mkdirSync(partsDirectory(directory), { recursive: true })
-  if (existsSync(file.data)) renameSync(file.data, file.data + damagedExtension)
+  if (existsSync(file.data)) renameSync(file.data, unusedName(file.data))
   else appendFileSync(file.data + damagedExtension, '')
   rmSync(file.lock, { force: true })
   const table = openFile(file, map, 'write')
-  const commits = new TableCommits(table, file.data, true)
-  await commits.write([stampEntry(layout, part, layout.steps[part]!)])
-  await commits.committed()
+  await commit(new TableCommits(table, file.data, true), [stampEntry(layout, part, layout.steps[part]!)])
   for (const folder of [partsDirectory(directory), tableDirectory(directory)]) await flushFolder(folder)
   return table
 }

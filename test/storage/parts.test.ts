@@ -1,6 +1,7 @@
 // test: slow
 import {
   copyFileSync,
+  cpSync,
   existsSync,
   readdirSync,
   readFileSync,
@@ -199,7 +200,7 @@ t.test('parts in use: one is moved, and then their folder → the check fails un
   t.capture(Date, 'now', () => performance.timeOrigin + performance.now() + 60_000)
   for (const path of [rig.pathOf(1), partsDirectory(directory)]) {
     writer!.check()
-    await until('file times have moved on', () => Number(statSync(partsDirectory(directory)).ctimeMs) < new Date().getTime() - 20)
+    await until('file times have moved on', () => statSync(partsDirectory(directory)).ctimeMs < new Date().getTime() - 20)
     renameSync(path, join(directory, 'away'))
     t.throws(() => writer!.check(), /moved or removed/)
     renameSync(join(directory, 'away'), path)
@@ -270,25 +271,87 @@ t.test(
   }
 )
 
-t.test('root: missing, from before the division, or older than the parts → the start is refused, and the parts stay', async t => {
-  const rig = await new PartsRig(t).open()
-  const { directory } = rig.harness
-  const [{ data }, kept] = [rootFile(directory), (name: string) => join(directory, name)]
-  await rig.change(numbers(100), 300)
-  copyFileSync(data, kept('single'))
-  await rig.harness.divide(4)
-  copyFileSync(data, kept('early'))
-  for (const bytes of [100, 200, 300]) await rig.change(numbers(100), bytes)
-  await rig.stop()
-  renameSync(data, kept('right'))
-  await t.rejects(rig.open(), /data.mdb is missing/)
-  for (const [name, why] of [['single', /does not belong/] as const, ['early', /is newer than the rest/] as const]) {
-    copyFileSync(kept(name), data)
-    await t.rejects(rig.open(), why)
+t.test(
+  'root: missing, from before the division, older than the parts, or foreign → the start is refused, and the parts stay',
+  async t => {
+    const rig = await new PartsRig(t).open()
+    const { directory } = rig.harness
+    const [{ data }, kept] = [rootFile(directory), (name: string) => join(directory, name)]
+    await rig.change(numbers(100), 300)
+    copyFileSync(data, kept('single'))
+    await rig.harness.divide(4)
+    copyFileSync(data, kept('early'))
+    for (const bytes of [100, 200, 300]) await rig.change(numbers(100), bytes)
+    await rig.stop()
+    rig.losses.hasPeers = true
+    renameSync(data, kept('right'))
+    copyFileSync(rootFile((await PartsRig.divided(t, 10)).harness.directory).data, kept('foreign'))
+    await t.rejects(rig.open(), /data.mdb is missing/)
+    for (const [name, why] of Object.entries({
+      single: /does not belong/,
+      early: /different times/,
+      foreign: /different times/
+    })) {
+      copyFileSync(kept(name), data)
+      await t.rejects(rig.open(), why)
+    }
+    copyFileSync(kept('right'), data)
+    await rig.open()
+    t.same([rig.wrong(), readdirSync(partsDirectory(directory)).length, rig.losses.told], [[], 8, []])
   }
-  copyFileSync(kept('right'), data)
-  await rig.open()
-  t.same([rig.wrong(), readdirSync(partsDirectory(directory)).length], [[], 8])
+)
+
+for (const segments of [1, 3])
+  t.test(`copy of a running host: its parts are ${segments} segments ahead → refused; with consent, they are kept`, async t => {
+    const source = await PartsRig.divided(t, 100)
+    const rig = new PartsRig(t)
+    const [from, to] = [source.harness.directory, rig.harness.directory]
+    cpSync(from, to, { recursive: true })
+    for (let segment = 0; segment < segments; segment++) await source.change([2], 100 + segment)
+    cpSync(partsDirectory(from), partsDirectory(to), { recursive: true })
+    rig.losses.hasPeers = true
+    await t.rejects(rig.open(), /002.mdb is newer than the rest of the table: put back the files that belong together/)
+    setMark(to, 'accept-loss')
+    await rig.open()
+    await rig.stop()
+    await rig.open()
+    for (const [number, record] of source.expected) rig.expected.set(number, record)
+    t.same([rig.wrong(), rig.losses.told.length], [[], 1])
+  })
+
+t.test('lost part: the same one twice → both files are kept', async t => {
+  const rig = await PartsRig.divided(t, 10)
+  rig.losses.hasPeers = true
+  for (const text of ['first', 'second']) {
+    await rig.stop()
+    writeFileSync(rig.pathOf(2), text)
+    await rig.open()
+  }
+  t.same(
+    ['.damaged', '.2.damaged'].map(end => readFileSync(rig.pathOf(2) + end, 'utf8')),
+    ['first', 'second']
+  )
+})
+
+t.test('repacking: a part from before it is put back → refused, since its dictionary may be gone', async t => {
+  const packing = { restateVersion: async () => {}, repaired: () => {}, postponed: t.error }
+  const harness = new LmdbHarness({ sealAfterMs: 2 }, undefined, { compression: 'deflate', packing })
+  t.teardown(() => harness.end())
+  const store = await harness.open()
+  const json = (number: number) => Buffer.from(JSON.stringify({ customer: `name-${number}`, status: 'shipped to the address' }))
+  await Promise.all(
+    numbers(2_000).map(at => put(store, at % 4, keyAt(at), Buffer.from(recordOf(1, at + 1, { value: json(at) }))))
+  )
+  await harness.settled(store)
+  await harness.divide(4)
+  await harness.writer!.repack(true, () => {})
+  const { data } = partFile(harness.directory, 2)
+  const packed = readFileSync(data)
+  await harness.writer!.repack(false, () => {})
+  await store.close()
+  await harness.kill()
+  writeFileSync(data, packed)
+  await t.rejects(harness.open(), /002.mdb is older/)
 })
 
 t.test(
