@@ -35,7 +35,7 @@ const parts = {
     needsRoot: true,
     commands: [
       'scripts/chaos.mjs --no-skips --minutes 0.25 --seed 21',
-      'scripts/chaos.mjs --no-skips --scenario power-loss --rounds 1 --seed 1 --divided'
+      'scripts/chaos.mjs --no-skips --scenario power-loss --rounds 1 --seed 1'
     ]
   },
   units: {
