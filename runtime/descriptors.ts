@@ -1,4 +1,4 @@
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs'
 import { devNull } from 'node:os'
 import { isShortage, shortageText } from '../model/descriptor-shortage.ts'
 
@@ -39,7 +39,13 @@ export function isAtReserve(use: keyof typeof reserveShares): boolean {
 /** Whether so many descriptors are free. Where it can, it tells that without taking them from other threads. */
 export function hasDescriptors(count: number): boolean {
   const left = descriptorsLeft()
-  return left === undefined ? canOpen(count) : left.free >= count
+  if (left === undefined) return canOpen(count)
+  try {
+    // A descriptor that was closed hides all higher ones from `free`.
+    return left.free >= count && left.limit - readdirSync('/proc/self/fd').length >= count
+  } catch {
+    return false
+  }
 }
 
 /** @returns undefined if the system does not tell */

@@ -22,7 +22,7 @@ import { TableSpace } from './table-space.ts'
 import type { Fault } from '../../model/fault.ts'
 
 export interface TableTerms {
-  readonly settings: Pick<HostSettings, 'data' | 'storageCompression' | 'storageDivideBytes'>
+  readonly settings: Pick<HostSettings, 'data' | 'storageCompression' | 'storageDivideBytes' | 'storageHighWater'>
   readonly generation: number
   /** undefined: records are not encrypted. */
   readonly cipher: RecordCipher | undefined
@@ -56,7 +56,7 @@ export class HostTable {
     metrics.observe('table_failures_total', 'Failed attempts to write to the table', () => writer.figures().failures)
     this.space = new TableSpace({ directory, writer, log, metrics, restateVersion, tellStores: order => this.#tellStores(order) })
     const peerBytes = (): number[] => ownersBeside(directory).flatMap(({ healing }) => healing?.disk?.dataBytes ?? [])
-    const sizes = { divideBytes, memoryBytes: memoryBytes(), peerBytes }
+    const sizes = { divideBytes, highWater: settings.storageHighWater, memoryBytes: memoryBytes(), peerBytes }
     this.#upkeepParts = { directory, space: this.space, clock: systemClock, log, ...sizes }
   }
 

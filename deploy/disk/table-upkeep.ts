@@ -1,6 +1,8 @@
 import { isFault } from '../../model/fault.ts'
+import { keptFreeBytes } from '../../model/load/high-water.ts'
 import type { Undivided } from '../../model/machine-facts.ts'
 import type { Log } from '../../runtime/log.ts'
+import { errorOf } from '../../runtime/supervision/crash.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../../runtime/time/clock.ts'
 import { backoffMs } from '../../model/backoff.ts'
 import { hasMark } from '../../storage/directory/table-marks.ts'
@@ -20,14 +22,16 @@ const growthBytes = 16 * 1024 * 1024
 const freeShares = Object.freeze({ usual: 1 / 3, tight: 1 / 16 })
 /** Commits leave up to about half of this free in any part. */
 const freeBytesMin = 1024 * 1024
-/** The disk is short of room below this multiple of what a compaction has to leave free. */
-const tightFactor = 4
+/** The disk is short of room below these multiples of what a compaction, and what clients have to leave free. */
+const tightFactors = Object.freeze({ compaction: 4, clients: 1.5 })
 
 export interface UpkeepParts {
   readonly directory: string
   readonly space: Pick<TableSpace, 'isBusy' | 'tableBytes' | 'partSizes' | 'compact' | 'compactPart' | 'outcome'>
   /** Setting `storage.divideBytes`. */
   readonly divideBytes: number
+  /** Setting `storage.highWater`. */
+  readonly highWater: number
   readonly memoryBytes: number
   /** What the other owners have announced of their data. */
   peerBytes(): readonly number[]
@@ -69,11 +73,22 @@ export class TableUpkeep {
   #lookAfter(ms: number): void {
     const look = async (): Promise<void> => {
       const { space, clock } = this.#parts
-      const hasFailed = !space.isBusy && !(await (space.partSizes.length > 0 ? this.#compactParts() : this.#divide()))
+      const hasFailed = !space.isBusy && !(await this.#work().catch((error: unknown) => this.#cannotLook(errorOf(error))))
       this.#failures = hasFailed ? this.#failures + 1 : 0
       this.#lookAfter(hasFailed ? backoffMs(this.#failures - 1, retryMs.first, retryMs.most) : untilNextMs(clock.now(), lookMs))
     }
     if (!this.#isClosed) this.#timer = this.#parts.clock.after(ms, () => void look())
+  }
+
+  /** @returns false after a failure */
+  async #work(): Promise<boolean> {
+    return await (this.#parts.space.partSizes.length > 0 ? this.#compactParts() : this.#divide())
+  }
+
+  #cannotLook({ message }: Error): false {
+    if (this.#failures === 0) this.#parts.log.warn({ error: message }, 'the table’s upkeep has failed, and is retried later')
+    this.#obstacle = message
+    return false
   }
 
   /** @returns false after a failure */
@@ -103,11 +118,12 @@ export class TableUpkeep {
 
   /** A part whose free space still grows is being emptied, and waits for the end of that. @returns false after a failure */
   async #compactParts(): Promise<boolean> {
-    const { space, directory } = this.#parts
+    const { space, directory, highWater } = this.#parts
     let share: number = freeShares.usual
     failureOf(() => {
-      const { freeBytes, keptBytes } = roomForCopy(directory)
-      if (freeBytes < tightFactor * keptBytes) share = freeShares.tight
+      const { freeBytes, keptBytes, diskBytes } = roomForCopy(directory)
+      const markBytes = keptFreeBytes(highWater, diskBytes)
+      if (freeBytes < Math.max(tightFactors.compaction * keptBytes, tightFactors.clients * markBytes)) share = freeShares.tight
     })
     const isDue = ({ usedBytes, reusableBytes: free }: FileSizes, part: number): boolean =>
       free >= Math.max(freeBytesMin, share * (usedBytes + free)) && free <= (this.#freeBytes[part] ?? 0) + freeBytesMin / 2
@@ -117,10 +133,11 @@ export class TableUpkeep {
       .filter(part => isDue(sizes[part]!, part))
       .sort((a, b) => sizes[a]!.usedBytes - sizes[b]!.usedBytes)
     this.#freeBytes = sizes.map(({ reusableBytes }) => reusableBytes)
+    let hasFailed = false
     for (const part of due) {
       if (this.#isClosed || space.isBusy) break
-      if (!(await space.compactPart(part))) return false
+      if (!(await space.compactPart(part))) hasFailed = true
     }
-    return true
+    return !hasFailed
   }
 }

@@ -70,10 +70,11 @@ export interface CompactionOptions {
   readonly reached?: (point: 'begun' | 'round' | 'copied' | 'renamed' | 'replaced') => unknown
 }
 
-/** Bytes of the table's disk that a copy may still take, and those that it must leave free. */
-export function roomForCopy(directory: string): { readonly freeBytes: number; readonly keptBytes: number } {
+/** Bytes of the table's disk that a copy may still take, those that it must leave free, and all of them. */
+export function roomForCopy(directory: string): Readonly<Record<'freeBytes' | 'keptBytes' | 'diskBytes', number>> {
   const { bavail, blocks, bsize } = statfsSync(tableDirectory(directory))
-  return { freeBytes: bavail * bsize, keptBytes: Math.ceil(Math.min(keptBytesMax, (blocks * bsize) / 10)) }
+  const diskBytes = blocks * bsize
+  return { freeBytes: bavail * bsize, keptBytes: Math.ceil(Math.min(keptBytesMax, diskBytes / 10)), diskBytes }
 }
 
 /**

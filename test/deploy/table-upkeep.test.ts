@@ -10,8 +10,9 @@ import { tableDirectory } from '../../storage/table/table.ts'
 import type { FileSizes } from '../../storage/table/written-table.ts'
 
 const [mebibyte, gibibyte] = [2 ** 20, 2 ** 30]
+const sizes = (used: number, free: number): FileSizes => ({ usedBytes: used * mebibyte, reusableBytes: free * mebibyte })
 
-function rig(t: Test, isNew: boolean, memoryBytes = 8 * gibibyte, peers: readonly number[] = []) {
+function rig(t: Test, isNew: boolean, memoryBytes = 8 * gibibyte, peers: readonly number[] = [], highWater = 1) {
   const [directory, clock] = [t.testdir(), new VirtualClock()]
   mkdirSync(tableDirectory(directory))
   if (isNew) setMark(directory, 'divides')
@@ -21,16 +22,27 @@ function rig(t: Test, isNew: boolean, memoryBytes = 8 * gibibyte, peers: readonl
     tableBytes: 0,
     partSizes: [] as FileSizes[],
     refusal: undefined as Fault | undefined,
+    broken: undefined as number | undefined,
     asked: [] as (number | 'divide')[],
     compact: () => (space.asked.push('divide'), space.refusal ?? done),
     outcome: async () => done,
     async compactPart(part: number) {
       space.asked.push(part)
+      if (part === space.broken) return false
       space.partSizes[part] = { ...space.partSizes[part]!, reusableBytes: 0 }
       return true
     }
   }
-  const upkeep = new TableUpkeep({ directory, space, divideBytes: 0, memoryBytes, peerBytes: () => peers, clock, log: silentLog })
+  const upkeep = new TableUpkeep({
+    directory,
+    space,
+    divideBytes: 0,
+    highWater,
+    memoryBytes,
+    peerBytes: () => peers,
+    clock,
+    log: silentLog
+  })
   /** @returns what was asked for meanwhile */
   const after = async (seconds: number, each = (): void => {}) => {
     for (let second = 0; second < seconds; second++) {
@@ -87,10 +99,27 @@ t.test(
   'upkeep: parts with free space → those that are a third free are compacted, the smallest first, once they rest',
   async t => {
     const { space, after } = rig(t, true)
-    const sizes = (used: number, free: number): FileSizes => ({ usedBytes: used * mebibyte, reusableBytes: free * mebibyte })
     space.partSizes = [sizes(60, 40), sizes(99, 1), sizes(0.1, 0.9), sizes(1, 99), sizes(50, 50)]
     let free = 50
     t.same(await after(10, () => (space.partSizes[4] = sizes(100 - ++free, free))), [3, 0])
     t.same(await after(10), [4])
   }
 )
+
+t.test('upkeep: the disk is at its mark, and the smallest part fails → the others give back even a little', async t => {
+  const { space, after } = rig(t, true, gibibyte, [], 0.000_001)
+  Object.assign(space, { partSizes: [sizes(80, 20), sizes(10, 10), sizes(99, 1)], broken: 1 })
+  t.same(await after(6), [1, 0])
+})
+
+t.test('upkeep: the attempt to divide throws → it says why, and tries again', async t => {
+  const { space, upkeep, after } = rig(t, true)
+  const { compact } = space
+  space.tableBytes = 3 * gibibyte
+  space.compact = () => {
+    throw new Error('EMFILE')
+  }
+  t.same([await after(4), upkeep.undivided], [[], { why: 'EMFILE' }])
+  space.compact = compact
+  t.ok((await after(20)).includes('divide'))
+})
