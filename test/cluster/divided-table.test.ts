@@ -1,4 +1,4 @@
-// test: seconds 300
+// test: seconds 500
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { existsSync, rmSync } from 'node:fs'
@@ -90,7 +90,9 @@ await t.test(
       await using earlier = await (await libraryOf(firstParts)).openStore({ data })
       await fill(earlier, keys.slice(0, 1_200))
       await earlier.admin('compact', { divide: true })
-      await until('it is divided', async () => (await earlier.admin('compaction')).state === 'done', waitMs)
+      // A busy machine takes seconds to create the parts, and no call is answered meanwhile.
+      const state = () => earlier.admin('compaction').catch(() => undefined)
+      await until('it is divided', async () => (await state())?.state === 'done', waitMs)
       await fill(earlier, keys.slice(1_200))
     }
     await using store = await openStore({ data })

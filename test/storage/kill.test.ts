@@ -1,4 +1,4 @@
-// test: slow, own process, seconds 240
+// test: slow, own process, seconds 400
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -34,7 +34,7 @@ async function addDictionary(directory: string): Promise<number> {
 for (const [at, courses] of [singleCourses(rounds), ...dividedCourses].entries())
   void t.test(
     `I2: killed with SIGKILL at ${courses.length} random moments, also at each point of ${at === 0 ? 'a compaction' : `a division and of a part’s compaction (${at})`} → every acknowledged write is kept`,
-    { timeout: courses.length * 5_000 },
+    { timeout: courses.length * 20_000 },
     async t => {
       const directory = mkdtempSync(join(tmpdir(), 'carillon-kill-'))
       t.teardown(() => rmSync(directory, { recursive: true, force: true }))

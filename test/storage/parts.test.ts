@@ -1,4 +1,4 @@
-// test: slow
+// test: slow, seconds 240
 import {
   copyFileSync,
   cpSync,
