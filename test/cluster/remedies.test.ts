@@ -177,6 +177,7 @@ t.test('commands that need no fault → a real host accepts them', async t => {
   cluster.close = async () => {}
   await follow(t, cluster, 'status', 'top', 'plan', 'locks', 'replication', 'log --level warn', 'repair --wait')
   await follow(t, cluster, 'actors --host host-1', 'compact --host host-1', 'profile --host host-1 --thread data-0')
+  await follow(t, cluster, 'compact --divide --host host-1')
   // The doctor's status depends on the machine, such as on how full its disk is.
   const doctor = new TestTerminal(cluster)
   await run(doctor, 'doctor', '--json')
