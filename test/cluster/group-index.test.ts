@@ -1,4 +1,4 @@
-// test: seconds 400
+// test: soak, seconds 400
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs'

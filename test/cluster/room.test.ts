@@ -1,4 +1,4 @@
-// test: seconds 420
+// test: soak, seconds 420
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, statfsSync } from 'node:fs'
