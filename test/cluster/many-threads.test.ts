@@ -28,7 +28,7 @@ async function startHalfWay(directory: string, threads: number): Promise<void> {
   const identity = openIdentity(directory, { cluster, name, threads, randomUint32: () => randomInt(2 ** 32), wallMs: Date.now })
   const onDamage = { lost() {}, repaired() {}, recovered() {} }
   const table = await HostTable.open({
-    settings: { data: directory, storageCompression: 'none', storageDivideBytes: 0 },
+    settings: { data: directory, storageCompression: 'none', storageDivideBytes: 0, storageHighWater: 0 },
     generation: identity.generation,
     cipher: undefined,
     log: silentLog,
