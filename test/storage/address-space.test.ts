@@ -3,7 +3,7 @@ import { execFile, execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { addressSpaceOf } from '../../storage/table/address-space.ts'
-import { mapProblem, tableMapFor } from '../../storage/table/table-map.ts'
+import { mapProblem, partMapFor, tableMapFor } from '../../storage/table/table-map.ts'
 import { tableDirectory } from '../../storage/table/table.ts'
 import { fits } from '../patterns.ts'
 
@@ -104,3 +104,8 @@ t.test(
     t.ok(bytes < 2 ** 29, `${bytes} bytes`)
   }
 )
+
+t.test('maps of parts: few or many, small or large → room to grow, and space for further stores', async t => {
+  const gibibytes = (partBytes: number, parts: number): number => partMapFor(2 ** 47, partBytes, parts).bytes / 2 ** 30
+  t.same([gibibytes(0, 4), gibibytes(0, 256), gibibytes(2 ** 37, 4)], [256, 128, 512])
+})

@@ -1,4 +1,4 @@
-// test: slow, seconds 240
+// test: slow, own process, seconds 240
 import {
   copyFileSync,
   cpSync,
