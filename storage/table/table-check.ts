@@ -20,7 +20,6 @@ const levelsMax = 64
 /** Time limit of the walk. An intact file needs far less. */
 const walkMsMin = patience.startMs
 const walkBytesPerMs = 1_000
-const notStarted = 'the check of the table could not be started'
 
 export interface Meta {
   readonly pageBytes: number
@@ -82,10 +81,11 @@ async function checkFiles(paths: readonly string[]): Promise<Map<number, string>
     const broken = areIntact ? undefined : await walkFiles([file.path])
     // If a page of the free list is missing, its reader now gets an error instead of running past the end of the file.
     if (broken === undefined) truncateSync(file.path, needed)
-    // That proves nothing, and a damaged part would be replaced.
-    else if (broken.includes(notStarted) || broken.includes('signal SIGKILL'))
-      throw new Error(`${file.path} may be truncated, but ${broken}: start again, or ${refillOrRestore}`)
-    else faults.set(index, `${file.path} is truncated: it has ${file.size} bytes, its meta page counts ${needed}, and ${broken}`)
+    // A damaged part is replaced, so that needs a proof.
+    else if (!broken.isProof)
+      throw new Error(`${file.path} may be truncated, but ${broken.why}: start again, or ${refillOrRestore}`)
+    else
+      faults.set(index, `${file.path} is truncated: it has ${file.size} bytes, its meta page counts ${needed}, and ${broken.why}`)
   }
   return faults
 }
@@ -208,11 +208,11 @@ function metaIn(page: Buffer): Meta | undefined {
  * Reads all keys of the table in a child process, so that a crash caused by damage does not affect the host.
  * @returns what is wrong; undefined if nothing is
  */
-export function walkTable(directory: string): Promise<string | undefined> {
-  return walkFiles([rootFile(directory).data, ...partPathsIn(directory)])
+export async function walkTable(directory: string): Promise<string | undefined> {
+  return (await walkFiles([rootFile(directory).data, ...partPathsIn(directory)]))?.why
 }
 
-function walkFiles(paths: readonly string[]): Promise<string | undefined> {
+function walkFiles(paths: readonly string[]): Promise<{ readonly why: string; readonly isProof: boolean } | undefined> {
   return new Promise(resolve => {
     const program = fileURLToPath(
       new URL(import.meta.url.endsWith('.ts') ? './table-walk.ts' : './table-walk.js', import.meta.url)
@@ -225,13 +225,13 @@ function walkFiles(paths: readonly string[]): Promise<string | undefined> {
     child.stderr.on('data', (chunk: Buffer) => {
       if (errorText.length < 2000) errorText += chunk.toString()
     })
-    child.on('error', error => resolve(`${notStarted}: ${error.message}`))
+    child.on('error', error => resolve({ why: `the check of the table could not be started: ${error.message}`, isProof: false }))
     child.on('close', (code, signal) => {
       clearTimeout(timer)
       const why = [signal === null ? `status ${code}` : `signal ${signal}`, errorText.trim().slice(0, 500)]
         .filter(Boolean)
         .join(': ')
-      resolve(code === 0 ? undefined : `its check ended with ${why}`)
+      resolve(code === 0 ? undefined : { why: `its check ended with ${why}`, isProof: signal !== 'SIGKILL' })
     })
   })
 }

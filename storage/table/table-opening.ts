@@ -1,4 +1,6 @@
 import { appendFileSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { constants } from 'node:os'
+import { isShortage } from '../../model/descriptor-shortage.ts'
 import { flushFolder } from '../directory/durable-file.ts'
 import { hasMark, markFile, setMark } from '../directory/table-marks.ts'
 import { LogPosition } from '../log/log-position.ts'
@@ -118,7 +120,8 @@ async function withParts(
     for (const part of faults.keys()) if (!tables.has(part)) tables.set(part, await emptyPart(directory, layout, part, map))
   } catch (error) {
     await Promise.all([...tables.values()].map(table => table.close()))
-    if (!/too many open files/i.test(String(error))) throw error
+    // LMDB gives the number of the error, and Node its name.
+    if ((error as { code?: unknown }).code !== constants.errno.EMFILE && !isShortage(error)) throw error
     const needs = `the table’s ${files.length} parts need ${files.length * partDescriptors} file descriptors`
     throw new Error(`too many files are open, and ${needs}: raise the limit (ulimit -n)`, { cause: error })
   }
