@@ -36,7 +36,7 @@ export function isAtReserve(use: keyof typeof reserveShares): boolean {
   return free !== undefined && free < reserveShares[use] * Math.min(reserveMax, limit! / 4)
 }
 
-/** Whether so many descriptors are free. Where it can, it tells that without taking them from other threads. */
+/** Whether `count` descriptors are free. On Linux it finds out without opening them, which would starve other threads. */
 export function hasDescriptors(count: number): boolean {
   const left = descriptorsLeft()
   if (left === undefined) return canOpen(count)

@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
 
-/** A long read or write counts as one request for each so many bytes. Cloud volumes limit both in about this ratio. */
+/** Bytes of a long read or write that count as one request. Cloud volumes limit bytes and requests in about this ratio. */
 export const requestBytes = 40 * 1024
 
 /** Requests a second. */

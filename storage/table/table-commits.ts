@@ -22,7 +22,7 @@ export const inFlightChangesMax = 8_192
 const partCommitPages = 64
 /** Pages that a change takes if it has a leaf to itself: the leaf, and a share of the page above it. */
 const lonePages = 1.25
-/** One key in so many is tested for whether it shares its leaf with the next. */
+/** The interval, in keys, between checks of whether a key shares its leaf with the next. */
 const probeEvery = 8
 
 interface Figures extends TableFigures {

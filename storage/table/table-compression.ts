@@ -16,7 +16,7 @@ import { framedRecord, plainFormat, type RecordFormat, recordHeaderBytes } from 
 import { UnknownKey } from '../records/record-cipher.ts'
 import { CorruptRecord } from '../record-store.ts'
 
-/** After this many records of a bucket in a row that did not shrink, only one in so many is tried. */
+/** Once this many records of a bucket in a row have not shrunk, its records are only sampled, at this interval. */
 const vainMax = 32
 
 /** Statistics of records large enough to be considered, since the table writer started. */

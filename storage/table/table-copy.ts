@@ -121,8 +121,8 @@ export class TableCopy {
 
   /**
    * Completes the replacement, and makes it durable. Threads share an open environment by the inode of its lock file, which moves
-   * last. So a thread that starts now gets the old or the new table, never a mixture. After a crash, LMDB fills either lock file
-   * anew.
+   * last. So a thread that starts now gets the old or the new table, never a mixture. After a crash, LMDB resets whichever lock
+   * file it finds.
    * @param retry repeats a step until it succeeds
    */
   async install(retry: (step: () => Promise<void>) => Promise<void>): Promise<WrittenFile[]> {
