@@ -238,7 +238,10 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     }
   }
 
-  readonly #unframe: Unframe = (framed, partition, key) => this.#records.read(this.#tableOf(partition), framed, partition, key)
+  readonly #inSlab = (bytes: number): Buffer => this.#slabs.allocate(bytes)
+
+  readonly #unframe: Unframe = (framed, partition, key) =>
+    this.#records.read(this.#tableOf(partition), framed, partition, key, this.#inSlab)
 
   #tableOf(partition: number): Table {
     return this.#views.fileOf(partition).table

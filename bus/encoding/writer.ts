@@ -10,10 +10,12 @@ const singleByteOnly = /^[\0-\xff]*$/
 export class Writer {
   buffer: Buffer
   position = 0
+  readonly #allocate: (bytesMin: number) => Buffer
 
-  /** @param bytes initial size of the buffer */
-  constructor(bytes = sizeAtFirst) {
-    this.buffer = Buffer.allocUnsafeSlow(bytes)
+  /** @param bytes initial size of the buffer @param allocate provides its buffers */
+  constructor(bytes = sizeAtFirst, allocate: (bytesMin: number) => Buffer = Buffer.allocUnsafeSlow) {
+    this.buffer = allocate(bytes)
+    this.#allocate = allocate
   }
 
   /** Discards the content but keeps the buffer. */
@@ -34,7 +36,7 @@ export class Writer {
   #grow(bytes: number): void {
     let size = this.buffer.length * 2
     while (size < this.position + bytes) size *= 2
-    const wider = Buffer.allocUnsafeSlow(size)
+    const wider = this.#allocate(size)
     this.buffer.copy(wider, 0, 0, this.position)
     this.buffer = wider
   }

@@ -1,11 +1,20 @@
 import { setFlagsFromString } from 'node:v8'
 
-const tunedFlags = {
+const tunedFlags = [
   // Lets each heap double between two major garbage collections. Under a light load, V8 would collect after every 8 MB, however
   // long that takes. With thousands of connections, each collection delays requests for a tenth of a second.
-  '--heap-growing-percent': 100,
+  '--heap-growing-percent=100',
   // V8's own limit is 920. Compiling is then quick, so a host that has just started reaches its speed in seconds.
-  '--max-inlined-bytecode-size-cumulative': 200
+  '--max-inlined-bytecode-size-cumulative=200',
+  // V8 would soon allocate the pairs of a scan in the old generation, where they keep their records until a major collection.
+  '--no-allocation-site-pretenuring',
+  // New buffers of four times this many MB start a minor collection. From Node 24 on, a major one would always come first. The young
+  // generations keep their sizes.
+  ...(Number.parseInt(process.versions.v8, 10) >= 13 ? ['--scavenger-max-new-space-capacity-mb=4'] : [])
+]
+
+function nameOf(flag: string): string {
+  return flag.replaceAll('_', '-').replace(/^--(no-?)?|=.*/g, '')
 }
 
 /**
@@ -14,6 +23,6 @@ const tunedFlags = {
  * @param nodeFlags flags that Node was started with; they take precedence
  */
 export function tuneV8(nodeFlags: readonly string[]): void {
-  for (const [flag, value] of Object.entries(tunedFlags))
-    if (!nodeFlags.some(given => given.replaceAll('_', '-').startsWith(flag))) setFlagsFromString(`${flag}=${value}`)
+  const given = nodeFlags.map(nameOf)
+  for (const flag of tunedFlags) if (!given.includes(nameOf(flag))) setFlagsFromString(flag)
 }
