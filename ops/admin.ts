@@ -1,6 +1,6 @@
 import type { ChangeOrder, ChangeReply, GossipMessage } from '../actors/membership/gossip-protocol.ts'
 import type { CompactionState, CompactionTerms } from '../actors/membership/host-protocol.ts'
-import type { RingKeeperMessage, RingKeeperReply } from '../actors/membership/ring-keeper-protocol.ts'
+import type { ClusterUnchanged, RingKeeperMessage, RingKeeperReply } from '../actors/membership/ring-keeper-protocol.ts'
 import { propertiesOf } from '../actors/ring/bucket-table.ts'
 import { hostsOfAll, type HostView, ownersOf, type RingView } from '../actors/ring/ring-view.ts'
 import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
@@ -381,15 +381,16 @@ export class Admin {
   }
 
   async #describe(timeoutMs = this.#timeoutMs): Promise<RingKeeperReply> {
-    const question = { kind: 'describe-cluster' } as const
-    this.#described = await this.#ask<RingKeeperMessage, RingKeeperReply>(
+    const known = this.#described
+    const question = { kind: 'describe-cluster', have: known?.view.revision ?? '' } as const
+    const reply = await this.#ask<RingKeeperMessage, RingKeeperReply | ClusterUnchanged>(
       this.#host,
       'system',
       'ring-keeper',
       question,
       timeoutMs
     )
-    return this.#described
+    return reply.kind === 'cluster' ? (this.#described = reply) : known!
   }
 
   #ask<M extends Message, R extends Message>(

@@ -43,7 +43,9 @@ export type RingKeeperMessage =
   /** From the gossip agent, whenever its bucket table has changed. */
   | { readonly kind: 'buckets'; readonly table: BucketTable }
   /** Returns everything that the ring keeper knows. The reply is `cluster`. */
-  | { readonly kind: 'describe-cluster'; readonly replyTo: Ref<RingKeeperReply> }
+  | { readonly kind: 'describe-cluster'; readonly have?: undefined; readonly replyTo: Ref<RingKeeperReply> }
+  /** The same for a caller that keeps an earlier reply, whose ring has the revision `have`. */
+  | { readonly kind: 'describe-cluster'; readonly have: string; readonly replyTo: Ref<RingKeeperReply | ClusterUnchanged> }
   /**
    * Subscribes to the ring and the bucket table. The reply is `ring`, now and after each change. Repeat it every `ringLeaseMs`,
    * because either side may have restarted. `have` is the revision that the subscriber has, '' at first.
@@ -57,6 +59,10 @@ export type RingKeeperReply = {
   readonly view: RingView
   readonly table: BucketTable
   readonly defaults: ServedProperties
+}
+
+export interface ClusterUnchanged {
+  readonly kind: 'cluster-unchanged'
 }
 
 /** The ring keeper of a host, which runs on its system thread. */

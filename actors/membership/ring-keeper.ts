@@ -91,6 +91,7 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
         return subscribe(state, message, context)
       case 'describe-cluster':
         if (state.view === undefined || state.cluster === undefined) return
+        if (message.have === state.view.revision) return context.send(message.replyTo, { kind: 'cluster-unchanged' })
         context.send(message.replyTo, {
           kind: 'cluster',
           cluster: state.cluster,
