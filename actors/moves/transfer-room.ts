@@ -6,6 +6,8 @@ import type { DiskFacts } from '../../model/machine-facts.ts'
 export const roomPeriodMs = 1_000
 /** The share of its room that a host fills between two measurements. A record takes space in the log, and more in the table. */
 const shareAtOnce = 0.25
+/** A smaller table is divided within seconds if the transfer waits. Otherwise the copy would chase it for minutes. */
+const awaitedDivisionBytesMax = 256 * 1024 * 1024
 
 /** Keeps a transfer from filling the disk. Each measurement allows a part of what is left, so the transfer slows down and stops. */
 export class TransferRoom {
@@ -30,7 +32,8 @@ export class TransferRoom {
 
   measured(facts: DiskFacts): void {
     const movableBytes = facts.bytes === 0 ? Number.POSITIVE_INFINITY : movableBytesOf(diskSizeOf(facts, this.#highWater ?? 0))
-    this.#allowedBytes = shareAtOnce * movableBytes
+    const awaitsDivision = facts.dividing_share !== undefined && (facts.table_bytes ?? 0) < awaitedDivisionBytesMax
+    this.#allowedBytes = awaitsDivision ? 0 : shareAtOnce * movableBytes
     this.#isExhausted = movableBytes <= 0
   }
 
