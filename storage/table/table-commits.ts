@@ -68,16 +68,19 @@ export class TableCommits {
   /** Splits entries, which are in key order, for one `write` each. The fuller the disk is, the smaller the slices are. */
   *slices<T>(entries: readonly T[], bytesOf: (entry: T) => number, keyOf: (entry: T) => TableKey): Generator<T[]> {
     const { pageSize, treeLeafPageCount: leaves, entryCount } = this.#figures
-    const isProbed = this.#isPart && entries.length * lonePages > partCommitPages
+    const mayExceed = this.#isPart && entries.length * lonePages > partCommitPages
     const sharedPages = leaves / (entryCount || 1)
-    let leafPages = lonePages
+    const areShared = (from: T, to: T): boolean => leaves < partCommitPages / 2 || this.#areNeighbours(keyOf(from), keyOf(to))
+    // A transfer's keys are all in one gap, which one check shows.
+    const isOneRun = mayExceed && areShared(entries[0]!, entries.at(-1)!)
+    let leafPages = isOneRun ? sharedPages : lonePages
     for (let from = 0, to = 0; from < entries.length; from = to) {
       const end = Math.min(entries.length, from + sliceEntriesMax)
       let pages = this.#isPart ? partCommitPages : Number.POSITIVE_INFINITY
       for (let room = commitRoom(this.#path, this.#isPart); room > 0 && pages > 0 && to < end; to++) {
         const [entry, next] = [entries[to]!, entries[to + 1]]
-        if (isProbed && to % probeEvery === 0 && next !== undefined)
-          leafPages = leaves < partCommitPages / 2 || this.#areNeighbours(keyOf(entry), keyOf(next)) ? sharedPages : lonePages
+        if (mayExceed && !isOneRun && to % probeEvery === 0 && next !== undefined)
+          leafPages = areShared(entry, next) ? sharedPages : lonePages
         const bytes = bytesOf(entry)
         room -= this.#roomFor(bytes)
         // A page that splits is left half empty.

@@ -25,7 +25,7 @@ export const summariesStart: TableKey = '\xff\xff\xff\xff'
 /** Records read in one step of a recount. */
 export const stepRecords = 512
 /** So many keys of one partition are probably new, as in a transfer. Listing the few that are not saves a lookup for each. */
-const bulkKeysMin = 256
+const bulkKeysMin = 64
 /** The thread in the name of the stamp. No host has that many. */
 const stampThread = 65_535
 
