@@ -17,10 +17,12 @@ import { until } from './targets/waiting.ts'
 
 /*
  * `node build/bench/beyond-memory.js [--quick] [--pairs 2000000] [--value-bytes 1000] [--memory 1200] [--iops 3000] [--mib 125]
- * [--rate 200] [--steps copy,rest,backup,join,clear,check] [--program OTHER/build/deploy/carillon.js] [--json]`
+ * [--scattered PAIRS] [--rate 200]
+ * [--steps fill,copy,rest,backup,join,clear,check] [--data DIR] [--program OTHER/build/deploy/carillon.js] [--json]`
  * Fills one real host, and starts it again on an imitated machine with `--memory` MiB and a cloud volume. Each step begins with no
  * file cached, and all but `copy` and `check` run beside `--rate` requests a second. `clear` deletes half of the keys, and ends when
- * the files have shrunk by a quarter. MB are those of keys and values. Needs Linux, and for the limits root and cgroup v1.
+ * the files have shrunk by a quarter. MB are those of keys and values. With `--data`, one run can fill and a later one measure.
+ * Needs Linux, and for the limits root and cgroup v1.
  */
 const stepMsMax = 3_600_000
 const run = ([program, ...words]: readonly string[]) => promisify(execFile)(program!, words, { timeout: stepMsMax })
@@ -45,7 +47,12 @@ await askTargets('How fast does a table of many times its memory join, back up a
   const host = cluster.hosts[0]!
   const store = await connect({ servers: cluster.servers, timeoutMs: 5_000 })
   setting.atEnd(() => store.close())
-  const pairs = new NumberedPairs(store.bucket('bench'), count, bench.option('value-bytes', 1_000))
+  const pairs = new NumberedPairs(
+    store.bucket('bench'),
+    count,
+    bench.option('value-bytes', 1_000),
+    bench.option('scattered', count)
+  )
   const rate = bench.option('rate', 200)
   const step = async (name: string, what: string, moved: number, isServing: boolean, work: () => Promise<unknown>) => {
     if (name !== '' && steps?.includes(name) === false) return
@@ -55,7 +62,7 @@ await askTargets('How fast does a table of many times its memory join, back up a
     rmSync(spare, { recursive: true, force: true })
   }
 
-  await step('', 'fill', count, false, () => pairs.setAll().then(() => cluster.settle()))
+  await step('fill', 'fill', count, false, () => pairs.setAll().then(() => cluster.settle()))
   const isDividing = async (): Promise<boolean> => (await store.admin('compaction').catch(() => undefined))?.state === 'running'
   await until('the division has ended', async () => !(await isDividing()), stepMsMax)
   await host.stop()
@@ -81,7 +88,7 @@ await askTargets('How fast does a table of many times its memory join, back up a
     if (!setting.isQuick)
       await until('the files have shrunk', () => wait(1_000, diskBytes(host.place.data) < 0.75 * before), stepMsMax)
   })
-  await step('check', 'every key is checked', count, false, () => pairs.checkAll())
+  await step('check', 'every key is checked', count, false, () => pairs.checkAll(steps?.includes('clear') !== false))
 })
 
 interface Watched {

@@ -3,36 +3,42 @@ import type { Bucket } from '../../api/client/bucket.ts'
 import { mix32 } from '../../model/hash.ts'
 import { writeAll } from '../targets/pairs.ts'
 
-/** Keys with odd numbers share a prefix. All are in random order. */
-function keyOf(number: number): string {
-  return `${number % 2 === 0 ? 'kept' : 'gone'}-${(mix32(number, 0) >>> 0).toString(36)}-${number}`
-}
-
 /** Random values that begin with the number of their key. No list of keys is kept, so there may be very many. */
 export class NumberedPairs {
   readonly #bucket: Bucket<Uint8Array>
   readonly #count: number
   readonly #valueBytes: number
-  #isHalved = false
+  readonly #scattered: number
 
-  constructor(bucket: Bucket<Uint8Array>, count: number, valueBytes: number) {
+  /** @param scattered so many keys are written in random order. The others ascend, which fills a large table much sooner */
+  constructor(bucket: Bucket<Uint8Array>, count: number, valueBytes: number, scattered: number) {
     this.#bucket = bucket
     this.#count = count
     this.#valueBytes = valueBytes
+    this.#scattered = scattered
   }
 
   /** Of a key and its value. */
   get pairBytes(): number {
-    return keyOf(this.#count).length + this.#valueBytes
+    return this.#keyOf(this.#count - 1).length + this.#valueBytes
   }
 
   setAll(): Promise<void> {
-    return this.#forAll(number => this.#set(number))
+    return writeAll({ length: this.#count, at: index => index }, number => this.#set(number))
   }
 
-  /** @throws {Error} if a key has a wrong value, or should have none */
-  checkAll(): Promise<void> {
-    return this.#forAll(number => this.#check(number))
+  /** Reads in key order, so that each page comes from the disk once. @throws {Error} if a key is wrong, missing, or cleared */
+  async checkAll(isHalved: boolean): Promise<void> {
+    let [found, last] = [0, '']
+    for await (const { key, value } of this.#bucket.entries()) {
+      const number = numberIn(value)
+      if (key <= last || number >= this.#count || key !== this.#keyOf(number)) throw new Error(`the value of ${key} is wrong`)
+      if (isHalved && number % 2 === 1) throw new Error(`${key} was cleared`)
+      found++
+      last = key
+    }
+    const expected = isHalved ? Math.ceil(this.#count / 2) : this.#count
+    if (found !== expected) throw new Error(`${found} keys were found, expected ${expected}`)
   }
 
   /** A set or a get of any key that `clearHalf` keeps. */
@@ -43,22 +49,27 @@ export class NumberedPairs {
 
   async clearHalf(): Promise<void> {
     await this.#bucket.clear({ prefix: 'gone-' })
-    this.#isHalved = true
   }
 
-  #forAll(work: (number: number) => Promise<unknown>): Promise<void> {
-    return writeAll({ length: this.#count, at: index => index }, work)
+  /** Keys with odd numbers share a prefix. */
+  #keyOf(number: number): string {
+    const place = number < this.#scattered ? (mix32(number, 0) >>> 0).toString(36) : `z${number.toString(36).padStart(6, '0')}`
+    return `${number % 2 === 0 ? 'kept' : 'gone'}-${place}-${number}`
   }
 
   #set(number: number): Promise<unknown> {
     const value = randomFillSync(Buffer.allocUnsafe(this.#valueBytes))
     value.writeUInt32LE(number)
-    return this.#bucket.set(keyOf(number), value)
+    return this.#bucket.set(this.#keyOf(number), value)
   }
 
   async #check(number: number): Promise<void> {
-    const value = (await this.#bucket.get(keyOf(number)))?.value
-    const expected = this.#isHalved && number % 2 === 1 ? undefined : number
-    if ((value && Buffer.from(value).readUInt32LE()) !== expected) throw new Error(`the value of ${keyOf(number)} is wrong`)
+    const key = this.#keyOf(number)
+    const got = await this.#bucket.get(key)
+    if (got === undefined || numberIn(got.value) !== number) throw new Error(`the value of ${key} is wrong`)
   }
+}
+
+function numberIn(value: Uint8Array): number {
+  return new DataView(value.buffer, value.byteOffset, value.length).getUint32(0, true)
 }
