@@ -12,7 +12,8 @@ function constant(value: number, unit: string, what: string, where: string): Con
 }
 
 const batchMetrics = 'carillon_bus_messages_out_total ÷ carillon_bus_batches_out_total, 256 in flight'
-const muchData = 'joins with values of 100 and 500 bytes; bench/targets/much-data.ts checks it'
+const joins = 'joins with values of 100 to 1,000 bytes; bench/targets/much-data.ts and bench/beyond-memory.ts check it'
+const beyondMemory = 'bench/beyond-memory.ts: writes of a join, less those of requests'
 const spreadCommits = 'storage/table/record-writes.ts: spread'
 const idleMeshes = 'meshes of 12 and 30 bare nats-servers'
 
@@ -155,8 +156,9 @@ export const capacityConstants = Object.freeze({
     'model/deletes/key-list.ts'
   ),
   treeBytes: constant(1_024, 'B', 'the top of a partition’s Merkle tree, whatever its size', 'model/repair/summary.ts'),
-  joinPairUs: constant(18, 'µs', 'time for a joining host to fetch a pair', muchData),
-  joinByteUs: constant(0.07, 'µs/B', 'extra time for each byte of key and value', muchData),
+  joinPairUs: constant(18, 'µs', 'time for a joining host to fetch a pair', joins),
+  joinByteUs: constant(0.07, 'µs/B', 'extra time for each byte of key and value', joins),
+  joinRequestBytes: constant(7_000, 'B', 'what a joining host stores for each request to its disk', beyondMemory),
   routeBytes: constant(370_000, 'B', 'a route of a nats-server', idleMeshes),
   putUs: constant(204, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
   getUs: constant(99, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),

@@ -142,7 +142,8 @@ function transfersOf(
 ): Pick<Demand, 'joinSeconds' | 'mates' | 'refillSeconds'> {
   const { n, hostNetwork, placement } = plan
   const pairUs = known.joinPairUs.value + (plan.keyBytes + plan.valueBytes) * known.joinByteUs.value
-  const joinSeconds = pairs * Math.max(pairUs / 1e6, pairBytes / hostNetwork)
+  const diskBytesPerSecond = plan.hostIops * plan.iopsUse * known.joinRequestBytes.value
+  const joinSeconds = pairs * Math.max(pairUs / 1e6, pairBytes / hostNetwork, pairBytes / diskBytesPerSecond)
   if (n === 1) return { joinSeconds, mates: 0, refillSeconds: undefined }
   const mates = (placement === 'teams' ? n : hosts) - 1
   const spare = Math.max(hostNetwork - network, refillShareMin * hostNetwork)

@@ -141,7 +141,10 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ['cold share', '1 − (allowed memory that is left for the page cache) ÷ table'],
   ['cold reads', 'cold share × (reads + writes of replicas) × (1 + pages of a long record)'],
   ['scrub', `cold share × pages that it reads a second; in a divided table × (1 − cold share + 1 ÷ ${known.sweepPages.value})`],
-  ['join', `pairs × (${known.joinPairUs.value} µs + ${known.joinByteUs.value} µs a byte), or as long as the network needs`],
+  [
+    'join',
+    `pairs × (${known.joinPairUs.value} µs + ${known.joinByteUs.value} µs a byte), or as long as the network needs, or the disk at ${known.joinRequestBytes.value} B a request`
+  ],
   ['refill', 'as a join, or as long as the mates need with the network that requests leave them; a team has n − 1 mates'],
   ['hosts', 'the smallest number, at least n, that keeps CPU, memory, disk, IOPS and network within their allowed shares']
 ])

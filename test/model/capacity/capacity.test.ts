@@ -176,6 +176,15 @@ t.test('capacity: requests take three quarters of the mates’ network → a ref
 const onThree = (changes: Partial<CapacityPlan>) => capacityOf({ ...plan, ...changes }, 3).host
 
 t.test(
+  'capacity: a disk that takes few requests → it sets the time of a join; with many, more of them change nothing',
+  async t => {
+    const seconds = (hostIops: number): number => onThree({ hostIops }).joinSeconds
+    t.equal((seconds(200) / seconds(400)).toFixed(1), '2.0')
+    t.equal(seconds(20_000), seconds(40_000))
+  }
+)
+
+t.test(
   'capacity: a larger table → a write goes from a share of a page to a leaf and a branch, unless it is appended',
   async t => {
     const pages = (changes: Partial<CapacityPlan>): number => onThree(changes).iops.tableWrites / plan.writesPerSecond
