@@ -16,14 +16,15 @@ import { TargetCluster } from './targets/target-cluster.ts'
 import { until } from './targets/waiting.ts'
 
 /*
- * `node build/bench/beyond-memory.js [--quick] [--pairs 2000000] [--value-bytes 1000] [--memory 1200] [--iops 3000] [--mib 125]
- * [--scattered PAIRS] [--rate 200]
- * [--steps fill,copy,rest,backup,join,clear,check] [--data DIR] [--program OTHER/build/deploy/carillon.js] [--json]`
+ * `node build/bench/beyond-memory.js [--quick] [--pairs 2000000] [--value-bytes 1000] [--scattered PAIRS] [--memory 1200]
+ * [--iops 3000] [--mib 125] [--rate 200] [--steps fill,copy,get,set,rest,backup,join,clear,check] [--data DIR]
+ * [--program OTHER/build/deploy/carillon.js] [--json]`
  * Fills one real host, and starts it again on an imitated machine with `--memory` MiB and a cloud volume. Each step begins with no
- * file cached, and all but `copy` and `check` run beside `--rate` requests a second. `clear` deletes half of the keys, and ends when
- * the files have shrunk by a quarter. MB are those of keys and values. With `--data`, one run can fill and a later one measure.
- * Needs Linux, and for the limits root and cgroup v1.
+ * file cached. `get` and `set` have 64 in flight, and the steps from `rest` to `clear` run beside `--rate` requests a second. `clear`
+ * deletes half of the keys, and ends when the files have shrunk by a quarter. MB are those of keys and values. With `--data`, one run
+ * can fill and a later one measure. Needs Linux, and for the limits root and cgroup v1.
  */
+const inFlight = 64
 const stepMsMax = 3_600_000
 const run = ([program, ...words]: readonly string[]) => promisify(execFile)(program!, words, { timeout: stepMsMax })
 const succeeds = (work: Promise<unknown>): Promise<boolean> =>
@@ -74,6 +75,14 @@ await askTargets('How fast does a table of many times its memory join, back up a
     await cluster.ready()
   })
   await until('the client has reconnected', () => succeeds(pairs.request()))
+  const each = Math.ceil(setting.seconds * (setting.isQuick ? 10 : 150))
+  const inTurn = async (request: () => Promise<unknown>): Promise<void> => {
+    for (let left = each; left > 0; left--) await request()
+  }
+  for (const [name, request] of Object.entries({ get: pairs.getAny, set: pairs.setAny }))
+    await step(name, `${name}s`, each * inFlight, false, () =>
+      Promise.all(Array.from({ length: inFlight }, () => inTurn(request)))
+    )
   await step('rest', 'at rest', 0, true, () => wait(5_000 * setting.seconds))
   const backUp = [process.execPath, program, 'backup', 'create', spare, '--rate', '1024', '--servers', host.nats]
   await step('backup', 'backup', count, true, () => run(backUp))
@@ -107,11 +116,14 @@ async function figuresOf(work: () => Promise<unknown>, { cluster, moved, pairByt
     () => undefined,
     (error: Error) => error.message
   )
-  const [seconds, reads] = [(performance.now() - before.ms) / 1_000, diskCountsOf(place.data).reads - before.reads]
+  const [seconds, after] = [(performance.now() - before.ms) / 1_000, diskCountsOf(place.data)]
+  const [reads, writes] = [after.reads - before.reads, after.writes - before.writes]
   const { p50Ms, p99Ms, failed } = (await load?.end()) ?? {}
   const costs = moved > 0 && {
+    pairs_per_second: moved / seconds,
     mb_per_second: (moved * pairBytes) / seconds / 1e6,
     reads_per_pair: reads / moved,
+    writes_per_pair: writes / moved,
     cpu_us_per_pair: (cpuUs(cluster.pids) - before.cpuUs) / moved
   }
   const sizes = { files_mb: diskBytes(place.data) / 1e6, heaps_mb: memoryMb(cluster.hosts[0]!.pids, 'Pss_Anon') }

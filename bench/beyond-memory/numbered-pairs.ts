@@ -42,13 +42,18 @@ export class NumberedPairs {
   }
 
   /** A set or a get of any key that `clearHalf` keeps. */
-  readonly request = (): Promise<unknown> => {
-    const number = 2 * Math.floor((Math.random() * this.#count) / 2)
-    return Math.random() < 0.5 ? this.#set(number) : this.#check(number)
-  }
+  readonly request = (): Promise<unknown> => (Math.random() < 0.5 ? this.setAny() : this.getAny())
+
+  readonly setAny = (): Promise<unknown> => this.#set(this.#anyKept())
+
+  readonly getAny = (): Promise<unknown> => this.#check(this.#anyKept())
 
   async clearHalf(): Promise<void> {
     await this.#bucket.clear({ prefix: 'gone-' })
+  }
+
+  #anyKept(): number {
+    return 2 * Math.floor((Math.random() * this.#count) / 2)
   }
 
   /** Keys with odd numbers share a prefix. */

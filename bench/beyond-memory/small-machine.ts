@@ -11,6 +11,7 @@ export interface MachineLimits {
 
 export interface DiskCounts {
   readonly reads: number
+  readonly writes: number
 }
 
 /** `major:minor` of the device that holds a folder. */
@@ -24,7 +25,7 @@ export function diskCountsOf(folder: string): DiskCounts {
   const figures = readFileSync(`/sys/dev/block/${deviceOf(folder)}/stat`, 'utf8')
     .trim()
     .split(/\s+/)
-  return { reads: Number(figures[0]) }
+  return { reads: Number(figures[0]), writes: Number(figures[4]) }
 }
 
 /** Control groups below those of this process, which imitate a small machine with a cloud volume. Needs root and cgroup v1. */

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { readStat } from '../peers/process-cpu.ts'
@@ -42,10 +42,8 @@ export function diskReadMb(pids: readonly number[]): number {
 
 /** Drops the files of a folder from the page cache, and no others. They must be flushed and closed. Needs GNU dd. */
 export async function evictFiles(folder: string): Promise<void> {
-  for (const file of filesIn(folder))
-    await promisify(execFile)('dd', [`if=${file}`, 'iflag=nocache', 'count=0']).catch(error => {
-      if (existsSync(file)) throw error
-    })
+  const script = 'for file; do dd if="$file" iflag=nocache count=0 status=none || [ ! -e "$file" ] || exit; done'
+  await promisify(execFile)('sh', ['-c', script, 'sh', ...filesIn(folder)])
 }
 
 function filesIn(folder: string): string[] {

@@ -1,4 +1,4 @@
-// test: soak, alone, seconds 300
+// test: soak, alone, seconds 450
 import t from 'tap'
 import { answerOf } from '../../bench/targets/answer.ts'
 import { fits } from '../patterns.ts'
@@ -32,6 +32,25 @@ t.test('much data: restarts and a join → four latencies, and about half of the
   const join = rows.find(row => 'pairs_per_second' in row)!
   const moved = Number(join['pairs_per_second']) * Number(join['seconds'])
   t.ok(moved > 800 && moved < 1_300, `${moved} pairs`)
+})
+
+t.test('beyond memory: a divided host without limits → each step ends, and every key is right', linuxOnly, async t => {
+  const { rows } = await answerOf('beyond-memory.js', [
+    '--quick',
+    '--pairs',
+    '2000',
+    '--memory',
+    '0',
+    '--iops',
+    '0',
+    '--mib',
+    '0'
+  ])
+  t.same([rows.length, rows.at(-1)!.what], [10, 'every key is checked'])
+  t.same(
+    rows.flatMap(row => row['why'] ?? []),
+    []
+  )
 })
 
 t.test('density: a host misses writes → all tables agree after the repair', linuxOnly, async t => {
