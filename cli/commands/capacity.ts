@@ -243,6 +243,7 @@ const partNames: Readonly<Record<string, string>> = Object.freeze({
   memoryTable: 'memory table',
   trees: 'Merkle trees',
   routes: 'NATS routes',
+  parts: 'parts of the table',
   pages: 'pages being written',
   pageCache: 'page cache',
   keyIndexes: 'key indexes',

@@ -91,6 +91,12 @@ export const capacityConstants = Object.freeze({
   dividedBytesMin: constant(2 ** 30, 'B', 'size from which a table divides, at least', 'deploy/disk/table-upkeep.ts'),
   dividedMemoryShare: constant(0.25, '', 'share of the memory from which it divides', 'deploy/disk/table-upkeep.ts'),
   partsMax: constant(256, '', 'parts of a divided table, at most', 'storage/table/table-layout.ts'),
+  partBytes: constant(
+    2.25 * 2 ** 20,
+    'B',
+    'memory of a part that has compacted itself',
+    'LMDB, mdb.c: me_dirty_list and me_dpages'
+  ),
   partCommitPairs: constant(51, '', 'scattered pairs in one commit to a part', 'storage/table/table-commits.ts'),
   partCommitPages: constant(
     3,

@@ -23,6 +23,7 @@ export interface Demand {
     readonly memoryTable: number
     readonly trees: number
     readonly routes: number
+    readonly parts: number
     readonly pages: number
     readonly pageCache: number
   }
@@ -82,6 +83,7 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
     ),
     trees: partitions * share * known.treeBytes.value,
     routes: (hosts - 1) * known.routeBytes.value,
+    parts: partsOf(plan, pages) * known.partBytes.value,
     pages: disk.waiting,
     pageCache: plan.hotShare * disk.table,
     ...keyMemory.bytes
@@ -161,13 +163,18 @@ interface StoreLoad {
   readonly threads: number
 }
 
+/** The parts that hold records; 0 if the table is one file. */
+function partsOf(plan: CapacityPlan, table: TablePages): number {
+  const dividedBytes = Math.max(known.dividedBytesMin.value, plan.hostMemory * known.dividedMemoryShare.value)
+  return table.used * known.pageBytes.value < dividedBytes ? 0 : Math.min(table.ends, known.partsMax.value)
+}
+
 function iopsOf(plan: CapacityPlan, table: TablePages, load: StoreLoad): Demand['iops'] {
   const { writes, reads, coldShare, entryBytes, threads } = load
   const batchSeconds = Math.min(known.segmentSeconds.value, (threads * known.segmentBytes.value) / (writes * entryBytes))
   // Even if new keys ascend, overwrites go anywhere.
   const scatteredShare = plan.keyOrder === 'ascending' ? plan.rewritten : 1
-  const dividedBytes = Math.max(known.dividedBytesMin.value, plan.hostMemory * known.dividedMemoryShare.value)
-  const parts = table.used * known.pageBytes.value < dividedBytes ? 0 : Math.min(table.ends, known.partsMax.value)
+  const parts = partsOf(plan, table)
   const scrubbedPages = ((threads * known.scrubBytes.value) / entryBytes) * (table.used / Math.max(1, table.pairs))
   return {
     logFlushes: Math.min(writes, threads * known.flushesMax.value, plan.hostIops * plan.iopsUse * known.flushShareMax.value),
