@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs'
+import { replicaCountsIn } from '../../actors/ring/bucket-table.ts'
 import { partFindings } from '../../ops/findings/log-findings.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
@@ -6,7 +7,7 @@ import { failureOf } from '../../storage/directory/pinned-files.ts'
 import { damagedExtension } from '../../storage/log/log-segment.ts'
 import type { PartLosses } from '../../storage/table/table-opening.ts'
 import { partsDirectory } from '../../storage/table/table.ts'
-import { ownersBeside } from './cluster-file.ts'
+import { clusterFileIn, ownersBeside } from './cluster-file.ts'
 
 export interface LostPartsOptions {
   /** The host's data directory. */
@@ -28,8 +29,12 @@ export class LostParts implements PartLosses {
     options.metrics.observe('table_damaged_parts', 'Kept files of parts that were replaced by empty ones', () => this.kept)
   }
 
-  get hasPeers(): boolean {
-    return ownersBeside(this.#options.data).length > 0
+  get hasCopies(): boolean {
+    const { data } = this.#options
+    const state = clusterFileIn(data).load()
+    return (
+      state !== undefined && ownersBeside(data).length > 0 && !replicaCountsIn(state.table, state.cluster.replicas).includes(1)
+    )
   }
 
   /** Number of files that stand for a lost part. */

@@ -1,4 +1,4 @@
-import { randomUUID } from 'node:crypto'
+import { randomInt, randomUUID } from 'node:crypto'
 import type { Key } from '../../model/key.ts'
 import { framedRecord, payloadView, plainFormat } from '../records/record.ts'
 import type { TableFigures } from './table-map.ts'
@@ -27,12 +27,18 @@ export interface Layout {
   readonly steps: readonly number[]
   /** The next step may be in some parts already. */
   readonly isBegun?: boolean
+  /** Drawn at each start. Copies of a directory count the same steps, and differ only in this. */
+  readonly run?: number
+  /** By part: the run of its step in `steps`. */
+  readonly runs?: readonly (number | null)[]
 }
 
 interface Stamp {
   readonly id: string
   readonly part: number
   readonly step: number
+  /** The first divided tables lack it. */
+  readonly run?: number | undefined
 }
 
 /** Follows a partition's prefix in entries that no scan reaches. */
@@ -43,7 +49,13 @@ const layoutKeys: readonly TableKey[] = [0, 0xffff].map(partition => `${tablePre
 const stampKey: TableKey = `${tablePrefix(0xffff)}${beyondScans}p`
 
 export function newLayout(partitions: number): Layout {
-  return { id: randomUUID(), partitions, step: 0, steps: Array.from({ length: partsFor(partitions) }, () => 0) }
+  const [steps, run] = [Array.from({ length: partsFor(partitions) }, () => 0), newRun()]
+  return { id: randomUUID(), partitions, step: 0, steps, run, runs: steps.map(() => run) }
+}
+
+/** Short, since each segment saves one for each part. */
+function newRun(): number {
+  return randomInt(10_000_000)
 }
 
 export function partsFor(partitions: number): number {
@@ -53,7 +65,9 @@ export function partsFor(partitions: number): number {
 /** The layout once a further step is in these parts. */
 export function layoutAfter(layout: Layout, parts: ReadonlySet<number>): Layout {
   const step = layout.step + 1
-  return { ...layout, step, isBegun: false, steps: layout.steps.map((each, part) => (parts.has(part) ? step : each)) }
+  const steps = layout.steps.map((each, part) => (parts.has(part) ? step : each))
+  const runs = layout.runs!.map((each, part) => (parts.has(part) ? layout.run! : each))
+  return { ...layout, step, isBegun: false, steps, runs }
 }
 
 /** @returns undefined if the table is one file @throws {Error} if both copies are damaged */
@@ -69,16 +83,19 @@ export function layoutEntries(root: Table, layout: Layout): TableChange[] {
 }
 
 /** Commit it with the last of a step's changes to the part. */
-export function stampEntry({ id }: Layout, part: number, step: number): TableChange {
-  return entryOf(stampKey, JSON.stringify({ id, part, step } satisfies Stamp))
+export function stampEntry({ id, run }: Layout, part: number, step: number): TableChange {
+  return entryOf(stampKey, JSON.stringify({ id, part, step, run } satisfies Stamp))
 }
 
 /** A part with this fault is intact, but the root may lack the dictionaries of its records. */
 export const newerFault = 'is newer than the rest of the table'
 
-/** The layout that these parts fit, if each is intact or has the `newerFault`. */
-export function layoutOver(layout: Layout, parts: Iterable<Table>): Layout {
-  return { ...layout, step: Math.max(layout.step, ...[...parts].map(part => entryIn<Stamp>(part, stampKey)!.step)) }
+/** The layout of a new run. It lists the stamps that these parts have, also those of a step that was interrupted. */
+export function layoutOver(layout: Layout, parts: ReadonlyMap<number, Table>): Layout {
+  const stamps = new Map([...parts].map(([part, table]) => [part, entryIn<Stamp>(table, stampKey)!]))
+  const steps = layout.steps.map((step, part) => stamps.get(part)?.step ?? step)
+  const runs = layout.steps.map((_, part) => stamps.get(part)?.run ?? layout.runs?.[part] ?? null)
+  return { ...layout, steps, runs, run: newRun() }
 }
 
 /** A part may be ahead by the step that was interrupted. @returns why the file is not this part; undefined if it is */
@@ -88,7 +105,9 @@ export function stampFault(table: Table, layout: Layout, part: number): string |
   if (stamp.id !== layout.id) return 'belongs to another table'
   if (stamp.part !== part) return `is part ${stamp.part}`
   if (stamp.step < layout.steps[part]!) return 'is older than the rest of the table'
-  return stamp.step > layout.step + (layout.isBegun === true ? 1 : 0) ? newerFault : undefined
+  if (stamp.step > layout.step + (layout.isBegun === true ? 1 : 0)) return newerFault
+  const isListed = stamp.step === layout.steps[part] && stamp.run === layout.runs?.[part]
+  return isListed || stamp.run === layout.run || stamp.run === undefined ? undefined : 'belongs to a copy of this table'
 }
 
 /** The partition whose part holds an entry. @returns undefined for an entry of the root */

@@ -35,8 +35,8 @@ import { WrittenFile, WrittenTable } from './written-table.ts'
 
 /** What a host does about parts that it cannot use. */
 export interface PartLosses {
-  /** Whether other hosts can fill it again. */
-  readonly hasPeers: boolean
+  /** Whether every key has a replica on another host. */
+  readonly hasCopies: boolean
   /** Gives the host a new identity, which is durable on return. The files are not changed yet. */
   lost(faults: readonly string[]): void
 }
@@ -99,7 +99,7 @@ async function withParts(
   const faults = await checkParts(files.map(({ data }) => data))
   const map = partMapOf(directory, files.length)
   const tables = new Map<number, Table>()
-  let layout = saved
+  let layout: Layout
   try {
     for (const [part, file] of files.entries()) {
       if (faults.has(part)) continue
@@ -109,12 +109,13 @@ async function withParts(
       if (fault === undefined || fault === newerFault) tables.set(part, table)
       else await table.close()
     }
+    layout = layoutOver(saved, tables)
     if (faults.size > 0) {
       // Nothing may change in a directory that is refused after all.
       await new LogPosition(directory, root.table, () => Promise.resolve()).check()
       const isRootSuspect = tables.size === 0 || [...faults.keys()].some(part => tables.has(part))
       acceptLoss(directory, [...faults.values()], isRootSuspect, losses)
-      layout = layoutOver(saved, tables.values())
+      layout = { ...layout, step: Math.max(layout.step, ...layout.steps) }
       await commit(new TableCommits(root.table, root.paths.data, false), layoutEntries(root.table, layout))
     }
     for (const part of faults.keys()) if (!tables.has(part)) tables.set(part, await emptyPart(directory, layout, part, map))
@@ -137,7 +138,7 @@ async function withParts(
  * @param isRootSuspect the right root may still make the table whole, so only the operator decides
  */
 function acceptLoss(directory: string, faults: readonly string[], isRootSuspect: boolean, losses: PartLosses | undefined): void {
-  if (losses === undefined || !((losses.hasPeers && !isRootSuspect) || hasMark(directory, 'accept-loss'))) {
+  if (losses === undefined || !((losses.hasCopies && !isRootSuspect) || hasMark(directory, 'accept-loss'))) {
     const others = faults.length === 1 ? '' : `, and ${faults.length - 1} other parts of the table cannot be used either`
     const ways = isRootSuspect
       ? `put back the files that belong together with ${rootFile(directory).data}, or ${refillOrRestore}`

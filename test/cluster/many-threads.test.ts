@@ -34,7 +34,7 @@ async function startHalfWay(directory: string, threads: number): Promise<void> {
     log: silentLog,
     metrics: new MetricRegistry(),
     onDamage,
-    partLosses: { hasPeers: false, lost() {} },
+    partLosses: { hasCopies: false, lost() {} },
     restateVersion: () => Promise.resolve()
   })
   await divideLists({ directory, identity, threads, table, recordKeys: [], log: silentLog })

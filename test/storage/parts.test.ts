@@ -39,7 +39,7 @@ class PartsRig {
   readonly harness: LmdbHarness
   readonly expected = new Map<number, string>()
   readonly losses = {
-    hasPeers: false,
+    hasCopies: false,
     told: [] as string[],
     lost: (faults: readonly string[]) => this.losses.told.push(...faults)
   }
@@ -240,7 +240,7 @@ for (const [name, [spoil, why]] of Object.entries(spoilings))
       t.same(rig.wrong(), [], 'the right file is put back')
       await rig.stop()
       await spoil(rig, earlier, t)
-      rig.losses.hasPeers = true
+      rig.losses.hasCopies = true
       await rig.open()
       fits(t, rig.losses.told, [why])
       for (const number of rig.expected.keys()) if (number % 4 === 2) rig.expected.delete(number)
@@ -283,7 +283,7 @@ t.test(
     copyFileSync(data, kept('early'))
     for (const bytes of [100, 200, 300]) await rig.change(numbers(100), bytes)
     await rig.stop()
-    rig.losses.hasPeers = true
+    rig.losses.hasCopies = true
     renameSync(data, kept('right'))
     copyFileSync(rootFile((await PartsRig.divided(t, 10)).harness.directory).data, kept('foreign'))
     await t.rejects(rig.open(), /data.mdb is missing/)
@@ -309,7 +309,7 @@ for (const segments of [1, 3])
     cpSync(from, to, { recursive: true })
     for (let segment = 0; segment < segments; segment++) await source.change([2], 100 + segment)
     cpSync(partsDirectory(from), partsDirectory(to), { recursive: true })
-    rig.losses.hasPeers = true
+    rig.losses.hasCopies = true
     await t.rejects(rig.open(), /002.mdb is newer than the rest of the table: put back the files that belong together/)
     setMark(to, 'accept-loss')
     await rig.open()
@@ -319,9 +319,31 @@ for (const segments of [1, 3])
     t.same([rig.wrong(), rig.losses.told.length], [[], 1])
   })
 
+t.test('lost part: that of a copy which has taken as many writes → refused, also after further runs of the original', async t => {
+  const rig = await PartsRig.divided(t, 100)
+  await rig.stop()
+  const copy = new PartsRig(t)
+  cpSync(rig.harness.directory, copy.harness.directory, { recursive: true })
+  for (const each of [rig, copy]) {
+    await each.open()
+    await each.change([2], each === rig ? 10 : 20)
+    await each.stop()
+  }
+  const right = readFileSync(rig.pathOf(2))
+  for (const number of [0, 1]) {
+    copyFileSync(copy.pathOf(2), rig.pathOf(2))
+    await t.rejects(rig.open(), /002.mdb belongs to a copy of this table/)
+    writeFileSync(rig.pathOf(2), right)
+    await rig.open()
+    await rig.change([number], 10)
+    t.same(rig.wrong(), [])
+    await rig.stop()
+  }
+})
+
 t.test('lost part: the same one twice → both files are kept', async t => {
   const rig = await PartsRig.divided(t, 10)
-  rig.losses.hasPeers = true
+  rig.losses.hasCopies = true
   for (const text of ['first', 'second']) {
     await rig.stop()
     writeFileSync(rig.pathOf(2), text)
