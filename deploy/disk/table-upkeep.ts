@@ -22,6 +22,8 @@ const growthBytes = 16 * 1024 * 1024
 const freeShares = Object.freeze({ usual: 1 / 3, tight: 1 / 16 })
 /** Commits leave up to about half of this free in any part. */
 const freeBytesMin = 1024 * 1024
+/** A part takes this much more memory from its first compaction until the next start. All of them together may take this share. */
+const compactedPart = Object.freeze({ bytes: 2 * 1024 * 1024, memoryShare: 1 / 3 })
 /** The disk is short of room below these multiples of what a compaction, and what clients have to leave free. */
 const tightFactors = Object.freeze({ compaction: 4, clients: 1.5 })
 
@@ -44,6 +46,9 @@ export class TableUpkeep {
   readonly #parts: UpkeepParts
   /** What each part had free at the last look. */
   #freeBytes: readonly number[] = []
+  /** The parts that it has compacted. */
+  readonly #compacted = new Set<number>()
+  #hasLackedMemory = false
   #failures = 0
   /** What the table is expected to grow to, and its size when that was estimated. */
   #outlook = { bytes: 0, atBytes: 0 }
@@ -136,8 +141,20 @@ export class TableUpkeep {
     let hasFailed = false
     for (const part of due) {
       if (this.#isClosed || space.isBusy) break
-      if (!(await space.compactPart(part))) hasFailed = true
+      if (share === freeShares.usual && !this.#hasMemoryFor(part)) continue
+      if (await space.compactPart(part)) this.#compacted.add(part)
+      else hasFailed = true
     }
     return !hasFailed
+  }
+
+  #hasMemoryFor(part: number): boolean {
+    const { memoryBytes, log } = this.#parts
+    const partsMax = Math.floor((memoryBytes * compactedPart.memoryShare) / compactedPart.bytes)
+    if (this.#compacted.has(part) || this.#compacted.size < partsMax) return true
+    if (!this.#hasLackedMemory)
+      log.warn({ parts: partsMax }, 'memory is short, so further parts of the table keep their free space: restart the host')
+    this.#hasLackedMemory = true
+    return false
   }
 }

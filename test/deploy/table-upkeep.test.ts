@@ -112,6 +112,16 @@ t.test('upkeep: the disk is at its mark, and the smallest part fails → the oth
   t.same(await after(6), [1, 0])
 })
 
+t.test('upkeep: memory for two compacted parts → only those shrink, also again; at the disk’s mark, all do', async t => {
+  for (const [highWater, first] of [[1, [0, 1]] as const, [0.000_001, [0, 1, 2]] as const]) {
+    const { space, after } = rig(t, true, 12 * mebibyte, [], highWater)
+    space.partSizes = [sizes(10, 50), sizes(20, 50), sizes(30, 50)]
+    t.same(await after(10), first)
+    space.partSizes[1] = sizes(10, 10)
+    t.same(await after(10), [1])
+  }
+})
+
 t.test('upkeep: the attempt to divide throws → it says why, and tries again', async t => {
   const { space, upkeep, after } = rig(t, true)
   const { compact } = space
