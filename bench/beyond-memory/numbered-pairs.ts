@@ -10,7 +10,7 @@ export class NumberedPairs {
   readonly #valueBytes: number
   readonly #scattered: number
 
-  /** @param scattered so many keys are written in random order. The others ascend, which fills a large table much sooner */
+  /** @param scattered number of keys that are written in random order. The rest are written in ascending order, which is faster */
   constructor(bucket: Bucket<Uint8Array>, count: number, valueBytes: number, scattered: number) {
     this.#bucket = bucket
     this.#count = count
