@@ -1,5 +1,6 @@
 import { limits } from '../model/limits.ts'
-import type { ActorSpec, ChildSpec, SupervisorSpec } from '../runtime/actor.ts'
+import type { WorkKind } from '../model/repair/work-kinds.ts'
+import type { ActorSpec, AnyBehaviour, ChildSpec, SupervisorSpec } from '../runtime/actor.ts'
 import { coordinator, type CoordinatorArguments } from './coordinator/coordinator.ts'
 import { clearer } from './repair/erasure/clearer.ts'
 import { clearerName } from './repair/erasure/clearer-protocol.ts'
@@ -100,8 +101,8 @@ function patientSupervisor(name: string, strategy: SupervisorSpec['strategy'], c
   return { type: 'supervisor', name, strategy, intensity: 100, intensityPer: 'child', periodMs: 30_000, backoff, children }
 }
 
-/** The worker for each kind of repair work. */
-export const workBehaviours: WorkBehaviours = {
+/** The agent of each kind of work. A host adds the autoscaler if it is set up for one. */
+export const workBehaviours: Readonly<Record<Exclude<WorkKind, 'scale'>, AnyBehaviour>> = {
   handoff: handoffAgent,
   exchange: exchangeAgent,
   scrub: scrubAgent,

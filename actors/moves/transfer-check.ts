@@ -3,8 +3,9 @@ import { backoffMs } from '../../model/backoff.ts'
 import type { Fault } from '../../model/fault.ts'
 import { type Comparison, completeToMs } from '../../model/repair/comparison.ts'
 import type { Behaviour, Context, AnyBehaviour } from '../../runtime/actor.ts'
-import { ExchangeMessenger, type MessengerMessage } from '../repair/exchange/exchange-messenger.ts'
+import { ExchangeMessenger, type MessengerReply } from '../repair/exchange/exchange-messenger.ts'
 import { ExchangeRun } from '../repair/exchange/exchange-run.ts'
+import { Waiter, type Wake } from '../repair/waiter.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
 import { hostNamed, type RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
@@ -143,11 +144,12 @@ export type TransferCheckReply =
       readonly pulled: number
     }
 
-type CheckMessage = MessengerMessage | { readonly kind: 'tell' }
+type CheckMessage = MessengerReply | Wake | { readonly kind: 'tell' }
 type CheckContext = Context<CheckMessage, SystemResources>
 
 interface CheckState {
   readonly args: TransferCheckArguments
+  readonly waiter: Waiter<MessengerReply>
   readonly messenger: ExchangeMessenger
   readonly run: ExchangeRun
 }
@@ -168,18 +170,18 @@ export const transferCheck: Behaviour<CheckState, CheckMessage, TransferCheckArg
     const self = hostNamed(view, context.host)
     const peer = view.hosts.find(host => host.uid === source)
     if (self === undefined || peer === undefined) throw new Error(`host ${source} is not in the view of this check`)
-    const messenger = new ExchangeMessenger(context, self, peer)
+    const waiter = new Waiter<MessengerReply>(context)
+    const messenger = new ExchangeMessenger(waiter, context, self, peer)
     const keep = (comparison: Comparison): void => context.signal(agentOf(context), { kind: 'checking', id, comparison })
     const run = new ExchangeRun(messenger, { view, table, arrival, kept, keep })
-    const state: CheckState = { args, messenger, run }
+    const state: CheckState = { args, waiter, messenger, run }
     reportRunning(state, context)
-    messenger.carryOut(run.steps(), why => end(state, why, context))
+    messenger.task.run(run.steps(), why => end(state, why, context))
     return state
   },
 
-  receive: (state, message, context) =>
-    message.kind === 'tell' ? reportRunning(state, context) : state.messenger.receive(message),
-  undelivered: state => state.messenger.undelivered(),
+  receive: (state, message, context) => (message.kind === 'tell' ? reportRunning(state, context) : state.waiter.receive(message)),
+  undelivered: (state, reason) => state.waiter.undelivered(reason),
   summary: ({ args, run, messenger }) => ({ source: args.source, arrival: args.arrival, ...run.figures, bytes: messenger.bytes })
 }
 

@@ -12,7 +12,7 @@ export interface FloorSettings {
  */
 export interface Periods {
   readonly floors: FloorSettings
-  /** Handoffs, exchanges and other repair work are due this many times sooner than `rhythms` says. */
+  /** Handoffs, exchanges and other repair work are due this many times sooner than `workKinds` says. */
   readonly haste: number
   /** How long the snapshot of a floor's round waits for the writes that were in flight when it was taken. */
   readonly snapshotMs: number

@@ -1,4 +1,5 @@
 import { type Background, causeText } from '../../model/history/host-totals.ts'
+import { workKindNamed } from '../../model/repair/work-kinds.ts'
 import { comparisonText } from '../../ops/repair/comparison-progress.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { counted, grouped, oneLine } from './text.ts'
@@ -17,31 +18,17 @@ export function notableWork({ hosts }: WorkShown): WorkRow[] {
 
 export function workWords({ kind, subject }: WorkRow['item']): string {
   const name = oneLine(subject, 64)
-  switch (kind) {
-    case 'handoff':
-      return `hand off hints to ${name}`
-    case 'exchange':
-      return `compare replicas with ${name}`
-    case 'bridge':
-      return `compare replicas with ${name}, in another datacenter`
-    case 'replicate':
-      return `replicate to datacenter ${name}`
-    case 'scrub':
-      return `scrub the records of thread ${name}`
-    case 'clear':
-      return 'delete data that it no longer owns'
-    case 'scale':
-      return 'autoscale the cluster'
-    default:
-      return oneLine(kind, 64)
-  }
+  // Hosts up to 0.5.0 have this kind.
+  if (kind === 'replicate') return `replicate to datacenter ${name}`
+  return workKindNamed(kind)?.words(name) ?? oneLine(kind, 64)
 }
 
 /** How far a piece of work is, or why it does not run. */
 export function waitWords({ item: { state, ready, kind, subject, comparison } }: WorkRow): string {
   if (state === 'running') return comparison ? comparisonText(comparison) : 'running'
   if (ready) return 'waits for its turn'
-  return kind === 'clear' ? 'waits until all hosts are up and none moves' : `waits until ${oneLine(subject, 64)} is up`
+  if (workKindNamed(kind)?.scope === 'settled host') return 'waits until all hosts are up and none moves'
+  return `waits until ${oneLine(subject, 64)} is up`
 }
 
 /** Figures of the current run: `keys 12, bytes 3,400`. */

@@ -1,4 +1,5 @@
 import type { LogPart } from '../../model/log/log-part.ts'
+import { workKinds } from '../../model/repair/work-kinds.ts'
 import { type Log, withFields } from '../../runtime/log.ts'
 
 /** The part of the host that each kind of actor belongs to. */
@@ -18,19 +19,15 @@ const partOfActors: Readonly<Record<string, LogPart>> = Object.freeze({
   clearer: 'repair',
   recounter: 'repair',
   'work-keeper': 'repair',
-  'handoff-agent': 'repair',
-  'exchange-agent': 'repair',
   'exchange-responder': 'repair',
-  'scrub-agent': 'repair',
   'floor-agent': 'repair',
   'transfer-agent': 'moves',
   'transfer-check': 'moves',
-  'stray-agent': 'moves',
   'piece-keeper': 'moves',
-  autoscaler: 'moves',
   'nats-door': 'nats',
   'event-publisher': 'nats',
-  'host-inspector': 'host'
+  'host-inspector': 'host',
+  ...Object.fromEntries(Object.values(workKinds).map(({ agent, logPart }) => [agent, logPart]))
 })
 
 /** The log of one part of the host. */

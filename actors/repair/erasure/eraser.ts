@@ -5,8 +5,8 @@ import type { Counter, Gauge } from '../../../runtime/metrics/metrics.ts'
 import type { RingView } from '../../ring/ring-view.ts'
 import type { EraserResources } from '../../vnode/shared/store-resources.ts'
 import { heldSecondsGauge } from '../hold-protocol.ts'
-import type { Steps } from '../steps.ts'
-import { type EraserContext, type EraserMessage, EraserMessenger } from './eraser-messenger.ts'
+import { type Steps, Task, Waiter } from '../waiter.ts'
+import type { EraserContext, EraserMessage, EraserReply } from './eraser-protocol.ts'
 import { periodsOf } from '../../ring/periods.ts'
 import { ErasurePass, hasWork, mayHaveExpired, ownVnode, ringObstacleOf, usableRing } from './erasure-pass.ts'
 
@@ -21,13 +21,12 @@ export const eraser: Behaviour<Eraser, EraserMessage, undefined, EraserResources
 
   receive(state, message, context) {
     if (message.kind === 'look') state.look(context)
-    else if (message.kind === 'step') state.messenger.step(message)
     else if (message.kind === 'list-holds')
       context.send(message.replyTo, { kind: 'holds-listed', holds: state.holds.reported(context.now()) })
-    else state.messenger.replied(message)
+    else state.waiter.receive(message)
   },
 
-  undelivered: state => state.messenger.replied(undefined),
+  undelivered: (state, reason) => state.waiter.undelivered(reason),
 
   summary: state => state.summary()
 }
@@ -41,8 +40,9 @@ function leads({ hosts, owners }: RingView, partition: number, { host }: EraserC
 }
 
 class Eraser {
-  readonly messenger: EraserMessenger
+  readonly waiter: Waiter<EraserReply>
   readonly holds = new Holds('expiry')
+  readonly #task: Task<EraserReply>
   readonly #heldSeconds: Gauge
   readonly #erased: Counter
   readonly #postponed: Counter
@@ -53,7 +53,8 @@ class Eraser {
 
   constructor(context: EraserContext) {
     const { metrics, resources } = context
-    this.messenger = new EraserMessenger(context)
+    this.waiter = new Waiter(context)
+    this.#task = new Task(this.waiter)
     this.#erased = metrics.counter('expired_erased_total', 'Keys whose expired values were erased')
     this.#postponed = metrics.counter('erasures_postponed_total', 'Times that expired values stayed because a host did not agree')
     this.#heldSeconds = heldSecondsGauge(metrics, 'expiry')
@@ -89,7 +90,7 @@ class Eraser {
     const ring = usableRing(context)
     const { news } = context.resources.shared.ring
     if (ring === undefined) return news && this.#holdAll(news.view, context)
-    if (this.messenger.isBusy) return
+    if (this.#task.isRunning) return
     const all = [...context.resources.shared.partitions]
     const partitions = all.filter(partition => leads(ring.view, partition, context))
     // The lists share one limit, so all of them start over if their number may have changed.
@@ -102,15 +103,16 @@ class Eraser {
     for (const partition of all)
       if (this.holds.causeOf(partition) !== undefined && !(led.has(partition) && mayHaveExpired(partition, context)))
         this.holds.note(partition, undefined, context.now())
-    if (turns.length > 0) this.messenger.carryOut(this.#steps(turns, partitions.length, context))
+    if (turns.length > 0) this.#task.run(this.#steps(turns, partitions.length, context))
   }
 
   /** Gives each partition its pass. @param lists number of lists that share the thread's budget */
   *#steps(turns: readonly number[], lists: number, context: EraserContext): Steps {
+    yield* this.#task.awaitBudget('expiry')
     for (const [at, partition] of turns.entries()) {
       const ring = usableRing(context)
       if (ring === undefined) return
-      const pass = new ErasurePass({ messenger: this.messenger, partition, ring }, this.#erased)
+      const pass = new ErasurePass({ task: this.#task, context, partition, ring }, this.#erased)
       const outcome = yield* pass.steps(lists)
       this.holds.note(partition, pass.obstacle, context.now())
       if (outcome === 'agreed') this.#isPostponed = false

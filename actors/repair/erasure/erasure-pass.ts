@@ -14,13 +14,14 @@ import { participantsOf } from '../../ring/participants.ts'
 import { hostsOfAll, type RingView, vnodeNameOf } from '../../ring/ring-view.ts'
 import type { ExpiryUpdate } from '../../vnode/deletes/expiry-protocol.ts'
 import { obstaclesIn } from '../../vnode/deletes/floor-protocol.ts'
+import { scanSlice, type Slice } from '../../vnode/scans/sliced-scan.ts'
 import type { ExpiringKey } from '../../vnode/shared/expiries.ts'
 import type { VnodeMessage } from '../../vnode/vnode-protocol.ts'
 import { type FloorAgentMessage, floorAgentName } from '../floors/floor-agent-protocol.ts'
-import type { Steps } from '../steps.ts'
-import type { EraserContext, EraserMessenger, EraserReply } from './eraser-messenger.ts'
+import type { Steps, Wake } from '../waiter.ts'
+import { askMs, type EraserContext, type EraserReply } from './eraser-protocol.ts'
 import { periodsOf } from '../../ring/periods.ts'
-import { type Agreement, eraseKey, type ErasureTerms } from './key-erasure.ts'
+import { type Agreement, ask, eraseKey, type ErasureTerms } from './key-erasure.ts'
 
 const keysInFlightMax = 128
 const scannedMax = 256
@@ -37,7 +38,6 @@ type NamedTime = HostTime & { readonly host: string }
  */
 export class ErasurePass {
   readonly #terms: ErasureTerms
-  readonly #messenger: EraserMessenger
   readonly #context: EraserContext
   /** Undefined until a key is due, and all hosts have answered. */
   #agreed: Agreement | undefined
@@ -58,8 +58,7 @@ export class ErasurePass {
       failed: (obstacle: Obstacle) => void (this.#failure ??= obstacle)
     }
     this.#terms = { report, ...terms }
-    this.#messenger = terms.messenger
-    this.#context = terms.messenger.context
+    this.#context = terms.context
   }
 
   /** Why expired values have stayed; undefined if none has, or if the pass got on with others. */
@@ -89,8 +88,8 @@ export class ErasurePass {
       if (reply.kind === 'expiries-begun') source = reply.buckets ?? 'list'
     }
     if (!needsScan(partition, this.#context)) source = 'list'
-    else this.#messenger.ask(ownVnode(partition, this.#context), replyTo => ({ ...begin, replyTo }), onReply)
-    yield* this.#messenger.endStep()
+    else ask(this.#terms, ownVnode(partition, this.#context), replyTo => ({ ...begin, replyTo }), onReply)
+    yield* this.#endStep()
     return source
   }
 
@@ -115,11 +114,13 @@ export class ErasurePass {
     while (after !== undefined) {
       // The list stays incomplete, so the partition is scanned again.
       if (!this.#mayGoOn()) return
-      const page: StorePage | undefined = yield* this.#messenger.scan({ partition, after, pairsMax: scannedMax, buckets })
+      const slice: Slice = { partition, after, pairsMax: scannedMax, buckets }
+      const scan = (message: Wake): StorePage | undefined => scanSlice(slice, 'expiry', message, this.#context)
+      const page: StorePage | undefined = yield* this.#terms.task.attempt(scan)
       if (page === undefined) continue
       due = this.#sortOut(page)
       after = page.next
-      yield* this.#messenger.endStep()
+      yield* this.#endStep()
       while (due.length > 0 && this.#mayGoOn()) {
         if (this.#agreed === undefined) yield* this.#askAllHosts()
         else yield* this.#erase(due.splice(0, keysInFlightMax), this.#agreed)
@@ -161,13 +162,14 @@ export class ErasurePass {
     const question = { kind: 'ask-guard', epoch: epochOfAll(ring.view), partition } as const
     for (const { name } of hosts) {
       const agent = refTo<FloorAgentMessage>(addressOf(threadAddressOf(name, 'system'), floorAgentName))
-      this.#messenger.ask(
+      ask(
+        this.#terms,
         agent,
         replyTo => ({ ...question, replyTo }),
         reply => onReply(name, reply)
       )
     }
-    yield* this.#messenger.endStep()
+    yield* this.#endStep()
     const { graceMs } = periodsOf(this.#context.resources.settings)
     const silent = hosts.find(({ name }) => !times.some(({ host }) => host === name))
     if (silent === undefined) {
@@ -182,8 +184,14 @@ export class ErasurePass {
   *#erase(batch: readonly ExpiringKey[], agreed: Agreement): Steps {
     // A key that was renewed is listed once for each of its times.
     for (const key of new Set(batch.map(([each]) => each))) eraseKey(key, agreed, this.#terms)
-    yield* this.#messenger.endStep()
+    yield* this.#endStep()
     this.#update({ checked: batch })
+  }
+
+  /** Waits until all replies have come or are overdue, and then for the budget. */
+  *#endStep(): Steps {
+    yield* this.#terms.task.replies(askMs)
+    yield* this.#terms.task.awaitBudget('expiry')
   }
 
   #update(keys: ExpiryUpdate): void {

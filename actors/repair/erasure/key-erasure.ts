@@ -1,4 +1,4 @@
-import { addressOf, type Ref, refTo } from '../../../bus/bus.ts'
+import { addressOf, type Message, type Ref, refTo } from '../../../bus/bus.ts'
 import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import { heldIn } from '../../../model/consistent/held.ts'
 import { type Erasure, erasureOf } from '../../../model/deletes/erasure.ts'
@@ -15,11 +15,13 @@ import { leaderOf, ownersOfAll } from '../../ring/floor-owners.ts'
 import type { RingNews } from '../../ring/ring-news.ts'
 import { type HostView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
-import type { EraserContext, EraserMessenger, EraserReply } from './eraser-messenger.ts'
+import type { Task } from '../waiter.ts'
+import { askMs, type EraserContext, type EraserReply } from './eraser-protocol.ts'
 
 /** What the erasures in one partition work with. */
 export interface ErasureTerms {
-  readonly messenger: EraserMessenger
+  readonly task: Task<EraserReply>
+  readonly context: EraserContext
   readonly partition: number
   readonly ring: RingNews
   readonly report: ErasureReport
@@ -55,10 +57,9 @@ interface DueKey extends ErasureTerms {
 
 const noBytes = new Uint8Array(0)
 
-/** Begins to erase the expired values of a key. The messenger's `endStep` waits for the rest. */
+/** Begins to erase the expired values of a key. The task's `replies` waits for the rest. */
 export function eraseKey(key: Key, { byMs, obstacles }: Agreement, terms: ErasureTerms): void {
-  const { partition, ring } = terms
-  const { context } = terms.messenger
+  const { partition, ring, context } = terms
   const record = readIfSound(context.resources.store, partition, key)
   if (record === undefined) return
   const siblings = decodeSiblings(record)
@@ -90,14 +91,14 @@ export function eraseKey(key: Key, { byMs, obstacles }: Agreement, terms: Erasur
   )
 }
 
-function eraseByVote(key: Key, byMs: number, { messenger, report }: ErasureTerms): void {
-  const coordinator = refTo<CoordinatorMessage>(addressOf(messenger.context.thread, 'coordinator'))
+function eraseByVote(key: Key, byMs: number, terms: ErasureTerms): void {
+  const { context, report } = terms
+  const coordinator = refTo<CoordinatorMessage>(addressOf(context.thread, 'coordinator'))
   const onReply = (reply: EraserReply): void => {
     if (reply.kind === 'written') report.erased()
-    else if (reply.kind === 'failed')
-      report.failed({ cause: 'refused', host: messenger.context.host, detail: reply.fault.detail })
+    else if (reply.kind === 'failed') report.failed({ cause: 'refused', host: context.host, detail: reply.fault.detail })
   }
-  messenger.ask(coordinator, replyTo => ({ kind: 'erase', key, byMs, replyTo }) as const, onReply)
+  ask(terms, coordinator, replyTo => ({ kind: 'erase', key, byMs, replyTo }) as const, onReply)
 }
 
 /** Gives all owners the values that remain, or else a tombstone that this host mints. */
@@ -121,14 +122,25 @@ function spread(due: DueKey, siblings: Uint8Array, to: readonly HostView[]): voi
   askVnodes(due, to, replyTo => ({ kind: 'replicate', siblings, replyTo, key, resolver, durability: 'committed' }), ignore)
 }
 
+/** @param onReply called with the reply, if it comes before the next step */
+export function ask<M extends Message>(
+  { task }: ErasureTerms,
+  to: Ref<M>,
+  message: (replyTo: Ref<EraserReply>) => M,
+  onReply: (reply: EraserReply) => void
+): void {
+  task.ask({ to, message, onReply }, { budgetMs: askMs })
+}
+
 function askVnodes(
-  { messenger, partition, report }: ErasureTerms,
+  terms: ErasureTerms,
   hosts: readonly HostView[],
   message: (replyTo: Ref<VnodeReply>) => VnodeMessage,
   onReply: (reply: EraserReply) => void
 ): void {
+  const { partition, report } = terms
   for (const host of hosts)
-    messenger.ask(refTo<VnodeMessage>(vnodeAddressOf(host, partition)), message, reply =>
+    ask(terms, refTo<VnodeMessage>(vnodeAddressOf(host, partition)), message, reply =>
       reply.kind === 'failed' ? report.failed({ cause: 'refused', host: host.name, detail: reply.fault.detail }) : onReply(reply)
     )
 }

@@ -2,13 +2,13 @@ import { type Fault, fault } from '../../../model/fault.ts'
 import type { Comparison } from '../../../model/repair/comparison.ts'
 import type { RingKeeperReply } from '../../membership/ring-keeper-protocol.ts'
 import { hostsOfAll, isReachable } from '../../ring/ring-view.ts'
-import { ExchangeMessenger, type MessengerMessage } from './exchange-messenger.ts'
+import { ExchangeMessenger, type MessengerReply } from './exchange-messenger.ts'
 import { ExchangeRun, termsOf } from './exchange-run.ts'
 import { partOfReturned } from './exchange-shares.ts'
 import { type ComparisonKept, type WorkFigures, workKeeperOf } from '../work/work-protocol.ts'
 import { endWork, selfIn, workerBehaviour, type WorkerContext, type WorkerState } from '../work/worker.ts'
 
-type AgentMessage = MessengerMessage | ComparisonKept
+type AgentMessage = MessengerReply | ComparisonKept
 type AgentContext = WorkerContext<AgentMessage>
 
 interface AgentState extends WorkerState {
@@ -43,12 +43,11 @@ export const exchangeAgent = workerBehaviour<AgentState, AgentMessage>({
   takeCluster: (state, cluster, _, context) => follow(state, cluster, context),
 
   receive(state, message, context) {
-    if (message.kind !== 'comparison-kept') return state.messenger?.receive(message)
+    if (message.kind !== 'comparison-kept') return state.waiter.receive(message)
     state.kept = message
     if (state.cluster !== undefined) follow(state, state.cluster, context)
   },
 
-  undelivered: state => state.messenger?.undelivered(),
   summary: state => ({ job: state.args.job, ...figures(state) })
 })
 
@@ -63,17 +62,17 @@ function follow(state: AgentState, { view, table }: RingKeeperReply, context: Ag
   const self = selfIn(state, context)
   const peer = hostsOfAll(view).find(host => host.name === state.args.subject)
   if (state.run !== undefined) {
-    if (peer === undefined || termsOf(view, table, peer) !== state.run.terms) state.messenger?.abandon(otherTerms)
+    if (peer === undefined || termsOf(view, table, peer) !== state.run.terms) state.messenger?.task.abandon(otherTerms)
     return
   }
   if (self === undefined || peer === undefined || !isReachable(peer)) return endWork(state, figures(state), 'again', context)
   const part = state.args.afterReturn === true ? partOfReturned(view, self, peer) : undefined
   state.isPart = part !== undefined
-  state.messenger = new ExchangeMessenger(context, self, peer)
+  state.messenger = new ExchangeMessenger(state.waiter, context, self, peer)
   const kept = state.kept.comparison
   const run = new ExchangeRun(state.messenger, { view, table, part, kept, keep: comparison => keep(state, comparison, context) })
   state.run = run
-  state.messenger.carryOut(run.steps(), why => end(state, run, why, context))
+  state.messenger.task.run(run.steps(), why => end(state, run, why, context))
 }
 
 function keep({ args: { job, fence } }: AgentState, comparison: Comparison, context: AgentContext): void {

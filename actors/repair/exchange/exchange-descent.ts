@@ -1,7 +1,7 @@
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { differingChildren, differingKeys, encodeWords } from '../../../model/repair/tree-codec.ts'
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../waiter.ts'
 import type { ExchangeMessenger, ExchangeRequest } from './exchange-messenger.ts'
 import type { Difference, ExchangeMoves, InWindow } from './exchange-moves.ts'
 import type { NodesAsk } from './exchange-protocol.ts'

@@ -7,7 +7,7 @@ import { type BucketTable, propertiesOf } from '../../ring/bucket-table.ts'
 import type { HostView } from '../../ring/ring-view.ts'
 import type { SystemResources } from '../../ring/system-resources.ts'
 import type { VnodeReply } from '../../vnode/vnode-protocol.ts'
-import type { VnodeReplies, VnodeRequest, VnodeRequestTerms } from '../../vnode/vnode-requests.ts'
+import type { VnodeReplies, VnodeRequest, VnodeRequestTerms } from './vnode-requests.ts'
 import type { NodesAsk, ObsoleteKey, RecordsOf } from './exchange-protocol.ts'
 
 /** Converts a vnode's reply to the form that is sent to other hosts. */

@@ -15,33 +15,29 @@ import type { RingNews } from '../../ring/ring-news.ts'
 import { hostNamed, hostsOfAll, type HostView, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import type { SystemResources } from '../../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
-import {
-  vnodeRequestCorrelations,
-  type VnodeRequestTimeout,
-  type VnodeReplies,
-  type VnodeRequest,
-  VnodeRequests
-} from '../../vnode/vnode-requests.ts'
+import { type Steps, Task, Waiter, type Wake } from '../waiter.ts'
 import type { ExchangeMessage, ExchangeReply } from './exchange-protocol.ts'
 import { compareAsks, fetchAsks, mergeAsks, mergedOf, recordsOf, richerOf, sizeOfMessage } from './exchange-records.ts'
 import { gainedShares, rootAsks, rootsOf, sharesAcross, sharesOf, sharesWithin } from './exchange-shares.ts'
+import { askVnodes, type VnodeReplies, type VnodeRequest } from './vnode-requests.ts'
 
-type ResponderMessage = ExchangeMessage | RingNews | VnodeReply | VnodeRequestTimeout | RenewRing
+type ResponderMessage = ExchangeMessage | RingNews | VnodeReply | Wake | RenewRing
 type ResponderContext = Context<ResponderMessage, SystemResources>
 type Asked<K extends ExchangeMessage['kind']> = Extract<ExchangeMessage, { kind: K }>
 
 interface ResponderState {
   view: RingView | undefined
   table: BucketTable
-  readonly vnodes: VnodeRequests<ResponderMessage, SystemResources>
+  readonly waiter: Waiter<VnodeReply>
+  /** Number of requests that wait for vnodes. */
+  serving: number
   readonly bytesIn: Counter
   readonly bytesOut: Counter
 }
 
 /** A large tree takes time to build. Trees that are not ready by then are left to the next exchange. */
-const treeMs = 20_000
+const treeTerms = { inFlightMax: 64, timeoutMs: 20_000 }
 const recordsMs = 5_000
-const asksAtOnce = 64
 const writesAtOnce = 64
 /** Limits on the busy keys that a host names: of one tree, and in one reply. The leader sends those of both hosts back. */
 const busyKeysMax = 512
@@ -58,7 +54,8 @@ export const exchangeResponder: Behaviour<ResponderState, ResponderMessage, unde
     return {
       view: undefined,
       table: {},
-      vnodes: new VnodeRequests(),
+      waiter: new Waiter(context),
+      serving: 0,
       bytesIn: context.metrics.counter('exchange_bytes_total', help, { direction: 'in' }),
       bytesOut: context.metrics.counter('exchange_bytes_total', help, { direction: 'out' })
     }
@@ -72,8 +69,6 @@ export const exchangeResponder: Behaviour<ResponderState, ResponderMessage, unde
         return
       case 'renew-ring':
         return followRing(context, state.view)
-      case 'vnode-request-timeout':
-        return state.vnodes.timedOut(message)
       case 'compare-roots':
       case 'read-nodes':
       case 'list-nodes':
@@ -86,66 +81,78 @@ export const exchangeResponder: Behaviour<ResponderState, ResponderMessage, unde
       case 'close-windows':
         return serve(state, message, context)
       default:
-        state.vnodes.replied(context.correlation, message, context)
+        state.waiter.receive(message)
     }
   },
 
-  undelivered(state, _reason, context) {
-    if (context.correlation >= vnodeRequestCorrelations) state.vnodes.replied(context.correlation, undefined, context)
-  },
+  undelivered: (state, reason) => state.waiter.undelivered(reason),
 
-  summary: state => ({ epoch: state.view?.epoch ?? null, serving: state.vnodes.rounds })
+  summary: state => ({ epoch: state.view?.epoch ?? null, serving: state.serving })
 }
 
 function serve(state: ResponderState, message: ExchangeMessage, context: ResponderContext): void {
   const isRemote = hostOf(message.replyTo.address) !== context.host
   if (isRemote) state.bytesIn.add(sizeOfMessage(message))
-  const reply = (answer: ExchangeReply) => {
-    if (isRemote) state.bytesOut.add(sizeOfMessage(answer))
-    context.send(message.replyTo, answer)
+  const reply = (sent: ExchangeReply) => {
+    if (isRemote) state.bytesOut.add(sizeOfMessage(sent))
+    context.send(message.replyTo, sent)
   }
   const refuse = (why: Fault) => reply({ kind: 'exchange-refused', fault: why })
-  if (state.vnodes.rounds >= limits.exchangesServedMax)
+  if (state.serving >= limits.exchangesServedMax)
     return refuse(
       fault('overloaded', 'this host is serving too many exchanges: try again later', { limit: limits.exchangesServedMax })
     )
   const self = hostNamed(state.view, context.host)
   if (state.view === undefined || self === undefined)
     return refuse(fault('unavailable', 'this host does not know the ring yet: try again later'))
+  const serving: Serving = { task: new Task(state.waiter), state, view: state.view, self, context }
+  function* steps(): Steps {
+    reply(yield* answer(message, serving))
+  }
+  state.serving++
+  serving.task.run(steps(), () => state.serving--)
+}
+
+/** What the answer to one request works with. */
+interface Serving {
+  readonly task: Task<VnodeReply>
+  /** Its ring and its table may change between two steps. */
+  readonly state: ResponderState
+  /** The ring when the request came. */
+  readonly view: RingView
+  readonly self: HostView
+  readonly context: ResponderContext
+}
+
+function answer(message: ExchangeMessage, serving: Serving): Steps<ExchangeReply> {
   switch (message.kind) {
     case 'compare-roots':
-      return compareRoots(state, state.view, self, message, reply, context)
+      return compareRoots(message, serving)
     case 'fetch-records':
-      return fetchRecords(state, self, message, reply, context)
+      return fetchRecords(message, serving)
     case 'fetch-records-page':
-      return fetchPage(state, state.view, self, message, reply, context)
+      return fetchPage(message, serving)
     case 'push-records':
-      return pushRecords(state, self, message, reply, context)
+      return pushRecords(message, serving)
     default:
-      return serveTrees(state, state.view, self, message, reply, context)
+      return serveTrees(message, serving)
   }
 }
 
-type Reply = (answer: ExchangeReply) => void
-
-function compareRoots(
-  state: ResponderState,
-  view: RingView,
-  self: HostView,
+function* compareRoots(
   { epoch, arrival, classes: theirs, host, digest, partitions }: Asked<'compare-roots'>,
-  reply: Reply,
-  context: ResponderContext
-): void {
+  { task, state, view, self }: Serving
+): Steps<ExchangeReply> {
   const classes = keyClassesOf(state.table, view.replicas)
   const peer = hostsOfAll(view).find(candidate => candidate.name === host)
   const isAcross = peer !== undefined && peer.dc !== self.dc
   if (peer === undefined || (!isAcross && view.epoch !== epoch) || classesHash(classes) !== theirs) {
     const detail = `${host} has another ring (${epoch}, here ${view.epoch}) or other bucket properties: try again when gossip has spread`
-    return reply({ kind: 'exchange-refused', fault: fault('unavailable', detail) })
+    return { kind: 'exchange-refused', fault: fault('unavailable', detail) }
   }
   if (arrival !== undefined && arrival !== arrivalOf(view.epoch, view.moving)) {
     const detail = `${host} takes partitions over for another ring (${arrival}): try again when gossip has spread`
-    return reply({ kind: 'exchange-refused', fault: fault('unavailable', detail) })
+    return { kind: 'exchange-refused', fault: fault('unavailable', detail) }
   }
   const requested = partitions === undefined ? undefined : decodeWords(partitions)
   const all = isAcross
@@ -154,41 +161,36 @@ function compareRoots(
       ? sharesOf(view, classes, self, peer)
       : gainedShares(view, classes, peer, self)
   const shares = requested === undefined ? all : sharesWithin(all, requested)
-  state.vnodes.ask(rootAsks(self, shares, classes), { inFlightMax: asksAtOnce, timeoutMs: treeMs }, context, replies => {
-    // A leader that knows nothing of doubts must not take such a tree for compared.
-    const roots = rootsOf(shares, replies, classes).filter(
-      ({ isDoubted }) => !isDoubted || wireOfAll([self, peer]) >= wireOfWindows
-    )
-    const doubted = roots.flatMap(({ partition, isDoubted }) => (isDoubted ? partition : []))
-    const doubts = doubted.length > 0 && { doubted: encodeWords(doubted) }
-    if (digestOfRoots(roots) === digest) reply({ kind: 'roots-same', ...doubts })
-    else reply({ kind: 'roots-differ', roots: encodeRoots(roots), ...doubts })
-  })
+  const replies = yield* askVnodes(task, rootAsks(self, shares, classes), treeTerms)
+  // A leader that knows nothing of doubts must not take such a tree for compared.
+  const roots = rootsOf(shares, replies, classes).filter(
+    ({ isDoubted }) => !isDoubted || wireOfAll([self, peer]) >= wireOfWindows
+  )
+  const doubted = roots.flatMap(({ partition, isDoubted }) => (isDoubted ? partition : []))
+  const doubts = doubted.length > 0 && { doubted: encodeWords(doubted) }
+  if (digestOfRoots(roots) === digest) return { kind: 'roots-same', ...doubts }
+  return { kind: 'roots-differ', roots: encodeRoots(roots), ...doubts }
 }
 
 /** Passes each part of a request on to its vnode. Trees that do not answer are left out of the reply. */
-function serveTrees(
-  state: ResponderState,
-  view: RingView,
-  self: HostView,
+function* serveTrees(
   message: Asked<'read-nodes' | 'list-nodes' | 'fill-windows' | 'watch-nodes' | 'leave-out-keys' | 'close-windows'>,
-  reply: Reply,
-  context: ResponderContext
-): void {
-  const askEach = <A extends readonly [partition: number, ...unknown[]]>(
+  { task, state, view, self, context }: Serving
+): Steps<ExchangeReply> {
+  function* askEach<A extends readonly [partition: number, ...unknown[]]>(
     asks: readonly A[],
     messageOf: (ask: A, replyTo: Ref<VnodeReply>) => VnodeMessage,
     replyOf = (replies: VnodeReplies): ExchangeReply => ({ kind: 'nodes-read', answers: replies.flatMap(answerOf) })
-  ): void => {
+  ): Steps<ExchangeReply> {
     const requests = asks.map(
       (ask): VnodeRequest => ({ host: self, partition: ask[0], message: replyTo => messageOf(ask, replyTo) })
     )
-    state.vnodes.ask(requests, { inFlightMax: asksAtOnce, timeoutMs: treeMs }, context, replies => reply(replyOf(replies)))
+    return replyOf(yield* askVnodes(task, requests, treeTerms))
   }
   const { kind, window, asks } = message
   switch (kind) {
     case 'read-nodes':
-      return askEach(asks, ([, n, nodes, last], replyTo) => ({
+      return yield* askEach(asks, ([, n, nodes, last], replyTo) => ({
         kind: 'nodes',
         window,
         n,
@@ -198,19 +200,19 @@ function serveTrees(
       }))
     case 'list-nodes': {
       const terms = { kind: 'list', window, recent: message.recent } as const
-      return askEach(asks, ([, n, nodes, last], replyTo) => ({ n, nodes: decodeWords(nodes), last, replyTo, ...terms }))
+      return yield* askEach(asks, ([, n, nodes, last], replyTo) => ({ n, nodes: decodeWords(nodes), last, replyTo, ...terms }))
     }
     case 'fill-windows': {
       const classes = keyClassesOf(state.table, view.replicas)
-      if (classesHash(classes) !== message.classes) return reply({ kind: 'exchange-refused', fault: otherClasses })
-      return askEach(
+      if (classesHash(classes) !== message.classes) return { kind: 'exchange-refused', fault: otherClasses }
+      return yield* askEach(
         asks,
         ([, n, after], replyTo) => ({ kind: 'fill-window', window, n, classes, after, replyTo }),
         replies => ({ kind: 'windows-filled', answers: replies.flatMap(filledOf) })
       )
     }
     case 'watch-nodes':
-      return askEach(
+      return yield* askEach(
         asks,
         ([, n, nodes], replyTo) => ({ kind: 'watch-writes', window, n, nodes: decodeWords(nodes), replyTo }),
         replies => ({
@@ -221,11 +223,11 @@ function serveTrees(
         })
       )
     case 'leave-out-keys':
-      return askEach(asks, ([, n, keys], replyTo) => ({ kind: 'leave-out', window, n, keys, replyTo }))
+      return yield* askEach(asks, ([, n, keys], replyTo) => ({ kind: 'leave-out', window, n, keys, replyTo }))
     case 'close-windows':
       for (const [partition, n] of asks)
         context.send(refTo<VnodeMessage>(vnodeAddressOf(self, partition)), { kind: 'close-window', window, n })
-      return reply({ kind: 'windows-closed' })
+      return { kind: 'windows-closed' }
   }
 }
 
@@ -246,61 +248,31 @@ function answerOf(reply: VnodeReply | undefined): [number, number, Uint8Array][]
   return reply?.kind === 'listed' ? [[reply.partition, reply.n, reply.entries]] : []
 }
 
-function fetchRecords(
-  state: ResponderState,
-  self: HostView,
-  { asks, window }: Asked<'fetch-records'>,
-  reply: Reply,
-  context: ResponderContext
-): void {
-  state.vnodes.ask(...fetchAsks(self, asks, window, recordsMs), context, replies =>
-    reply({
-      kind: 'records',
-      records: replies.flatMap(recordsOf),
-      taken: replies.map(answer => (answer?.kind === 'fetched' ? answer.taken : 0)),
-      next: undefined
-    })
-  )
+function* fetchRecords({ asks, window }: Asked<'fetch-records'>, { task, self }: Serving): Steps<ExchangeReply> {
+  const replies = yield* askVnodes(task, ...fetchAsks(self, asks, window, recordsMs))
+  const taken = replies.map(reply => (reply?.kind === 'fetched' ? reply.taken : 0))
+  return { kind: 'records', records: replies.flatMap(recordsOf), taken, next: undefined }
 }
 
-function fetchPage(
-  state: ResponderState,
-  view: RingView,
-  self: HostView,
+function* fetchPage(
   { partition, n, after }: Asked<'fetch-records-page'>,
-  reply: Reply,
-  context: ResponderContext
-): void {
+  { task, state, view, self }: Serving
+): Steps<ExchangeReply> {
   const classes = keyClassesOf(state.table, view.replicas)
-  const ask: VnodeRequest = {
-    host: self,
-    partition,
-    message: replyTo => ({ kind: 'fetch-page', n, classes, after, replyTo })
-  }
-  state.vnodes.ask([ask], { inFlightMax: 1, timeoutMs: recordsMs }, context, ([answer]) => {
-    if (answer?.kind === 'fetched') reply({ kind: 'records', records: recordsOf(answer), taken: [], next: answer.next })
-    else
-      reply({
-        kind: 'exchange-refused',
-        fault: fault('unavailable', `the vnode of partition ${partition} did not answer: try again later`)
-      })
-  })
+  const ask: VnodeRequest = { host: self, partition, message: replyTo => ({ kind: 'fetch-page', n, classes, after, replyTo }) }
+  const [reply] = yield* askVnodes(task, [ask], { inFlightMax: 1, timeoutMs: recordsMs })
+  if (reply?.kind === 'fetched') return { kind: 'records', records: recordsOf(reply), taken: [], next: reply.next }
+  const detail = `the vnode of partition ${partition} did not answer: try again later`
+  return { kind: 'exchange-refused', fault: fault('unavailable', detail) }
 }
 
-function pushRecords(
-  state: ResponderState,
-  self: HostView,
+function* pushRecords(
   { records, asksBack }: Asked<'push-records'>,
-  reply: Reply,
-  context: ResponderContext
-): void {
-  const asks = mergeAsks(self, records, state.table, context.resources)
+  { task, state, self, context }: Serving
+): Steps<ExchangeReply> {
   const terms = { inFlightMax: writesAtOnce, timeoutMs: recordsMs }
-  state.vnodes.ask(asks, terms, context, replies => {
-    const merged = mergedOf(records, replies)
-    if (asksBack !== true) return reply({ kind: 'records-pushed', ...merged })
-    state.vnodes.ask(compareAsks(self, records), terms, context, compared =>
-      reply({ kind: 'records-pushed', ...merged, richer: richerOf(records, compared) })
-    )
-  })
+  const merged = mergedOf(records, yield* askVnodes(task, mergeAsks(self, records, state.table, context.resources), terms))
+  if (asksBack !== true) return { kind: 'records-pushed', ...merged }
+  const compared = yield* askVnodes(task, compareAsks(self, records), terms)
+  return { kind: 'records-pushed', ...merged, richer: richerOf(records, compared) }
 }

@@ -10,7 +10,7 @@ import { partitionsSharedWith } from '../../ring/datacenter-peers.ts'
 import { classesHash, type KeyClasses } from '../../ring/key-classes.ts'
 import type { HostView, RingView } from '../../ring/ring-view.ts'
 import { periodsOf } from '../../ring/periods.ts'
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../waiter.ts'
 import { askOf, ExchangeDescent, type Portion } from './exchange-descent.ts'
 import type { ExchangeMessenger } from './exchange-messenger.ts'
 import { ExchangeMoves, type Giving } from './exchange-moves.ts'
@@ -138,6 +138,8 @@ export class ExchangeRun {
   }
 
   *steps(): Steps {
+    // The run must not end in the turn in which its actor begins it.
+    yield* this.#messenger.task.pause(0)
     yield* this.#compareRoots(this.#trees)
     this.figures.differing = this.#trees.filter(isOpen).length
     for (const tree of this.#trees) tree.note('first-roots-compared')
@@ -187,7 +189,7 @@ export class ExchangeRun {
   /** Checks again, once the writes that are in flight now have arrived. */
   *#settle(trees: readonly OpenTree[]): Steps {
     if (!trees.some(isOpen)) return
-    yield* this.#messenger.wait(periodsOf(this.#messenger.context.resources).settleMs)
+    yield* this.#messenger.task.pause(periodsOf(this.#messenger.context.resources).settleMs)
     yield* this.#check(trees)
   }
 

@@ -4,7 +4,7 @@ import type { RootEntry } from '../../../model/repair/root-list.ts'
 import { classesHash, classesIn, type KeyClasses } from '../../ring/key-classes.ts'
 import { sourcesOf } from '../../ring/gained-partitions.ts'
 import { type HostView, isReachable, preferenceOf, type RingView } from '../../ring/ring-view.ts'
-import type { VnodeRequest, VnodeReplies } from '../../vnode/vnode-requests.ts'
+import type { VnodeRequest, VnodeReplies } from './vnode-requests.ts'
 import type { VnodeReply } from '../../vnode/vnode-protocol.ts'
 
 /** A tree that two hosts share: the keys of one partition whose buckets have n replicas. */

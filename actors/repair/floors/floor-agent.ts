@@ -5,9 +5,10 @@ import type { Behaviour, Context } from '../../../runtime/actor.ts'
 import type { Counter, Gauge } from '../../../runtime/metrics/metrics.ts'
 import { type BucketTable, keyClassesOf } from '../../ring/bucket-table.ts'
 import { heldSecondsGauge, type ListHolds } from '../hold-protocol.ts'
+import { Waiter, type Wake } from '../waiter.ts'
 import { EpochCheck } from './epoch-check.ts'
 import type { FloorAgentMessage, FloorAgentReply } from './floor-agent-protocol.ts'
-import { FloorRound } from './floor-round.ts'
+import { FloorRound, type RoundEnd } from './floor-round.ts'
 import { bucketsOfClasses, classesHash, type KeyClasses } from '../../ring/key-classes.ts'
 import { followRing, type RenewRing } from '../../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../../ring/ring-news.ts'
@@ -24,9 +25,9 @@ type AgentMessage =
   | VnodeReply
   | RingNews
   | RenewRing
+  | Wake
   | { readonly kind: 'look' }
   | { readonly kind: 'check-again' }
-  | { readonly kind: 'late'; readonly round: number; readonly phase: string }
 
 type AgentContext = Context<AgentMessage, SystemResources>
 
@@ -57,10 +58,12 @@ interface AgentState {
   table: BucketTable
   readonly led: Map<number, Led>
   readonly rounds: Map<number, FloorRound>
+  /** The ends of those rounds that a change of the ring has abandoned. They keep their places until the next look. */
+  readonly abandoned: Map<number, RoundEnd>
   /** Partitions that wait for a round, in the order of their turns, with the classes that have tombstones. */
   readonly waiting: Map<number, readonly number[]>
   nextRound: number
-  nextCorrelation: number
+  readonly waiter: Waiter<VnodeReply>
   readonly check: EpochCheck
   readonly holds: Holds
   readonly proved: Counter
@@ -68,11 +71,10 @@ interface AgentState {
   readonly deleted: Gauge
 }
 
-const wantedCorrelation = 1
 const roundsMax = 4
 const checkAgainMs = 500
-const phaseMs = 15_000
-const sweepMs = 60_000
+/** How long a vnode may keep a question waiting. */
+const askMs = 15_000
 /** Obstacles that usually end in all partitions at once. */
 const sharedCauses: ReadonlySet<HoldCause> = new Set(['restore', 'host_away', 'ring_changing', 'hints', 'datacenter_behind'])
 
@@ -96,9 +98,10 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
       table: {},
       led: new Map(),
       rounds: new Map(),
+      abandoned: new Map(),
       waiting: new Map(),
       nextRound: 1,
-      nextCorrelation: wantedCorrelation + 1,
+      waiter: new Waiter(context),
       holds: new Holds('purge'),
       proved,
       heldSeconds: heldSecondsGauge(context.metrics, 'purge'),
@@ -122,8 +125,6 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
         return look(state, context)
       case 'check-again':
         return state.view && retryCheck(state, state.view, context)
-      case 'late':
-        return late(state, message, context)
       case 'ask-guard':
         return guard(state, message, context)
       case 'describe-floor':
@@ -133,17 +134,11 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
       case 'floor-wanted':
         return wanted(state, message, context)
       default:
-        return replied(state, message, context)
+        return state.waiter.receive(message)
     }
   },
 
-  undelivered(state, reason, context) {
-    const found = roundThatAsked(state, context)
-    if (found === undefined) return
-    const [id, round] = found
-    round.abandon('no_answer', `not reached (${reason})`)
-    settle(state, id, round, context)
-  },
+  undelivered: (state, reason) => state.waiter.undelivered(reason),
 
   summary: state => ({
     led: state.led.size,
@@ -172,7 +167,7 @@ function classesOf(state: AgentState, view: RingView): KeyClasses {
 
 function look(state: AgentState, context: AgentContext): void {
   context.after(roundMsOf(context), { kind: 'look' })
-  for (const [id, round] of state.rounds) if (round.end !== undefined) settle(state, id, round, context)
+  for (const [id, end] of state.abandoned) settle(state, id, end, context)
   const { view } = state
   const self = view?.hosts.findIndex(host => host.name === context.host) ?? -1
   if (view === undefined || self < 0) return
@@ -200,8 +195,8 @@ function look(state: AgentState, context: AgentContext): void {
     if (led.dueMs > nowMs + roundMsOf(context) / 2) continue
     const host = view.hosts[self]!
     const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(host, partition))
-    const replyTo = context.replyRef<VnodeReply>(wantedCorrelation)
-    context.send(to, { kind: 'want-floor', classes: classesOf(state, view), replyTo }, phaseMs)
+    const replyTo = context.replyRef<VnodeReply>(0)
+    context.send(to, { kind: 'want-floor', classes: classesOf(state, view), replyTo }, askMs)
   }
   state.heldSeconds.set(state.holds.seconds(nowMs))
   state.deleted.set([...state.led.values()].reduce((sum, { deleted }) => sum + deleted, 0))
@@ -255,7 +250,7 @@ function startRounds(state: AgentState, context: AgentContext): void {
     const led = state.led.get(partition)
     if (
       led === undefined ||
-      [...state.rounds.values()].some(({ task }) => task.partition === partition && task.checked === undefined)
+      [...state.rounds.values()].some(({ subject }) => subject.partition === partition && subject.checked === undefined)
     )
       continue
     led.attempt = { classes: classes.slice(1), purged: 0, why: '', obstacle: undefined }
@@ -286,44 +281,16 @@ function startRound(
   checked?: readonly number[]
 ): void {
   const id = state.nextRound++
-  const task = { partition, n, view, classes: classesOf(state, view), checked }
-  const round = new FloorRound(task, () => context.replyRef(state.nextCorrelation++), context)
+  const round = new FloorRound({ partition, n, view, classes: classesOf(state, view), checked }, state.waiter, context)
   state.rounds.set(id, round)
-  round.start()
-  watch(id, round, context)
+  round.start(end => (end.obstacle?.cause === 'ring_changing' ? state.abandoned.set(id, end) : settle(state, id, end, context)))
 }
 
-function watch(id: number, round: FloorRound, context: AgentContext): void {
-  context.after(round.phase === 'sweep' ? sweepMs : phaseMs, { kind: 'late', round: id, phase: round.phase })
-}
-
-function late(state: AgentState, message: Extract<AgentMessage, { kind: 'late' }>, context: AgentContext): void {
-  const round = state.rounds.get(message.round)
-  if (round === undefined || round.phase !== message.phase) return
-  round.abandon('no_answer', 'no answer in time')
-  settle(state, message.round, round, context)
-}
-
-function roundThatAsked(state: AgentState, { correlation }: AgentContext): [id: number, FloorRound] | undefined {
-  return [...state.rounds].find(([, round]) => round.hasAsked(correlation))
-}
-
-function replied(state: AgentState, reply: VnodeReply, context: AgentContext): void {
-  const found = roundThatAsked(state, context)
-  if (found === undefined) return
-  const [id, round] = found
-  const { phase } = round
-  round.replied(context.correlation, reply)
-  if (round.end !== undefined) settle(state, id, round, context)
-  else if (round.phase !== phase) watch(id, round, context)
-}
-
-function settle(state: AgentState, id: number, round: FloorRound, context: AgentContext): void {
-  if (round.end === undefined) return
+function settle(state: AgentState, id: number, { why, obstacle, purged }: RoundEnd, context: AgentContext): void {
+  const { partition, n, checked } = state.rounds.get(id)!.subject
   state.rounds.delete(id)
+  state.abandoned.delete(id)
   const { view } = state
-  const { partition, n, checked } = round.task
-  const { why, obstacle, purged } = round.end
   if (checked !== undefined) {
     if (why !== '') context.log.debug({ partition, n, why }, 'earlier epochs cannot be used again yet')
     state.check.end(id, why === '')
@@ -363,7 +330,7 @@ function guard(state: AgentState, message: Extract<FloorAgentMessage, { kind: 'a
   }
   const isStray = (n: number): boolean => n === purged?.n && !ownersOf(view, partition, n).includes(self)
   const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(self, partition))
-  context.send(to, { kind: 'guard-floor', strays: bucketsOfClasses(classesOf(state, view), isStray), replyTo }, phaseMs)
+  context.send(to, { kind: 'guard-floor', strays: bucketsOfClasses(classesOf(state, view), isStray), replyTo }, askMs)
 }
 
 function described(state: AgentState, partition: number, context: AgentContext): FloorAgentReply {

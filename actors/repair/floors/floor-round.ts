@@ -1,4 +1,4 @@
-import { refTo, addressOf, type Ref, threadAddressOf } from '../../../bus/bus.ts'
+import { addressOf, type Message, type Ref, refTo, threadAddressOf } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
 import { type FloorWitness, provenFloor, unsettledIn } from '../../../model/deletes/floor.ts'
 import type { Obstacle } from '../../../model/deletes/hold.ts'
@@ -18,7 +18,7 @@ import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../../
 import type { SystemResources } from '../../ring/system-resources.ts'
 import { obstaclesIn } from '../../vnode/deletes/floor-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
-import { HostRequests, type Steps } from '../steps.ts'
+import { type Request, type Silence, type Steps, Task, type Waiter } from '../waiter.ts'
 import { workKeeperOf, type WorkReply } from '../work/work-protocol.ts'
 import type { TreeRoot } from '../../vnode/repair/merkle-protocol.ts'
 
@@ -27,7 +27,7 @@ type Prepared = Extract<VnodeReply, { kind: 'floor-prepared' }>
 type RoundContext = Context<never, SystemResources>
 
 /** What a round is about, with the ring and the classes as they are when it starts. */
-export interface RoundTask {
+export interface RoundSubject {
   readonly partition: number
   readonly n: number
   readonly view: RingView
@@ -41,7 +41,7 @@ export interface RoundEnd {
   /** Why the round failed; '' if it completed. */
   readonly why: string
   /** The same as data; undefined if it completed. */
-  readonly obstacle?: Obstacle
+  readonly obstacle: Obstacle | undefined
   readonly purged: number
 }
 
@@ -52,8 +52,8 @@ interface EqualOwners {
   readonly unsettled: readonly number[]
 }
 
-const askMs = 10_000
-const sweepAskMs = 6 * askMs
+const usualTerms = { budgetMs: 10_000, withinMs: 15_000 }
+const sweepTerms = { budgetMs: 60_000, withinMs: 60_000 }
 /** The log keeps its order, so a flushed write of a probe makes all earlier writes of its thread durable. */
 const flushedProbe = {
   kind: 'write',
@@ -68,6 +68,7 @@ const flushedProbe = {
 } as const
 type Stop = readonly [Obstacle, why: string]
 const differ: Stop = [{ cause: 'replicas_differ' }, 'the owners differ until an exchange or a write in flight completes']
+const overdue = 'no answer in time'
 const unexpected: Stop = [{ cause: 'refused', detail: 'unexpected reply' }, 'unexpected reply']
 
 /**
@@ -92,58 +93,42 @@ const unexpected: Stop = [{ cause: 'refused', detail: 'unexpected reply' }, 'une
  * @see docs/decisions/0009-tombstones-by-floors.md
  */
 export class FloorRound {
-  readonly task: RoundTask
+  readonly subject: RoundSubject
   readonly #context: RoundContext
   readonly #owners: readonly HostView[]
-  readonly #requests: HostRequests
-  readonly #steps: Steps<RoundEnd>
+  readonly #task: Task<VnodeReply, Stop>
   #phase: Phase = 'before'
   /** The context of the probe that a check writes. It lacks an id that has lost a write. */
   #seenByProbe: VersionVector = []
-  #end: RoundEnd | undefined
+  #purged = 0
 
-  /** @param newReplyTo see `HostRequests` */
-  constructor(task: RoundTask, newReplyTo: () => Ref<VnodeReply>, context: RoundContext) {
-    this.task = task
+  constructor(subject: RoundSubject, waiter: Waiter<VnodeReply>, context: RoundContext) {
+    this.subject = subject
     this.#context = context
-    this.#owners = ownersOfAll(task.view, task.partition, task.n)
-    this.#requests = new HostRequests(newReplyTo)
-    this.#steps = task.checked === undefined ? this.#stepsOfFloor() : this.#stepsOfCheck(task.checked)
-  }
-
-  get end(): RoundEnd | undefined {
-    return this.#end
+    this.#owners = ownersOfAll(subject.view, subject.partition, subject.n)
+    this.#task = new Task(waiter)
   }
 
   get phase(): Phase {
     return this.#phase
   }
 
-  start(): void {
-    this.#proceed()
+  /** @param ended called once, in a later turn */
+  start(ended: (end: RoundEnd) => void): void {
+    const { checked } = this.subject
+    this.#task.run(checked === undefined ? this.#stepsOfFloor() : this.#stepsOfCheck(checked), stop =>
+      ended({ why: stop === undefined ? '' : `${this.#phase}: ${stop[1]}`, obstacle: stop?.[0], purged: this.#purged })
+    )
   }
 
-  hasAsked(correlation: number): boolean {
-    return this.#requests.has(correlation)
-  }
-
-  replied(correlation: number, reply: VnodeReply): void {
-    const request = this.#requests.awaited(correlation)
-    if (this.#end !== undefined || request === undefined) return
-    if (reply.kind === 'failed') return this.#fail(refusalBy(request.host, reply.fault.detail))
-    if (reply.kind === 'minted') this.#seenByProbe = reply.context.vector
-    else request.reply = reply
-    this.#proceed()
-  }
-
-  /** Ends the round after a timeout, or because the ring has changed. */
+  /** Ends the round because a host is silent, or because the ring has changed. */
   abandon(cause: 'no_answer' | 'ring_changing', why: string): void {
-    const { missing } = this.#requests
+    const { missing } = this.#task
     const host = cause === 'no_answer' ? missing[0] : undefined
-    this.#fail([{ cause, host }, missing.length === 0 ? why : `${why}: ${missing.join(', ')}`])
+    this.#task.abandon([{ cause, host }, missing.length === 0 ? why : `${why}: ${missing.join(', ')}`])
   }
 
-  *#stepsOfFloor(): Steps<RoundEnd> {
+  *#stepsOfFloor(): Steps {
     const before = yield* this.#readRoots('before')
     const { minting } = yield* this.#guard()
     const prepared = yield* this.#prepare(before, minting)
@@ -154,29 +139,28 @@ export class FloorRound {
     assert(witnesses.length === this.#owners.length && areEqual(roots), 'a floor is proved by all owners, with equal roots')
     const floor = provenFloor(witnesses, [...minting, ...unsettled])
     yield* this.#raise(floor, prepared)
-    return { why: '', purged: yield* this.#sweep(floor) }
+    this.#purged = yield* this.#sweep(floor)
   }
 
-  *#stepsOfCheck(checked: readonly number[]): Steps<RoundEnd> {
+  *#stepsOfCheck(checked: readonly number[]): Steps {
     const { minting, ownId } = yield* this.#guard()
     const { unsettled } = yield* this.#compareOwners()
-    if ([...minting, ...unsettled].some((id, at) => at % 2 === 0 && checked.includes(id))) return yield* this.#stop(differ)
+    if ([...minting, ...unsettled].some((id, at) => at % 2 === 0 && checked.includes(id))) return this.#task.stop(differ)
     yield* this.#flush()
     if (counterOf(this.#seenByProbe, ownId) === 0)
-      return yield* this.#stop(refusalBy(this.#context.host, 'it has lost a write meanwhile'))
-    return { why: '', purged: 0 }
+      return this.#task.stop(refusalBy(this.#context.host, 'it has lost a write meanwhile'))
   }
 
   *#readRoots(phase: 'before' | 'roots'): Steps<TreeRoot[]> {
-    const { n, classes } = this.task
+    const { n, classes } = this.subject
     const replies = yield* this.#ask(phase, this.#owners, replyTo => ({ kind: 'roots', classes, replyTo }))
     const hash = classesHash(classes)
     const roots: TreeRoot[] = []
     for (const [at, reply] of replies.entries()) {
       const { name } = this.#owners[at]!
       const root = reply.kind === 'roots' && reply.classes === hash ? reply.trees.find(tree => tree.n === n) : undefined
-      if (reply.kind !== 'roots' || root === undefined) return yield* this.#stop(refusalBy(name, 'it has no tree for these keys'))
-      if (reply.corrupt > 0) return yield* this.#stop([{ cause: 'damage', host: name }, `${name} has damaged records`])
+      if (reply.kind !== 'roots' || root === undefined) return this.#task.stop(refusalBy(name, 'it has no tree for these keys'))
+      if (reply.corrupt > 0) return this.#task.stop([{ cause: 'damage', host: name }, `${name} has damaged records`])
       roots.push(root)
     }
     return roots
@@ -184,27 +168,25 @@ export class FloorRound {
 
   /** @returns the ids that mint, each followed by its counter, and the id of this host */
   *#guard(): Steps<{ readonly minting: readonly number[]; readonly ownId: number }> {
-    const { partition, n, view, classes } = this.task
+    const { partition, n, view, classes } = this.subject
     const context = this.#context
     const hosts = hostsOfAll(view)
     const purged = { n, classes: classesHash(classes) }
-    this.#phase = 'guard'
-    const replies = yield* this.#requests.askEach(hosts, ({ name }, replyTo) => {
-      const agent = refTo<FloorAgentMessage>(addressOf(threadAddressOf(name, 'system'), floorAgentName))
-      context.send(agent, { kind: 'ask-guard', epoch: epochOfAll(view), partition, purged, replyTo }, askMs)
-    })
+    const agentOf = ({ name }: HostView) => refTo<FloorAgentMessage>(addressOf(threadAddressOf(name, 'system'), floorAgentName))
+    const question = { kind: 'ask-guard', epoch: epochOfAll(view), partition, purged } as const
+    const replies = yield* this.#askHosts('guard', hosts, agentOf, replyTo => ({ replyTo, ...question }), usualTerms)
     const minting: number[] = []
     let ownId = 0
     for (const [at, reply] of replies.entries()) {
       const { name } = hosts[at]!
-      if (reply.kind !== 'floor-guarded') return yield* this.#stop(unexpected)
+      if (reply.kind !== 'floor-guarded') return this.#task.stop(unexpected)
       // A floor covers all buckets of its class, so a restore of any bucket stops it.
       const [obstacle] = obstaclesIn(reply, name)
-      if (obstacle !== undefined) return yield* this.#stop([obstacle, transitText(obstacle, name)])
+      if (obstacle !== undefined) return this.#task.stop([obstacle, transitText(obstacle, name)])
       if (reply.hasStrays === true || (reply.records && this.#ownsNothing(name))) {
         // A record that arrived late would otherwise stay until that host's next regular run.
         context.signal(workKeeperOf(name), { kind: 'run', kinds: ['clear'], replyTo: context.replyRef<WorkReply>(0) })
-        return yield* this.#stop([
+        return this.#task.stop([
           { cause: 'strays', host: name },
           `${name} still has records of the partition that it no longer owns`
         ])
@@ -217,39 +199,39 @@ export class FloorRound {
 
   /** Whether the host owns no class of keys. It may then have records that no owner has. */
   #ownsNothing(host: string): boolean {
-    const { partition, view, classes } = this.task
+    const { partition, view, classes } = this.subject
     return !ownersOfAll(view, partition, Math.max(...classesIn(classes))).some(({ name }) => name === host)
   }
 
   *#prepare(before: readonly TreeRoot[], minting: readonly number[]): Steps<readonly Prepared[]> {
-    const { n } = this.task
+    const { n } = this.subject
     // A client's context may have any counter, so only `minting` keeps the bound below the dots that are still to come.
     const bound = provenFloor(
       before.map(({ seen }) => ({ floor: [], seen, seenBefore: seen })),
       minting
     )
     const replies = yield* this.#ask('prepare', this.#owners, replyTo => ({ kind: 'prepare-floor', n, bound, replyTo }))
-    return replies.every(reply => reply.kind === 'floor-prepared') ? replies : yield* this.#stop(unexpected)
+    return replies.every(reply => reply.kind === 'floor-prepared') ? replies : this.#task.stop(unexpected)
   }
 
   *#compareOwners(): Steps<EqualOwners> {
     const roots = yield* this.#readRoots('roots')
     if (areEqual(roots)) return { roots, unsettled: [] }
-    if (wireOfAll(this.#owners) < wireOfErasure) return yield* this.#stop(differ)
+    if (wireOfAll(this.#owners) < wireOfErasure) return this.#task.stop(differ)
     return yield* this.#compareSnapshots()
   }
 
   /** Compares snapshots without the keys whose writes may have been in flight. What is unsettled in those keys limits the floor. */
   *#compareSnapshots(): Steps<EqualOwners> {
-    const { n, classes, checked } = this.task
+    const { n, classes, checked } = this.subject
     const changes = yield* this.#ask('snapshot', this.#owners, replyTo => ({ kind: 'snapshot', n, classes, replyTo }))
     const keys = [...new Set(changes.flatMap(reply => (reply.kind === 'changed' ? reply.keys : [])))]
     const snapshots = yield* this.#ask('compare', this.#owners, replyTo => ({ kind: 'read-snapshot', n, keys, replyTo }))
-    if (!snapshots.every(reply => reply.kind === 'snapshot-read')) return yield* this.#stop(unexpected)
+    if (!snapshots.every(reply => reply.kind === 'snapshot-read')) return this.#task.stop(unexpected)
     const roots = snapshots.map(({ root, records }) => rootWithout(root, keys, records))
     if (!areEqual(roots)) {
       if (checked !== undefined) this.#askForExchanges()
-      return yield* this.#stop(differ)
+      return this.#task.stop(differ)
     }
     const unsettled = keys.flatMap((_, at) => unsettledIn(snapshots.map(({ records }) => decodeSiblingsOrEmpty(records[at]!))))
     if (unsettled.length > 0) reached('a write in flight lowers a floor')
@@ -266,7 +248,7 @@ export class FloorRound {
 
   /** Has all owners keep the floor, unless they do already. */
   *#raise(floor: VersionVector, prepared: readonly Prepared[]): Steps {
-    const { n, classes } = this.task
+    const { n, classes } = this.subject
     assert(
       prepared.every(kept => descends(floor, kept.floor)),
       'a new floor covers those of all owners'
@@ -283,43 +265,61 @@ export class FloorRound {
 
   /** @returns the number of tombstones that the owners have purged */
   *#sweep(floor: VersionVector): Steps<number> {
-    const { n } = this.task
-    const replies = yield* this.#ask('sweep', this.#owners, replyTo => ({ kind: 'sweep', n, floor, replyTo }), sweepAskMs)
+    const { n } = this.subject
+    const replies = yield* this.#ask('sweep', this.#owners, replyTo => ({ kind: 'sweep', n, floor, replyTo }), sweepTerms)
     return replies.reduce((sum, reply) => sum + (reply.kind === 'swept' ? reply.purged : 0), 0)
   }
 
   *#flush(): Steps {
-    const { partition, view } = this.task
+    const { partition, view } = this.subject
     const self = view.hosts.filter(({ name }) => name === this.#context.host)
     yield* this.#ask('flush', self, replyTo => ({ key: probeKeyOf('put', partition, view.partitions), replyTo, ...flushedProbe }))
   }
 
   /** Enters a phase, and asks the partition's vnode on each host. */
-  *#ask(
+  #ask(
     phase: Phase,
     hosts: readonly HostView[],
     message: (replyTo: Ref<VnodeReply>, at: number) => VnodeMessage,
-    budgetMs = askMs
+    terms = usualTerms
+  ): Steps<VnodeReply[]> {
+    const vnodeOf = (host: HostView): Ref<VnodeMessage> => refTo(vnodeAddressOf(host, this.subject.partition))
+    return this.#askHosts(phase, hosts, vnodeOf, message, terms)
+  }
+
+  /** The round goes on only if every host has replied, and none has refused. */
+  *#askHosts<M extends Message>(
+    phase: Phase,
+    hosts: readonly HostView[],
+    actorOf: (host: HostView) => Ref<M>,
+    message: (replyTo: Ref<VnodeReply>, at: number) => M,
+    terms: typeof usualTerms
   ): Steps<VnodeReply[]> {
     this.#phase = phase
-    return yield* this.#requests.askEach(hosts, (host, replyTo, at) =>
-      this.#context.send(refTo<VnodeMessage>(vnodeAddressOf(host, this.task.partition)), message(replyTo, at), budgetMs)
+    if (hosts.length === 0) {
+      // Silence is no agreement.
+      yield* this.#task.pause(terms.withinMs)
+      this.#task.stop([{ cause: 'no_answer' }, overdue])
+    }
+    const onSilence = (reason: Silence): void =>
+      this.abandon('no_answer', reason === 'overdue' ? overdue : `not reached (${reason})`)
+    const requests = hosts.map(
+      (host, at): Request<M, VnodeReply> => ({
+        to: actorOf(host),
+        message: replyTo => message(replyTo, at),
+        onReply: reply => {
+          if (reply.kind === 'failed') this.#task.abandon(refusalBy(host.name, reply.fault.detail))
+          else if (reply.kind === 'minted') this.#seenByProbe = reply.context.vector
+        },
+        onSilence
+      })
     )
-  }
-
-  #proceed(): void {
-    const step = this.#steps.next()
-    if (step.done === true) this.#end = step.value
-  }
-
-  /** Ends the round from within a step. No later step is taken. */
-  *#stop(stop: Stop): Steps<never> {
-    this.#fail(stop)
-    for (;;) yield
-  }
-
-  #fail([obstacle, why]: Stop): void {
-    this.#end ??= { why: `${this.#phase}: ${why}`, obstacle, purged: 0 }
+    const replies = yield* this.#task.askEach(requests, terms)
+    assert(
+      replies.every(reply => reply !== undefined),
+      'a round goes on only with the replies of all hosts'
+    )
+    return replies
   }
 }
 

@@ -1,4 +1,4 @@
-import { refTo, addressOf, type Ref } from '../../../bus/bus.ts'
+import { addressOf, refTo } from '../../../bus/bus.ts'
 import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import { hintsEnd, hintsStart, keyOfHint, targetOfHint } from '../../../model/repair/hint.ts'
 import { bucketOf } from '../../../model/key.ts'
@@ -13,34 +13,23 @@ import { isOutdated, type RingNews } from '../../ring/ring-news.ts'
 import { type HostView, isReachable, ownersOf, type RingView, vnodeAddressOf, vnodeNameOf } from '../../ring/ring-view.ts'
 import type { StoreResources } from '../../vnode/shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
-import { HostRequests, type Steps } from '../steps.ts'
+import { type Request, type Steps, Task, Waiter, type Wake } from '../waiter.ts'
 
-type RepairerMessage =
-  | RepairWanted
-  | VnodeReply
-  | RingNews
-  | { readonly kind: 'renew' }
-  | { readonly kind: 'over'; readonly attempt: number }
+type RepairerMessage = RepairWanted | VnodeReply | RingNews | { readonly kind: 'renew' } | Wake
 type RepairerContext = Context<RepairerMessage, StoreResources>
 
-/** The repair of one key. */
-interface Attempt {
-  readonly id: number
-  /** Its name in `wanted`. */
-  readonly name: string
-  readonly requests: HostRequests
-  readonly steps: Steps
-}
+/** The repair of one key. If it is abandoned, the vnode reports the key again later. */
+type Attempt = Task<VnodeReply, 'no record'>
 
 interface RepairerState {
   view: RingView | undefined
   table: BucketTable
   isSubscribed: boolean
-  nextAttempt: number
-  nextCorrelation: number
+  readonly waiter: Waiter<VnodeReply>
   /** Keys to repair, by partition and key, in order of arrival. */
   readonly wanted: Map<string, RepairWanted>
-  readonly attempts: Map<number, Attempt>
+  /** The names of the keys that are being repaired. */
+  readonly attempts: Set<string>
 }
 
 const attemptsMax = 8
@@ -57,17 +46,14 @@ const nothing = new Uint8Array(0)
 export const recordRepairer: Behaviour<RepairerState, RepairerMessage, undefined, StoreResources> = {
   kind: 'record-repairer',
 
-  start() {
-    return {
-      view: undefined,
-      table: {},
-      isSubscribed: false,
-      nextAttempt: 1,
-      nextCorrelation: 1,
-      wanted: new Map(),
-      attempts: new Map()
-    }
-  },
+  start: (_, context) => ({
+    view: undefined,
+    table: {},
+    isSubscribed: false,
+    waiter: new Waiter(context),
+    wanted: new Map(),
+    attempts: new Set()
+  }),
 
   receive(state, message, context) {
     switch (message.kind) {
@@ -80,14 +66,16 @@ export const recordRepairer: Behaviour<RepairerState, RepairerMessage, undefined
         return proceed(state, context)
       case 'renew':
         return subscribe(state, context)
-      case 'over':
-        return end(state, message.attempt, context)
       default:
-        return replied(state, message, context)
+        state.waiter.receive(message)
+        return proceed(state, context)
     }
   },
 
-  undelivered: (state, _reason, context) => replied(state, undefined, context),
+  undelivered(state, reason, context) {
+    state.waiter.undelivered(reason)
+    proceed(state, context)
+  },
 
   summary: state => ({ wanted: state.wanted.size, attempts: state.attempts.size })
 }
@@ -114,29 +102,21 @@ function subscribe(state: RepairerState, context: RepairerContext): void {
 function proceed(state: RepairerState, context: RepairerContext): void {
   const { view } = state
   if (view === undefined) return
-  const open = new Set([...state.attempts.values()].map(({ name }) => name))
   for (const [name, wanted] of state.wanted) {
     if (state.attempts.size >= attemptsMax) return
-    if (open.has(name)) continue
+    if (state.attempts.has(name)) continue
     state.wanted.delete(name)
-    begin(state, view, name, wanted, context)
+    state.attempts.add(name)
+    const task: Attempt = new Task(state.waiter)
+    task.run(stepsOfRepair(wanted, view, state.table, task, context), () => state.attempts.delete(name))
   }
-}
-
-function begin(state: RepairerState, view: RingView, name: string, wanted: RepairWanted, context: RepairerContext): void {
-  const requests = new HostRequests(() => context.replyRef(state.nextCorrelation++))
-  const steps = stepsOfRepair(wanted, view, state.table, requests, context)
-  if (steps.next().done === true) return
-  const id = state.nextAttempt++
-  state.attempts.set(id, { id, name, requests, steps })
-  context.after(attemptMs, { kind: 'over', attempt: id })
 }
 
 function* stepsOfRepair(
   { partition, key }: RepairWanted,
   view: RingView,
   table: BucketTable,
-  requests: HostRequests,
+  task: Attempt,
   context: RepairerContext
 ): Steps {
   const isHint = key > hintsStart && key < hintsEnd
@@ -147,39 +127,24 @@ function* stepsOfRepair(
   const others = owners.filter(host => host.name !== context.host && host.uid !== target)
   // Try again later if an owner is away: it may be the only one that knows the key. A ring without owners is not ready yet.
   if (owners.length === 0 || !others.every(isReachable)) return
-  const read = (host: HostView, replyTo: Ref<VnodeReply>): void =>
-    context.send(refTo<VnodeMessage>(vnodeAddressOf(host, partition)), { kind: 'read', key: about, replyTo }, attemptMs)
+  const endMs = context.now() + attemptMs
+  const read = (host: HostView): Request<VnodeMessage, VnodeReply> => ({
+    to: refTo(vnodeAddressOf(host, partition)),
+    message: replyTo => ({ kind: 'read', key: about, replyTo }),
+    onReply: reply => (reply.kind === 'record' ? undefined : task.abandon('no record')),
+    onSilence: () => task.abandon('no record')
+  })
   // If there is no other copy, the record is dropped. That makes the key writable again, and joining hosts need not wait for a
   // record that cannot be copied.
-  const replies = others.length === 0 ? [] : yield* requests.askEach(others, read)
-  const siblings = mergedRecordOf(replies, properties)
-  const vnode = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
-  yield* requests.askEach([{ name: context.host }], (_, replyTo) =>
-    context.send(vnode, { kind: 'repair-record', key, siblings, replyTo }, attemptMs)
-  )
+  const siblings = mergedRecordOf(yield* task.askEach(others.map(read), { budgetMs: attemptMs, withinMs: attemptMs }), properties)
+  const to = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
+  task.ask<VnodeMessage>({ to, message: replyTo => ({ kind: 'repair-record', key, siblings, replyTo }) }, { budgetMs: attemptMs })
+  yield* task.replies(Math.max(0, endMs - context.now()))
 }
 
-function mergedRecordOf(replies: readonly VnodeReply[], { resolver }: BucketProperties): Uint8Array {
+function mergedRecordOf(replies: readonly (VnodeReply | undefined)[], { resolver }: BucketProperties): Uint8Array {
   let known = emptySiblings
   for (const reply of replies)
-    if (reply.kind === 'record' && reply.siblings.length > 0) known = mergeBy(resolver, known, decodeSiblings(reply.siblings))
+    if (reply?.kind === 'record' && reply.siblings.length > 0) known = mergeBy(resolver, known, decodeSiblings(reply.siblings))
   return known === emptySiblings ? nothing : encodeSiblings(keptBy(resolver, known))
-}
-
-/** @param reply undefined if the request was not delivered */
-function replied(state: RepairerState, reply: VnodeReply | undefined, context: RepairerContext): void {
-  const attempt = [...state.attempts.values()].find(({ requests }) => requests.has(context.correlation))
-  if (attempt === undefined) return
-  // Either the vnode has answered the repair, or another owner cannot read the record. If the key is still damaged, the vnode
-  // reports it again later.
-  if (reply?.kind !== 'record') return end(state, attempt.id, context)
-  const request = attempt.requests.awaited(context.correlation)
-  if (request === undefined) return
-  request.reply = reply
-  attempt.steps.next()
-}
-
-function end(state: RepairerState, attempt: number, context: RepairerContext): void {
-  state.attempts.delete(attempt)
-  proceed(state, context)
 }

@@ -1,14 +1,8 @@
 import { type Comparison, passOf, type TreeProgress } from '../../../model/repair/comparison.ts'
 import { isRunning, type Leasable, leasable, type LeaseTerms, schedule } from '../../../model/repair/lease.ts'
 import { limits } from '../../../model/limits.ts'
-import {
-  type ComparisonShown,
-  type WorkFigures,
-  type WorkItem,
-  type WorkKind,
-  workLeaseMs,
-  type WorkLoss
-} from './work-protocol.ts'
+import { type WorkKind, workKinds } from '../../../model/repair/work-kinds.ts'
+import { type ComparisonShown, type WorkFigures, type WorkItem, workLeaseMs, type WorkLoss } from './work-protocol.ts'
 import type { WorkWanted } from './work-wanted.ts'
 
 /** A piece of work, as the work keeper tracks it. */
@@ -38,35 +32,6 @@ export interface KeptItem extends Leasable {
   afterReturn: boolean
 }
 
-/**
- * Intervals for a kind of work. Each is drawn at random from ¾ to 5/4 of its value, so that hosts and items do not run in
- * lockstep.
- */
-interface Rhythm {
-  /** How long a due item gives way to kinds with a lower `yieldMs`. */
-  readonly yieldMs: number
-  readonly periodMs: number
-  /** Delay after a run that left something to do. */
-  readonly againMs: number
-  /** Longest delay before the first run. For the scrub it is the mean, since a host that has just started has more urgent work. */
-  readonly firstMs: number
-  /** Delay after the item's host came back, or the ring changed. */
-  readonly backMs: number
-}
-
-/** When each kind of work runs. docs/failure-modes.md#times lists these times for operators. */
-export const rhythms: Readonly<Record<WorkKind, Rhythm>> = {
-  handoff: { yieldMs: 0, periodMs: 60_000, againMs: 1_000, firstMs: 1_000, backMs: 200 },
-  exchange: { yieldMs: 30_000, periodMs: 20_000, againMs: 2_000, firstMs: 10_000, backMs: 4_000 },
-  // The first run reads the stored schedule, and each run sets the time of the next.
-  scrub: { yieldMs: 600_000, periodMs: 86_400_000, againMs: 5_000, firstMs: 600_000, backMs: 86_400_000 },
-  // A run does not end by itself: it lasts as long as this host is the leader.
-  scale: { yieldMs: 0, periodMs: 1_000, againMs: 1_000, firstMs: 1_000, backMs: 1_000 },
-  bridge: { yieldMs: 60_000, periodMs: 60_000, againMs: 5_000, firstMs: 15_000, backMs: 5_000 },
-  clear: { yieldMs: 60_000, periodMs: 600_000, againMs: 15_000, firstMs: 60_000, backMs: 10_000 }
-}
-/** Interval between handoffs while there may be hints here. */
-const hintsMs = 10_000
 /** Interval after a partial exchange. By then other hosts have usually completed theirs, and little is left to compare. */
 const partMs = 6_000
 
@@ -83,9 +48,9 @@ export const terms: LeaseTerms = {
  * @param isPart the last run covered only some partitions
  */
 export function restMsOf(item: KeptItem, again: boolean, isPart: boolean): number {
-  const { periodMs, againMs } = rhythms[item.kind]
+  const { periodMs, unfinishedMs = periodMs, againMs } = workKinds[item.kind].rhythm
   if (isPart && !again) return partMs
-  return again ? againMs : item.kind === 'handoff' && item.mayHold ? hintsMs : periodMs
+  return again ? againMs : item.mayHold ? unfinishedMs : periodMs
 }
 
 /** @param chance 0 ≤ x < 1 */
@@ -94,11 +59,10 @@ export function drawn(ms: number, chance: number): number {
 }
 
 export function itemOf({ job, kind, subject, isReady, incarnation }: WorkWanted, nowMs: number, chance: number): KeptItem {
-  const { yieldMs, firstMs, backMs } = rhythms[kind]
-  // A bridge is also new when its datacenter is back. The senders then need time to report a backlog.
-  const leastMs = kind === 'bridge' ? backMs : 0
+  const { yieldMs, firstMs } = workKinds[kind].rhythm
+  const [leastMs, mostMs] = firstMs
   return {
-    ...leasable(yieldMs, nowMs + (kind === 'scrub' ? drawn(firstMs, chance) : leastMs + (firstMs - leastMs) * chance), isReady),
+    ...leasable(yieldMs, nowMs + leastMs + (mostMs - leastMs) * chance, isReady),
     job,
     kind,
     subject,
@@ -128,7 +92,7 @@ export function settle(item: KeptItem): void {
 }
 
 export function isExchange({ kind }: Pick<KeptItem, 'kind'>): boolean {
-  return kind === 'exchange' || kind === 'bridge'
+  return workKinds[kind].compares === true
 }
 
 /** Whether the next increase of `runs` is for work that has already begun. */

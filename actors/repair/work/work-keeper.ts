@@ -14,6 +14,7 @@ import {
   schedule
 } from '../../../model/repair/lease.ts'
 import { completeToMs } from '../../../model/repair/comparison.ts'
+import { type WorkKind, workKindNames, workKinds } from '../../../model/repair/work-kinds.ts'
 import { limits } from '../../../model/limits.ts'
 import type { AnyBehaviour, Behaviour, Context, TimerId } from '../../../runtime/actor.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
@@ -33,7 +34,6 @@ import {
   itemOf,
   type KeptItem,
   restMsOf,
-  rhythms,
   settle,
   shown,
   terms,
@@ -43,7 +43,6 @@ import {
   type DescribeWork,
   linkFullMs,
   type WorkArguments,
-  type WorkKind,
   type WorkLoss,
   type WorkMessage,
   type WorkReply,
@@ -103,7 +102,7 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
 
   start(args, context) {
     followRing(context, undefined)
-    const kinds = new Set((Object.keys(rhythms) as WorkKind[]).filter(kind => args.behaviours[kind] !== undefined))
+    const kinds = new Set(workKindNames.filter(kind => args.behaviours[kind] !== undefined))
     const items = new Map<string, KeptItem>()
     context.metrics.observe('work_running', 'Repair workers running', () => runningOf(items))
     context.metrics.observe(
@@ -111,14 +110,8 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
       'Longest time that a partition has gone uncompared with a reachable host',
       () => uncomparedMsOf(items.values(), context.now()) / 1_000
     )
-    const each = (name: string, help: string) => ({
-      handoff: context.metrics.counter(name, help, { kind: 'handoff' }),
-      exchange: context.metrics.counter(name, help, { kind: 'exchange' }),
-      scrub: context.metrics.counter(name, help, { kind: 'scrub' }),
-      clear: context.metrics.counter(name, help, { kind: 'clear' }),
-      scale: context.metrics.counter(name, help, { kind: 'scale' }),
-      bridge: context.metrics.counter(name, help, { kind: 'bridge' })
-    })
+    const each = (name: string, help: string) =>
+      Object.fromEntries(workKindNames.map(kind => [kind, context.metrics.counter(name, help, { kind })])) as KeeperState['runs']
     return {
       args,
       kinds,
@@ -213,8 +206,9 @@ function takeView(state: KeeperState, view: RingView, context: KeeperContext): v
   const isResized = classes !== (state.classes ?? classes)
   state.classes = classes
   for (const item of state.items.values()) {
-    if (!(item.kind === 'clear' ? hasMoved || isResized : hasMoved && isExchange(item))) continue
-    hasten(item, context.now() + pauseMsOf(rhythms[item.kind].backMs, context))
+    const { follows = [], backMs } = workKinds[item.kind].rhythm
+    if (follows.some(change => (change === 'ring' ? hasMoved : isResized)))
+      hasten(item, context.now() + pauseMsOf(backMs, context))
   }
 }
 
@@ -248,7 +242,7 @@ function refresh(state: KeeperState, item: KeptItem, { isReady, incarnation }: W
     revoke(item, context.now())
   } else if (isBack) {
     item.afterReturn = true
-    schedule(item, context.now() + pauseMsOf(rhythms[item.kind].backMs, context))
+    schedule(item, context.now() + pauseMsOf(workKinds[item.kind].rhythm.backMs, context))
   }
 }
 
@@ -278,7 +272,7 @@ function hintsPending(state: KeeperState, targets: readonly number[], context: K
     if (item === undefined) continue
     item.mayHold = true
     // The current run may have missed the hint, so another follows soon, but not one for every write.
-    if (!isRunning(item)) hasten(item, context.now() + pauseMsOf(rhythms.handoff.againMs, context))
+    if (!isRunning(item)) hasten(item, context.now() + pauseMsOf(workKinds.handoff.rhythm.againMs, context))
   }
 }
 
@@ -299,7 +293,7 @@ function wantExchange(
 
 /** However often it is called, runs keep their distance. */
 function runSoon(item: KeptItem, context: KeeperContext): void {
-  if (!isRunning(item)) hasten(item, Math.max(context.now(), item.begunMs + rhythms[item.kind].againMs))
+  if (!isRunning(item)) hasten(item, Math.max(context.now(), item.begunMs + workKinds[item.kind].rhythm.againMs))
 }
 
 function renewed(state: KeeperState, message: Extract<WorkMessage, { kind: 'renew' }>, context: KeeperContext): void {

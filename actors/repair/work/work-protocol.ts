@@ -1,18 +1,6 @@
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../../bus/bus.ts'
 import type { Comparison } from '../../../model/repair/comparison.ts'
-
-/**
- * Kinds of repair work. Each item is leased to one worker actor. If the lease is not renewed it expires, and the work keeper
- * gives the item to another worker with a higher fence.
- *
- * - `handoff/HOST` delivers the hints kept for a host
- * - `exchange/HOST` compares trees with a host
- * - `bridge/HOST` compares trees with a host of another datacenter
- * - `scrub/THREAD` verifies the records on disk
- * - `clear/HOST` evicts the records that this host no longer owns. Its name is public, and has nothing to do with a clear of keys
- * - `scale/CLUSTER` manages the number of hosts; it runs on the host with the lowest number among those that are up
- */
-export type WorkKind = 'handoff' | 'exchange' | 'scrub' | 'clear' | 'scale' | 'bridge'
+import type { WorkKind } from '../../../model/repair/work-kinds.ts'
 
 /** Hosts up to 0.5.0 also have `replicate/DC`, which sends another datacenter the writes that it lacks. */
 type AnyWorkKind = WorkKind | 'replicate'
@@ -21,7 +9,7 @@ type AnyWorkKind = WorkKind | 'replicate'
 export type WorkFigures = Readonly<Record<string, number>>
 
 /**
- * Arguments of a worker actor. The worker sends `renew` in `start` and every `workRenewMs` (`work-lease.ts`), and stops if the
+ * Arguments of a worker actor, which holds the lease of one item. The worker sends `renew` in `start` and every `workRenewMs` (`worker.ts`), and stops if the
  * reply is `lapsed`. After a crash it is restarted with the same arguments, and continues under the same lease.
  */
 export interface WorkArguments {

@@ -1,10 +1,10 @@
 import { firstOf } from '../../../model/autoscale/host-order.ts'
 import { hexWord } from '../../../model/hex-word.ts'
+import { type WorkKind, workKinds, type WorkScope } from '../../../model/repair/work-kinds.ts'
 import { wireOfAll, wireOfScalerByName } from '../../../model/wire-version.ts'
 import { isSettled } from '../../ring/stray-partitions.ts'
 import { datacenterPeersOf } from '../../ring/datacenter-peers.ts'
 import { type HostView, isReachableDirectly, preferenceOf, type RingView } from '../../ring/ring-view.ts'
-import type { WorkKind } from './work-protocol.ts'
 
 /** A piece of work that the current ring requires. */
 export interface WorkWanted {
@@ -18,9 +18,7 @@ export interface WorkWanted {
 }
 
 /**
- * Derives a host's work from the ring. Hints are delivered to every other member. Two hosts that share partitions compare their
- * trees, led by the one with the lower uid. The records of each data thread are verified, and records that this host no longer
- * owns are forgotten.
+ * Derives a host's work from the ring: an item of each kind for each subject of its scope.
  * @param replicas the highest n of any bucket
  * @param orphans uids that have hints here but belong to no member
  */
@@ -32,21 +30,22 @@ export function workWanted(
   orphans: Iterable<number>
 ): WorkWanted[] {
   const wanted: WorkWanted[] = []
-  const want = (kind: WorkKind, subject: string, isReady: boolean, incarnation: number): void => {
-    if (kinds.has(kind)) wanted.push({ job: `${kind}/${subject}`, kind, subject, isReady, incarnation })
+  const want = (scope: WorkScope, subject: string, isReady: boolean, incarnation: number): void => {
+    for (const kind of kinds)
+      if (workKinds[kind].scope === scope) wanted.push({ job: `${kind}/${subject}`, kind, subject, isReady, incarnation })
   }
   const neighbours = neighboursOf(view, view.hosts.indexOf(self), replicas)
   view.hosts.forEach((host, index) => {
     if (host === self) return
     const isReady = isReachableDirectly(host)
-    want('handoff', host.name, isReady, host.incarnation)
-    if (self.uid < host.uid && neighbours.has(index)) want('exchange', host.name, isReady, host.incarnation)
+    want('hint target', host.name, isReady, host.incarnation)
+    if (self.uid < host.uid && neighbours.has(index)) want('neighbour', host.name, isReady, host.incarnation)
   })
-  for (const peer of datacenterPeersOf(view, self)) want('bridge', peer.name, true, peer.incarnation)
-  for (const uid of orphans) want('handoff', hexWord(uid), true, 0)
-  for (let thread = 0; thread < self.threads; thread++) want('scrub', `data-${thread}`, true, 0)
-  want('clear', self.name, isSettled(view), 0)
-  if (scalerOf(view) === self.name) want('scale', view.cluster, true, 0)
+  for (const peer of datacenterPeersOf(view, self)) want('datacenter peer', peer.name, true, peer.incarnation)
+  for (const uid of orphans) want('hint target', hexWord(uid), true, 0)
+  for (let thread = 0; thread < self.threads; thread++) want('thread', `data-${thread}`, true, 0)
+  want('settled host', self.name, isSettled(view), 0)
+  if (scalerOf(view) === self.name) want('cluster', view.cluster, true, 0)
   return wanted
 }
 

@@ -1,10 +1,12 @@
 import { type Message, refTo, addressOf, type Ref } from '../../../bus/bus.ts'
+import type { WorkAgent } from '../../../model/repair/work-kinds.ts'
 import type { Behaviour, Context } from '../../../runtime/actor.ts'
 import { type RingKeeperReply, ringKeeperOf } from '../../membership/ring-keeper-protocol.ts'
 import { hostNamed, type HostView, vnodeAddressOf } from '../../ring/ring-view.ts'
 import type { SystemResources } from '../../ring/system-resources.ts'
 import type { VnodeMessage } from '../../vnode/vnode-protocol.ts'
 import { attemptMs } from '../handoff/deliveries.ts'
+import { Waiter, type Wake } from '../waiter.ts'
 import { type WorkArguments, type WorkFigures, type WorkReply, workRenewMs, type WorkMessage } from './work-protocol.ts'
 
 /** Interval of `Worker.look`. */
@@ -15,6 +17,7 @@ export type WorkerMessage =
   | RingKeeperReply
   | WorkReply
   /** Timers. */
+  | Wake
   | { readonly kind: 'renew-lease' }
   | { readonly kind: 'look' }
 
@@ -29,21 +32,26 @@ export interface WorkerState {
   /** The ring and the bucket properties; undefined until the ring keeper has answered. */
   cluster: RingKeeperReply | undefined
   readonly startedMs: number
+  /** For the worker's tasks. */
+  readonly waiter: Waiter<any>
 }
 
 /** What one kind of worker does. The shell renews its lease, asks for the ring, and stops it if the lease has expired. */
 export interface Worker<S extends WorkerState, M extends Message>
   extends Pick<
     Behaviour<S, M | WorkerMessage, WorkArguments, SystemResources>,
-    'kind' | 'undelivered' | 'unreachable' | 'stop' | 'summary'
+    'undelivered' | 'unreachable' | 'stop' | 'summary'
   > {
+  /** Its name in the table `workKinds`. */
+  readonly kind: WorkAgent
   begin(state: WorkerState, context: WorkerContext<M>): S
   figures(state: S): WorkFigures
   /** The ring keeper has answered: after the start, and every `workRenewMs`. @param before its previous answer */
   takeCluster?(state: S, cluster: RingKeeperReply, before: RingKeeperReply | undefined, context: WorkerContext<M>): void
   /** A work keeper has answered `describe-work`. */
   takeWork?(state: S, work: Extract<WorkReply, { kind: 'work' }>): void
-  receive(state: S, message: M, context: WorkerContext<M>): void
+  /** By default, the waiter gets all replies, and hears of undelivered requests. */
+  receive?(state: S, message: M, context: WorkerContext<M>): void
   /** Called every `lookMs`: gives up requests that have taken too long, and sends what the pace now allows. */
   look?(state: S, context: WorkerContext<M>): void
 }
@@ -59,10 +67,11 @@ export function workerBehaviour<S extends WorkerState, M extends Message>(
     context.after(workRenewMs, { kind: 'renew-lease' })
   }
   return {
+    undelivered: (state, reason) => state.waiter.undelivered(reason),
     ...rest,
 
     start(args, context) {
-      const state = begin({ args, cluster: undefined, startedMs: context.now() }, context)
+      const state = begin({ args, cluster: undefined, startedMs: context.now(), waiter: new Waiter(context) }, context)
       renew(state, context)
       if (look !== undefined) context.after(lookMs, { kind: 'look' })
       return state
@@ -86,8 +95,10 @@ export function workerBehaviour<S extends WorkerState, M extends Message>(
         case 'look':
           context.after(lookMs, { kind: 'look' })
           return look?.(state, context)
+        case 'wake':
+          return state.waiter.receive(own)
         default:
-          return receive(state, message as M, context)
+          return receive === undefined ? state.waiter.receive(message) : receive(state, message as M, context)
       }
     }
   }

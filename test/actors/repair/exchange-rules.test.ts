@@ -1,8 +1,9 @@
 import t from 'tap'
-import { ExchangeMessenger } from '../../../actors/repair/exchange/exchange-messenger.ts'
+import { ExchangeMessenger, type MessengerReply } from '../../../actors/repair/exchange/exchange-messenger.ts'
 import { ExchangeMoves } from '../../../actors/repair/exchange/exchange-moves.ts'
 import type { ExchangeMessage, ExchangeReply } from '../../../actors/repair/exchange/exchange-protocol.ts'
 import { OpenTree, type TreeEvent } from '../../../actors/repair/exchange/open-tree.ts'
+import { Waiter } from '../../../actors/repair/waiter.ts'
 import { type Key, keyOfText, systemKeysEnd } from '../../../model/key.ts'
 import { treeHashOf } from '../../../model/repair/merkle-tree.ts'
 import { silentMetrics } from '../../../runtime/metrics/metrics.ts'
@@ -37,7 +38,8 @@ function stateAfterMove({ taken = keys.length, sent = keys, failed = 0 }: Move):
     send: (_: unknown, request: ExchangeMessage) => requests.push(request)
   }
   const [self, peer] = ringOfHosts(['h1', 'h2', 'h3'], 4).hosts
-  const messenger = new ExchangeMessenger(context as never, self!, peer!)
+  const waiter = new Waiter<MessengerReply>(context as never)
+  const messenger = new ExchangeMessenger(waiter, context as never, self!, peer!)
   const figures = { trees: 1, differing: 1, pulled: 0, pushed: 0, purged: 0, failed: 0, abandoned: 0 }
   const tree = newTree()
   const pairs = sent.map(key => [key, recordOf(1, 1)] as const)
@@ -49,11 +51,10 @@ function stateAfterMove({ taken = keys.length, sent = keys, failed = 0 }: Move):
   }
   const pushed: ExchangeReply = { kind: 'records-pushed', stored: sent.length - failed, failed, obsolete: [] }
   const difference = { tree, wanted: keys.map(treeHashOf), given: [] }
-  messenger.carryOut(new ExchangeMoves(messenger, figures, 'last').move([difference], {}), () => {})
-  messenger.receive({ kind: 'go-on' })
+  messenger.task.run(new ExchangeMoves(messenger, figures, 'last').move([difference], {}))
   for (const { kind, replyTo } of requests) {
     context.correlation = replyTo.correlation
-    messenger.receive(kind === 'fetch-records' ? fetched : pushed)
+    waiter.receive(kind === 'fetch-records' ? fetched : pushed)
   }
   return tree.state
 }

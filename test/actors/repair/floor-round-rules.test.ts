@@ -1,5 +1,6 @@
 import t from 'tap'
-import { FloorRound } from '../../../actors/repair/floors/floor-round.ts'
+import { FloorRound, type RoundEnd } from '../../../actors/repair/floors/floor-round.ts'
+import { Waiter } from '../../../actors/repair/waiter.ts'
 import { classesHash, type KeyClasses } from '../../../actors/ring/key-classes.ts'
 import type { TreeRoot } from '../../../actors/vnode/repair/merkle-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
@@ -57,12 +58,15 @@ function outcomeOf(given: Given): Outcome {
   const view = ringOfHosts(['h1', 'h2', 'h3', 'h4'], 4)
   const sent: { host: string; phase: Phase; message: VnodeMessage & { replyTo: Ref } }[] = []
   const send = (to: Ref, message: never): void => void sent.push({ host: hostOf(to.address), phase: round.phase, message })
-  const context = { host: 'h1', send, signal() {}, replyRef() {} } as never
-  const task = { partition: 0, n: 3, view, classes, checked: given.checked }
-  const round = new FloorRound(task, () => ({ correlation: sent.length }) as Ref<VnodeReply>, context)
-  round.start()
+  const replyRef = (correlation: number) => ({ correlation })
+  const context = { host: 'h1', correlation: 0, send, replyRef, signal() {}, after() {}, cancel() {} }
+  const waiter = new Waiter<VnodeReply>(context as never)
+  const round = new FloorRound({ partition: 0, n: 3, view, classes, checked: given.checked }, waiter, context as never)
+  let end = undefined as RoundEnd | undefined
+  round.start(outcome => (end = outcome))
   for (const { host, phase, message } of sent) {
-    const reply = (each: VnodeReply): void => round.replied(message.replyTo.correlation, each)
+    context.correlation = message.replyTo.correlation
+    const reply = (each: VnodeReply): void => waiter.receive(each)
     const dot = [ownId, 2]
     const seen = given.hasGaps ? { vector: [], cloud: dot } : { vector: dot, cloud: [] }
     if (message.kind === 'write') reply({ kind: 'minted', siblings: recordOf(ownId, 2), context: seen })
@@ -73,7 +77,7 @@ function outcomeOf(given: Given): Outcome {
   const prepare = sent.map(({ message }) => message).find(message => message.kind === 'prepare-floor')
   const raise = sent.map(({ message }) => message).find(message => message.kind === 'raise-floor')
   return {
-    ...(round.end === undefined ? { waitsIn: round.phase } : round.end.why !== '' && { stopsIn: round.phase }),
+    ...(end === undefined ? { waitsIn: round.phase } : end.why !== '' && { stopsIn: round.phase }),
     ...(raise && { raised: raise.floor }),
     ...(given.showsBound && { bound: prepare?.bound }),
     ...(sent.some(({ message }) => message.kind === 'sweep') && { sweeps: true })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { WorkBehaviours } from '../../../actors/repair/work/work-keeper.ts'
-import type { WorkKind } from '../../../actors/repair/work/work-protocol.ts'
 import { addressOf, refTo } from '../../../bus/bus.ts'
+import type { WorkKind } from '../../../model/repair/work-kinds.ts'
 import type { ActorDescription } from '../../../runtime/actor.ts'
 import { SimulatedCluster } from '../../../simulation/cluster/simulated-cluster.ts'
 import { fits } from '../../patterns.ts'

@@ -2,12 +2,12 @@ import { endWork, renewLease } from '../../../actors/repair/work/worker.ts'
 import {
   type WorkArguments,
   type WorkItem,
-  type WorkKind,
   type WorkMessage,
   type WorkReply,
   workRenewMs
 } from '../../../actors/repair/work/work-protocol.ts'
 import { addressOf, refTo, threadAddressOf } from '../../../bus/bus.ts'
+import type { WorkKind } from '../../../model/repair/work-kinds.ts'
 import type { Behaviour, SupervisorSpec } from '../../../runtime/actor.ts'
 import type { SimulatedCluster } from '../../../simulation/cluster/simulated-cluster.ts'
 
