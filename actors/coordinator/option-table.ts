@@ -23,20 +23,21 @@ export interface Spelling {
 /** The side of a put also covers deletes and updates. */
 export type Side = 'read' | 'write'
 
-export interface OptionRow {
-  readonly type: OptionType
+export type OptionRow = OptionWire & {
   /** Missing if a get does not have the option. */
   readonly read?: Spelling
   /** Missing if a write does not have the option. */
   readonly write?: Spelling
-  /**
-   * Either the position of the value in `codes`, stored in the first byte from bit `shift` on, or `byte`: a byte of its own, in
-   * the order of the rows. This is a released format, and the first byte is full: a new option needs a wire version.
-   */
-  readonly wire: { readonly shift: number; readonly codes: readonly unknown[] } | 'byte'
   /** What gets that differ in the option may share: nothing, or the messages to the replicas. */
   readonly shares: 'nothing' | 'read'
 }
+
+/** How an option travels. This is a released format, and the first byte is full: a new option needs a wire version. */
+type OptionWire =
+  /** The position of the value in `codes`, stored in the first byte from bit `shift` on. */
+  | { readonly type: OptionType; readonly wire: { readonly shift: number; readonly codes: readonly unknown[] } }
+  /** A byte of its own, in the order of the rows. It holds only a number, and 0 stands for none. */
+  | { readonly type: Extract<OptionType, { kind: 'whole' }>; readonly wire: 'byte' }
 
 /** The coordinator checks whether the number exceeds the bucket's n, because it knows the bucket. */
 const replicasFrom = (min: number) => ({ kind: 'whole', min, max: limits.replicasMax, note: "at most the bucket's n" }) as const
@@ -136,10 +137,7 @@ export type NamedOptions<S extends Side> = {
 /** Shared by all requests without options, so that each layer recognises them with one comparison. */
 export const noOptions: OptionValues = Object.freeze({})
 
-export const optionRows = Object.entries(table).map(([member, row]): OptionRow & { readonly member: OptionMember } => ({
-  member: member as OptionMember,
-  ...row
-}))
+export const optionRows = Object.entries<OptionRow>(table).map(([member, row]) => ({ member: member as OptionMember, ...row }))
 
 export interface SpeltOption extends Spelling {
   readonly member: OptionMember
