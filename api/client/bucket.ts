@@ -63,6 +63,7 @@ import {
   updateAttemptsMax,
   type Change,
   type Updated,
+  type UpdatedBy,
   type UpdatedKey,
   type UpdateOptions
 } from './calls/update.ts'
@@ -211,6 +212,13 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
    * @throws {PreconditionFailed} the key changed during each of the `attempts`
    * @throws {StoreError} `outcome` is `indeterminate` if the change may have been stored; it is not repeated then
    */
+  update<R extends T>(
+    key: StoreKey,
+    change: (value: T | undefined) => R | Promise<R>,
+    options?: UpdateOptions<T>
+  ): Promise<UpdatedBy<T, R>>
+  /** If `change` returns undefined, nothing is written, and the result is undefined. */
+  update(key: StoreKey, change: Change<T>, options?: UpdateOptions<T>): Promise<Updated<T> | undefined>
   update(key: StoreKey, change: Change<T>, options: UpdateOptions<T> = {}): Promise<Updated<T> | undefined> {
     try {
       checkNames(options, ['merge', 'attempts', 'timeoutMs', 'ttl', 'signal'])

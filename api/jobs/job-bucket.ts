@@ -11,7 +11,7 @@ import type { KeyLine } from '../client/calls/key-line.ts'
 import { checkedListing, type Entry } from '../client/calls/listed-keys.ts'
 import { bad, checkNames, ifMatchOf, type ReadOptions, timeoutOf, wholeNumber } from '../client/operation-options.ts'
 import { keyIn } from '../client/values/store-key.ts'
-import { updateAttemptsDefault, updateAttemptsMax, type Updated } from '../client/calls/update.ts'
+import { updateAttemptsDefault, updateAttemptsMax, type Updated, type UpdatedBy } from '../client/calls/update.ts'
 import { anyValue } from '../client/values/value-codec.ts'
 import { mayRound } from '../json-numbers.ts'
 import { jsonType } from '../json-value.ts'
@@ -99,6 +99,13 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
    * @returns what was written; undefined if `change` returned undefined
    * @throws {StoreError} `outcome` is `indeterminate` if value and jobs may have been stored
    */
+  update<R extends Value>(
+    key: string,
+    change: (value: Value | undefined, jobs: JobChanges<Jobs>) => R | Promise<R>,
+    options?: JobUpdateOptions
+  ): Promise<UpdatedBy<Value, R>>
+  /** If `change` returns undefined, nothing is written, and the result is undefined. */
+  update(key: string, change: JobChange<Value, Jobs>, options?: JobUpdateOptions): Promise<Updated<Value> | undefined>
   async update(key: string, change: JobChange<Value, Jobs>, options: JobUpdateOptions = {}): Promise<Updated<Value> | undefined> {
     if (typeof change !== 'function') throw bad('the change of an update', change, 'a function')
     const { records, ports } = this.#site

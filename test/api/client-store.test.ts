@@ -1,5 +1,6 @@
 import t from 'tap'
 import * as errors from '../../api/client/errors.ts'
+import { testStore } from '../../deploy/testing/test-store.ts'
 import fc from '../properties.ts'
 import { fits, including, rejectsWith, throwsWith } from '../patterns.ts'
 import { storeRig } from './client-store-rig.ts'
@@ -92,6 +93,29 @@ t.test('store: values without JSON, invalid keys and bucket names → refused be
   await rejectsWith(t, store.admin('cluster', {}, 0), { code: 'bad_request', message: /timeoutMs/ })
   t.equal(cluster.requests.length, 0)
   await store.close()
+})
+
+t.test('update: its function always returns a value → a result without a check; otherwise the types demand one', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const [visits, untyped, orders] = [
+    store.bucket<number>('visits'),
+    store.bucket('any'),
+    store.withJobs<{ paid: boolean }>('orders')
+  ]
+  const { value } = await visits.update('a', (count = 0) => count + 1)
+  const { attempts } = await visits.update('a', async (count = 0) => count + 1)
+  t.strictSame([value, attempts, (await untyped.update('a', () => 'text')).value], [1, 1, 'text'])
+  t.equal((await orders.update('a', () => ({ paid: true }))).value.paid, true)
+  const unchecked = [
+    // @ts-expect-error nothing may have been written
+    async () => (await visits.update('b', count => count)).value,
+    // @ts-expect-error the same
+    async () => (await untyped.update('b', async () => undefined)).value,
+    // @ts-expect-error the same
+    async () => (await orders.update('b', order => order)).value
+  ]
+  for (const call of unchecked) await t.rejects(call(), TypeError)
 })
 
 t.test(

@@ -50,6 +50,9 @@ export interface UpdatedKey<T> {
 
 export type Change<T> = (value: T | undefined) => T | undefined | Promise<T | undefined>
 
+/** What `update` resolves to if its function returns an `R`. It is undefined only if that may be. */
+export type UpdatedBy<T, R> = Updated<T> | (undefined extends R ? undefined : never)
+
 /**
  * Asking for a receipt makes a coordinator handle the read. It merges the replicas, repairs stale ones, and applies the bucket's
  * resolver.
