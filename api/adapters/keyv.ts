@@ -49,6 +49,7 @@ export class KeyvCarillon extends EventEmitter {
   readonly #bucket: Bucket
   /** Whether the last set of a key succeeds. It stays here until it has, or until the value before it is deleted. */
   readonly #unconfirmed = new Map<string, Promise<boolean>>()
+  #hasWarnedOfSize = false
 
   /** @throws {BadRequest} */
   constructor(store: AdaptedStore, options: KeyvCarillonOptions = {}) {
@@ -157,8 +158,18 @@ export class KeyvCarillon extends EventEmitter {
       else if (this.#unconfirmed.get(name) === set) this.#unconfirmed.delete(name)
     })
     await Promise.all(ended)
-    for (const outcome of await written) if (!outcome.ok) throw outcome.error
+    const errors = (await written).flatMap(outcome => (outcome.ok ? [] : outcome.error))
+    this.#warnOfSize(errors.find(({ code }) => code === 'too_large'))
+    if (errors.length > 0) throw errors[0]!
     return names.map(() => true)
+  }
+
+  /** cache-manager and got ignore a set that fails, so such a value would never be cached, and nothing would say why. */
+  #warnOfSize(error: Error | undefined): void {
+    if (error === undefined || this.#hasWarnedOfSize) return
+    this.#hasWarnedOfSize = true
+    const text = `a value is not cached in the bucket ${this.#bucket.name}, and further ones are not reported: ${error.message}`
+    process.emitWarning(text, { code: 'CARILLON_VALUE_TOO_LARGE' })
   }
 
   async #write(names: readonly string[], entries: readonly Entry[]) {

@@ -93,6 +93,19 @@ t.test('Keyv: a ttl in milliseconds → the store expires the value; failures �
   fits(t, errors, [{ code: 'too_large' }, { code: 'unavailable' }])
 })
 
+t.test('Keyv: values are too large, and nothing listens to errors → one process warning with the limit', async t => {
+  const warnings = t.capture(process, 'emitWarning')
+  const cache = createKeyv(await storeOf(t), { bucket: 'pages' })
+  await cache.set('small', 'x')
+  t.strictSame(warnings(), [])
+  for (const size of [20_000, 5_000_000]) t.equal(await cache.set('large', 'x'.repeat(size)), false)
+  fits(
+    t,
+    warnings().map(({ args }) => args),
+    [[/^a value is not cached in the bucket pages.* limit of 10240/, { code: 'CARILLON_VALUE_TOO_LARGE' }]]
+  )
+})
+
 t.test('Keyv: a set fails for its size or its ttl → no process reads the old value; a ttl as text → it counts', async t => {
   const store = await storeOf(t)
   const [cache, other] = [createKeyv(store), createKeyv(store)]
