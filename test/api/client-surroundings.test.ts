@@ -1,4 +1,5 @@
 // test: slow, own process
+import { generateKeyPairSync } from 'node:crypto'
 import dns from 'node:dns'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
@@ -143,3 +144,36 @@ t.test('client: TLS files are unusable → refused at the start; later, the prev
   rmSync(own.caFile)
   refuses(own, /^tls.caFile names .*ENOENT/)
 })
+
+t.test(
+  'client: a second CA is cut off, or the key is of another kind → not taken over; at the start, only a warning',
+  async t => {
+    const warnings = t.capture(process, 'emitWarning')
+    const [own, next] = [await authorityFor(t), await authorityFor(t)]
+    const [ca, nextCa] = [readFileSync(own.caFile, 'utf8'), readFileSync(next.caFile, 'utf8')]
+    const otherKey = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
+    const flaws = [
+      [own.caFile, ca + nextCa.slice(0, 200), /the ca is cut off/],
+      [own.keyFile, otherKey, /not that of the certificate/]
+    ] as const
+    for (const [file, text, why] of flaws) {
+      const [tls, whole] = [clientTls(own, [])!, readFileSync(file)]
+      const before = { ...tls }
+      writeFileSync(file, text)
+      t.strictSame(await warningOf(() => tls.ca, warnings, why), 'the client keeps its previous certificates')
+      t.strictSame({ ...tls }, before)
+      t.strictSame(await warningOf(() => clientTls(own, []), warnings, why), 'the client may be unable to connect')
+      writeFileSync(file, whole)
+    }
+  }
+)
+
+/** Repeats the act until it causes a warning for that reason. @returns the warning without the reason */
+async function warningOf(act: () => unknown, warnings: () => { args: unknown[] }[], why: RegExp): Promise<string | undefined> {
+  let text = ''
+  await until('a warning', () => {
+    act()
+    return why.test((text = String(warnings()[0]?.args[0])))
+  })
+  return text.split(',')[0]
+}

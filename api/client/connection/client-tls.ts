@@ -1,4 +1,4 @@
-import { X509Certificate } from 'node:crypto'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { createSecureContext } from 'node:tls'
@@ -67,12 +67,15 @@ export function clientTls(given: TlsOptions | undefined, servers: readonly strin
 /** Material that follows its files. While they are unusable, as in the middle of a renewal, it keeps their last usable texts. */
 function following(fixed: TlsMaterial, files: Files): TlsMaterial {
   let latest = withFiles(fixed, files)
+  const flaw = flawOf(latest)
+  // It may still work, such as with a server that asks for no certificate.
+  if (flaw !== undefined) warnOfCertificate(`the client may be unable to connect, since ${unusableText(files, flaw)}`)
   let readMs = performance.now()
   let hasWarned = false
   const current = (): TlsMaterial => {
     if (performance.now() - readMs < freshMs) return latest
     try {
-      latest = withFiles(latest, files)
+      latest = renewed(latest, files)
       hasWarned = false
     } catch (error) {
       if (!hasWarned) warnOfCertificate(`the client keeps its previous certificates, since ${(error as Error).message}`)
@@ -86,6 +89,29 @@ function following(fixed: TlsMaterial, files: Files): TlsMaterial {
   return material
 }
 
+/** @throws {BadRequest} the files are unusable, or have a flaw that they did not have before */
+function renewed(before: TlsMaterial, files: Files): TlsMaterial {
+  const next = withFiles(before, files)
+  const flaw = next === before ? undefined : flawOf(next)
+  if (flaw !== undefined && flaw !== flawOf(before)) throw badRequest(unusableText(files, flaw))
+  return next
+}
+
+/** What a secure context accepts, although it is half of a renewal. */
+function flawOf(material: TlsMaterial): string | undefined {
+  const isCutOff = (text = ''): boolean => text.split('-----BEGIN').length > text.split(/-----END [^-]+-----/).length
+  const cut = parts.find(part => isCutOff(material[part]))
+  if (cut !== undefined) return `the ${cut} is cut off`
+  const { cert, key } = material
+  if (cert === undefined || key === undefined) return undefined
+  // A context compares the two only if they are of one kind, such as RSA.
+  return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)) ? undefined : 'the key is not that of the certificate'
+}
+
+function unusableText(files: Files, why: string): string {
+  return `${files.map(([, path]) => path).join(', ')} cannot be used for TLS (${why}): give whole certificates and the matching key`
+}
+
 /** @throws {BadRequest} a file cannot be read, or the texts do not work together */
 function withFiles(before: TlsMaterial, files: Files): TlsMaterial {
   const next: TlsMaterial = { ...before, ...Object.fromEntries(files.map(([part, path]) => [part, pemIn(part, path)])) }
@@ -96,10 +122,7 @@ function withFiles(before: TlsMaterial, files: Files): TlsMaterial {
     createSecureContext({ cert: next.cert, key: next.key })
     return next
   } catch (error) {
-    const paths = files.map(([, path]) => path).join(', ')
-    throw badRequest(
-      `${paths} cannot be used for TLS (${(error as Error).message}): give whole certificates and the matching key`
-    )
+    throw badRequest(unusableText(files, (error as Error).message))
   }
 }
 

@@ -247,7 +247,7 @@ export function connectError(error: unknown, servers: readonly string[]): StoreE
   const code = tlsFailureOf(error as Error)
   if (code !== undefined && code !== 'not offered') {
     const detail = `${servers.join(', ')}: no TLS between this client and the server (${code}, ${message}): give tls.ca, the authority of the cluster’s certificates, and an address that they are for`
-    return errorOf(fault('unavailable', detail))
+    return Object.assign(errorOf(fault('unavailable', detail)), { cause: error })
   }
   if (code === 'not offered')
     return errorOf(

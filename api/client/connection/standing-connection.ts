@@ -1,4 +1,5 @@
 import { isRefusal } from '../../../bus/nats/nats-connect.ts'
+import { tlsFailureOf } from '../../../bus/nats/nats-tls.ts'
 import { reconnectPauseMs, reconnectStepMs } from '../../../bus/nats/reconnect-pause.ts'
 import { lingering, propagation } from '../../../bus/nats/server-waits.ts'
 import { clearTimeout, performance, setTimeout, wait } from '../../../bus/real-time.ts'
@@ -217,15 +218,14 @@ export class StandingConnection {
     // The application's connection finds a server by itself.
     if (credentials.connection !== undefined)
       return ServerConnection.open(servers, credentials, answerMsMax).catch(() => undefined)
-    let failure: string | undefined
-    const failed = (server: string, why: Error): void =>
-      void (failure ??= `${server}: ${why.message.trim() || 'it cannot be reached'}`)
+    let failure: Failure | undefined
+    const failed = (server: string, why: Error): void => void (failure ??= failureAt(server, why, undefined))
     for await (const server of greetingServers(left, servers, others(), credentials.tls, { outageMs, failed })) {
       if (this.#isClosed) break
       const shown = { ...credentials, tls: tlsFor(server, servers, credentials.tls) }
       const found = await ServerConnection.open([server], shown, reconnectStepMs(answerMsMax, outageMs)).catch((error: Error) => {
         // A server that greets and then fails says more than one that is down.
-        failure = `${server}: ${expiryText(credentials.tls) ?? error.message.trim()}`
+        failure = failureAt(server, error, expiryText(credentials.tls))
         if (isRefusal(error) && this.#current === undefined) this.#refusals++
         return undefined
       })
@@ -240,10 +240,25 @@ export class StandingConnection {
   }
 
   /** A bad certificate does not pass by itself, and a program that only watches or follows a feed would see no error. */
-  #noteFailure(failure: string | undefined): void {
-    this.#failure = failure
-    if (this.#hasWarned || this.#isClosed || this.#options.refused === undefined || !/ certificate/i.test(failure ?? '')) return
+  #noteFailure(failure: Failure | undefined): void {
+    this.#failure = failure?.text
+    if (this.#hasWarned || this.#isClosed || this.#options.refused === undefined || failure?.isCertificate !== true) return
     this.#hasWarned = true
-    warnOfCertificate(`the client cannot reconnect to ${failure}`)
+    warnOfCertificate(`the client cannot reconnect to ${failure.text}`)
   }
+}
+
+/** Why an attempt to connect has failed. */
+interface Failure {
+  readonly text: string
+  readonly isCertificate: boolean
+}
+
+/** @param expiry set if the client's own certificate has expired */
+function failureAt(server: string, error: Error, expiry: string | undefined): Failure {
+  const isTls = ![undefined, 'not offered'].includes(tlsFailureOf(error))
+  const why = expiry ?? (error.message.trim() || 'it cannot be reached')
+  // A server's alert may say no more than "unknown ca".
+  const advice = isTls && !why.includes('certificate') ? ': check the certificates of client and server' : ''
+  return { text: `${server}: ${why}${advice}`, isCertificate: isTls || expiry !== undefined }
 }
