@@ -56,17 +56,25 @@ export function refuseOtherOrigins(
 ): void {
   if (origins.includes('*')) return
   app.addHook('onRequest', (request, reply, done) => {
-    // A browser sends a token only after a preflight, which a proxy may have answered.
-    const isPermitted = origins.includes(request.headers.origin ?? '') || tokenIn(request) !== undefined
+    const isPermitted = origins.includes(request.headers.origin ?? '') || mayHaveSentToken(request)
     if (isPermitted || request.routeOptions.url?.startsWith('/api/') !== true || !isFromOtherOrigin(request)) return done()
     refused(request)
     sendFault(reply, foreignPage)
   })
 }
 
+/**
+ * A page sends a token only after a preflight, which a proxy may have answered. Forms, images and the like cannot send one, so
+ * theirs was added by a proxy.
+ */
+function mayHaveSentToken(request: FastifyRequest): boolean {
+  return tokenIn(request) !== undefined && (request.headers['sec-fetch-mode'] ?? 'cors') === 'cors'
+}
+
 function isFromOtherOrigin({ method, headers }: FastifyRequest): boolean {
   const { origin, 'sec-fetch-site': site } = headers
-  const isFollowedLink = method === 'GET' && headers['sec-fetch-user'] !== undefined
+  // Safari does not say that the user has acted, only that the reply fills the window.
+  const isFollowedLink = method === 'GET' && (headers['sec-fetch-user'] !== undefined || headers['sec-fetch-dest'] === 'document')
   if (site !== undefined) return site !== 'same-origin' && site !== 'none' && !isFollowedLink
   // Browsers name the site only over HTTPS and on loopback.
   if (origin === undefined || origin.endsWith(`://${headers.host}`)) return false

@@ -73,5 +73,15 @@ t.test('no token: requests of web pages → only those of the host’s own or a 
   const image = { 'sec-fetch-site': 'cross-site' }
   t.equal((await ask('GET', '/api/v1/profile', undefined, image)).statusCode, 403)
   t.equal((await ask('GET', '/api/v1/store/k', undefined, { ...image, 'sec-fetch-user': '?1' })).statusCode, 404, 'a link')
+  const opened = (dest: string) => ask('GET', '/api/v1/store/k', undefined, { ...image, 'sec-fetch-dest': dest })
+  t.strictSame([(await opened('document')).statusCode, (await opened('iframe')).statusCode], [404, 403], 'a link in Safari')
   t.equal((await ask('GET', '/docs', undefined, image)).statusCode, 200)
+})
+
+t.test('a proxy adds the token: forms and images of another origin → 403; a page that may have sent it → served', async t => {
+  const { ask } = await httpRig(t, { settings: { token: 'abcdefgh' } })
+  const headers = { authorization: 'Bearer abcdefgh', origin, 'sec-fetch-site': 'cross-site' }
+  const statusIn = async (mode: string) =>
+    (await ask('GET', '/api/v1/store/k', undefined, { ...headers, 'sec-fetch-mode': mode })).statusCode
+  t.strictSame([await statusIn('navigate'), await statusIn('no-cors'), await statusIn('cors')], [403, 403, 404])
 })
