@@ -16,7 +16,7 @@ const firstKey = {
   bytesMax: 64 * 1024,
   content: 'keys',
   level: 'one',
-  strict: true
+  strict: 'always'
 } as const
 /** Rounds of the listing before the counts are asked. They pass a few hundred tombstones. */
 const roundsMax = 4

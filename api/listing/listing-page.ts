@@ -135,7 +135,7 @@ class PageReader {
       const round = new ListingRound(this.#core, this.#plan, question)
       const open = await round.run(untilMs, level === 'one')
       if (open.length > 0 && this.#core.view !== view && this.#core.now() < untilMs) continue
-      if (open.length > 0 && (strict || level === 'quorum')) throw errorOf(unansweredFault(open[0]!, level))
+      if (open.length > 0 && (strict || level === 'quorum')) throw errorOf(unansweredFault(open[0]!, this.#query))
       for (const partition of open) this.#unanswered.add(partition)
       return round.merged()
     }
@@ -184,8 +184,10 @@ function liveRecordOf({ records }: Copies, nowMs: number): Uint8Array | undefine
   return records.find(record => hasValue(decodeSiblings(record), nowMs))
 }
 
-function unansweredFault(partition: number, level: ListingQuery['level']): Fault {
-  const remedy = `try again, or list without ${level === 'quorum' ? 'a consistency' : 'strict=true'} and look at the coverage`
+function unansweredFault(partition: number, { level, strict }: ListingQuery): Fault {
+  const option = level === 'quorum' ? 'a consistency' : 'strict=true'
+  const remedy =
+    strict === 'always' ? 'try again when its hosts are back' : `try again, or list without ${option} and look at the coverage`
   return level === 'one'
     ? fault('quorum_unavailable', `no replica of partition ${partition} answered: ${remedy}`, { needed: 1, answered: 0 })
     : fault('quorum_unavailable', `too few owners of partition ${partition} listed all its keys: ${remedy}`)

@@ -30,8 +30,8 @@ export interface ListingQuery {
    * - `union`: the keys that any owner has, of which a majority has to answer; in a consistent bucket only those are asked
    */
   readonly level: (typeof listingLevels)[number] | 'union'
-  /** Fail instead of omitting a partition that does not answer. */
-  readonly strict: boolean
+  /** Fail instead of omitting a partition that does not answer. `always`: the user has no option for it. */
+  readonly strict: boolean | 'always'
   /** The page ends after this many rounds, even if it has no key yet. */
   readonly roundsMax?: number
   /** How long the caller waits for the page, in milliseconds. */

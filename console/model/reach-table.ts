@@ -30,9 +30,11 @@ export function cellOf({ probes, links, route }: ReachShown): ReachCell {
 export function reachSentence({ hosts, silent, unreached, pairs }: ReachOfHosts): string {
   if (hosts.length + silent.length + unreached.length < 2) return 'There is only one host.'
   const broken = new Set(pairs.map(({ from, to }) => [from, to].sort().join('\n'))).size
-  const rest =
-    unreached.length + silent.length === 0 ? 'Every host reaches every other one.' : 'All hosts that answer reach each other.'
-  return broken === 0 ? rest : `${counted(broken, 'pair')} of hosts ${broken === 1 ? 'has' : 'have'} a broken connection.`
+  if (broken > 0) return `${counted(broken, 'pair')} of hosts ${broken === 1 ? 'has' : 'have'} a broken connection.`
+  const away = unreached.length + silent.length
+  if (away === 0) return 'Every host reaches every other one.'
+  const others = hosts.length < 2 ? '' : ' The others reach each other.'
+  return `${counted(away, 'host')} ${away === 1 ? 'does' : 'do'} not answer.${others}`
 }
 
 /** With more broken connections than this, the "Needs attention" list shows only their count. */

@@ -121,7 +121,7 @@ export class JobPages {
       bytesMax: pageBytesMax,
       content: 'values',
       level: 'quorum',
-      strict: true,
+      strict: 'always',
       timeoutMs: jobRequestMs,
       ...range
     } as const

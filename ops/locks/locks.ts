@@ -43,7 +43,7 @@ export async function heldLocks(
   { prefix, limit, cursor }: { readonly prefix: string; readonly limit: number; readonly cursor: string }
 ): Promise<LocksShown> {
   const ranges = visibleRanges(access, keyOf(lockBucket, keyPartOf({ prefix }, 'prefix')!))
-  const terms = { bucket: lockBucket, strict: true, level: 'union', content: 'keys', timeoutMs } as const
+  const terms = { bucket: lockBucket, strict: 'always', level: 'union', content: 'keys', timeoutMs } as const
   const bytesMax = Math.ceil(nameBytesMax / ranges.length)
   const after = nameInCursor(cursor).slice(0, limits.keyBytesMax)
   const from = after === '' ? undefined : Buffer.from(after, 'latin1')

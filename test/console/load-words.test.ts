@@ -50,6 +50,8 @@ t.test(
     })
     t.same(words, ['bad by others', 'good yes', 'warn detour', 'bad no', 'none ?'])
     t.equal(reachSentence(reach), '2 pairs of hosts have a broken connection.')
+    t.equal(reachSentence({ ...reach, pairs: [] }), '2 hosts do not answer. The others reach each other.')
+    t.equal(reachSentence({ hosts: ['a'], silent: [], unreached: ['b'], pairs: [] }), '1 host does not answer.')
     fits(t, reachConcerns(reach), [
       { title: 'a does not reach b directly; b reaches a', since: { atMs: Date.parse(since) }, next: /^Check the network/ },
       { title: /^b cannot connect to the threads of c/, next: /^Open the ports/ }
