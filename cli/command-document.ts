@@ -15,7 +15,8 @@ const introduction = `# The command line
 
 This is the operator's reference of all commands.
 
-\`carillon\` runs hosts and manages clusters; in a checkout, write \`npx carillon\`. \`carillon COMMAND --help\` has a command's
+\`carillon\` runs hosts and manages clusters; in a checkout, or in a project that has the package, write \`npx carillon\`. Elsewhere,
+npx would ask the registry for a package of that name, which is not this one. \`carillon COMMAND --help\` has a command's
 options, limits and formats, and the role that it needs.
 
 Results go to standard output; notes, progress and errors go to standard error. Tables fit the screen, so use \`--json\` for

@@ -90,7 +90,7 @@ export interface Prefetcher {
  *
  * A crash or a power cut leaves a prefix of the store's writes and erasures, in the order of the calls and across partitions. So a
  * write that depends on another only has to be made after it. A disk that fails can break this order: see `failures`, and
- * docs/storage.md#a-damaged-log.
+ * docs/damage.md#a-damaged-log.
  */
 export interface RecordStore {
   readonly prefetcher: Prefetcher

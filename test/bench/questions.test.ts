@@ -25,8 +25,8 @@ t.test('turns: two subjects, three rounds → they alternate, and each figure ha
   ])
 })
 
-t.test('docs/performance.md → names exactly the existing benchmarks', async t => {
-  const listed = [...read('docs/performance.md').matchAll(/^\| `([a-z/-]+)\.js/gm)].map(([, file]) => file!)
+t.test('docs/internals/benchmarks.md → names exactly the existing benchmarks', async t => {
+  const listed = [...read('docs/internals/benchmarks.md').matchAll(/^\| `([a-z/-]+)\.js/gm)].map(([, file]) => file!)
   // The first comment of a benchmark has its command. Other files are parts of benchmarks.
   const existing = readdirSync(join(root, 'bench'), { recursive: true, encoding: 'utf8' })
     .filter(name => name.endsWith('.ts'))

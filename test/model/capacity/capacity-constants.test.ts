@@ -66,7 +66,8 @@ function publishedRows(heading: string): string[][] {
 
 t.test('capacity: the costs of more hosts and threads → those of docs/performance.md', async t => {
   const rows = publishedRows('More hosts and threads')
-  const costOf = (cluster: string): number => Number.parseFloat(rows.find(([name]) => name === cluster)?.[1] ?? '')
+  const column = rows[0]!.indexOf('cost in the model')
+  const costOf = (cluster: string): number => Number.parseFloat(rows.find(([name]) => name === cluster)?.[column] ?? '')
   for (const [hosts, cost] of measuredCosts.hosts.slice(1)) t.equal(cost, costOf(`${hosts} hosts`))
   for (const [threads, cost] of measuredCosts.threads.slice(1)) t.equal(cost, costOf(`3 hosts with ${threads} threads`))
 })
