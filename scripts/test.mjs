@@ -27,7 +27,7 @@ const usage = `npm test -- [words] [folders] [options]
 const folderMarks = {
   actors: ['background'],
   bench: ['slow'],
-  browser: ['alone', 'own process'],
+  browser: ['own process'],
   cluster: ['slow'],
   console: ['background'],
   fuzz: ['own process'],

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'

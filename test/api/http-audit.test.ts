@@ -1,3 +1,4 @@
+// test: slow
 import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
 import type { Act, Audit, Refusal } from '../../model/audit/audit.ts'

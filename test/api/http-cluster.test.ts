@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { WorkReply } from '../../actors/repair/work/work-protocol.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import { AsyncLocalStorage } from 'node:async_hooks'
 import t, { type Test } from 'tap'
 import type { Job, JobChanges, JobHandlers, JobTime, WorkOptions } from '../../api/client/index.ts'

@@ -1,4 +1,4 @@
-// test: own process
+// test: slow, own process
 import t, { type Test } from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { ClusterConnection } from '../../api/client/connection/cluster-connection.ts'

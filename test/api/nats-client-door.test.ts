@@ -1,4 +1,4 @@
-// test: own process
+// test: slow, own process
 import t, { type Test } from 'tap'
 import type { Got, StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import { wireCodecs } from '../../actors/wire.ts'

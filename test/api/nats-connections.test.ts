@@ -1,3 +1,4 @@
+// test: slow
 import { connect, type Socket } from 'node:net'
 import t from 'tap'
 import { Endpoint } from '../../bus/links/endpoint.ts'

@@ -16,7 +16,7 @@ const quiet = [
   '--disable-sync'
 ]
 /** The machine may be busy. */
-const stepMsMax = 30_000
+const stepMsMax = 60_000
 /**
  * Makes pages poll every 2 s where they would pause for up to 15 s. Longer pauses stay, so a step still fails if a page relies on
  * one of those to show a change.

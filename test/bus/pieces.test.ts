@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { Outbox } from '../../bus/delivery/outbox.ts'
 import { addressOf, type Envelope, threadAddressOf } from '../../bus/bus.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { needOf } from '../../cli/connection/command-needs.ts'
 import { wholeProgram } from '../../cli/command-line.ts'

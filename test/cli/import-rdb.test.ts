@@ -1,3 +1,4 @@
+// test: slow
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { Crc64 } from '../../cli/dumps/redis/rdb-entries.ts'

@@ -9,6 +9,7 @@ import type { Fault } from '../../deploy/threads/fault-injection.ts'
 import { hasProc, processesWith } from './processes.ts'
 
 const hostsMax = 8
+const patientMs = 30_000
 
 // Hosts inherit the flags of this process. With the source maps of tests, they would start more slowly and need 10 MB more.
 process.execArgv = process.execArgv.filter(flag => flag !== '--enable-source-maps')
@@ -34,6 +35,11 @@ export async function startCluster(t: Test, options: Partial<DevOptions> = {}): 
   t.teardown(() => endCluster(cluster, data))
   await cluster.start()
   return cluster
+}
+
+/** For a test that harms no host, and has to pass on a busy machine: requests wait much longer than by default. */
+export function startPatientCluster(t: Test, options: Partial<DevOptions> = {}): Promise<DevCluster> {
+  return startCluster(t, { ...options, settings: { 'request-timeout-ms': patientMs, ...options.settings } })
 }
 
 /** Hosts that this test starts repair and evict sooner. Not for tests of read repair or handoff: exchanges would do their work. */

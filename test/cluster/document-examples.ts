@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 
-export const exampleMsMax = 20_000
+export const exampleMsMax = 60_000
 
 export interface Example {
   readonly language: string

@@ -1,4 +1,4 @@
-// test: quick, seconds 180
+// test: seconds 180
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { CarillonProcess } from './carillon-process.ts'

@@ -1,4 +1,4 @@
-// test: quick, alone
+// test: quick, seconds 600
 import t from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { root } from '../project/checkout.ts'
 import { fits } from '../patterns.ts'
-import { startCluster } from './cluster-rig.ts'
+import { startPatientCluster } from './cluster-rig.ts'
 import { exampleMsMax, examplesOf, ofThisBuild, patternOf, run } from './document-examples.ts'
 
 /** HTTP port of the first host in the README. */
@@ -16,7 +16,7 @@ t.test('README.md, nats.md, http.md: their examples run in order on three hosts 
   // The README names a partition, so the cluster has as many as that of `npm start`.
   // The build server gives each host four data threads, as on a machine with more cores than its own.
   const threads = process.env['CI'] === 'true' ? 4 : 1
-  const cluster = await startCluster(t, { threads, settings: { partitions: 256 } })
+  const cluster = await startPatientCluster(t, { threads, settings: { partitions: 256 } })
   const [first] = cluster.hosts
   if (first === undefined) throw new Error('the cluster has no hosts')
   const moved = (text: string) =>

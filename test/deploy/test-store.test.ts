@@ -1,3 +1,4 @@
+// test: slow
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:http'

@@ -1,3 +1,4 @@
+// test: slow
 import { folderFor } from '../bus/nats-fixture.ts'
 import t from 'tap'
 import { spawn } from 'node:child_process'

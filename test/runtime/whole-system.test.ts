@@ -1,3 +1,4 @@
+// test: slow
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'

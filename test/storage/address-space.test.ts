@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { execFile, execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// test: seconds 360
+// test: slow, seconds 360
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

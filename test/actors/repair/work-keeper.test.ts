@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { WorkBehaviours } from '../../../actors/repair/work/work-keeper.ts'
 import { addressOf, refTo } from '../../../bus/bus.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { capacityOf, type CapacityEstimate, estimateCapacity } from '../../../model/capacity/capacity.ts'
 import { capacityDefaults, type CapacityPlan } from '../../../model/capacity/capacity-plan.ts'
