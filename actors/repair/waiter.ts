@@ -156,11 +156,11 @@ export class Task<R extends Message, Why = never> {
 
   /** Sends the requests, and waits. @returns the replies in the same order; undefined where there is none */
   *askEach<M extends Message>(requests: readonly Request<M, R>[], terms: AskTerms): Steps<(R | undefined)[]> {
-    const { inFlightMax = Number.POSITIVE_INFINITY, isEnough } = terms
+    const { inFlightMax = Number.POSITIVE_INFINITY } = terms
     const replies = requests.map((): R | undefined => undefined)
     let next = 0
     yield* this.replies(terms.withinMs, () => {
-      while (next < requests.length && this.#open.size < inFlightMax && isEnough?.() !== true) {
+      while (next < requests.length && this.#open.size < inFlightMax && terms.isEnough?.() !== true) {
         const [at, request] = [next, requests[next++]!]
         this.#send(request, terms, reply => (replies[at] = reply))
       }

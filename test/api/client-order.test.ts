@@ -152,7 +152,7 @@ t.test('order: the function of an update leaves writes of its key unawaited → 
 t.test('order: the function of an update awaits another update of its key → that passes after the timeout', async t => {
   const { store, run } = storeRig()
   const bucket = store.bucket<number>('b')
-  const outer = bucket.update('k', async value => (value ?? (await bucket.update('k', () => 5))!.value) + 1)
+  const outer = bucket.update('k', async value => (value ?? (await bucket.update('k', () => 5)).value) + 1)
   fits(t, await run(outer), { value: 6, attempts: 2 })
 })
 

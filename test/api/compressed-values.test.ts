@@ -136,7 +136,7 @@ t.test('TypeScript client: bucket with compression → reads, updates and ETags 
   const changed = await run(bucket.update('k', value => ({ ...(value as typeof document), more: 1 })))
   t.equal(changed?.attempts, 1)
   t.same((await run(bucket.get('k')))?.value, { ...document, more: 1 })
-  await run(bucket.put('k', 'short', { ifMatch: (await run(bucket.get('k')))!.etag, context: changed!.context }))
+  await run(bucket.put('k', 'short', { ifMatch: (await run(bucket.get('k')))!.etag, context: changed.context }))
   t.same((await run(bucket.get('k')))?.value, 'short')
   t.same(stored, ['\x01application/json', '\x01application/json', 'application/json'])
   await run(bucket.put('bad', document))

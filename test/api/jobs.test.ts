@@ -54,7 +54,7 @@ t.test('jobs: one at once, one after 15 minutes unless it is cancelled → each 
   const { etag } = (await orders.get('c'))!
   const renewed = await orders.update('c', () => 2)
   await rejectsWith(t, orders.delete('c', { ifMatch: etag }), { code: 'precondition_failed', outcome: 'refused' })
-  await orders.delete('c', { ifMatch: renewed!.etag })
+  await orders.delete('c', { ifMatch: renewed.etag })
   await store.advance(10 * minute)
   fits(t, await orders.jobsOf('a'), [{ name: 'cancel', state: 'waiting', attempt: 0 }])
   await store.advance(5 * minute)
@@ -146,10 +146,10 @@ t.test('jobs: a writer died after its pointer → no job runs, its commit is fen
   const kept = await orders.update('kept', () => 1)
   const reserved = await store.bucket('orders').create('reserved', { envelope: 1, jobs: [] })
   for (const [key, written] of Object.entries({ kept, reserved }))
-    await store.bucket('_jobs-orders').set(pointerAt(store.wallMs(), key), { key, job: 'mail', etag: written!.etag })
+    await store.bucket('_jobs-orders').set(pointerAt(store.wallMs(), key), { key, job: 'mail', etag: written.etag })
   void work({ mail: () => t.fail('it has run') })
   await until('they are gone', async () => (await store.advance(15_000), (await stored()).length === 1))
-  t.not((await orders.get('kept'))!.etag, kept!.etag)
+  t.not((await orders.get('kept'))!.etag, kept.etag)
 })
 
 t.test('jobs: stored records of dead workers → tried again, alone after two losses, and parked only if it ran alone', async t => {

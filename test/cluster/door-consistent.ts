@@ -42,7 +42,7 @@ export async function consistentBucket(t: Test, { http, kv, stores, cluster }: D
       Array.from({ length: 60 }, async (_, index) => (await numbers[index % 3]!.update('next', (last = 0) => last + 1))?.value)
     )
     t.same(
-      given.toSorted((a, b) => a! - b!),
+      given.toSorted((a, b) => a - b),
       Array.from({ length: 60 }, (_, index) => index + 1)
     )
   })

@@ -5,7 +5,7 @@ import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import { connectToNats } from '../../bus/nats/nats-connect.ts'
 import { connect, startHost } from '../../index.ts'
-import { temporaryDirectory } from './cluster-rig.ts'
+import { hostsUpIn, temporaryDirectory } from './cluster-rig.ts'
 import { type CompanyServer, companyServers } from './company-nats.ts'
 
 const outageMsMax = 30_000
@@ -58,8 +58,8 @@ t.test('three NATS servers under load, each stopped in order, killed and frozen 
   // With a prefix of its own, a client sends every request through the servers.
   const stores = [await connect({ servers: busServers }), await connect({ servers: busServers, inboxPrefix: '_INBOX_shop' })]
   t.teardown(() => Promise.all(stores.map(store => store.close())))
-  const hostsUp = async () =>
-    (await stores[0]!.admin('cluster', {}, outageMsMax)).hosts.filter(({ state }) => state === 'up').length
+  // While all three start in one process, a host may be too busy to describe the cluster.
+  const hostsUp = () => stores[0]!.admin('cluster', {}, outageMsMax).then(hostsUpIn, () => 0)
   await until('three hosts are up', async () => (await hostsUp()) === 3, 120_000)
 
   // How a plain client changes its server is up to its library. So these requests go to a server that is well.

@@ -194,7 +194,7 @@ export async function jobRequestsOfUsers(t: Test, { hosts, ca, token }: Place): 
   t.same(await outcomesOf('prefix', ['bills:eu.', '_jobs-bills']), refused)
   t.same(await outcomesOf('prefixes', ['bills:eu.', '_jobs-bills:eu.']), refused)
   t.same(await outcomesOf('half', ['bills']), refused)
-  t.equal((await bills.get('us.1'))?.etag, before!.etag)
+  t.equal((await bills.get('us.1'))?.etag, before.etag)
   const served = ['http 200', 'jobs.bills 200', 'jobs.bills.eu.1 denied', '@.jobs.bills 200', '@.jobs.bills.eu.1 400']
   t.same(await outcomesOf('whole', ['bills', '_jobs-bills']), served)
 }

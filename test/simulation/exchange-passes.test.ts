@@ -32,9 +32,9 @@ const busy = { weather: { delayMinMs: 40, delayMaxMs: 50 }, defaults: { resolver
 
 /** The worker of h2 hears nothing, so h1 has to repair both hosts. */
 const ledByFirst: AnyBehaviour = {
-  ...workBehaviours.exchange!,
+  ...workBehaviours.exchange,
   receive: (state, message, context) =>
-    context.host === 'h1' ? workBehaviours.exchange!.receive(state, message, context) : undefined
+    context.host === 'h1' ? workBehaviours.exchange.receive(state, message, context) : undefined
 }
 
 /** Two stopped hosts, whose partition 0 is large. */

@@ -224,7 +224,7 @@ function* serveTrees(
       )
     case 'leave-out-keys':
       return yield* askEach(asks, ([, n, keys], replyTo) => ({ kind: 'leave-out', window, n, keys, replyTo }))
-    case 'close-windows':
+    default:
       for (const [partition, n] of asks)
         context.send(refTo<VnodeMessage>(vnodeAddressOf(self, partition)), { kind: 'close-window', window, n })
       return { kind: 'windows-closed' }

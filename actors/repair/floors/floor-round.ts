@@ -145,10 +145,9 @@ export class FloorRound {
   *#stepsOfCheck(checked: readonly number[]): Steps {
     const { minting, ownId } = yield* this.#guard()
     const { unsettled } = yield* this.#compareOwners()
-    if ([...minting, ...unsettled].some((id, at) => at % 2 === 0 && checked.includes(id))) return this.#task.stop(differ)
+    if ([...minting, ...unsettled].some((id, at) => at % 2 === 0 && checked.includes(id))) this.#task.stop(differ)
     yield* this.#flush()
-    if (counterOf(this.#seenByProbe, ownId) === 0)
-      return this.#task.stop(refusalBy(this.#context.host, 'it has lost a write meanwhile'))
+    if (counterOf(this.#seenByProbe, ownId) === 0) this.#task.stop(refusalBy(this.#context.host, 'it has lost a write meanwhile'))
   }
 
   *#readRoots(phase: 'before' | 'roots'): Steps<TreeRoot[]> {

@@ -88,10 +88,12 @@ function* steps(state: ScrubState, partitions: number[], context: ScrubContext):
   else if (followsMark(state, stored.mark, context)) {
     const { mark } = stored
     // Hosts that started together do not scrub together.
-    if (mark === undefined) return rest(state, periodMs * context.random(), true, context)
-    // A mark from a clock that was ahead must not stop the scrub for long.
-    const restMs = Math.min(mark.dueMs - context.wallMs(), drawn(periodMs, 1))
-    if (restMs > 0) return rest(state, restMs, true, context)
+    const dueInMs = mark === undefined ? periodMs * context.random() : mark.dueMs - context.wallMs()
+    if (mark === undefined || dueInMs > 0) {
+      // A mark from a clock that was ahead must not stop the scrub for long.
+      rest(state, Math.min(dueInMs, drawn(periodMs, 1)), true, context)
+      return
+    }
     while (partitions.length > 0 && partitions.at(-1)! < mark.partition) partitions.pop()
     if (partitions.at(-1) === mark.partition) after = mark.after
   }
