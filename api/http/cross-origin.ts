@@ -47,7 +47,7 @@ const foreignPage = forbidden('the request comes from a web page of another orig
 
 /**
  * Refuses requests to the API from pages of any other origin. CORS only hides the reply from them, and a browser sends its
- * certificate by itself. Even a GET can act: it may start a profile or a feed.
+ * certificate by itself. Even a GET can act: it may start a feed.
  */
 export function refuseOtherOrigins(
   app: FastifyInstance,
@@ -73,8 +73,10 @@ function mayHaveSentToken(request: FastifyRequest): boolean {
 
 function isFromOtherOrigin({ method, headers }: FastifyRequest): boolean {
   const { origin, 'sec-fetch-site': site } = headers
-  // Safari does not say that the user has acted, only that the reply fills the window.
-  const isFollowedLink = method === 'GET' && (headers['sec-fetch-user'] !== undefined || headers['sec-fetch-dest'] === 'document')
+  // WebKit does not say that the user has acted, only that the reply fills the window.
+  const isWebKit = /AppleWebKit\//.test(headers['user-agent'] ?? '') && !/Chrome\//.test(headers['user-agent'] ?? '')
+  const isOpened = headers['sec-fetch-user'] !== undefined || (isWebKit && headers['sec-fetch-dest'] === 'document')
+  const isFollowedLink = method === 'GET' && isOpened
   if (site !== undefined) return site !== 'same-origin' && site !== 'none' && !isFollowedLink
   // Browsers name the site only over HTTPS and on loopback.
   if (origin === undefined || origin.endsWith(`://${headers.host}`)) return false

@@ -73,8 +73,16 @@ t.test('no token: requests of web pages → only those of the host’s own or a 
   const image = { 'sec-fetch-site': 'cross-site' }
   t.equal((await ask('GET', '/api/v1/profile', undefined, image)).statusCode, 403)
   t.equal((await ask('GET', '/api/v1/store/k', undefined, { ...image, 'sec-fetch-user': '?1' })).statusCode, 404, 'a link')
-  const opened = (dest: string) => ask('GET', '/api/v1/store/k', undefined, { ...image, 'sec-fetch-dest': dest })
-  t.strictSame([(await opened('document')).statusCode, (await opened('iframe')).statusCode], [404, 403], 'a link in Safari')
+  const opened = async (dest: string, browser: string) => {
+    const headers = {
+      ...image,
+      'sec-fetch-dest': dest,
+      'user-agent': `Mozilla/5.0 AppleWebKit/605.1.15 ${browser} Safari/605.1.15`
+    }
+    return (await ask('GET', '/api/v1/store/k', undefined, headers)).statusCode
+  }
+  t.strictSame([await opened('document', 'Version/18.0'), await opened('iframe', 'Version/18.0')], [404, 403], 'Safari')
+  t.equal(await opened('document', 'Chrome/140.0'), 403, 'a page in Chrome opens the address without a click')
   t.equal((await ask('GET', '/docs', undefined, image)).statusCode, 200)
 })
 
