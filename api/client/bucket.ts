@@ -218,7 +218,12 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     options?: UpdateOptions<T>
   ): Promise<UpdatedBy<T, R>>
   /** If `change` returns undefined, nothing is written, and the result is undefined. */
-  update(key: StoreKey, change: Change<T>, options?: UpdateOptions<T>): Promise<Updated<T> | undefined>
+  // With the same type parameter as above, a wrapper or a test double still gets the types of its parameters.
+  update<R extends T>(
+    key: StoreKey,
+    change: (value: T | undefined) => R | T | undefined | Promise<R | T | undefined>,
+    options?: UpdateOptions<T>
+  ): Promise<Updated<T> | undefined>
   update(key: StoreKey, change: Change<T>, options: UpdateOptions<T> = {}): Promise<Updated<T> | undefined> {
     try {
       checkNames(options, ['merge', 'attempts', 'timeoutMs', 'ttl', 'signal'])

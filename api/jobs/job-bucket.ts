@@ -105,7 +105,11 @@ export class JobBucket<Value = unknown, Jobs = Record<string, unknown>> {
     options?: JobUpdateOptions
   ): Promise<UpdatedBy<Value, R>>
   /** If `change` returns undefined, nothing is written, and the result is undefined. */
-  update(key: string, change: JobChange<Value, Jobs>, options?: JobUpdateOptions): Promise<Updated<Value> | undefined>
+  update<R extends Value>(
+    key: string,
+    change: (value: Value | undefined, jobs: JobChanges<Jobs>) => R | Value | undefined | Promise<R | Value | undefined>,
+    options?: JobUpdateOptions
+  ): Promise<Updated<Value> | undefined>
   async update(key: string, change: JobChange<Value, Jobs>, options: JobUpdateOptions = {}): Promise<Updated<Value> | undefined> {
     if (typeof change !== 'function') throw bad('the change of an update', change, 'a function')
     const { records, ports } = this.#site

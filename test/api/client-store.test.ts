@@ -107,6 +107,9 @@ t.test('update: its function always returns a value → a result without a check
   const { attempts } = await visits.update('a', async (count = 0) => count + 1)
   t.strictSame([value, attempts, (await untyped.update('a', () => 'text')).value], [1, 1, 'text'])
   t.equal((await orders.update('a', () => ({ paid: true }))).value.paid, true)
+  const wrapped: typeof visits.update = (key, change, options) => visits.update(key, change, options)
+  const wrappedJobs: typeof orders.update = (key, change, options) => orders.update(key, change, options)
+  t.strictSame([(await wrapped('a', () => 7)).value, await wrappedJobs('a', () => undefined)], [7, undefined])
   const unchecked = [
     // @ts-expect-error nothing may have been written
     async () => (await visits.update('b', count => count)).value,

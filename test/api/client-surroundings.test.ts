@@ -156,6 +156,9 @@ t.test(
       [own.caFile, ca + nextCa.slice(0, 200), /the ca is cut off/],
       [own.keyFile, otherKey, /not that of the certificate/]
     ] as const
+    writeFileSync(own.caFile, `${ca}# Each block begins with -----BEGIN CERTIFICATE-----\n`)
+    clientTls(own, [])
+    t.strictSame(warnings(), [], 'a comment is no block')
     for (const [file, text, why] of flaws) {
       const [tls, whole] = [clientTls(own, [])!, readFileSync(file)]
       const before = { ...tls }

@@ -67,7 +67,7 @@ export function clientTls(given: TlsOptions | undefined, servers: readonly strin
 /** Material that follows its files. While they are unusable, as in the middle of a renewal, it keeps their last usable texts. */
 function following(fixed: TlsMaterial, files: Files): TlsMaterial {
   let latest = withFiles(fixed, files)
-  const flaw = flawOf(latest)
+  const [flaw] = flawsOf(latest)
   // It may still work, such as with a server that asks for no certificate.
   if (flaw !== undefined) warnOfCertificate(`the client may be unable to connect, since ${unusableText(files, flaw)}`)
   let readMs = performance.now()
@@ -92,20 +92,24 @@ function following(fixed: TlsMaterial, files: Files): TlsMaterial {
 /** @throws {BadRequest} the files are unusable, or have a flaw that they did not have before */
 function renewed(before: TlsMaterial, files: Files): TlsMaterial {
   const next = withFiles(before, files)
-  const flaw = next === before ? undefined : flawOf(next)
-  if (flaw !== undefined && flaw !== flawOf(before)) throw badRequest(unusableText(files, flaw))
+  const flaw = next === before ? undefined : flawsOf(next).find(each => !flawsOf(before).includes(each))
+  if (flaw !== undefined) throw badRequest(unusableText(files, flaw))
   return next
 }
 
 /** What a secure context accepts, although it is half of a renewal. */
-function flawOf(material: TlsMaterial): string | undefined {
-  const isCutOff = (text = ''): boolean => text.split('-----BEGIN').length > text.split(/-----END [^-]+-----/).length
-  const cut = parts.find(part => isCutOff(material[part]))
-  if (cut !== undefined) return `the ${cut} is cut off`
+function flawsOf(material: TlsMaterial): string[] {
+  const cut = parts.filter(part => isCutOff(material[part] ?? '')).map(part => `the ${part} is cut off`)
   const { cert, key } = material
-  if (cert === undefined || key === undefined) return undefined
   // A context compares the two only if they are of one kind, such as RSA.
-  return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)) ? undefined : 'the key is not that of the certificate'
+  const fits = cert === undefined || key === undefined || new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))
+  return fits ? cut : [...cut, 'the key is not that of the certificate']
+}
+
+/** Whether the last block has begun, but not ended. Comments between blocks do not count. */
+function isCutOff(text: string): boolean {
+  const last = text.match(/^-----[BE].*/gm)?.at(-1)
+  return last !== undefined && !/^-----END .+-----/.test(last)
 }
 
 function unusableText(files: Files, why: string): string {
