@@ -208,6 +208,8 @@ export type VnodeReply =
       readonly dots: readonly (readonly [string, number])[]
       readonly siblings: number
       readonly tombstone: boolean
+      /** Set if all its values have expired. Releases up to 0.6.0 never set it. */
+      readonly expired?: true
       readonly digest: string
       readonly bytes: number
       /** Hints kept here for the key. */

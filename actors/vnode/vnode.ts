@@ -2,6 +2,7 @@ import { isErased } from '../../model/deletes/erasure.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { hasValue } from '../../model/mergeable/folded.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
 import { emptySiblings, type Siblings } from '../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/versions/siblings-codec.ts'
@@ -404,7 +405,9 @@ function compare(state: VnodeState, message: Extract<VnodeMessage, { kind: 'comp
 
 function inspect(state: VnodeState, message: Extract<VnodeMessage, { kind: 'inspect' }>, context: VnodeContext): void {
   const record = read(state, message.key, context)
-  const { versions } = record === undefined ? emptySiblings : decodeSiblings(record)
+  const siblings = record === undefined ? emptySiblings : decodeSiblings(record)
+  const { versions } = siblings
+  const hasExpired = hasValue(siblings, 0) && !hasValue(siblings, context.wallMs())
   context.send(message.replyTo, {
     kind: 'inspected',
     found: record !== undefined,
@@ -413,6 +416,7 @@ function inspect(state: VnodeState, message: Extract<VnodeMessage, { kind: 'insp
     ),
     siblings: versions.length,
     tombstone: versions.length > 0 && versions.every(version => version.tombstone),
+    ...(hasExpired && { expired: true }),
     digest: record === undefined ? '' : digestOf(record).toString(16),
     bytes: record?.length ?? 0,
     hints: state.hints.inspect(message.key, context)

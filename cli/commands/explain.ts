@@ -34,9 +34,10 @@ async function screen(
   key: Uint8Array,
   { partition, preference, hints, agree, tombstone_waits: waits }: Explanation
 ): Promise<string> {
-  const rows = preference.map(({ host, state, reached, found, dots, siblings, tombstone, digest, bytes }) => {
+  const rows = preference.map(({ host, state, reached, found, dots, siblings, tombstone, expired, digest, bytes }) => {
+    const holding = expired ? 'expired' : found ? 'yes' : 'no'
     const version = dots.map(([vnode, counter]) => `${vnode}:${counter}`).join(' ')
-    return [host, state, reached ? (found ? 'yes' : 'no') : 'no answer', version, siblings, tombstone ? 'yes' : '', digest, bytes]
+    return [host, state, reached ? holding : 'no answer', version, siblings, tombstone ? 'yes' : '', digest, bytes]
   })
   const verdict = agree
     ? painted(output, 'green', 'the replicas that answered agree')

@@ -59,7 +59,7 @@ function verdictOf({ agree, preference, partition, tombstone_waits: waits }: Exp
   const silent = preference.filter(({ reached }) => !reached).length
   const some = silent === 0 ? 'All replicas' : 'The replicas that answered'
   const deleted =
-    waits === null ? '' : ` The key was deleted; a mark of that stays for a while${waits === '' ? '' : `: ${waits}`}.`
+    waits === null ? '' : ` The key was deleted; its tombstone stays for a while${waits === '' ? '' : `: ${waits}`}.`
   const text = agree ? `${some} agree.` : 'The replicas differ. Reading the key repairs them: choose Refresh.'
   return `${text} The key is in partition ${partition}.${deleted}`
 }
@@ -68,6 +68,7 @@ function Holding({ replica, agree }: { readonly replica: ReplicaExplained; reado
   const { reached, found, tombstone, siblings, state } = replica
   if (!reached) return <Badge level="bad">{state === 'up' ? 'no answer' : `${state}, no answer`}</Badge>
   if (tombstone) return <Badge level="none">deleted</Badge>
+  if (replica.expired) return <Badge level="none">expired</Badge>
   if (!found) return <Badge level={agree ? 'none' : 'warn'}>nothing</Badge>
   return <Badge level={siblings > 1 ? 'warn' : 'good'}>{siblings > 1 ? `${siblings} values` : 'the value'}</Badge>
 }

@@ -20,6 +20,8 @@ export interface ReplicaExplained {
   readonly dots: readonly (readonly [string, number])[]
   readonly siblings: number
   readonly tombstone: boolean
+  /** Set if all its values have expired, but are not erased yet. */
+  readonly expired?: true
   readonly digest: string
   readonly bytes: number
 }
@@ -122,10 +124,11 @@ function shownOf({
   dots,
   siblings,
   tombstone,
+  expired,
   digest,
   bytes
 }: Inspected): Omit<ReplicaExplained, 'host' | 'role' | 'state' | 'reached'> {
-  return { found, dots, siblings, tombstone, digest, bytes }
+  return { found, dots, siblings, tombstone, ...(expired && { expired }), digest, bytes }
 }
 
 /** A target that is no longer a member is shown by its uid, as 8 hex digits. */

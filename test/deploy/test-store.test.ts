@@ -191,3 +191,13 @@ t.test('test store: dropped without a close → freed, unless a bucket is kept o
   const words = ['--expose-gc', '--input-type=module', '-e', program]
   t.equal((await promisify(execFile)(process.execPath, words, { timeout: 100_000 })).stdout, 'true works\n')
 })
+
+t.test('explain: a value has just expired → its replica says so; a live or deleted one → it does not', async t => {
+  const store = await storeFor(t)
+  const bucket = store.bucket('b')
+  await Promise.all([bucket.set('expired', 1, { ttl: 60 }), bucket.set('live', 1, { ttl: 120 }), bucket.set('deleted', 1)])
+  await bucket.delete('deleted')
+  await store.advance(60_001)
+  const isExpired = async (key: string) => (await store.admin('explain', { bucket: 'b', key })).preference[0]!.expired
+  t.strictSame(await Promise.all(['expired', 'live', 'deleted'].map(isExpired)), [true, undefined, undefined])
+})
