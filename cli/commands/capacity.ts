@@ -5,6 +5,7 @@ import { capacityConstants, unusedConstants } from '../../model/capacity/capacit
 import { type Demand, totalOf } from '../../model/capacity/capacity-demand.ts'
 import { capacityBounds, capacityDefaults, type CapacityPlan } from '../../model/capacity/capacity-plan.ts'
 import { keyOrders } from '../../model/capacity/table-pages.ts'
+import { limits } from '../../model/limits.ts'
 import { placements } from '../../model/ring/teams.ts'
 import { renamed } from '../options.ts'
 import { type QuantityUnit, quantityOption } from '../quantity.ts'
@@ -143,6 +144,7 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
   const keys = Math.ceil(host.pairs) === 1 ? '1 key' : `${countText(host.pairs)} keys`
   const head = [
     labelled(terminal.output, '', `${counted(hosts, 'host')}: ${reason}.`),
+    ...(decidedBy === 'memory' && plan.hotShare > 0 ? [labelled(terminal.output, '', memoryAdvice(plan))] : []),
     labelled(
       terminal.output,
       '',
@@ -167,6 +169,11 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
     `${what}: ${where}`
   ])
   return `${head}\n${table}\n${formulae}\n${await tableOf(terminal.output, ['CONSTANT', 'WHAT, AND WHERE IT WAS MEASURED'], constants)}`
+}
+
+function memoryAdvice({ hotShare }: CapacityPlan): string {
+  const share = `${Number((100 * hotShare).toPrecision(3))} %`
+  return `That keeps ${share} of the data in memory. For fewer hosts, raise --host-memory, or lower --hot-share if more gets may wait for the disk.`
 }
 
 function lossText({ mates, refillSeconds }: Demand): string {
@@ -226,8 +233,14 @@ const overBudgetTexts = Object.freeze({
   tombstoneLists: 'The lists of tombstones do not fit, so purges scan their buckets: use more or larger hosts.'
 })
 
-function warningsOf({ hosts, host }: CapacityEstimate): string[] {
-  return [...(hosts > hostsAdvisedMax ? [tooManyHosts] : []), ...host.overBudget.map(holder => overBudgetTexts[holder])]
+function warningsOf({ plan, hosts, host }: CapacityEstimate): string[] {
+  const pairBytes = plan.keyBytes + plan.valueBytes
+  const tooLarge = `By default, hosts refuse pairs of over ${bytesText(limits.pairBytesDefault)}: raise pairBytesMax.`
+  return [
+    ...(hosts > hostsAdvisedMax ? [tooManyHosts] : []),
+    ...(pairBytes > limits.pairBytesDefault ? [tooLarge] : []),
+    ...host.overBudget.map(holder => overBudgetTexts[holder])
+  ]
 }
 
 const resourceNames = Object.freeze({

@@ -319,7 +319,7 @@ function planConcerns({ plan }: ClusterShown): Concern[] {
       title: `A plan of ${counted(plan.changes.length, 'change')} is ${isStaged ? 'staged' : 'paused'}`,
       since: undefined,
       cause: isStaged ? 'Nothing has moved yet.' : 'No data moves until it is resumed.',
-      next: isStaged ? 'Commit or abort it.' : 'Resume or abort it.',
+      next: isStaged ? 'See whether the disks have room for it, and then commit or abort it.' : 'Resume or abort it.',
       link: ['#/moves', 'Show the plan']
     }
   ]

@@ -94,10 +94,15 @@ export function whyNoRoom(outlooks: readonly DiskOutlook[], change: string, reme
   })
 }
 
-function outlookText({ host, disk, peakBytes }: DiskOutlook): string {
+function outlookText({ host, disk, peakBytes, netBytes, isNeeded = false }: DiskOutlook): string {
   const percent = (share: number): string => `${Math.ceil(100 * share)} %`
+  const lackingBytes = Math.max(
+    isNeeded || netBytes <= 0 ? 0 : netBytes - writableBytesOf(disk),
+    peakBytes - movableBytesOf(disk)
+  )
+  const lack = `lacks about ${Math.ceil(lackingBytes / 2 ** 20).toLocaleString('en-US')} MiB`
   const mark = `${Math.round(100 * (1 - disk.keptBytes / disk.bytes))} %`
-  return `${host} would go from ${percent(usedShareOf(disk))} to ${percent(usedShareOf(disk, peakBytes))} (high-water mark: ${mark})`
+  return `${host} would go from ${percent(usedShareOf(disk))} to ${percent(usedShareOf(disk, peakBytes))} (high-water mark: ${mark}) and ${lack}`
 }
 
 /**

@@ -105,6 +105,17 @@ t.test('carillon capacity: a slow disk, and more listed keys than an index holds
   t.match(terminal.out, /not have enough disk operations.*raise keyIndexBytes/s)
 })
 
+t.test('carillon capacity: memory decides, or values are large → it says what to change, and otherwise not', async t => {
+  const adviceFor = async (...words: string[]) => {
+    const terminal = new TestTerminal()
+    await run(terminal, 'capacity', ...load, ...words)
+    return [/--hot-share/.test(terminal.out), /pairBytesMax/.test(terminal.out)]
+  }
+  t.strictSame(await adviceFor(), [false, false])
+  t.strictSame(await adviceFor('--keys', '200M', '--value-bytes', '1KB', '--reads-per-second', '1k'), [true, false])
+  t.strictSame(await adviceFor('--keys', '1k', '--value-bytes', '20KB'), [false, true])
+})
+
 t.test('docs/capacity.md → its example has the command’s present output', async t => {
   const document = readFileSync('docs/capacity.md', 'utf8')
   const [, command = '', shown = ''] = /```sh\nnpx carillon (capacity [^`]+)```\n+```text\n([^`]+)```/.exec(document) ?? []

@@ -98,7 +98,10 @@ const leave = { kind: 'leave', host: 'h4' } as const
 t.test('room: 4 disks at 70 % of a mark at 80 % → a leave, a weight, a replacement and a removal are refused', async t => {
   const rig = new FullCluster(4, 0.7)
   const refusals = (changes: readonly WantedChange[]) => [rig.commit(changes), rig.plan({ what: 'abort' })][0]
-  fits(t, refusals([leave]), { ...refused, detail: /h1 would go from 7\d % to 9\d % \(high-water mark: 80 %\).*--ignore-room/ })
+  fits(t, refusals([leave]), {
+    ...refused,
+    detail: /h1 would go from 7\d % to 9\d % \(high-water mark: 80 %\) and lacks about \d+ MiB.*--ignore-room/
+  })
   fits(t, refusals([{ kind: 'weight', host: 'h2', weight: 3 }]), { ...refused, detail: /plan: h2 would/ })
   const small = rig.launch(rig.dataBytes / 2, true)
   rig.run(heardMs)
