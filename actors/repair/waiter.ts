@@ -54,8 +54,8 @@ interface Listener<R> {
 }
 
 /**
- * The one way in which background work waits. An actor has one waiter, and passes its replies, its timers `wake` and its undelivered
- * messages on to it. Each request and timer gets an id of its own, so a late duplicate is never taken for another reply.
+ * The one way in which background work waits. An actor has one waiter, and passes its replies, its timers `wake` and its
+ * undelivered messages on to it. Each request and timer gets an id of its own, so a late duplicate is never taken for another.
  */
 export class Waiter<R extends Message> {
   readonly context: WaiterContext

@@ -13,8 +13,8 @@ import type { LogPart } from '../log/log-part.ts'
 export type WorkScope = 'hint target' | 'neighbour' | 'datacenter peer' | 'thread' | 'settled host' | 'cluster'
 
 /**
- * When a kind of work runs; docs/failure-modes.md#times lists that for operators. Each interval is drawn at random from ¾ to 5/4 of
- * its value, so that hosts and items do not run in lockstep.
+ * When a kind of work runs; docs/failure-modes.md#times lists that for operators. Each interval is drawn at random from ¾ to 5/4
+ * of its value, so that hosts and items do not run in lockstep.
  */
 export interface Rhythm {
   /** How long a due item gives way to kinds with a lower `yieldMs`. */
@@ -64,7 +64,7 @@ const table = {
     agent: 'scrub-agent',
     logPart: 'repair',
     scope: 'thread',
-    // A host that has just started has more urgent work. The first run reads the stored schedule, and each sets the time of the next.
+    // A host that has just started has more urgent work. The first run reads the stored schedule, and each plans the next.
     rhythm: { yieldMs: 600_000, firstMs: [450_000, 750_000], periodMs: 86_400_000, againMs: 5_000, backMs: 86_400_000 },
     words: thread => `scrub the records of thread ${thread}`
   },

@@ -23,8 +23,8 @@ const repeats = { attemptsMax: 5, replyMs: (attempt: number) => backoffMs(attemp
 const vnodeAsksAtOnce = 64
 
 /**
- * Sends the requests of an exchange, counts their bytes, and keeps to the pace. If a responder refuses or stays silent, the exchange
- * is abandoned.
+ * Sends the requests of an exchange, counts their bytes, and keeps to the pace. If a responder refuses or stays silent, the
+ * exchange is abandoned.
  */
 export class ExchangeMessenger {
   readonly hosts: Readonly<Record<Side, HostView>>

@@ -9,8 +9,9 @@ type AnyWorkKind = WorkKind | 'replicate'
 export type WorkFigures = Readonly<Record<string, number>>
 
 /**
- * Arguments of a worker actor, which holds the lease of one item. The worker sends `renew` in `start` and every `workRenewMs` (`worker.ts`), and stops if the
- * reply is `lapsed`. After a crash it is restarted with the same arguments, and continues under the same lease.
+ * Arguments of a worker actor, which holds the lease of one item. The worker sends `renew` in `start` and every
+ * `workRenewMs` (`worker.ts`), and stops if the reply is `lapsed`. After a crash it is restarted with the same arguments, and
+ * continues under the same lease.
  */
 export interface WorkArguments {
   /** Name of the item: `KIND/SUBJECT`. */
