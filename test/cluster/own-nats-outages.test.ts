@@ -63,9 +63,8 @@ t.test('three NATS servers under load, each stopped in order, killed and frozen 
   await until('three hosts are up', async () => (await hostsUp()) === 3, 120_000)
 
   // How a plain client changes its server is up to its library. So these requests go to a server that is well.
-  const plain = await Promise.all(
-    busServers.map(url => connectToNats({ servers: url, maxReconnectAttempts: -1, reconnectTimeWait: 100 }))
-  )
+  const staying = { ignoreClusterUpdates: true, maxReconnectAttempts: -1, reconnectTimeWait: 100 }
+  const plain = await Promise.all(busServers.map(url => connectToNats({ servers: url, ...staying })))
   t.teardown(() => Promise.all(plain.map(each => each.close())))
   let well = 0
   const plainWrite = async (key: string): Promise<void> => {
@@ -98,6 +97,7 @@ t.test('three NATS servers under load, each stopped in order, killed and frozen 
     for (const [at, server] of servers.entries()) {
       well = (at + 1) % servers.length
       await untilServed()
+      t.ok(busServers[well]!.endsWith(plain[well]!.getServer()), 'the plain requests go to a server that stays')
       const [clients, sinceMs] = [await server.clients(), performance.now()]
       for (const writer of all) Object.assign(writer, { failures: 0, recoveredMs: sinceMs })
       await cause(server)
