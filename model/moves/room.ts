@@ -67,10 +67,13 @@ export function diskOf({ healing }: Member): DiskSize | undefined {
  * A host that ends with more data has to stay below its high-water mark. One that ends with less may pass the mark meanwhile, or a
  * full cluster could not be relieved. For the same reason, so may one that `isNeeded`.
  */
-export function fits({ disk, peakBytes, netBytes, isNeeded = false }: DiskOutlook): boolean {
-  return (
-    (isNeeded || netBytes <= 0 || netBytes <= writableBytesOf(disk)) && (peakBytes === 0 || peakBytes <= movableBytesOf(disk))
-  )
+export function fits(outlook: DiskOutlook): boolean {
+  return lackingBytesOf(outlook) === 0
+}
+
+function lackingBytesOf({ disk, peakBytes, netBytes, isNeeded = false }: DiskOutlook): number {
+  const atEnd = isNeeded || netBytes <= 0 ? 0 : netBytes - writableBytesOf(disk)
+  return Math.max(0, atEnd, peakBytes === 0 ? 0 : peakBytes - movableBytesOf(disk))
 }
 
 /** The most that a sentence names. */
@@ -94,13 +97,10 @@ export function whyNoRoom(outlooks: readonly DiskOutlook[], change: string, reme
   })
 }
 
-function outlookText({ host, disk, peakBytes, netBytes, isNeeded = false }: DiskOutlook): string {
+function outlookText(outlook: DiskOutlook): string {
+  const { host, disk, peakBytes } = outlook
   const percent = (share: number): string => `${Math.ceil(100 * share)} %`
-  const lackingBytes = Math.max(
-    isNeeded || netBytes <= 0 ? 0 : netBytes - writableBytesOf(disk),
-    peakBytes - movableBytesOf(disk)
-  )
-  const lack = `lacks about ${Math.ceil(lackingBytes / 2 ** 20).toLocaleString('en-US')} MiB`
+  const lack = `lacks about ${Math.ceil(lackingBytesOf(outlook) / 2 ** 20).toLocaleString('en-US')} MiB`
   const mark = `${Math.round(100 * (1 - disk.keptBytes / disk.bytes))} %`
   return `${host} would go from ${percent(usedShareOf(disk))} to ${percent(usedShareOf(disk, peakBytes))} (high-water mark: ${mark}) and ${lack}`
 }
