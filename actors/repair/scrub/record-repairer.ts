@@ -1,4 +1,5 @@
 import { addressOf, refTo } from '../../../bus/bus.ts'
+import { assert } from '../../../model/assertion.ts'
 import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import { hintsEnd, hintsStart, keyOfHint, targetOfHint } from '../../../model/repair/hint.ts'
 import { bucketOf } from '../../../model/key.ts'
@@ -144,7 +145,9 @@ function* stepsOfRepair(
 
 function mergedRecordOf(replies: readonly (VnodeReply | undefined)[], { resolver }: BucketProperties): Uint8Array {
   let known = emptySiblings
-  for (const reply of replies)
-    if (reply?.kind === 'record' && reply.siblings.length > 0) known = mergeBy(resolver, known, decodeSiblings(reply.siblings))
+  for (const reply of replies) {
+    assert(reply?.kind === 'record', 'a damaged record is replaced or dropped only once all other owners have sent theirs')
+    if (reply.siblings.length > 0) known = mergeBy(resolver, known, decodeSiblings(reply.siblings))
+  }
   return known === emptySiblings ? nothing : encodeSiblings(keptBy(resolver, known))
 }
