@@ -371,3 +371,11 @@ t.test('the ring changes → a move is copied if its host says so or has arrived
   )
   t.equal(bytes, 20)
 })
+
+t.test('no replica answers a listing → only one that has the option strict advises leaving it out', async t => {
+  const { ask, store } = await httpClusterRig(t)
+  store.change('range-read', () => undefined)
+  const [keys, locks] = [await ask('GET', '/api/v1/buckets/b/keys?strict=true&timeout=500'), await ask('GET', '/api/v1/locks')]
+  fits(t, problemOf(keys), { code: 'quorum_unavailable', detail: /list without strict=true/ })
+  fits(t, problemOf(locks), { code: 'quorum_unavailable', detail: /: try again when its hosts are back$/ })
+})
