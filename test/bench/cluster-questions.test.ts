@@ -1,4 +1,4 @@
-// test: soak, alone, seconds 450
+// test: soak, alone, seconds 600
 import t from 'tap'
 import { answerOf } from '../../bench/targets/answer.ts'
 import { fits } from '../patterns.ts'
@@ -51,6 +51,13 @@ t.test('beyond memory: a divided host without limits → each step ends, and eve
     rows.flatMap(row => row['why'] ?? []),
     []
   )
+})
+
+t.test('parts: an embedded store of each layout → a rate, flushes of its table, and its memory', linuxOnly, async t => {
+  const { rows } = await answerOf('parts.js', ['--quick', '--sizes', '60000', '--rates', '50', '--doors', 'embedded'])
+  const areDivided = (figure: string) => rows.filter(row => Number(row[figure]) > 0).map(row => row['parts'] !== 0)
+  for (const figure of ['sustained_per_second', 'flushes_per_set', 'filled_rss_anon_mib'])
+    t.same(areDivided(figure), [false, true], figure)
 })
 
 t.test('density: a host misses writes → all tables agree after the repair', linuxOnly, async t => {
