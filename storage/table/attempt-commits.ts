@@ -8,7 +8,9 @@ export class AttemptCommits {
   readonly #byFile = new Map<WrittenFile, TableCommits>()
 
   of(file: WrittenFile): TableCommits {
-    const commits = this.#byFile.get(file) ?? new TableCommits(file.table, file.paths.data, file.part !== undefined)
+    const commits =
+      this.#byFile.get(file) ??
+      new TableCommits(file.table, file.paths.data, { isPart: file.part !== undefined, passed: file.passed })
     this.#byFile.set(file, commits)
     return commits
   }

@@ -1,5 +1,5 @@
 import { statfsSync } from 'node:fs'
-import { type FileHandle, open } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
 import { assert } from '../../model/assertion.ts'
@@ -14,7 +14,7 @@ import { type Layout, newLayout, partitionOfEntry } from './table-layout.ts'
 import { TablePrefetcher } from './table-prefetcher.ts'
 import type { TableChange } from './table-summaries.ts'
 import type { StoreOrder } from './table-writer-protocol.ts'
-import { entriesOf, type Table, tableDirectory, type TableKey, tablePrefix, tablePrefixCharacters } from './table.ts'
+import { entriesOf, tableDirectory, type TableKey, tablePrefix, tablePrefixCharacters } from './table.ts'
 import { Turn } from './turn.ts'
 import type { WrittenFile, WrittenTable } from './written-table.ts'
 
@@ -30,6 +30,18 @@ const changedBytesMax = 128 * 1024 * 1024
 const changedKeyBytes = 80
 /** The copy leaves this much of the disk, or a tenth of a small one, to the commit log and the table. */
 const keptBytesMax = 256 * 1024 * 1024
+
+type Stage = 'preparing' | 'copying' | 'following' | 'holding' | 'replacing' | 'freeing' | 'discarding'
+
+const nextStages: Readonly<Record<Stage, readonly Stage[]>> = {
+  preparing: ['copying', 'discarding'],
+  copying: ['following', 'discarding'],
+  following: ['holding', 'discarding'],
+  holding: ['replacing', 'discarding'],
+  replacing: ['freeing', 'discarding'],
+  freeing: [],
+  discarding: []
+}
 
 /** What a compaction needs from the table writer. */
 export interface CompactedTable {
@@ -79,10 +91,16 @@ export function roomForCopy(directory: string): Readonly<Record<'freeBytes' | 'k
 
 /**
  * Copies one file of the table to a new one with full pages, which then replaces it. A division copies it to a root and parts
- * instead. Entries are copied as they are stored, whatever they mean, in rounds and in key order. The table writer continues
- * meanwhile, and the entries that it changes are copied again. Only the last of those hold it up.
+ * instead. Entries are copied as they are stored, whatever they mean. The stages are:
  *
- * Until one rename replaces the file, the copy counts for nothing, and a start deletes it.
+ * 1. `preparing`: the logs move to the table, and the new files are created.
+ * 2. `copying`: all entries are copied, in rounds and in key order. The table writer continues, and its keys are noted.
+ * 3. `following`: the keys that it has changed are copied again, until few are left.
+ * 4. `holding`: the writer waits, the last keys are copied, and the copy becomes durable.
+ * 5. `replacing`: one rename decides. Until then the copy counts for nothing, and a start deletes it.
+ * 6. `freeing`: the writer continues in the new file. The old one is freed once all threads have left it.
+ *
+ * A failure up to that rename leads to `discarding`, which deletes the copy.
  * @see docs/internals/storage.md#compaction
  */
 export class Compaction {
@@ -96,6 +114,8 @@ export class Compaction {
   readonly #turn = new Turn(1)
   /** Entries that were read, and are not yet passed to the copy. */
   readonly #unwritten: TableChange[] = []
+  #stage: Stage = 'preparing'
+  /** True throughout `holding` and `replacing`, and before them while changed keys are taken. */
   #isWriterHeld = false
   /** Keys written since the last ones were taken. Some may not be committed yet. */
   #changed = new Set<TableKey>()
@@ -104,8 +124,8 @@ export class Compaction {
   #last: TableKey = ''
   #abandoned: Error | undefined
   #interrupt: ((why: Error) => void) | undefined
-  /** The size of the old file, from its replacement until it is freed. */
-  #replacedBytes: number | undefined
+  /** The size of the old file, from `replacing` on. */
+  #replacedBytes = 0
   /** Entries copied in key order. */
   #copied = 0
   #leftAtRest = Number.POSITIVE_INFINITY
@@ -130,19 +150,19 @@ export class Compaction {
   /** Progress, from 0 to just under 1. */
   get doneShare(): number {
     // The replaced table may be closed.
-    return Math.min(0.99, this.#replacedBytes === undefined ? this.#copied / (entriesOf(this.#file.table) || 1) : 1)
+    return Math.min(0.99, this.#stage === 'freeing' ? 1 : this.#copied / (entriesOf(this.#file.table) || 1))
   }
 
   /** Size of the file that will be deleted: first the copy, then the old table. */
   get spareBytes(): number {
     let bytes = this.#replacedBytes
-    if (bytes === undefined) failureOf(() => (bytes = this.#copy.bytes))
-    return bytes ?? 0
+    if (this.#stage !== 'replacing' && this.#stage !== 'freeing') failureOf(() => (bytes = this.#copy.bytes))
+    return bytes
   }
 
   /** Whether the table's paths may already lead to the copy. */
   get isReplacing(): boolean {
-    return this.#isWriterHeld && this.#replacedBytes !== undefined
+    return this.#stage === 'replacing'
   }
 
   /** Ends the compaction soon, unless it is already replacing the table. */
@@ -151,70 +171,109 @@ export class Compaction {
     this.#interrupt?.(this.#abandoned)
   }
 
+  #enter(stage: Stage): void {
+    assert(nextStages[this.#stage].includes(stage), 'a compaction takes its stages in order')
+    this.#stage = stage
+  }
+
   async #run(): Promise<void> {
     const { part, division, tellStores, reached } = this.#options
-    const [file, copy] = [this.#file, this.#copy]
     if (part === undefined) await tellStores('empty-log')
     // Freeing a large file takes seconds. With this handle, that happens in Node's pool instead of the thread that closes LMDB.
-    const old = await open(file.paths.data, 'r')
-    const unwatch = watchWrites(file.table, key => this.#noteChange(key))
+    const old = await open(this.#file.paths.data, 'r')
+    const unwatch = this.#file.watch(change => this.#noteChange(change))
     let reopened: Promise<unknown> | undefined
     try {
       // LMDB writes its lock file through a map, which kills the process on a full disk.
       this.#checkRoom()
-      await copy.create((await old.stat()).mode)
+      await this.#copy.create((await old.stat()).mode)
       await reached?.('begun')
       await this.#copyAll()
+      await this.#follow()
       // Earlier releases have to refuse the directory before the new root counts.
       if (division !== undefined) await this.#restate()
       await this.#holdingWriter(async () => {
         await this.#complete()
-        const { size } = await old.stat()
-        this.#source.check()
-        this.#replacedBytes = size
-        assert(this.#changed.size === 0 && copy.isIdle, 'the copy has every write before it replaces the table')
-        await copy.takePlace()
-        await reached?.('renamed')
-        // There is no way back. The writer must not delete another segment until the new file is durably in place.
-        this.#source.replace(await copy.install(step => this.#source.retry(step, this.#options.stalled)), this.#layout)
+        await this.#replace((await old.stat()).size)
         reopened = tellStores(part === undefined ? 'reopen' : `reopen ${part}`)
         await reached?.('replaced')
       })
     } finally {
       unwatch()
+      if (this.#stage !== 'freeing') this.#enter('discarding')
       await reopened
-      await this.#free(reopened !== undefined, old)
+      await this.#prefetcher.close()
+      await (this.#stage === 'freeing' ? this.#file.table.close() : this.#discard()).finally(() => old.close())
     }
   }
 
-  /** Copies all entries, and then most of those that have changed meanwhile. */
   async #copyAll(): Promise<void> {
-    const catchUp = async (isAll: boolean): Promise<void> =>
-      await this.#copyKeys(await this.#holdingWriter(async () => this.#takeChanged(isAll)))
+    this.#enter('copying')
     for (let caughtUpMs = performance.now(); await this.#round(); await this.#options.reached?.('round')) {
       const isDue = performance.now() - caughtUpMs >= (this.#options.catchUpMs ?? catchUpMs)
       if (!isDue && this.#changedBytes < changedBytesMax / 4) continue
-      await catchUp(false)
+      await this.#catchUp()
       caughtUpMs = performance.now()
-    }
-    for (let before = Number.POSITIVE_INFINITY; this.#changed.size > lastChangesMax && this.#changed.size < 0.9 * before; ) {
-      before = this.#changed.size
-      this.#checkRoom()
-      await catchUp(true)
     }
   }
 
-  #noteChange(key: TableKey): void {
+  async #follow(): Promise<void> {
+    this.#enter('following')
+    for (let before = Number.POSITIVE_INFINITY; this.#changed.size > lastChangesMax && this.#changed.size < 0.9 * before; ) {
+      before = this.#changed.size
+      this.#checkRoom()
+      await this.#catchUp()
+    }
+  }
+
+  async #catchUp(): Promise<void> {
+    await this.#copyKeys(await this.#holdingWriter(async () => this.#takeChanged()))
+  }
+
+  /** Copies the last changes. The copy then equals the file, and is durable. */
+  async #complete(): Promise<void> {
+    this.#enter('holding')
+    await this.#copyKeys(this.#takeChanged())
+    const [counted, found] = [entriesOf(this.#file.table), this.#copy.entries]
+    // LMDB silently skips the entries of a damaged page.
+    if (found !== counted)
+      throw new Error(`the table counts ${counted} entries, but has ${found}, so it is damaged: replace this host`)
+    await this.#copy.complete()
+    await this.#options.reached?.('copied')
+  }
+
+  async #replace(replacedBytes: number): Promise<void> {
+    this.#source.check()
+    assert(this.#isWriterHeld, 'the table is replaced only while its writer waits')
+    assert(this.#changed.size === 0 && this.#unwritten.length === 0, 'the copy has every write before it replaces the table')
+    this.#enter('replacing')
+    this.#replacedBytes = replacedBytes
+    await this.#copy.takePlace()
+    await this.#options.reached?.('renamed')
+    // There is no way back. The writer must not delete another segment until the new file is durably in place.
+    this.#source.replace(await this.#copy.install(step => this.#source.retry(step, this.#options.stalled)), this.#layout)
+    this.#enter('freeing')
+  }
+
+  async #discard(): Promise<void> {
+    // If the directory has moved, its next start deletes the copy.
+    await this.#copy.discard(failureOf(this.#source.check) === undefined)
+    // If this fails, the next start opens the way back to earlier releases.
+    if (this.#layout !== undefined) void this.#restate().catch(() => {})
+  }
+
+  #noteChange([key]: TableChange): void {
+    assert(!this.#isWriterHeld && this.#stage !== 'freeing', 'a file is not written while or after it is replaced')
     if (this.#abandoned !== undefined || this.#changed.has(key)) return
     this.#changed.add(key)
     this.#changedBytes += key.length + changedKeyBytes
     if (this.#changedBytes > changedBytesMax) this.abandon('the copy cannot keep up with the writes: try again under less load')
   }
 
-  /** Keys after the last copied one are left out, since their turn is still to come. */
-  #takeChanged(isAll: boolean): TableKey[] {
+  /** While copying, keys after the last copied one are left out, since their turn is still to come. */
+  #takeChanged(): TableKey[] {
     assert(this.#isWriterHeld, 'changed keys are taken only while all of them are committed')
-    const keys = [...this.#changed].filter(key => isAll || key <= this.#last)
+    const keys = [...this.#changed].filter(key => this.#stage !== 'copying' || key <= this.#last)
     this.#changed = new Set()
     this.#changedBytes = 0
     this.#file.table.resetReadTxn()
@@ -310,17 +369,6 @@ export class Compaction {
     return this.#copy.write(this.#unwritten.splice(0))
   }
 
-  /** Copies the last changes. The copy then equals the file, and is durable. */
-  async #complete(): Promise<void> {
-    await this.#copyKeys(this.#takeChanged(true))
-    const [counted, found] = [entriesOf(this.#file.table), this.#copy.entries]
-    // LMDB silently skips the entries of a damaged page.
-    if (found !== counted)
-      throw new Error(`the table counts ${counted} entries, but has ${found}, so it is damaged: replace this host`)
-    await this.#copy.complete()
-    await this.#options.reached?.('copied')
-  }
-
   /** Waiting for the writer can be interrupted, since the writer may itself be waiting for the space that the copy takes. */
   async #holdingWriter<T>(work: () => Promise<T>): Promise<T> {
     if (this.#abandoned !== undefined) throw this.#abandoned
@@ -339,32 +387,9 @@ export class Compaction {
     }
   }
 
-  async #free(isReplaced: boolean, old: FileHandle): Promise<void> {
-    await this.#prefetcher.close()
-    if (isReplaced) await this.#file.table.close()
-    // If the directory has moved, its next start deletes the copy.
-    else await this.#copy.discard(failureOf(this.#source.check) === undefined)
-    await old.close()
-    // If this fails, the next start opens the way back to earlier releases.
-    if (!isReplaced && this.#layout !== undefined) void this.#restate().catch(() => {})
-  }
-
   /** Has both the directory and the table say which releases may open them. */
   async #restate(): Promise<void> {
     await this.#options.division!.restateVersion()
     await this.#source.restate()
   }
-}
-
-/** Reports each key that is written or removed through this object, whatever code does it. @returns a function that stops it */
-function watchWrites(table: Table, changed: (key: TableKey) => void): () => void {
-  const methods = ['put', 'remove'] as const
-  for (const name of methods) {
-    const write = table[name].bind(table) as (key: TableKey, ...rest: unknown[]) => unknown
-    Reflect.set(table, name, (key: TableKey, ...rest: unknown[]) => {
-      changed(key)
-      return write(key, ...rest)
-    })
-  }
-  return () => methods.forEach(name => Reflect.deleteProperty(table, name))
 }

@@ -31,6 +31,12 @@ interface Figures extends TableFigures {
   readonly free: { readonly treeLeafPageCount: number; readonly overflowPages: number }
 }
 
+export interface CommitTerms {
+  readonly isPart?: boolean
+  /** Called in the turn in which LMDB gets these changes. */
+  readonly passed?: (changes: readonly TableChange[]) => void
+}
+
 /**
  * A series of writes to a table, and the only way to write to one. LMDB gets no commit that may not fit on the disk: it would
  * fail at each retry, where smaller ones succeed and free the log. After a failure the series passes nothing more
@@ -39,6 +45,7 @@ interface Figures extends TableFigures {
 export class TableCommits {
   readonly #table: Table
   readonly #path: string
+  readonly #terms: CommitTerms
   readonly #isPart: boolean
   #figures: Figures
   /** Resolves when all writes so far are passed to LMDB or refused. */
@@ -53,9 +60,10 @@ export class TableCommits {
   #failure: unknown
 
   /** @param path the table's file */
-  constructor(table: Table, path: string, isPart = false) {
+  constructor(table: Table, path: string, terms: CommitTerms = {}) {
     expectCommitFailures()
-    this.#isPart = isPart
+    this.#terms = terms
+    this.#isPart = terms.isPart === true
     this.#table = table
     this.#path = path
     this.#figures = table.getStats() as unknown as Figures
@@ -131,6 +139,7 @@ export class TableCommits {
     if (this.#failure !== undefined) return
     this.#securedBytes -= bytes
     this.#inFlightBytes += bytes
+    this.#terms.passed?.(changes)
     // LMDB gets the writes of one turn in one transaction.
     for (const [key, value] of changes) this.#track(value === undefined ? this.#table.remove(key) : this.#table.put(key, value))
   }

@@ -1,6 +1,7 @@
 import { mkdirSync } from 'node:fs'
 import { chmod, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { assert } from '../../model/assertion.ts'
 import { flushFile, flushFolder } from '../directory/durable-file.ts'
 import { PinnedFiles } from '../directory/pinned-files.ts'
 import { baseSpacer } from './spacers.ts'
@@ -61,10 +62,6 @@ export class TableCopy {
     return bytesIn([newPartsDirectory(directory)], [copyFile(directory).data])
   }
 
-  get isIdle(): boolean {
-    return this.#targets.every(({ commits }) => commits.isIdle)
-  }
-
   /** Number of the source's entries that the files hold. */
   get entries(): number {
     for (const { table } of this.#targets) table.resetReadTxn()
@@ -115,6 +112,10 @@ export class TableCopy {
 
   /** The one step after which the copy counts. If it fails, nothing has changed. */
   async takePlace(): Promise<void> {
+    assert(
+      this.#targets.every(({ commits }) => commits.isIdle),
+      'a copy takes its place only after its commits'
+    )
     this.#pinned.check()
     await rename(copyFile(this.#terms.directory).data, this.#terms.source.paths.data)
   }
@@ -155,7 +156,7 @@ export class TableCopy {
 
   #add(paths: TableFile, map: TableMap, isPart: boolean): Target {
     const table = openFile(paths, map, 'write')
-    const target = { paths, table, commits: new TableCommits(table, paths.data, isPart) }
+    const target = { paths, table, commits: new TableCommits(table, paths.data, { isPart }) }
     this.#targets.push(target)
     return target
   }

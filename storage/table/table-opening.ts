@@ -116,7 +116,7 @@ async function withParts(
       const isRootSuspect = tables.size === 0 || [...faults.keys()].some(part => tables.has(part))
       acceptLoss(directory, [...faults.values()], isRootSuspect, losses)
       layout = { ...layout, step: Math.max(layout.step, ...layout.steps) }
-      await commit(new TableCommits(root.table, root.paths.data, false), layoutEntries(root.table, layout))
+      await commit(new TableCommits(root.table, root.paths.data), layoutEntries(root.table, layout))
     }
     for (const part of faults.keys()) if (!tables.has(part)) tables.set(part, await emptyPart(directory, layout, part, map))
   } catch (error) {
@@ -170,7 +170,7 @@ async function emptyPart(directory: string, layout: Layout, part: number, map: T
   else appendFileSync(file.data + damagedExtension, '')
   rmSync(file.lock, { force: true })
   const table = openFile(file, map, 'write')
-  await commit(new TableCommits(table, file.data, true), [stampEntry(layout, part, layout.steps[part]!)])
+  await commit(new TableCommits(table, file.data, { isPart: true }), [stampEntry(layout, part, layout.steps[part]!)])
   for (const folder of [partsDirectory(directory), tableDirectory(directory)]) await flushFolder(folder)
   return table
 }

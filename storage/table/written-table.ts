@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { assert } from '../../model/assertion.ts'
 import { PinnedFiles } from '../directory/pinned-files.ts'
 import { partitionsIn } from '../records/outdated-records.ts'
 import { Spacers } from './spacers.ts'
@@ -7,6 +8,7 @@ import type { Layout } from './table-layout.ts'
 import { reusableBytes } from './table-map.ts'
 import { bytesAfter } from './table-room.ts'
 import { savedInAll } from './table-savings.ts'
+import type { TableChange } from './table-summaries.ts'
 import type { Table, TableFile } from './table.ts'
 
 /** Two changes of a folder that are closer than this may leave the same time on it. */
@@ -30,6 +32,7 @@ export class WrittenFile {
   /** Both are known until `changed`. */
   #sizes: FileSizes | undefined
   #savedBytes: number | undefined
+  #watcher: ((change: TableChange) => void) | undefined
 
   constructor(table: Table, paths: TableFile, part?: number) {
     this.table = table
@@ -50,6 +53,18 @@ export class WrittenFile {
   /** Bytes by which compression has shrunk its records. */
   get savedBytes(): number {
     return (this.#savedBytes ??= savedInAll(this.table))
+  }
+
+  /** Reports each entry that is written or removed. @returns a function that stops it */
+  watch(watcher: (change: TableChange) => void): () => void {
+    assert(this.#watcher === undefined, 'a file has one compaction at a time')
+    this.#watcher = watcher
+    return () => (this.#watcher = undefined)
+  }
+
+  /** See `CommitTerms.passed`. */
+  readonly passed = (changes: readonly TableChange[]): void => {
+    if (this.#watcher !== undefined) changes.forEach(this.#watcher)
   }
 
   /** Call it after commits. */
