@@ -20,6 +20,8 @@ const levelsMax = 64
 /** Time limit of the walk. An intact file needs far less. */
 const walkMsMin = patience.startMs
 const walkBytesPerMs = 1_000
+/** The walk exits with this status if it has found damage. Node itself never does. */
+export const damagedStatus = 65
 
 export interface Meta {
   readonly pageBytes: number
@@ -218,10 +220,11 @@ function walkFiles(paths: readonly string[]): Promise<{ readonly why: string; re
       new URL(import.meta.url.endsWith('.ts') ? './table-walk.ts' : './table-walk.js', import.meta.url)
     )
     const { execArgv, env } = ownLaunch(process)
-    const child = spawn(process.execPath, [...execArgv, program, ...paths], { env, stdio: ['ignore', 'ignore', 'pipe'] })
+    const child = spawn(process.execPath, [...execArgv, program, ...paths], { env, stdio: ['ignore', 'pipe', 'pipe'] })
     const size = bytesIn([], paths)
     const timer = setTimeout(() => child.kill('SIGKILL'), Math.max(walkMsMin, size / walkBytesPerMs))
-    let errorText = ''
+    let [errorText, hasOpened] = ['', false]
+    child.stdout.on('data', () => (hasOpened = true))
     child.stderr.on('data', (chunk: Buffer) => {
       if (errorText.length < 2000) errorText += chunk.toString()
     })
@@ -231,7 +234,9 @@ function walkFiles(paths: readonly string[]): Promise<{ readonly why: string; re
       const why = [signal === null ? `status ${code}` : `signal ${signal}`, errorText.trim().slice(0, 500)]
         .filter(Boolean)
         .join(': ')
-      resolve(code === 0 ? undefined : { why: `its check ended with ${why}`, isProof: signal !== 'SIGKILL' })
+      // A full disk or a lack of address space causes the same signals, but while LMDB opens the file.
+      const isProof = code === damagedStatus || (hasOpened && (signal === 'SIGBUS' || signal === 'SIGSEGV'))
+      resolve(code === 0 ? undefined : { why: `its check ended with ${why}`, isProof })
     })
   })
 }

@@ -1,13 +1,29 @@
+import { writeSync } from 'node:fs'
 import { addressSpaceLeft } from './address-space.ts'
+import { damagedStatus } from './table-check.ts'
 import { bytesIn, tableMapFor } from './table-map.ts'
-import { entriesOf, fileAt, openFile } from './table.ts'
+import { entriesOf, fileAt, openFile, type Table } from './table.ts'
 
-/** The child process of `walkTable`. It reads every leaf page of the files that it is given, and crashes if one is broken. */
+/** The child process of `walkTable`. It reads every leaf page of the files that it is given, and may crash if one is broken. */
 for (const path of process.argv.slice(2)) {
   const table = openFile(fileAt(path), tableMapFor(addressSpaceLeft(), bytesIn([], [path])), 'walk')
-  let pairs = 0
-  for (const key of table.getKeys({ start: '\0' })) if (key.length > 0) pairs++
-  if (entriesOf(table) !== pairs) throw new Error(`the tree has ${pairs} pairs, its root says ${entriesOf(table)}`)
+  writeSync(1, 'opened\n')
+  const damage = damageOf(table)
+  if (damage !== undefined) {
+    writeSync(2, damage)
+    process.exit(damagedStatus)
+  }
   await table.close()
 }
 process.exit(0)
+
+function damageOf(table: Table): string | undefined {
+  let pairs = 0
+  try {
+    for (const key of table.getKeys({ start: '\0' })) if (key.length > 0) pairs++
+  } catch (error) {
+    if (/MDB_(?:CORRUPTED|PAGE_NOTFOUND)/.test(String(error))) return String(error)
+    throw error
+  }
+  return entriesOf(table) === pairs ? undefined : `the tree has ${pairs} pairs, its root says ${entriesOf(table)}`
+}

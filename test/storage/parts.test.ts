@@ -341,6 +341,19 @@ t.test('lost part: that of a copy which has taken as many writes → refused, al
   }
 })
 
+for (const end of ['kill -INT $$', 'kill -TERM $$', 'exit 1', 'kill -BUS $$'])
+  t.test(`short part: its check ends by "${end}" before it has read a page → refused, and the part stays`, async t => {
+    const rig = await PartsRig.divided(t, 1_000)
+    await rig.stop()
+    rig.losses.hasCopies = true
+    truncateSync(rig.pathOf(2), 5 * 4_096)
+    const program = join(rig.harness.directory, 'node')
+    writeFileSync(program, `#!/bin/sh\nulimit -c 0\n${end}`, { mode: 0o700 })
+    t.intercept(process, 'execPath', { value: program })
+    await t.rejects(rig.open(), /002.mdb may be truncated, but its check ended with .*: start again/)
+    t.same([rig.losses.told, statSync(rig.pathOf(2)).size], [[], 5 * 4_096])
+  })
+
 t.test('lost part: the same one twice → both files are kept', async t => {
   const rig = await PartsRig.divided(t, 10)
   rig.losses.hasCopies = true
