@@ -12,6 +12,7 @@ import type { NatsGateway } from './nats-gateway.ts'
 import { hostPort, type ServerTlsFiles } from '../nats/nats-tls.ts'
 import { usableCores } from './usable-cores.ts'
 import { patience } from '../../model/patience.ts'
+import { withoutTableFiles } from './inherited-files.ts'
 
 /** Spaces at the end of the file. They reserve room on the disk for a longer text. */
 const spareBytes = 16 * 1024
@@ -319,11 +320,9 @@ function credentials(user: string): Credentials {
 
 function launch(binary: string, configFile: string, portsAsked: NatsPorts, onLog: (line: string) => void): Running {
   // In a session of its own, so that Ctrl-C reaches only the host, which stops the server at the end.
-  const child = spawn('/bin/sh', ['-c', startScript, binary, configFile], {
-    stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
-    detached: true,
-    env: { ...goSettings, ...process.env }
-  })
+  const child = withoutTableFiles(['ignore', 'ignore', 'pipe', 'pipe'], stdio =>
+    spawn('/bin/sh', ['-c', startScript, binary, configFile], { stdio, detached: true, env: { ...goSettings, ...process.env } })
+  )
   const tether = child.stdio[3] as Writable
   tether.on('error', () => {})
   const lines: string[] = []
