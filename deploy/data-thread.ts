@@ -53,6 +53,7 @@ import { ThreadEndpoint } from './threads/thread-endpoint.ts'
 import { type DataThreadSettings, renewTls } from './threads/thread-settings.ts'
 import { threadTraces } from './traces/thread-traces.ts'
 import { recordLost } from './disk/lost-records.ts'
+import { usableMemory } from './machine/usable-memory.ts'
 
 /** The parts of a data thread that have figures of their own. */
 interface ThreadParts {
@@ -325,6 +326,7 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
       diskBudget.felt('flush', ms)
     }),
     diskBudget,
+    memoryBytes: usableMemory().bytes,
     format: encryption?.cipher
   })
   const faulty = disk && new FaultyStore(opened, disk)

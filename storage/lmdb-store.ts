@@ -1,4 +1,5 @@
 import { mkdirSync, readdirSync, rmSync } from 'node:fs'
+import { totalmem } from 'node:os'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
@@ -35,7 +36,7 @@ import {
 import type { ReadCacheWriter } from './read-cache.ts'
 import { RefusedWrites } from './refused-writes.ts'
 import { DiskBudget } from './table/disk-budget.ts'
-import { logDirectory, partsDirectory, type Table, tableDirectory, tableRecord } from './table/table.ts'
+import { lacksDescriptors, logDirectory, partsDirectory, type Table, tableDirectory, tableRecord } from './table/table.ts'
 import { TablePrefetcher } from './table/table-prefetcher.ts'
 import { directoryStampOf, stepRecords, TableSummaries } from './table/table-summaries.ts'
 import { type TablePairs, TableViews } from './table/table-views.ts'
@@ -67,6 +68,8 @@ export interface LmdbStoreOptions {
   readonly files?: FileOperations
   /** The host's; default: one of its own. */
   readonly diskBudget?: DiskBudget
+  /** What the process may use; default: the machine's memory. */
+  readonly memoryBytes?: number
   /** Default: records are not encrypted. The table writer must know the same keys. */
   readonly format?: RecordFormat | undefined
 }
@@ -88,6 +91,11 @@ const recordBytesMax = 48 * 1024 * 1024
 const noCache: HotCacheFigures = Object.freeze({ bytes: 0, pairs: 0, hits: 0, misses: 0 })
 /** Limit of the log that waits for the table, as a multiple of the memory table's. A hot key fills logs, but not memory. */
 const logToMemoryMax = 4
+/**
+ * A segment costs a divided table two flushes for each part, however small it is. So it gathers this many pairs for each part. While
+ * the table is busy with the one before, it also grows up to this share of the memory table.
+ */
+const gathered = Object.freeze({ partPairs: 4, memoryShare: 1 / 2 })
 
 /**
  * A data thread's store. Writes go to the commit log and the memory table. The host's table writer then moves sealed segments to
@@ -122,6 +130,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   readonly #tableWriter: TableWriterPort
   readonly #memoryBytesMax: number
   readonly #logBytesMax: number
+  readonly #segmentBytes: number
   readonly #sparesMax: number
   readonly #room: SegmentRoom
   /** Size of the newest section at which `#room` is next consulted. */
@@ -184,12 +193,14 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       threads: options.threads ?? 1,
       isEnabled: () => views.isMappedWhole,
       budget: options.diskBudget ?? new DiskBudget(),
+      memoryBytes: options.memoryBytes ?? totalmem(),
       fileOf: partition => views.fileOf(partition),
       sweep: options.tableWriter.sweep?.bind(options.tableWriter),
       isInMemory: (partition, key) => this.#memory.get(partition, key) !== undefined || cache?.has(partition, key) === true
     })
     this.#memoryBytesMax = options.memoryTableBytesMax ?? limits.memoryTableBytesMax
     this.#logBytesMax = this.#memoryBytesMax * logToMemoryMax
+    this.#segmentBytes = options.segmentBytes ?? limits.logSegmentBytes
     this.#sparesMax = options.sparesMax ?? sparesMaxDefault
     this.#room = new SegmentRoom(options.directory)
     this.#operations = new OpenOperations(options.files ?? diskOperations)
@@ -199,7 +210,6 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
         thread: options.thread,
         generation: options.generation,
         lastSegment: lastSegmentOf(views.root, options),
-        segmentBytes: options.segmentBytes ?? limits.logSegmentBytes,
         batchBytesMax: options.batchBytesMax ?? limits.logBatchBytesMax,
         sealAfterMs: options.sealAfterMs ?? sealAfterMsDefault,
         lazyFlushMs: options.lazyFlushMs ?? lazyFlushMsDefault,
@@ -265,7 +275,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
 
   /**
    * The new file holds the same as the old one. A failure is thrown at once and ends the thread, which would read stale records.
-   * @returns undefined while the folders are away. Until they are back, the old file and the memory table have every record
+   * @returns undefined while the folders are away, or no descriptor is free. The old file and the memory table have every record
    */
   #reopen(part: number | undefined, folders: PinnedFiles): Promise<void> | undefined {
     let old: Table | undefined
@@ -273,7 +283,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       folders.check()
       old = this.#views.reopen(part)
     } catch (error) {
-      if (failureOf(() => folders.check()) === undefined) throw error
+      if (!lacksDescriptors(error) && failureOf(() => folders.check()) === undefined) throw error
       return undefined
     }
     if (part === undefined) this.#log.dropSpares(0)
@@ -309,7 +319,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   #checkRoom(): void {
     const { newestBytes } = this.#memory
     this.#roomCheckAt = newestBytes + roomCheckBytes
-    if (newestBytes >= this.#room.measure()) this.#log.sealPlanned()
+    if (newestBytes >= Math.min(this.#room.measure(), this.#memoryBytesMax * gathered.memoryShare)) this.#log.sealPlanned()
   }
 
   /** Returns a key to the read cache after its write, since a key that was read is likely to be read again. */
@@ -477,6 +487,18 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
 
   // ---- the log's owner
 
+  get segmentBytes(): number {
+    return this.#arePartsBusy ? this.#memoryBytesMax * gathered.memoryShare : this.#segmentBytes
+  }
+
+  postponesSeal(): boolean {
+    return this.#arePartsBusy || (this.#memory.pairs < gathered.partPairs * this.#views.parts && !this.#room.isTight)
+  }
+
+  get #arePartsBusy(): boolean {
+    return this.#moving.size > 0 && this.#views.isDivided && this.#stalled === undefined
+  }
+
   begun(number: number): Section {
     this.#roomCheckAt = 0
     return this.#memory.begin(number)
@@ -494,7 +516,8 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
 
   sealed(segment: SealedSegment): void {
     assert(segment.number < this.#memory.newest, 'a sealed segment gets no more writes')
-    const recycle = this.#log.spares + this.#recycling < this.#sparesMax && !this.#closed && !this.#room.isTight
+    const lacksSpares = this.#log.spares + this.#recycling < this.#sparesMax
+    const recycle = lacksSpares && segment.bytes <= limits.logSegmentBytes && !this.#closed && !this.#room.isTight
     if (recycle) this.#recycling++
     this.#moving.add(segment)
     this.#movingBytes += segment.bytes

@@ -1,6 +1,6 @@
-import { statfs } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import { limits } from '../model/limits.ts'
+import { diskSpaceLater } from './directory/disk-space.ts'
 import { commitRoomOf } from './table/table-room.ts'
 
 const measureMs = 100
@@ -30,8 +30,8 @@ export class SegmentRoom {
   measure(): number {
     if (performance.now() < this.#nextMs) return commitRoomOf(this.#availableBytes)
     this.#nextMs = Number.POSITIVE_INFINITY
-    void statfs(this.#directory)
-      .then(({ bavail, bsize }) => (this.#availableBytes = bavail * bsize), ignoreFailure)
+    void diskSpaceLater(this.#directory)
+      .then(({ availableBytes }) => (this.#availableBytes = availableBytes), ignoreFailure)
       .then(() => (this.#nextMs = performance.now() + measureMs))
     return commitRoomOf(this.#availableBytes)
   }

@@ -1,7 +1,7 @@
 import { accessSync, constants, mkdirSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { types } from 'node:util'
-import { freeBytes } from '../../storage/table/table-room.ts'
+import { fillableBytes } from '../../storage/directory/disk-space.ts'
 import { releaseReserve } from './disk-reserve.ts'
 import { HostStartError } from '../host-start-error.ts'
 
@@ -26,7 +26,7 @@ export function prepareData(directory: string, option = '--data'): boolean {
     throw failureOf(error, directory, option) ?? new HostStartError('data_unusable', (error as Error).message, { cause: error })
   }
   const isReleased = releaseReserve(directory)
-  const free = freeBytes(directory)
+  const free = fillableBytes(directory)
   if (free < startBytesMin)
     throw new HostStartError(
       'disk_full',

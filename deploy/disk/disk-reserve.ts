@@ -1,8 +1,8 @@
-import { randomBytes } from 'node:crypto'
-import { appendFileSync, rmSync, statSync, truncateSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { rmSync, truncateSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { fillableBytes } from '../../storage/directory/disk-space.ts'
 import { replaceFile } from '../../storage/directory/durable-file.ts'
-import { freeBytes } from '../../storage/table/table-room.ts'
+import { Reserve } from '../../storage/directory/reserve.ts'
 import { HeldDirectory } from '../../storage/directory/held-directory.ts'
 
 /**
@@ -13,27 +13,31 @@ import { HeldDirectory } from '../../storage/directory/held-directory.ts'
 const reserveBytes = 8 * 1024 * 1024
 /** The reserve is only filled if this much space remains free. */
 const freeBesidesReserveMin = 4 * reserveBytes
-/** A running host leaves this much of the reserve for its next start. */
-const keptBytesMin = reserveBytes / 2
+/** Otherwise it is filled to this size, as after a start on a full disk, if that leaves the logs some room for deletes. */
+const tight = Object.freeze({ bytes: reserveBytes / 2, freeBytesMin: 1024 * 1024 })
 /** Borrowed in addition to the size of a file, since disks hand out whole blocks. */
 const marginBytes = 16 * 1024
 /** Checks that are skipped after the disk refused the reserve in spite of free space, as under a quota. */
 const checksAfterFailure = 60
 
-const reserveName = 'reserve'
-
 /** @returns a check to call regularly. It fills the reserve if there is enough space. The host also runs without one. */
 export function watchReserve(directory: string): () => void {
-  const path = join(directory, reserveName)
+  const reserve = new Reserve(directory)
   let skipped = 0
   return () => {
     if (skipped-- > 0) return
     try {
-      const size = sizeOf(path)
-      if (size >= reserveBytes || freeBytes(directory) < reserveBytes - size + freeBesidesReserveMin) return
-      HeldDirectory.checkAround(path)
-      if (refill(path, reserveBytes - size)) return
-      truncateSync(path, size)
+      const size = reserve.bytes
+      // A borrower has given back what was refilled meanwhile.
+      if (size > reserveBytes) truncateSync(reserve.path, reserveBytes)
+      if (size >= reserveBytes) return
+      const room = size + fillableBytes(directory)
+      const wanted =
+        room >= reserveBytes + freeBesidesReserveMin ? reserveBytes : Math.min(tight.bytes, room - tight.freeBytesMin)
+      if (wanted <= size) return
+      HeldDirectory.checkAround(reserve.path)
+      if (reserve.grow(wanted - size) === wanted - size) return
+      truncateSync(reserve.path, size)
     } catch {
       // The directory cannot be used, which writes report.
     }
@@ -43,9 +47,9 @@ export function watchReserve(directory: string): () => void {
 
 /** Frees the reserve if the disk is too full for a start. @returns whether it did */
 export function releaseReserve(directory: string): boolean {
-  const path = join(directory, reserveName)
-  const isNeeded = freeBytes(directory) < reserveBytes && sizeOf(path) > 0
-  if (isNeeded) rmSync(path, { force: true })
+  const reserve = new Reserve(directory)
+  const isNeeded = fillableBytes(directory) < reserveBytes && reserve.bytes > 0
+  if (isNeeded) rmSync(reserve.path, { force: true })
   return isNeeded
 }
 
@@ -73,24 +77,7 @@ export function replaceWithReserve(path: string, content: string, mode?: number)
  */
 export function borrowReserve(path: string, content: string, error: unknown): () => void {
   const { code } = error as NodeJS.ErrnoException
-  const reserve = join(dirname(path), reserveName)
-  const keptBytes = sizeOf(reserve) - Buffer.byteLength(content) - marginBytes
-  if ((code !== 'ENOSPC' && code !== 'EDQUOT') || keptBytes < keptBytesMin) throw error
-  truncateSync(reserve, keptBytes)
-  return () => void refill(reserve, reserveBytes - keptBytes)
-}
-
-/** @returns whether all bytes were added; if not, the part that did fit stays */
-function refill(reserve: string, bytes: number): boolean {
-  try {
-    // Random, since zeros take no space on a file system that compresses.
-    appendFileSync(reserve, randomBytes(bytes), { mode: 0o600 })
-    return true
-  } catch {
-    return false
-  }
-}
-
-function sizeOf(path: string): number {
-  return statSync(path, { throwIfNoEntry: false })?.size ?? 0
+  const reserve = new Reserve(dirname(path))
+  if ((code !== 'ENOSPC' && code !== 'EDQUOT') || !reserve.lend(Buffer.byteLength(content) + marginBytes, 'file')) throw error
+  return () => reserve.reclaim()
 }

@@ -13,9 +13,9 @@ import type { Halt, RecoveryReport, StoreOrder, TableWriterRequest } from '../..
 import { startTableWriter, type TableWriter } from '../../storage/table/table-writer.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
-import { memoryBytes } from '../../storage/table/part-sweeper.ts'
 import type { PartLosses } from '../../storage/table/table-opening.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
+import { usableMemory } from '../machine/usable-memory.ts'
 import { ownersBeside } from './cluster-file.ts'
 import { TableUpkeep, type UpkeepParts } from './table-upkeep.ts'
 import { TableSpace } from './table-space.ts'
@@ -55,8 +55,10 @@ export class HostTable {
     this.#log = log
     metrics.observe('table_failures_total', 'Failed attempts to write to the table', () => writer.figures().failures)
     this.space = new TableSpace({ directory, writer, log, metrics, restateVersion, tellStores: order => this.#tellStores(order) })
+    const postponed = 'Parts of the table that keep their free space because memory is short'
+    metrics.observe('part_compactions_postponed', postponed, () => this.#upkeep?.postponedParts ?? 0)
     const peerBytes = (): number[] => ownersBeside(directory).flatMap(({ healing }) => healing?.disk?.dataBytes ?? [])
-    const sizes = { divideBytes, highWater: settings.storageHighWater, memoryBytes: memoryBytes(), peerBytes }
+    const sizes = { divideBytes, highWater: settings.storageHighWater, memoryBytes: writer.memoryBytes, peerBytes }
     this.#upkeepParts = { directory, space: this.space, clock: systemClock, log, ...sizes }
   }
 
@@ -81,6 +83,7 @@ export class HostTable {
       generation,
       compression,
       format,
+      memoryBytes: usableMemory().bytes,
       onDamage,
       packing,
       partLosses

@@ -3,13 +3,14 @@ import type { CompactionState, CompactionTerms, Packing } from '../../actors/mem
 import { bytesText } from '../../api/wording.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { DataBytes } from '../../model/machine-facts.ts'
+import { partsFor, partsMemoryBytes } from '../../model/table-parts.ts'
 import { hasDescriptors } from '../../runtime/descriptors.ts'
 import { errorOf } from '../../runtime/supervision/crash.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Counter, Metrics } from '../../runtime/metrics/metrics.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import { type Compaction, type CompactionOptions, roomForCopy } from '../../storage/table/compaction.ts'
-import { partDescriptors, partsFor } from '../../storage/table/table-layout.ts'
+import { partDescriptors } from '../../storage/table/table-layout.ts'
 import { bytesIn } from '../../storage/table/table-map.ts'
 import type { TableWriter } from '../../storage/table/table-writer.ts'
 import type { StoreOrder } from '../../storage/table/table-writer-protocol.ts'
@@ -54,6 +55,9 @@ export class TableSpace {
     metrics.observe('data_free_bytes', 'Bytes that are free inside those files', () => writer.reusableBytes)
     metrics.observe('data_saved_bytes', 'Bytes by which compression has shrunk the stored records', () => writer.savedBytes)
     metrics.observe('table_parts', 'Files into which the table is divided; 0 if it is one', () => writer.parts.length)
+    metrics.observe('table_parts_memory_bytes', 'The most memory that those parts keep', () =>
+      partsMemoryBytes(writer.parts.length)
+    )
     const counters = (name: string, help: string) => ({
       done: metrics.counter(name, help, { outcome: 'done' }),
       failed: metrics.counter(name, help, { outcome: 'failed' })
@@ -177,7 +181,11 @@ export class TableSpace {
         return log.warn({}, `packing is ${begun.packing}, but the file keeps its size: ${refusal.detail}`)
     }
     const left = 1 - this.#last!.done_share
-    if (divides) return await this.#copy({ division: { partitions: this.#partitions!, restateVersion } }, left)
+    if (divides)
+      return await this.#copy(
+        { division: { partitions: this.#partitions!, parts: this.#partsFor(this.#partitions!), restateVersion } },
+        left
+      )
     const { length } = writer.parts
     await this.#copy({}, length === 0 ? left : 0)
     for (let part = 0; part < length; part++) await this.#copy({ part }, left / length)
@@ -214,6 +222,11 @@ export class TableSpace {
     return clusterFileIn(this.#parts.directory).load()?.cluster.partitions
   }
 
+  #partsFor(partitions: number): number {
+    const { directory, writer } = this.#parts
+    return partsFor(partitions, writer.usedBytes + writer.reusableBytes + roomForCopy(directory).freeBytes, writer.memoryBytes)
+  }
+
   /** The compaction that is running, or the last one. */
   state(): CompactionState | Fault {
     if (this.#last === undefined) return fault('not_found', 'there was no compaction since this host started')
@@ -243,7 +256,7 @@ export class TableSpace {
       return this.#roomRefusal(Math.max(...this.partSizes.map(({ usedBytes }) => usedBytes)), 'a part of the table')
     const partitions = divides ? this.#partitions : 0
     if (partitions === undefined) return fault('unavailable', 'the host does not know its cluster yet: try again later', refused)
-    const parts = partsFor(partitions)
+    const parts = this.#partsFor(partitions)
     const short = this.#roomRefusal(writer.usedBytes + parts * emptyPartBytes, 'the table')
     if (short !== undefined) return short
     if (tableMapOf(directory).inPieces || (divides && partMapOf(directory, parts).inPieces)) {
@@ -258,7 +271,7 @@ export class TableSpace {
   }
 
   #roomRefusal(copyBytes: number, what: string): Fault | undefined {
-    const { freeBytes, keptBytes } = roomForCopy(this.#parts.directory)
+    const { freeBytes, keptBytes } = roomForCopy(this.#parts.directory, copyBytes)
     const size = copyBytes + keptBytes
     if (size <= freeBytes) return undefined
     const needs = `a compaction needs ${bytesText(copyBytes)} for a copy of ${what} and ${bytesText(keptBytes)} for writes meanwhile`

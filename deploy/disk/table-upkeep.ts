@@ -1,6 +1,7 @@
 import { isFault } from '../../model/fault.ts'
 import { keptFreeBytes } from '../../model/load/high-water.ts'
 import type { Undivided } from '../../model/machine-facts.ts'
+import { compactedPartsMax, partCommitBytes } from '../../model/table-parts.ts'
 import type { Log } from '../../runtime/log.ts'
 import { errorOf } from '../../runtime/supervision/crash.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../../runtime/time/clock.ts'
@@ -20,10 +21,10 @@ const dividedAt = Object.freeze({ memoryShare: 1 / 4, bytesMin: 2 ** 30 })
 const growthBytes = 16 * 1024 * 1024
 /** A part is compacted once this share of it is free, or already at the lower one if the disk is short of room. */
 const freeShares = Object.freeze({ usual: 1 / 3, tight: 1 / 16 })
-/** Commits leave up to about half of this free in any part. */
-const freeBytesMin = 1024 * 1024
-/** A part takes this much more memory from its first compaction until the next start. All of them together may take this share. */
-const compactedPart = Object.freeze({ bytes: 2 * 1024 * 1024, memoryShare: 1 / 3 })
+/** Commits leave up to twice their size free in any part, so it needs this multiple. */
+const freeCommitsMin = 4
+/** A part that has gained more free space than this since the last look is still being emptied. */
+const settledBytes = 512 * 1024
 /** The disk is short of room below these multiples of what a compaction, and what clients have to leave free. */
 const tightFactors = Object.freeze({ compaction: 4, clients: 1.5 })
 
@@ -56,6 +57,8 @@ export class TableUpkeep {
   #obstacle: string | undefined
   #timer: Cancellable | undefined
   #isClosed = false
+  /** Parts that were due at the last look, but are not compacted because memory is short. */
+  postponedParts = 0
 
   constructor(parts: UpkeepParts) {
     this.#parts = parts
@@ -130,27 +133,30 @@ export class TableUpkeep {
       const markBytes = keptFreeBytes(highWater, diskBytes)
       if (freeBytes < Math.max(tightFactors.compaction * keptBytes, tightFactors.clients * markBytes)) share = freeShares.tight
     })
-    const isDue = ({ usedBytes, reusableBytes: free }: FileSizes, part: number): boolean =>
-      free >= Math.max(freeBytesMin, share * (usedBytes + free)) && free <= (this.#freeBytes[part] ?? 0) + freeBytesMin / 2
     const sizes = space.partSizes
+    const isDue = ({ usedBytes, reusableBytes: free }: FileSizes, part: number): boolean => {
+      const freeBytesMin = freeCommitsMin * partCommitBytes(sizes.length, usedBytes)
+      return free >= Math.max(freeBytesMin, share * (usedBytes + free)) && free <= (this.#freeBytes[part] ?? 0) + settledBytes
+    }
     // The smallest copies come first, and make room for the others.
     const due = [...sizes.keys()]
       .filter(part => isDue(sizes[part]!, part))
       .sort((a, b) => sizes[a]!.usedBytes - sizes[b]!.usedBytes)
     this.#freeBytes = sizes.map(({ reusableBytes }) => reusableBytes)
-    let hasFailed = false
+    let [hasFailed, postponed] = [false, 0]
     for (const part of due) {
       if (this.#isClosed || space.isBusy) break
-      if (share === freeShares.usual && !this.#hasMemoryFor(part)) continue
-      if (await space.compactPart(part)) this.#compacted.add(part)
+      if (share === freeShares.usual && !this.#hasMemoryFor(part)) postponed++
+      else if (await space.compactPart(part)) this.#compacted.add(part)
       else hasFailed = true
     }
+    this.postponedParts = postponed
     return !hasFailed
   }
 
   #hasMemoryFor(part: number): boolean {
     const { memoryBytes, log } = this.#parts
-    const partsMax = Math.floor((memoryBytes * compactedPart.memoryShare) / compactedPart.bytes)
+    const partsMax = compactedPartsMax(memoryBytes)
     if (this.#compacted.has(part) || this.#compacted.size < partsMax) return true
     if (!this.#hasLackedMemory)
       log.warn({ parts: partsMax }, 'memory is short, so further parts of the table keep their free space: restart the host')

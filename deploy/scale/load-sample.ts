@@ -1,15 +1,12 @@
-import { type StatsFs, statfsSync } from 'node:fs'
 import { usableCores } from '../../bus/server/usable-cores.ts'
 import type { LoadSample } from '../../model/autoscale/load.ts'
 import { durationBounds, type MetricSnapshot } from '../../runtime/metrics/metrics.ts'
+import { type DiskSpace, diskSpace } from '../../storage/directory/disk-space.ts'
 import { utilizationMetric } from './utilization.ts'
 
 /** Metrics that count requests refused because of overload. */
 const refusals: readonly string[] = ['actor_messages_refused_total']
 const overload = 'overloaded'
-
-/** Blocks of a file system: `bfree` counts all free ones, `bavail` those available to any user. */
-export type BlockCounts = Pick<StatsFs, 'blocks' | 'bsize' | 'bfree' | 'bavail'>
 
 /**
  * Load of a host so far, from the metrics of its threads, the CPU time of this process, and the disk of its data. The CPU time
@@ -55,15 +52,15 @@ function utilizedOf(metrics: readonly MetricSnapshot[]): Required<LoadSample>['u
 }
 
 /** Counts like `df`: blocks reserved for root are neither used nor available. */
-export function diskUseOf({ blocks, bsize, bfree, bavail }: BlockCounts): { bytes: number; used: number } {
-  const used = (blocks - bfree) * bsize
-  return { bytes: used + bavail * bsize, used }
+export function diskUseOf({ bytes, freeBytes, availableBytes }: DiskSpace): { bytes: number; used: number } {
+  const used = bytes - freeBytes
+  return { bytes: used + availableBytes, used }
 }
 
 /** Use of the file system that holds `data`. Zeros if it cannot be read, so that it never triggers scaling. */
 export function diskOf(data: string): { bytes: number; used: number } {
   try {
-    return diskUseOf(statfsSync(data))
+    return diskUseOf(diskSpace(data))
   } catch {
     return { bytes: 0, used: 0 }
   }

@@ -13,6 +13,7 @@ import type { CutRequests } from './cut-requests.ts'
 import { awayDuring, type Manifest, type PartCut } from './manifest.ts'
 import { backUpPart, Interrupted, type PartTerms } from './part-backup.ts'
 import { classesOfCut } from './record-trees.ts'
+import { byPart } from '../../model/table-parts.ts'
 
 export interface BackupOptions {
   readonly isIncremental: boolean
@@ -207,6 +208,7 @@ export class BackupRun {
   async #readAll(terms: PartTerms, journal: BackupJournal): Promise<void> {
     const waiting = Array.from({ length: terms.begun.partitions }, (_, partition) => partition)
       .filter(partition => !journal.parts.has(partition))
+      .sort(byPart)
       .reverse()
     let failure: { readonly error: unknown } | undefined
     const work = async (): Promise<void> => {

@@ -10,9 +10,8 @@ export interface CommitLogOptions {
   readonly generation: number
   /** The number before that of the first segment. */
   readonly lastSegment: number
-  readonly segmentBytes: number
   readonly batchBytesMax: number
-  /** A segment that contains anything is sealed after this long, however small it is. */
+  /** A segment that contains anything is sealed after this long, unless its owner `postponesSeal`. */
   readonly sealAfterMs: number
   /** Committed data is flushed after this long, even if no write waits for it. A log that is idle this long gets an end mark. */
   readonly lazyFlushMs: number
@@ -31,6 +30,10 @@ export interface SealedSegment {
 }
 
 export interface CommitLogOwner {
+  /** Size at which the open segment is sealed. It may change at any time. */
+  readonly segmentBytes: number
+  /** Whether the open segment should gather further writes, although its time is over. */
+  postponesSeal(): boolean
   /** Entries appended from now on go to segment `number`: start a section of the memory table. */
   begun(number: number): Section
   sealed(segment: SealedSegment): void

@@ -19,6 +19,8 @@ const bufferBytesMin = 64 * 1024
 const buffersKept = 4
 /** How often the log checks that its open segment still has a name. Writes to a removed file would not survive a crash. */
 const nameCheckMs = 100
+/** Each step by which a seal is postponed, as a share of `sealAfterMs`. More steps: deleted values leave the table later. */
+const postponed = Object.freeze({ stepShare: 1 / 5, stepsMax: 25 })
 
 /**
  * Append-only log of one data thread with group commit: while one batch is written and flushed, the next gathers.
@@ -98,11 +100,11 @@ export class CommitLog {
     const bytes = entryBytes(entry.key, entry.record, this.#options.format)
     let batch = this.#gathering
     if (batch.entries.length > 0) {
-      if (this.#planned.plannedBytes + bytes > this.#options.segmentBytes) batch = this.#nextSegment()
+      if (this.#planned.plannedBytes + bytes > this.#owner.segmentBytes) batch = this.#nextSegment()
       else if (batch.isFull(bytes, this.#options.batchBytesMax)) batch = this.#nextBatch()
     } else if (
       this.#planned.plannedBytes > segmentHeaderBytes + batchHeaderBytes &&
-      this.#planned.plannedBytes + bytes > this.#options.segmentBytes
+      this.#planned.plannedBytes + bytes > this.#owner.segmentBytes
     ) {
       batch = this.#nextSegment()
     }
@@ -243,10 +245,16 @@ export class CommitLog {
     this.#nameTimer = setTimeout(() => void segment.isInPlace().then(checked), nameCheckMs).unref()
   }
 
-  #armSeal(): void {
+  /** A seal is postponed in short steps, and only while writes keep coming. */
+  #armSeal(steps = 0): void {
+    const { sealAfterMs } = this.#options
+    const { plannedBytes } = this.#planned
+    const due = (): void => {
+      const waits = steps < postponed.stepsMax && this.#planned.plannedBytes > plannedBytes && this.#owner.postponesSeal()
+      return waits ? this.#armSeal(steps + 1) : this.sealPlanned()
+    }
     clearTimeout(this.#sealTimer)
-    this.#sealTimer = setTimeout(this.sealPlanned, this.#options.sealAfterMs)
-    this.#sealTimer.unref()
+    this.#sealTimer = setTimeout(due, steps === 0 ? sealAfterMs : sealAfterMs * postponed.stepShare).unref()
   }
 
   /** Ends the current segment, unless an earlier one is still being written. */

@@ -1,4 +1,5 @@
 import { open } from 'node:fs/promises'
+import type { Reserve } from '../directory/reserve.ts'
 import { directFlag } from '../file-operations.ts'
 import { TableCommits } from './table-commits.ts'
 import type { WrittenFile } from './written-table.ts'
@@ -6,11 +7,23 @@ import type { WrittenFile } from './written-table.ts'
 /** The writes of one attempt of the table writer, to any of the table's files. */
 export class AttemptCommits {
   readonly #byFile = new Map<WrittenFile, TableCommits>()
+  readonly #parts: number
+  readonly #reserve: Reserve
+
+  constructor(parts: number, reserve: Reserve) {
+    this.#parts = parts
+    this.#reserve = reserve
+  }
 
   of(file: WrittenFile): TableCommits {
     const commits =
       this.#byFile.get(file) ??
-      new TableCommits(file.table, file.paths.data, { isPart: file.part !== undefined, passed: file.passed })
+      new TableCommits(file.table, file.paths.data, {
+        parts: file.part === undefined ? undefined : this.#parts,
+        reserve: this.#reserve,
+        checkPath: () => file.pinned.check(),
+        passed: file.passed
+      })
     this.#byFile.set(file, commits)
     return commits
   }

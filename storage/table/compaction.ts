@@ -1,12 +1,13 @@
-import { statfsSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
 import { assert } from '../../model/assertion.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
+import { diskSpace } from '../directory/disk-space.ts'
 import { failureOf } from '../directory/pinned-files.ts'
 import { type DiskBudget, requestBytes } from './disk-budget.ts'
+import { freeRemovedFile } from './removed-file.ts'
 import { spacersBetween } from './spacers.ts'
 import { changeBytes } from './table-commits.ts'
 import { TableCopy } from './table-copy.ts'
@@ -18,18 +19,22 @@ import { entriesOf, tableDirectory, type TableKey, tablePrefix, tablePrefixChara
 import { Turn } from './turn.ts'
 import type { WrittenFile, WrittenTable } from './written-table.ts'
 
-/** Bytes that one round copies, apart from changed records. Higher: more memory. Lower: more flushes. */
+/** Bytes that one round copies, apart from changed records. Higher: more memory. Lower: more commits. */
 const roundBytesDefault = 4 * 1024 * 1024
+/** The copy is flushed after so many rounds, since the logs' flushes would wait behind all of it at the end. */
+const flushRounds = 8
 /** Changed keys are copied at most this often, since each may have a page and a file to itself. */
 const catchUpMs = 10_000
-/** The writer is held for the last changes once they are this few, or no longer become fewer. */
-const lastChangesMax = 4_096
+/** The writer is held for the last changes once they take this much, or no longer become fewer. Each also counts as a page. */
+const lastChanges = Object.freeze({ bytesMax: 32 * 1024 * 1024, pageBytes: 4_096 })
 /** Memory for the keys that have changed since they were last copied. Beyond it, the copy cannot keep up with the writes. */
 const changedBytesMax = 128 * 1024 * 1024
 /** Memory that a changed key takes apart from its characters. */
 const changedKeyBytes = 80
 /** The copy leaves this much of the disk, or a tenth of a small one, to the commit log and the table. */
 const keptBytesMax = 256 * 1024 * 1024
+/** A small copy ends soon, so it leaves only its own size, and at least this much. */
+const keptBytesMin = 2 * 1024 * 1024
 
 type Stage = 'preparing' | 'copying' | 'following' | 'holding' | 'replacing' | 'freeing' | 'discarding'
 
@@ -48,6 +53,7 @@ export interface CompactedTable {
   readonly directory: string
   readonly table: WrittenTable
   readonly budget: DiskBudget
+  readonly memoryBytes: number
   /** See `PartSweeper.sweep`. */
   sweep(this: void, part: number): Promise<boolean>
   /** See `LogPosition.restate`. */
@@ -69,6 +75,8 @@ export interface CompactionOptions {
   readonly division?: {
     /** The cluster's number. */
     readonly partitions: number
+    /** See `partsFor`; default: one for each partition. */
+    readonly parts?: number
     /** Resolves once the directory's version durably follows `hasParts`. */
     restateVersion(): Promise<void>
   }
@@ -83,10 +91,12 @@ export interface CompactionOptions {
 }
 
 /** Bytes of the table's disk that a copy may still take, those that it must leave free, and all of them. */
-export function roomForCopy(directory: string): Readonly<Record<'freeBytes' | 'keptBytes' | 'diskBytes', number>> {
-  const { bavail, blocks, bsize } = statfsSync(tableDirectory(directory))
-  const diskBytes = blocks * bsize
-  return { freeBytes: bavail * bsize, keptBytes: Math.ceil(Math.min(keptBytesMax, diskBytes / 10)), diskBytes }
+export function roomForCopy(
+  directory: string,
+  copyBytes = Number.POSITIVE_INFINITY
+): Readonly<Record<'freeBytes' | 'keptBytes' | 'diskBytes', number>> {
+  const { bytes: diskBytes, availableBytes: freeBytes } = diskSpace(tableDirectory(directory))
+  return { freeBytes, keptBytes: Math.ceil(Math.min(keptBytesMax, diskBytes / 10, Math.max(keptBytesMin, copyBytes))), diskBytes }
 }
 
 /**
@@ -119,7 +129,9 @@ export class Compaction {
   #isWriterHeld = false
   /** Keys written since the last ones were taken. Some may not be committed yet. */
   #changed = new Set<TableKey>()
+  /** Their memory, and what it takes to copy them: see `lastChanges`. */
   #changedBytes = 0
+  #behindBytes = 0
   /** The last key that was copied in key order. */
   #last: TableKey = ''
   #abandoned: Error | undefined
@@ -135,14 +147,14 @@ export class Compaction {
   constructor(source: CompactedTable, options: CompactionOptions) {
     this.#source = source
     this.#options = options
-    const { directory, table, budget, sweep } = source
+    const { directory, table, budget, memoryBytes, sweep } = source
     const { part, division } = options
     assert(division === undefined || (table.layout === undefined && part === undefined), 'a table is divided only once')
     this.#file = part === undefined ? table.root : table.parts[part]!
-    const layout = (this.#layout = division && newLayout(division.partitions))
+    const layout = (this.#layout = division && newLayout(division.partitions, division.parts ?? division.partitions))
     this.#copy = new TableCopy({ directory, source: this.#file, parts: layout?.steps.length ?? table.parts.length, layout })
     const fetched = { table: this.#file.table, path: this.#file.paths.data, part }
-    const terms = { threads: 2, isEnabled: () => true, isInMemory: () => false, budget, sweep }
+    const terms = { threads: 2, isEnabled: () => true, isInMemory: () => false, budget, memoryBytes, sweep }
     this.#prefetcher = new TablePrefetcher({ fileOf: () => fetched, ...terms })
     this.done = this.#run()
   }
@@ -180,7 +192,7 @@ export class Compaction {
     const { part, division, tellStores, reached } = this.#options
     if (part === undefined) await tellStores('empty-log')
     // Freeing a large file takes seconds. With this handle, that happens in Node's pool instead of the thread that closes LMDB.
-    const old = await open(this.#file.paths.data, 'r')
+    const old = await open(this.#file.paths.data, 'r+')
     const unwatch = this.#file.watch(change => this.#noteChange(change))
     let reopened: Promise<unknown> | undefined
     try {
@@ -189,10 +201,9 @@ export class Compaction {
       await this.#copy.create((await old.stat()).mode)
       await reached?.('begun')
       await this.#copyAll()
-      await this.#follow()
       // Earlier releases have to refuse the directory before the new root counts.
       if (division !== undefined) await this.#restate()
-      await this.#holdingWriter(async () => {
+      await this.#follow(async () => {
         await this.#complete()
         await this.#replace((await old.stat()).size)
         reopened = tellStores(part === undefined ? 'reopen' : `reopen ${part}`)
@@ -203,31 +214,36 @@ export class Compaction {
       if (this.#stage !== 'freeing') this.#enter('discarding')
       await reopened
       await this.#prefetcher.close()
-      await (this.#stage === 'freeing' ? this.#file.table.close() : this.#discard()).finally(() => old.close())
+      if (this.#stage === 'freeing') await this.#file.table.close().finally(() => freeRemovedFile(old, this.#file.paths.data))
+      else await this.#discard().finally(() => old.close())
     }
   }
 
   async #copyAll(): Promise<void> {
     this.#enter('copying')
-    for (let caughtUpMs = performance.now(); await this.#round(); await this.#options.reached?.('round')) {
+    for (let caughtUpMs = performance.now(), rounds = 0; await this.#round(); await this.#options.reached?.('round')) {
+      if (++rounds % flushRounds === 0) await this.#copy.flush()
       const isDue = performance.now() - caughtUpMs >= (this.#options.catchUpMs ?? catchUpMs)
       if (!isDue && this.#changedBytes < changedBytesMax / 4) continue
-      await this.#catchUp()
+      await this.#copyKeys(await this.#holdingWriter(async () => this.#takeChanged()))
       caughtUpMs = performance.now()
     }
   }
 
-  async #follow(): Promise<void> {
+  /** How much has changed is known only once the writer is held, since segments may wait ahead. @param finish runs in that hold */
+  async #follow(finish: () => Promise<void>): Promise<void> {
     this.#enter('following')
-    for (let before = Number.POSITIVE_INFINITY; this.#changed.size > lastChangesMax && this.#changed.size < 0.9 * before; ) {
-      before = this.#changed.size
-      this.#checkRoom()
-      await this.#catchUp()
+    let beforeBytes = Number.POSITIVE_INFINITY
+    for (let keys: TableKey[] | undefined = []; keys !== undefined; ) {
+      await this.#copyKeys(keys)
+      await this.#copy.flush()
+      keys = await this.#holdingWriter(async () => {
+        if (this.#behindBytes <= lastChanges.bytesMax || this.#behindBytes >= 0.9 * beforeBytes) return void (await finish())
+        beforeBytes = this.#behindBytes
+        this.#checkRoom()
+        return this.#takeChanged()
+      })
     }
-  }
-
-  async #catchUp(): Promise<void> {
-    await this.#copyKeys(await this.#holdingWriter(async () => this.#takeChanged()))
   }
 
   /** Copies the last changes. The copy then equals the file, and is durable. */
@@ -262,10 +278,12 @@ export class Compaction {
     if (this.#layout !== undefined) void this.#restate().catch(() => {})
   }
 
-  #noteChange([key]: TableChange): void {
+  #noteChange(change: TableChange): void {
+    const [key] = change
     assert(!this.#isWriterHeld && this.#stage !== 'freeing', 'a file is not written while or after it is replaced')
     if (this.#abandoned !== undefined || this.#changed.has(key)) return
     this.#changed.add(key)
+    this.#behindBytes += changeBytes(change) + lastChanges.pageBytes
     this.#changedBytes += key.length + changedKeyBytes
     if (this.#changedBytes > changedBytesMax) this.abandon('the copy cannot keep up with the writes: try again under less load')
   }
@@ -275,14 +293,14 @@ export class Compaction {
     assert(this.#isWriterHeld, 'changed keys are taken only while all of them are committed')
     const keys = [...this.#changed].filter(key => this.#stage !== 'copying' || key <= this.#last)
     this.#changed = new Set()
-    this.#changedBytes = 0
+    this.#changedBytes = this.#behindBytes = 0
     this.#file.table.resetReadTxn()
     return keys
   }
 
   #checkRoom(): void {
     this.#source.check()
-    const { freeBytes, keptBytes } = roomForCopy(this.#source.directory)
+    const { freeBytes, keptBytes } = roomForCopy(this.#source.directory, this.#file.sizes.usedBytes)
     if (freeBytes < keptBytes) throw new Error(`only ${freeBytes} bytes of the disk were left: free some space, and try again`)
   }
 

@@ -33,7 +33,8 @@ const places = Object.freeze({
   read: 7,
   flush: 8,
   spent: 9,
-  heldMs: 10
+  heldMs: 10,
+  writerLanes: 11
 })
 
 /**
@@ -53,6 +54,15 @@ export class DiskBudget {
     this.#at = new Float64Array(this.memory)
     this.#now = now
     if (memory === undefined) this.#at[places.rate] = rates.first
+  }
+
+  /** Threads of Node's pool in which the table writer commits at the moment. Only the writer sets it. */
+  get writerLanes(): number {
+    return this.#at[places.writerLanes]!
+  }
+
+  set writerLanes(lanes: number) {
+    this.#at[places.writerLanes] = lanes
   }
 
   get figures(): { readonly rate: number; readonly spent: number; readonly heldMs: number } {

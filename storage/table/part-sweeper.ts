@@ -1,21 +1,14 @@
 import { type FileHandle, open, stat } from 'node:fs/promises'
-import { totalmem } from 'node:os'
 import { performance } from 'node:perf_hooks'
 import { type DiskBudget, requestBytes } from './disk-budget.ts'
 
 export const sweepPieceBytes = 256 * 1024
-/** Share of the memory that swept parts may take of the page cache together. */
-const memoryShare = 1 / 3
 /** A part counts as cached until no scan has asked for it for this long. */
 const keptMs = 10_000
 /** It makes room for another one already after this time, since its scan has probably ended. */
 const busyMs = 500
 /** The unit of `fsRead`. */
 const sectorBytes = 512
-
-export function memoryBytes(): number {
-  return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY)
-}
 
 /** Reads a piece of a file into the page cache, and charges the budget for what came from the disk. */
 export async function sweepPiece(file: FileHandle, piece: Buffer, position: number, budget: DiskBudget): Promise<void> {
@@ -44,7 +37,8 @@ export class PartSweeper {
   #isClosed = false
   sweeps = 0
 
-  constructor(budget: DiskBudget, bytesMax = memoryBytes() * memoryShare) {
+  /** @param bytesMax what swept parts may take of the page cache together */
+  constructor(budget: DiskBudget, bytesMax: number) {
     this.#budget = budget
     this.#bytesMax = bytesMax
   }

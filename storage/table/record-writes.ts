@@ -1,10 +1,13 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { assert } from '../../model/assertion.ts'
+import { addToGroup, groupedBy } from '../../model/grouping.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { placeLength, placeStart, type SegmentContent } from '../log/segment-reader.ts'
 import type { NewRecord, TablePacking } from '../packing/table-packing.ts'
 import type { AttemptCommits } from './attempt-commits.ts'
+import type { DiskBudget } from './disk-budget.ts'
+import { commitLanes, inLanes } from './pool-lanes.ts'
 import { type Layout, layoutAfter, layoutEntries, stampEntry } from './table-layout.ts'
 import { mapProblem, type TableFigures } from './table-map.ts'
 import type { SummaryWriter, TableChange } from './table-summaries.ts'
@@ -14,8 +17,6 @@ import type { WrittenFile, WrittenTable } from './written-table.ts'
 
 /** Bytes passed to LMDB before waiting for the commit. Bounds the memory of one transaction. */
 const commitBytesMax = 32 * 1024 * 1024
-/** Each commit takes a thread of the pool that also flushes the logs. */
-const partsAtOnce = 2
 /**
  * Under a light load, a segment is moved in small commits with pauses. In a large table each pair has a page of its own, and the
  * logs' flushes would wait behind thousands of them.
@@ -28,6 +29,7 @@ export interface WriteTerms {
   readonly commits: AttemptCommits
   readonly summaries: SummaryWriter
   readonly packing: TablePacking
+  readonly budget: DiskBudget
   /** A pair was passed to the table. */
   counted(): void
   /** The number of segments that wait, this one included, if all of them may be spread. Otherwise 0. */
@@ -37,7 +39,6 @@ export interface WriteTerms {
 /** The records of one partition that are to be written. */
 interface Batch {
   readonly partition: number
-  /** In order. */
   readonly keys: readonly Key[]
   bytesOf(this: void, key: Key): number
   recordOf(this: void, key: Key): NewRecord
@@ -69,18 +70,16 @@ export class RecordWrites {
         return compresses ? packing.toStore(framed, partition, key) : { framed }
       }
       const bytesOf = (key: Key): number => key.length + placeLength(places.get(key)!)
-      const file = table.fileOf(partition)
-      if (!byFile.has(file)) byFile.set(file, [])
-      byFile.get(file)!.push({ partition, keys: [...places.keys()], bytesOf, recordOf })
+      addToGroup(byFile, table.fileOf(partition), { partition, keys: [...places.keys()], bytesOf, recordOf })
       total += places.size
     }
     const pause = this.#pauses(total)
     await this.#step([...byFile.keys()], async file => {
       const batches = byFile.get(file)!
       checkMap(file, batches)
-      for (const batch of batches) {
-        await commits.of(file).write(file.spacers.missing(batch.partition))
-        await this.#write(file, { ...batch, keys: batch.keys.toSorted() }, batch === batches.at(-1))
+      // A single file commits some partitions while it is given the next. A part waits for each commit, so it gets all at once.
+      for (const together of file.part === undefined ? batches.map(batch => [batch]) : [batches]) {
+        await this.#write(file, together)
         await pause(file)
       }
     })
@@ -88,7 +87,7 @@ export class RecordWrites {
     for (const bucket of shrunkBuckets) await packing.releaseIfEmpty(bucket)
   }
 
-  /** Replaces records of the table by other forms of themselves. @param records in key order */
+  /** Replaces records of the table by other forms of themselves. */
   async rewrite(partition: number, records: ReadonlyMap<Key, NewRecord>): Promise<void> {
     const file = this.#terms.table.fileOf(partition)
     const recordOf = (key: Key): NewRecord => records.get(key)!
@@ -99,7 +98,7 @@ export class RecordWrites {
       recordOf
     }
     checkMap(file, [batch])
-    await this.#step([file], () => this.#write(file, batch, true))
+    await this.#step([file], () => this.#write(file, [batch]))
   }
 
   /**
@@ -107,7 +106,7 @@ export class RecordWrites {
    * the next: the root's note that the step has begun; the records, each part's ending with its stamp; the root's list of stamps.
    */
   async #step(files: readonly WrittenFile[], write: (file: WrittenFile) => Promise<void>): Promise<void> {
-    const { table, commits } = this.#terms
+    const { table, commits, budget } = this.#terms
     const { layout, root } = table
     const save = async (next: Layout): Promise<void> => {
       await commits.of(root).write(layoutEntries(root.table, next))
@@ -115,15 +114,17 @@ export class RecordWrites {
       table.layout = next
     }
     if (layout !== undefined) await save({ ...layout, isBegun: true })
-    await inLanes(files, partsAtOnce, async file => {
-      await write(file)
-      await commits.of(file).committed()
-    })
+    budget.writerLanes = Math.min(files.length, this.#terms.unhurried() === 1 ? commitLanes.calm : commitLanes.hurried)
+    try {
+      await inLanes(files, budget.writerLanes, file => write(file).finally(() => commits.of(file).finished()))
+    } finally {
+      budget.writerLanes = 0
+    }
     await commits.durable()
     if (layout !== undefined) await save(layoutAfter(layout, new Set(files.map(({ part }) => part!))))
   }
 
-  /** @returns what to await after each partition */
+  /** @returns what to await after each partition of a single file, or after each part */
   #pauses(total: number): (file: WrittenFile) => Promise<void> {
     const { table, commits } = this.#terms
     const isLarge = table.sum(file => file.sizes.usedBytes) >= spread.usedBytesMin
@@ -138,17 +139,26 @@ export class RecordWrites {
     }
   }
 
-  /** @param isLast no further batch of this step is for this file, so its stamp is committed with the last records */
-  async #write(file: WrittenFile, batch: Batch, isLast: boolean): Promise<void> {
+  /** A part gets all batches of a step in one call, since its stamp is committed with their last records. */
+  async #write(file: WrittenFile, batches: readonly Batch[]): Promise<void> {
     const commits = this.#terms.commits.of(file)
     const { layout } = this.#terms.table
-    const stamp = isLast && layout !== undefined ? [stampEntry(layout, file.part!, layout.step + 1)] : []
-    const prefix = tablePrefix(batch.partition)
-    let left = batch.keys.length
+    const stamp = layout === undefined ? [] : [stampEntry(layout, file.part!, layout.step + 1)]
+    const pairs = batches.flatMap(batch => batch.keys.toSorted().map(key => ({ batch, key })))
+    let left = pairs.length
     if (left === 0) return await commits.write(stamp)
-    for (const keys of commits.slices(batch.keys, batch.bytesOf, key => prefix + key)) {
-      const changes = await this.#changesOf(file, batch, keys)
-      left -= keys.length
+    const slices = commits.slices(
+      pairs,
+      ({ batch, key }) => batch.bytesOf(key),
+      ({ batch, key }) => tablePrefix(batch.partition) + key
+    )
+    for (const slice of slices) {
+      let changes: TableChange[] = []
+      for (const [batch, own] of groupedBy(slice, pair => pair.batch)) {
+        const keys = own.map(({ key }) => key)
+        changes = changes.concat(file.spacers.missing(batch.partition), await this.#changesOf(file, batch, keys))
+      }
+      left -= slice.length
       await commits.write(left === 0 ? changes.concat(stamp) : changes)
       await this.#terms.packing.learn()
       // The rest of the partition builds on the summary of this slice, so this slice must not fail after it.
@@ -185,19 +195,4 @@ function checkMap({ table, part }: WrittenFile, batches: readonly Batch[]): void
   }
   const problem = mapProblem(table.getStats() as unknown as TableFigures, pairs, bytes, part !== undefined)
   if (problem !== undefined) throw new Error(problem)
-}
-
-/** After a failure, no further item is begun. It ends when all that were begun have ended. */
-async function inLanes<T>(given: readonly T[], lanes: number, work: (item: T) => Promise<void>): Promise<void> {
-  const items = [...given]
-  const lane = async (): Promise<void> => {
-    try {
-      while (items.length > 0) await work(items.shift()!)
-    } finally {
-      items.length = 0
-    }
-  }
-  const all = Array.from({ length: lanes }, lane)
-  await Promise.allSettled(all)
-  await Promise.all(all)
 }

@@ -1,6 +1,8 @@
 import { assert } from '../../model/assertion.ts'
+import { partCommitBytes } from '../../model/table-parts.ts'
+import type { Reserve } from '../directory/reserve.ts'
 import type { TableFigures } from './table-map.ts'
-import { ampleRoom, commitRoom, secureRoom } from './table-room.ts'
+import { ampleRoom, commitRoom, returnRoom, secureRoom } from './table-room.ts'
 import type { TableChange } from './table-summaries.ts'
 import type { Table, TableKey } from './table.ts'
 
@@ -18,8 +20,6 @@ const sliceEntriesMax = 8_192
  */
 export const inFlightChangesMax = 8_192
 
-/** As `inFlightChangesMax`, in pages, for each of a table's many parts. A part has one commit in flight. */
-const partCommitPages = 64
 /** Pages that a change takes if it has a leaf to itself: the leaf, and a share of the page above it. */
 const lonePages = 1.25
 /** The interval, in keys, between checks of whether a key shares its leaf with the next. */
@@ -27,12 +27,18 @@ const probeEvery = 8
 
 interface Figures extends TableFigures {
   readonly treeLeafPageCount: number
+  readonly overflowPages: number
   readonly entryCount: number
   readonly free: { readonly treeLeafPageCount: number; readonly overflowPages: number }
 }
 
 export interface CommitTerms {
-  readonly isPart?: boolean
+  /** If the file is a part: how many the table has. A part has one commit in flight, of at most `partCommitBytes`. */
+  readonly parts?: number | undefined
+  /** See `WantedRoom`. */
+  readonly reserve?: Reserve
+  /** @throws {Error} if the path no longer leads to the file */
+  readonly checkPath?: () => void
   /** Called in the turn in which LMDB gets these changes. */
   readonly passed?: (changes: readonly TableChange[]) => void
 }
@@ -56,6 +62,7 @@ export class TableCommits {
   #inFlightBytes = 0
   /** What is left of the last `secureRoom`, if each write since has taken the most that it can. */
   #securedBytes = 0
+  #hasSecured = false
   /** The first failure. */
   #failure: unknown
 
@@ -63,7 +70,7 @@ export class TableCommits {
   constructor(table: Table, path: string, terms: CommitTerms = {}) {
     expectCommitFailures()
     this.#terms = terms
-    this.#isPart = terms.isPart === true
+    this.#isPart = terms.parts !== undefined
     this.#table = table
     this.#path = path
     this.#figures = table.getStats() as unknown as Figures
@@ -75,24 +82,27 @@ export class TableCommits {
 
   /** Splits entries, which are in key order, for one `write` each. The fuller the disk is, the smaller the slices are. */
   *slices<T>(entries: readonly T[], bytesOf: (entry: T) => number, keyOf: (entry: T) => TableKey): Generator<T[]> {
-    const { pageSize, treeLeafPageCount: leaves, entryCount } = this.#figures
-    const mayExceed = this.#isPart && entries.length * lonePages > partCommitPages
+    const { pageSize, treeLeafPageCount: leaves, overflowPages, entryCount } = this.#figures
+    const { parts } = this.#terms
+    const pagesMax =
+      parts === undefined ? Number.POSITIVE_INFINITY : partCommitBytes(parts, (leaves + overflowPages) * pageSize) / pageSize
+    const mayExceed = entries.length * lonePages > pagesMax
     const sharedPages = leaves / (entryCount || 1)
-    const areShared = (from: T, to: T): boolean => leaves < partCommitPages / 2 || this.#areNeighbours(keyOf(from), keyOf(to))
+    const areShared = (from: T, to: T): boolean => leaves < pagesMax / 2 || this.#areNeighbours(keyOf(from), keyOf(to))
     // A transfer's keys are all in one gap, which one check shows.
     const isOneRun = mayExceed && areShared(entries[0]!, entries.at(-1)!)
     let leafPages = isOneRun ? sharedPages : lonePages
     for (let from = 0, to = 0; from < entries.length; from = to) {
       const end = Math.min(entries.length, from + sliceEntriesMax)
-      let pages = this.#isPart ? partCommitPages : Number.POSITIVE_INFINITY
-      for (let room = commitRoom(this.#path, this.#isPart); room > 0 && pages > 0 && to < end; to++) {
+      let pages = pagesMax
+      for (let room = commitRoom(this.#path); room > 0 && pages > 0 && to < end; to++) {
         const [entry, next] = [entries[to]!, entries[to + 1]]
         if (mayExceed && !isOneRun && to % probeEvery === 0 && next !== undefined)
           leafPages = areShared(entry, next) ? sharedPages : lonePages
         const bytes = bytesOf(entry)
         room -= this.#roomFor(bytes)
-        // A page that splits is left half empty.
-        pages -= Math.max(leafPages, (2 * bytes) / pageSize)
+        // A page that splits is left half empty. A long value has pages of its own, which LMDB keeps only if it is a single one.
+        pages -= bytes > pageSize / 2 ? leafPages + 1 : Math.max(leafPages, (2 * bytes) / pageSize)
       }
       yield entries.slice(from, to)
     }
@@ -129,6 +139,26 @@ export class TableCommits {
     throw cause instanceof Error ? cause : new Error(String(cause))
   }
 
+  /** As `committed`, after the last write. Even after a failure, a part returns the room that it has secured. */
+  async finished(): Promise<void> {
+    await this.ended()
+    // After a failed commit, the meta page on the disk may count more pages than LMDB does.
+    if (this.#isPart && this.#hasSecured && !isCommitFailure(this.#failure)) {
+      assert(this.isIdle, 'a part is trimmed only between commits')
+      this.#terms.checkPath?.()
+      this.#securedBytes = 0
+      returnRoom(this.#path, this.#measure())
+      this.#terms.reserve?.reclaim()
+    }
+    await this.committed()
+  }
+
+  /** @returns where LMDB's last page ends */
+  #measure(): number {
+    this.#figures = this.#table.getStats() as unknown as Figures
+    return (this.#figures.lastPageNumber + 1) * this.#figures.pageSize
+  }
+
   async #pass(changes: readonly TableChange[]): Promise<void> {
     const { pageSize, free } = this.#figures
     let bytes = transactionPages * pageSize + Math.min(freeListBytesMax, (free.treeLeafPageCount + free.overflowPages) * pageSize)
@@ -161,9 +191,9 @@ export class TableCommits {
     await Promise.allSettled(this.#inFlight.keys())
     if (this.#hasRoom(bytes)) return
     assert(this.isIdle, 'the table is extended only between commits')
-    this.#figures = this.#table.getStats() as unknown as Figures
-    const usedBytes = (this.#figures.lastPageNumber + 1) * this.#figures.pageSize
-    this.#securedBytes = await secureRoom(this.#path, usedBytes, bytes, this.#isPart)
+    this.#hasSecured = true
+    const wanted = { usedBytes: this.#measure(), neededBytes: bytes, isPart: this.#isPart, reserve: this.#terms.reserve }
+    this.#securedBytes = await secureRoom(this.#path, wanted)
   }
 
   #track(commit: Promise<unknown>): void {

@@ -1,13 +1,17 @@
 import { mkdirSync } from 'node:fs'
-import { chmod, rename, rm } from 'node:fs/promises'
+import { chmod, open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { assert } from '../../model/assertion.ts'
+import { groupedBy } from '../../model/grouping.ts'
 import { flushFile, flushFolder } from '../directory/durable-file.ts'
 import { PinnedFiles } from '../directory/pinned-files.ts'
+import { addressSpaceLeft } from './address-space.ts'
+import { commitLanes, inLanes } from './pool-lanes.ts'
+import { freeRemovedFile } from './removed-file.ts'
 import { baseSpacer } from './spacers.ts'
 import { changeBytes, TableCommits } from './table-commits.ts'
 import { type Layout, layoutEntries, partitionOfEntry, stampEntry } from './table-layout.ts'
-import { bytesIn, type TableMap } from './table-map.ts'
+import { bytesIn, rootMapFor, type TableFigures, type TableMap } from './table-map.ts'
 import type { TableChange } from './table-summaries.ts'
 import {
   copyFile,
@@ -27,8 +31,10 @@ import { WrittenFile } from './written-table.ts'
 /** One of the new files. */
 interface Target {
   readonly paths: TableFile
-  readonly commits: TableCommits
-  readonly table: Table
+  readonly map: TableMap
+  /** undefined once the file is complete. Until then, `table` is open without flushes. */
+  commits: TableCommits | undefined
+  table: Table
 }
 
 /** What is copied, and to which form. */
@@ -43,7 +49,7 @@ export interface CopyTerms {
 
 /**
  * The files that replace one file of the table: its copy, or a root and its parts. They count for nothing until `takePlace`, and a
- * start deletes them.
+ * start deletes them. So their commits need no flush.
  */
 export class TableCopy {
   readonly #terms: CopyTerms
@@ -52,6 +58,7 @@ export class TableCopy {
   #pinned = new PinnedFiles([])
   /** Entries that the source lacks. */
   #added = 0
+  readonly #unflushed = new Set<Target>()
 
   constructor(terms: CopyTerms) {
     this.#terms = terms
@@ -72,7 +79,7 @@ export class TableCopy {
   async create(mode: number): Promise<void> {
     const { directory, source, parts, layout } = this.#terms
     const isPart = source.part !== undefined
-    const root = this.#add(copyFile(directory), isPart ? partMapOf(directory, parts) : tableMapOf(directory), isPart)
+    const root = this.#add(copyFile(directory), this.#firstMap(), isPart)
     if (layout !== undefined) {
       mkdirSync(newPartsDirectory(directory))
       const map = partMapOf(directory, parts)
@@ -85,27 +92,41 @@ export class TableCopy {
     this.#pinned = new PinnedFiles(this.#targets.flatMap(({ paths }) => [paths.data, paths.lock]))
   }
 
-  /** Resolves when they are committed. @param changes in key order */
-  async write(changes: readonly TableChange[]): Promise<void> {
-    const byTarget = new Map<Target, TableChange[]>()
-    for (const change of changes) {
-      const partition = this.#terms.layout && partitionOfEntry(change[0])
-      const target = this.#targets[partition === undefined ? 0 : 1 + (partition % this.#terms.parts)]!
-      if (!byTarget.has(target)) byTarget.set(target, [])
-      byTarget.get(target)!.push(change)
-    }
-    for (const [target, own] of byTarget) {
-      for (const slice of target.commits.slices(own, changeBytes, ([key]) => key)) await target.commits.write(slice)
-      // Each commit takes a thread of the pool that also flushes the logs.
-      await target.commits.committed()
-    }
+  #firstMap(): TableMap {
+    const { directory, source, parts, layout } = this.#terms
+    if (source.part === undefined) return layout === undefined ? tableMapOf(directory) : rootMapFor(addressSpaceLeft())
+    // Less address space is left than when the parts were opened, but the source is about to return its own.
+    const { bytes, inPieces } = partMapOf(directory, parts)
+    return { bytes: Math.max(bytes, (source.table.getStats() as unknown as TableFigures).mapSize), inPieces }
   }
 
-  /** Makes the files and their names durable. */
+  /** Resolves when they are committed. @param changes in key order */
+  async write(changes: readonly TableChange[]): Promise<void> {
+    const targetOf = ([key]: TableChange): Target => {
+      const partition = this.#terms.layout && partitionOfEntry(key)
+      return this.#targets[partition === undefined ? 0 : 1 + (partition % this.#terms.parts)]!
+    }
+    for (const [target, own] of groupedBy(changes, targetOf)) await this.#commit(target, own)
+  }
+
+  /** Makes what is committed durable. */
+  async flush(): Promise<void> {
+    this.#pinned.check()
+    await inLanes([...this.#unflushed], commitLanes.calm, ({ paths }) => flushFile(paths.data))
+    this.#unflushed.clear()
+  }
+
+  /** Makes the files and their names durable, and opens them again, so that each further commit is flushed. */
   async complete(): Promise<void> {
     const { directory, layout } = this.#terms
+    await this.flush()
+    // LMDB keeps its flags for as long as any handle is open, and these are the only ones.
+    for (const { table } of this.#targets) await table.close()
     this.#pinned.check()
-    for (const { paths } of this.#targets) await flushFile(paths.data)
+    for (const target of this.#targets) {
+      target.table = openFile(target.paths, target.map, 'write')
+      target.commits = undefined
+    }
     if (layout === undefined) return
     for (const folder of [newPartsDirectory(directory), tableDirectory(directory)]) await flushFolder(folder)
   }
@@ -113,17 +134,16 @@ export class TableCopy {
   /** The one step after which the copy counts. If it fails, nothing has changed. */
   async takePlace(): Promise<void> {
     assert(
-      this.#targets.every(({ commits }) => commits.isIdle),
-      'a copy takes its place only after its commits'
+      this.#targets.every(({ commits }) => commits === undefined),
+      'a copy takes its place only once it flushes its commits'
     )
     this.#pinned.check()
     await rename(copyFile(this.#terms.directory).data, this.#terms.source.paths.data)
   }
 
   /**
-   * Completes the replacement, and makes it durable. Threads share an open environment by the inode of its lock file, which moves
-   * last. So a thread that starts now gets the old or the new table, never a mixture. After a crash, LMDB resets whichever lock
-   * file it finds.
+   * Completes the replacement, and makes it durable. Threads share an open environment by the inode of its data file. So a thread
+   * that starts now gets the old or the new table, never a mixture. After a crash, LMDB resets whichever lock file it finds.
    * @param retry repeats a step until it succeeds
    */
   async install(retry: (step: () => Promise<void>) => Promise<void>): Promise<WrittenFile[]> {
@@ -145,9 +165,11 @@ export class TableCopy {
   /** Closes the files that were not installed. @param deletes also deletes them */
   async discard(deletes: boolean): Promise<void> {
     const { directory } = this.#terms
-    for (const { commits, table } of this.#targets.splice(0)) {
-      await commits.ended()
+    for (const { commits, table, paths } of this.#targets.splice(0)) {
+      await commits?.ended()
       await table.close()
+      const file = deletes ? await open(paths.data, 'r+').catch(() => undefined) : undefined
+      if (file !== undefined) await rm(paths.data).finally(() => freeRemovedFile(file, paths.data))
     }
     if (!deletes) return
     for (const path of [...Object.values(copyFile(directory)), newPartsDirectory(directory)])
@@ -155,15 +177,24 @@ export class TableCopy {
   }
 
   #add(paths: TableFile, map: TableMap, isPart: boolean): Target {
-    const table = openFile(paths, map, 'write')
-    const target = { paths, table, commits: new TableCommits(table, paths.data, { isPart }) }
+    const table = openFile(paths, map, 'fill')
+    const terms = { parts: isPart ? this.#terms.parts : undefined, checkPath: () => this.#pinned.check() }
+    const target = { paths, map, table, commits: new TableCommits(table, paths.data, terms) }
     this.#targets.push(target)
+    this.#unflushed.add(target)
     return target
   }
 
-  async #addEntries({ commits }: Target, entries: readonly TableChange[]): Promise<void> {
+  async #addEntries(target: Target, entries: readonly TableChange[]): Promise<void> {
     this.#added += entries.length
-    await commits.write(entries)
-    await commits.committed()
+    await this.#commit(target, entries)
+  }
+
+  async #commit(target: Target, changes: readonly TableChange[]): Promise<void> {
+    const { commits } = target
+    assert(commits !== undefined, 'a complete copy gets no more entries')
+    this.#unflushed.add(target)
+    for (const slice of commits.slices(changes, changeBytes, ([key]) => key)) await commits.write(slice)
+    await commits.finished()
   }
 }

@@ -11,8 +11,6 @@ import { type Table, type TableKey, tablePrefix, tablePrefixCharacters } from '.
  * @see docs/decisions/0064-parts.md
  */
 
-/** Each part takes descriptors, and keeps the memory of its largest commit. */
-export const partsMax = 256
 /** LMDB holds this many for each part. */
 export const partDescriptors = 3
 
@@ -48,18 +46,14 @@ const layoutKeys: readonly TableKey[] = [0, 0xffff].map(partition => `${tablePre
 /** It lies on the page of the summaries, which each commit writes anyway. */
 const stampKey: TableKey = `${tablePrefix(0xffff)}${beyondScans}p`
 
-export function newLayout(partitions: number): Layout {
-  const [steps, run] = [Array.from({ length: partsFor(partitions) }, () => 0), newRun()]
+export function newLayout(partitions: number, parts: number): Layout {
+  const [steps, run] = [Array.from({ length: parts }, () => 0), newRun()]
   return { id: randomUUID(), partitions, step: 0, steps, run, runs: steps.map(() => run) }
 }
 
 /** Short, since each segment saves one for each part. */
 function newRun(): number {
   return randomInt(10_000_000)
-}
-
-export function partsFor(partitions: number): number {
-  return Math.min(partitions, partsMax)
 }
 
 /** The layout once a further step is in these parts. */

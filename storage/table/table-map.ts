@@ -18,8 +18,8 @@ export interface TableMap {
 const usualBytes = 2 ** 40
 const smallestBytes = 2 ** 32
 const smallestPartBytes = 2 ** 30
-/** With few parts, larger maps would need free stretches that a process with several stores does not have. */
-const usualPartBytes = 2 ** 38
+/** The map of a part has room for this multiple of its share of the disk, since a host may use only a few of its parts. */
+const partSkew = 32
 /** A process has 128 TiB of address space, but no free stretch that is much longer than this. */
 const largestBytes = 2 ** 45
 /** Limit on a map that follows its disk. A compaction needs a second map, and some file systems report exabytes. */
@@ -52,14 +52,19 @@ export function tableMapFor(left: number, dataBytes: number, diskBytes = 0): Tab
 }
 
 /**
- * As `tableMapFor`, for each part of a divided table. Together they take up to a quarter of the address space that is left, or
- * more if they need it.
+ * As `tableMapFor`, for each part of a divided table. Together they take as much as a single file, and more while there is plenty.
  * @param partBytes size of the largest one
  */
-export function partMapFor(left: number, partBytes: number, parts: number): TableMap {
-  const share = 2 ** Math.floor(Math.log2(Math.max(1, Math.min(usualPartBytes, Math.min(largestBytes, left / 4) / parts))))
+export function partMapFor(left: number, partBytes: number, parts: number, diskBytes: number): TableMap {
+  const forDisk = Math.min(Math.min(parts, partSkew) * diskBytes, diskBytesMax, left - addressesBesideDisks)
+  const share = 2 ** Math.floor(Math.log2(Math.max(1, Math.max(Math.min(usualBytes, left / 4), forDisk) / parts)))
   const needed = smallestPartBytes * Math.ceil(Math.max(1, growthMin * partBytes) / smallestPartBytes)
   return { bytes: Math.max(share, needed), inPieces: needed > share && parts * needed > left - addressesBesideMap }
+}
+
+/** The root of a divided table holds no records. */
+export function rootMapFor(left: number): TableMap {
+  return { bytes: smallestPartBytes, inPieces: left < addressesBesideMap }
 }
 
 /** Total size of all files in the folders, and of further files. */

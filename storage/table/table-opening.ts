@@ -1,6 +1,4 @@
 import { appendFileSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
-import { constants } from 'node:os'
-import { isShortage } from '../../model/descriptor-shortage.ts'
 import { flushFolder } from '../directory/durable-file.ts'
 import { hasMark, markFile, setMark } from '../directory/table-marks.ts'
 import { LogPosition } from '../log/log-position.ts'
@@ -21,6 +19,7 @@ import type { TableMap } from './table-map.ts'
 import type { TableChange } from './table-summaries.ts'
 import {
   copyFile,
+  lacksDescriptors,
   newPartsDirectory,
   openFile,
   openTableForWriting,
@@ -121,8 +120,7 @@ async function withParts(
     for (const part of faults.keys()) if (!tables.has(part)) tables.set(part, await emptyPart(directory, layout, part, map))
   } catch (error) {
     await Promise.all([...tables.values()].map(table => table.close()))
-    // LMDB gives the number of the error, and Node its name.
-    if ((error as { code?: unknown }).code !== constants.errno.EMFILE && !isShortage(error)) throw error
+    if (!lacksDescriptors(error)) throw error
     const needs = `the table’s ${files.length} parts need ${files.length * partDescriptors} file descriptors`
     throw new Error(`too many files are open, and ${needs}: raise the limit (ulimit -n)`, { cause: error })
   }
@@ -152,7 +150,7 @@ function acceptLoss(directory: string, faults: readonly string[], isRootSuspect:
 
 async function commit(commits: TableCommits, changes: readonly TableChange[]): Promise<void> {
   await commits.write(changes)
-  await commits.committed()
+  await commits.finished()
 }
 
 /** A file that an earlier start has kept may be the only one with its records. */
@@ -170,7 +168,9 @@ async function emptyPart(directory: string, layout: Layout, part: number, map: T
   else appendFileSync(file.data + damagedExtension, '')
   rmSync(file.lock, { force: true })
   const table = openFile(file, map, 'write')
-  await commit(new TableCommits(table, file.data, { isPart: true }), [stampEntry(layout, part, layout.steps[part]!)])
+  await commit(new TableCommits(table, file.data, { parts: layout.steps.length }), [
+    stampEntry(layout, part, layout.steps[part]!)
+  ])
   for (const folder of [partsDirectory(directory), tableDirectory(directory)]) await flushFolder(folder)
   return table
 }

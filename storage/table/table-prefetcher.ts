@@ -2,10 +2,12 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import type { KeyRange } from '../../model/key-range.ts'
 import { type Key, keyBefore } from '../../model/key.ts'
+import { partPartitionsMax } from '../../model/table-parts.ts'
 import { endOfPairs, tableRange } from './spacers.ts'
 import type { BulkScan, Prefetcher } from '../record-store.ts'
 import type { DiskBudget } from './disk-budget.ts'
-import { memoryBytes, sweepPiece, sweepPieceBytes } from './part-sweeper.ts'
+import { sweepPiece, sweepPieceBytes } from './part-sweeper.ts'
+import { prefetchLanes } from './pool-lanes.ts'
 import { type Meta, newestMeta } from './table-check.ts'
 import { TablePage } from './table-page.ts'
 import { type Table, type TableKey, tablePrefix } from './table.ts'
@@ -23,6 +25,8 @@ export interface PrefetcherParts {
   /** False if the table is mapped in pieces: a prefetch would map them, and then drop them. */
   readonly isEnabled: () => boolean
   readonly budget: DiskBudget
+  /** What the process may use. */
+  readonly memoryBytes: number
   readonly fileOf: (partition: number) => FetchedFile
   /** See `PartSweeper.sweep`. */
   readonly sweep?: ((part: number) => Promise<boolean>) | undefined
@@ -73,13 +77,11 @@ const scanBatchesMax = 256
 const scansColdMs = 2_000
 /** Counting faults costs more than a seek, so scans do it at most this often. */
 const faultsCheckMs = 4
-/** Node's thread pool also writes the logs and the table, so prefetches leave two of its threads alone. */
-const poolThreads = (Number(process.env['UV_THREADPOOL_SIZE']) || 4) - 2
 /** How much of the file is read in order for each page that a scan had to wait for. */
 const sweepBytesPerFault = 512 * 1024
 /** A background scan has its part swept if it asks for this many pairs at once, and for this share of the part in all. */
 const sweptPairsMin = 64
-const sweptShareMin = 1 / 8
+const sweptShareMin = 1 / (2 * partPartitionsMax)
 /** That share is estimated again after such a pause of the scan. */
 const scanPauseMs = 10_000
 /** So many faults during one page are not those of other threads. */
@@ -96,7 +98,6 @@ const pageWaitMsMax = 3_000
 export class TablePrefetcher implements Prefetcher {
   readonly #parts: PrefetcherParts
   readonly #faults: () => number
-  readonly #lanes: number
   readonly #requests: Batch[] = []
   readonly #scans: Batch[] = []
   readonly #inFlight = new Set<Promise<unknown>>()
@@ -127,7 +128,10 @@ export class TablePrefetcher implements Prefetcher {
     this.#parts = parts
     this.#faults = parts.faults ?? (() => process.resourceUsage().majorPageFault)
     this.#faultsAtStall = this.#faults()
-    this.#lanes = Math.max(1, Math.floor(poolThreads / parts.threads))
+  }
+
+  get #lanes(): number {
+    return prefetchLanes(this.#parts.threads, this.#parts.budget.writerLanes)
   }
 
   /** The data thread has read a record from the table. A slow read without a page fault was only interrupted. */
@@ -358,7 +362,7 @@ export class TablePrefetcher implements Prefetcher {
    */
   async #sweep(path: string, { lastPage, pageBytes }: Meta, bytes: number): Promise<void> {
     const pieces = Math.ceil((lastPage * pageBytes) / sweepPieceBytes)
-    if (pieces * sweepPieceBytes > memoryBytes() / 2) return
+    if (pieces * sweepPieceBytes > this.#parts.memoryBytes / 2) return
     this.#isSweeping = true
     const { budget } = this.#parts
     const piece = Buffer.allocUnsafeSlow(sweepPieceBytes)

@@ -1,6 +1,9 @@
-import { constants, statfsSync, statSync } from 'node:fs'
+import { appendFileSync, constants, statfsSync, statSync, truncateSync } from 'node:fs'
 import { appendFile, stat } from 'node:fs/promises'
+import { diskSpace, fillableBytes } from '../directory/disk-space.ts'
 import { localFileSystems } from '../directory/kernel-lock.ts'
+import { failureOf } from '../directory/pinned-files.ts'
+import type { Reserve } from '../directory/reserve.ts'
 
 /** Other writers are not expected to take this much of the disk during one commit. Higher: commits become small earlier. */
 const ampleBytes = 256 * 1024 * 1024
@@ -12,24 +15,30 @@ const commitsAhead = 2
 const overwriting: readonly number[] = [localFileSystems.ext4, localFileSystems.xfs, localFileSystems.tmpfs]
 /** The unit of `Stats.blocks`. */
 const blockBytes = 512
+/** Borrowed beyond what a commit lacks, since disks hand out whole blocks, and need some to list them. */
+const marginBytes = 16 * 1024
+/** Unlike 'a', this creates no file. Node's types allow a number only in some of its calls. */
+const appending = { flag: (constants.O_WRONLY | constants.O_APPEND) as unknown as string }
 
-/** Bytes of a disk that this process can still fill. */
-export function freeBytes(path: string): number {
-  const { bavail, bfree, bsize } = statfsSync(path)
-  // Only root can use the reserved blocks of a file system.
-  return (process.getuid?.() === 0 ? bfree : bavail) * bsize
+/** What a commit needs of the disk. */
+export interface WantedRoom {
+  /** Where LMDB's last page ends. */
+  readonly usedBytes: number
+  readonly neededBytes: number
+  /** No room is taken ahead, since that would be taken for each part. */
+  readonly isPart: boolean
+  /** Lends what the disk lacks. */
+  readonly reserve: Reserve | undefined
 }
 
 /** Bytes that commits may take without `secureRoom`; negative if the disk is nearly full. */
 export function ampleRoom(path: string): number {
-  const { bavail, bsize } = statfsSync(path)
-  return bavail * bsize - ampleBytes
+  return diskSpace(path).availableBytes - ampleBytes
 }
 
 /** How much of the disk one commit should need at most. */
-export function commitRoom(path: string, isPart = false): number {
-  const ample = ampleRoom(path)
-  return isPart && ample < smallCommit.bytesMax ? smallCommit.bytesMin : commitRoomOf(ample + ampleBytes)
+export function commitRoom(path: string): number {
+  return commitRoomOf(diskSpace(path).availableBytes)
 }
 
 /** As `commitRoom`, for a disk with this many bytes available. */
@@ -42,19 +51,30 @@ export function commitRoomOf(availableBytes: number): number {
  * Makes sure that LMDB can write `neededBytes` to its file on a nearly full disk. If the file system allows it, the room is taken
  * by appending zeros, so the commit logs cannot take it first. LMDB prefers its reusable pages, and while those suffice, the same
  * zeros serve each commit. No commit may be in flight.
- * @param usedBytes where LMDB's last page ends
- * @param isPart no room is taken ahead, since that would be taken for each part
  * @returns the bytes that commits may now take, at least `neededBytes`
  * @throws {Error} with the code `ENOSPC` if there is no such room
  */
-export async function secureRoom(path: string, usedBytes: number, neededBytes: number, isPart: boolean): Promise<number> {
+export async function secureRoom(path: string, { usedBytes, neededBytes, isPart, reserve }: WantedRoom): Promise<number> {
   const wantedBytes = neededBytes + (isPart ? 0 : commitsAhead * commitRoom(path))
   const isOverwritten = process.platform === 'linux' && overwriting.includes(statfsSync(path).type)
-  // Half of the free space is left to the commit logs, which are written meanwhile.
-  const room = isOverwritten ? await extend(path, usedBytes, wantedBytes) : freeBytes(path) / 2
+  const zerosUpTo = (bytes: number): Buffer => Buffer.alloc(Math.max(0, usedBytes + bytes - statSync(path).size))
+  // Without zeros, half of the free space is left to the commit logs, which are written meanwhile.
+  const measure = async (): Promise<number> => (isOverwritten ? await roomAfter(path, usedBytes) : fillableBytes(path) / 2)
+  if (isOverwritten) await appendFile(path, zerosUpTo(wantedBytes), appending).catch(ignoreFullDisk)
+  let room = await measure()
+  if (room < neededBytes && reserve?.lend((isOverwritten ? 1 : 2) * (neededBytes - room) + marginBytes, 'table') === true) {
+    // In the same turn, or the logs would take it.
+    if (isOverwritten) failureOf(() => appendFileSync(path, zerosUpTo(neededBytes), appending))
+    room = await measure()
+  }
   if (room >= neededBytes) return Math.min(room, wantedBytes)
   const text = `the table needs room for ${neededBytes} bytes, and has ${Math.max(0, room)}`
   throw Object.assign(new Error(text), { code: 'ENOSPC' })
+}
+
+/** Gives back the zeros that LMDB has not used, so that the next part can have their room. No commit may be in flight. */
+export function returnRoom(path: string, usedBytes: number): void {
+  if (bytesAfter(path, usedBytes) > 0) truncateSync(path, usedBytes)
 }
 
 /** The room that `secureRoom` has appended and LMDB has not used yet; 0 if the file cannot be examined, since gauges ask. */
@@ -66,15 +86,14 @@ export function bytesAfter(path: string, usedBytes: number): number {
   }
 }
 
-/** @returns the room that the file has afterwards */
-async function extend(path: string, usedBytes: number, wantedBytes: number): Promise<number> {
-  const zeros = Buffer.alloc(Math.max(0, usedBytes + wantedBytes - (await stat(path)).size))
-  await appendFile(path, zeros, { flag: constants.O_WRONLY | constants.O_APPEND }).catch((error: NodeJS.ErrnoException) => {
-    // The part that did fit may be enough.
-    if (error.code !== 'ENOSPC' && error.code !== 'EDQUOT') throw error
-  })
+/** The zeros that did fit may be enough. */
+function ignoreFullDisk(error: NodeJS.ErrnoException): void {
+  if (error.code !== 'ENOSPC' && error.code !== 'EDQUOT') throw error
+}
+
+async function roomAfter(path: string, usedBytes: number): Promise<number> {
   const { size, blocks } = await stat(path)
   // A page that a transaction took and returned is never written. Such a hole needs free space when it is reused.
-  const [holeBytes, free] = [size - blocks * blockBytes, freeBytes(path)]
+  const [holeBytes, free] = [size - blocks * blockBytes, fillableBytes(path)]
   return holeBytes > free ? Math.min(free, size - usedBytes) : size - usedBytes
 }

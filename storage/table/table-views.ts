@@ -1,6 +1,6 @@
 import type { RangeOptions, Transaction } from 'lmdb'
 import { partitionsIn } from '../records/outdated-records.ts'
-import { type Layout, layoutIn } from './table-layout.ts'
+import { layoutIn } from './table-layout.ts'
 import type { TableMap } from './table-map.ts'
 import {
   openFile,
@@ -73,11 +73,16 @@ export class TableViews {
     this.#isOwn = isOwn
     this.#root = this.#openRoot()
     this.#isMappedWhole = !tableMapOf(directory).inPieces
-    this.#openParts(layoutIn(this.#root.table))
+    this.#openParts(this.#root)
   }
 
   get root(): Table {
     return this.#root.table
+  }
+
+  /** 0 if the table is one file. */
+  get parts(): number {
+    return this.#parts.length
   }
 
   get isDivided(): boolean {
@@ -127,7 +132,7 @@ export class TableViews {
     const old = part === undefined ? this.#root : this.#parts[part]
     if (part === undefined) {
       const root = this.#openRoot()
-      if (!this.isDivided) this.#openParts(layoutIn(root.table))
+      if (!this.isDivided) this.#openParts(root)
       this.#root = root
     } else if (old !== undefined) this.#parts[part] = this.#openPart(part)
     return old?.table
@@ -154,12 +159,19 @@ export class TableViews {
     return new ReadFile(openTableForReading(this.#directory), rootFile(this.#directory).data)
   }
 
-  #openParts(layout: Layout | undefined): void {
+  /** If a part cannot be opened, the root and the others are closed. */
+  #openParts(root: ReadFile): void {
+    const layout = layoutIn(root.table)
     if (layout === undefined) return
     const parts: (ReadFile | undefined)[] = layout.steps.map(() => undefined)
-    this.#partMap = partMapOf(this.#directory, parts.length)
-    for (let partition = 0; partition < layout.partitions; partition++)
-      if (this.#isOwn(partition)) parts[partition % parts.length] ??= this.#openPart(partition % parts.length)
+    try {
+      this.#partMap = partMapOf(this.#directory, parts.length)
+      for (let partition = 0; partition < layout.partitions; partition++)
+        if (this.#isOwn(partition)) parts[partition % parts.length] ??= this.#openPart(partition % parts.length)
+    } catch (error) {
+      for (const file of [root, ...parts]) void file?.table.close()
+      throw error
+    }
     this.#parts = parts
     this.#isMappedWhole &&= !this.#partMap.inPieces
   }

@@ -1,12 +1,16 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
-import { rename, rm, statfs, unlink } from 'node:fs/promises'
+import { rename, rm, unlink } from 'node:fs/promises'
+import { totalmem } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { assert } from '../../model/assertion.ts'
 import { backoffMs } from '../../model/backoff.ts'
 import type { Key } from '../../model/key.ts'
+import { sweptMemoryShare } from '../../model/table-parts.ts'
 import type { Compression } from '../../model/versions/value-coding.ts'
 import { AttemptCommits } from './attempt-commits.ts'
 import { Compaction, type CompactionOptions } from './compaction.ts'
+import { diskSpaceLater } from '../directory/disk-space.ts'
+import { Reserve } from '../directory/reserve.ts'
 import { flushFile, flushFolder } from '../directory/durable-file.ts'
 import { hasMark, removeMark, setMark } from '../directory/table-marks.ts'
 import { repack } from '../packing/repacking.ts'
@@ -52,6 +56,8 @@ export interface TableWriterOptions {
   readonly format?: RecordFormat | undefined
   /** Monotonic clock in ms, for the time budget of compression. */
   readonly now?: () => number
+  /** What the process may use; default: the machine's memory. */
+  readonly memoryBytes?: number
   readonly onDamage?: DamageListener
   /** Default: no record is packed. */
   readonly packing?: PackingHost
@@ -96,7 +102,9 @@ export class TableWriter {
   readonly #retryMs: number
   readonly #table: WrittenTable
   readonly diskBudget = new DiskBudget()
-  readonly #sweeper = new PartSweeper(this.diskBudget)
+  readonly memoryBytes: number
+  readonly #sweeper: PartSweeper
+  readonly #reserve: Reserve
   readonly #checkFolder: () => void
   /** The writes of the attempt that is running. Between attempts, no commit is in flight. */
   #running: AttemptCommits | undefined
@@ -129,6 +137,9 @@ export class TableWriter {
   constructor(options: TableWriterOptions, table: WrittenTable, isTableNew: boolean) {
     this.#directory = options.directory
     this.#retryMs = options.retryMs ?? retryMsDefault
+    this.memoryBytes = options.memoryBytes ?? totalmem()
+    this.#sweeper = new PartSweeper(this.diskBudget, this.memoryBytes * sweptMemoryShare)
+    this.#reserve = new Reserve(options.directory)
     mkdirSync(logDirectory(options.directory), { recursive: true })
     this.#generation = options.generation
     this.#onDamage = options.onDamage
@@ -210,6 +221,7 @@ export class TableWriter {
         directory: this.#directory,
         table: this.#table,
         budget: this.diskBudget,
+        memoryBytes: this.memoryBytes,
         sweep: part => this.#sweep(part),
         restate: () => this.#step(() => this.#position.restate()),
         inOrder: work => this.#inOrder(work),
@@ -342,7 +354,7 @@ export class TableWriter {
   /** Runs work that writes to the table. Even if it fails, its commits end before the next attempt reads the summaries. */
   async #attempt<T>(work: () => Promise<T>): Promise<T> {
     assert(this.#running === undefined, 'the table writer makes one attempt at a time')
-    const commits = (this.#running = new AttemptCommits())
+    const commits = (this.#running = new AttemptCommits(this.#table.parts.length, this.#reserve))
     try {
       return await work()
     } finally {
@@ -395,8 +407,8 @@ export class TableWriter {
   /** LMDB reports a full disk as 'Input/output error', so the free space is checked. */
   async #explained(error: unknown): Promise<unknown> {
     // If this threw, the retries would end, and later segments would be applied before this one.
-    const freeBytes = await statfs(this.#directory).then(
-      ({ bavail, bsize }) => bavail * bsize,
+    const freeBytes = await diskSpaceLater(this.#directory).then(
+      ({ availableBytes }) => availableBytes,
       () => Number.POSITIVE_INFINITY
     )
     if (freeBytes > fullBelowBytes) return error
@@ -475,6 +487,7 @@ export class TableWriter {
       commits: this.#commits,
       summaries: this.#summaries,
       packing: this.#packing,
+      budget: this.diskBudget,
       counted: () => void this.#pairs++,
       unhurried: () => (this.#unhurried < this.#queued || this.#closed ? 0 : this.#queued)
     })
@@ -505,6 +518,7 @@ export class TableWriter {
       // An earlier attempt already removed the file, but did not flush the directory.
       if (error.code !== 'ENOENT') throw error
     })
+    this.#reserve.reclaim()
     await flushFolder(dirname(path))
   }
 

@@ -1,11 +1,14 @@
-import { existsSync, readdirSync, statfsSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, statSync } from 'node:fs'
+import { constants } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { type GetOptions, open, type RootDatabase } from 'lmdb'
+import { isShortage } from '../../model/descriptor-shortage.ts'
 import type { Key } from '../../model/key.ts'
+import { diskSpace } from '../directory/disk-space.ts'
 import { addressSpaceLeft } from './address-space.ts'
 import { lz4 } from '../packing/packed-payload.ts'
 import { writeKey } from '../records/record.ts'
-import { bytesIn, partMapFor, tableMapFor, type TableMap } from './table-map.ts'
+import { bytesIn, partMapFor, rootMapFor, tableMapFor, type TableMap } from './table-map.ts'
 
 /** Subfolders of the data directory for the LMDB environment and the log segments. */
 export function tableDirectory(directory: string): string {
@@ -112,29 +115,41 @@ export function entriesOf(table: Table): number {
 /** The map that would be chosen now for each of this many parts. */
 export function partMapOf(directory: string, parts: number): TableMap {
   const sizes = partPathsIn(directory).map(path => statSync(path, { throwIfNoEntry: false })?.size ?? 0)
-  return partMapFor(addressSpaceLeft(), Math.max(bytesIn([tableDirectory(directory)]) / parts, ...sizes), parts)
+  return partMapFor(
+    addressSpaceLeft(),
+    Math.max(bytesIn([tableDirectory(directory)]) / parts, ...sizes),
+    parts,
+    diskBytesOf(directory)
+  )
 }
 
-/** The map that would be chosen now. */
+/** The map that would be chosen now for the only file, or the root. */
 export function tableMapOf(directory: string): TableMap {
+  if (existsSync(partsDirectory(directory))) return rootMapFor(addressSpaceLeft())
   return tableMapFor(addressSpaceLeft(), bytesIn([tableDirectory(directory), logDirectory(directory)]), diskBytesOf(directory))
 }
 
 /** @returns 0 if the directory does not exist yet, or its file system reports no size */
 function diskBytesOf(directory: string): number {
   try {
-    const { blocks, bsize } = statfsSync(directory)
-    return blocks * bsize
+    return diskSpace(directory).bytes
   } catch {
     return 0
   }
 }
 
+/** As `isShortage`, also for errors of LMDB, whose code is a number. */
+export function lacksDescriptors(error: unknown): boolean {
+  const { code } = error as { readonly code?: unknown }
+  return isShortage(error) || code === constants.errno.EMFILE || code === constants.errno.ENFILE
+}
+
 /**
- * @param use `walk` reads everything, and so gains from the kernel's read-ahead
+ * @param use `walk` reads everything, and so gains from the kernel's read-ahead. `fill` never flushes, and neither does any other
+ * handle that is opened before this one is closed
  * @throws {Error} if a file that is only read is missing
  */
-export function openFile({ data }: TableFile, map: TableMap, use: 'read' | 'walk' | 'write'): Table {
+export function openFile({ data }: TableFile, map: TableMap, use: 'read' | 'walk' | 'write' | 'fill'): Table {
   const readOnly = use === 'read' || use === 'walk'
   if (readOnly && !existsSync(data))
     throw new Error(`there is no table in ${data}: the table writer must be started before the stores are opened`)
@@ -150,6 +165,7 @@ export function openFile({ data }: TableFile, map: TableMap, use: 'read' | 'walk
     // A commit ends when its pages, and then the meta page, are durable. Without sync, a power failure could make the table
     // unreadable. With a writable map, a full disk would kill the process.
     overlappingSync: false,
+    noSync: use === 'fill',
     // Threads of one process share the map of the first one, whatever the others request.
     mapSize: map.bytes,
     remapChunks: map.inPieces,

@@ -21,7 +21,7 @@ t.test('reserve: a file is replaced again and again on a disk that stays full â†
   t.ok(readFileSync(file, 'utf8') === '9'.repeat(mebibyte))
   t.equal(statSync(reserve).size, 7 * mebibyte, 'it has lent only the space of the file itself')
 
-  throwsWith(t, () => replaceWithReserve(file, 'x'.repeat(3 * mebibyte)), { code: 'ENOSPC' }, 'half of it is kept for a start')
+  throwsWith(t, () => replaceWithReserve(file, 'x'.repeat(6 * mebibyte)), { code: 'ENOSPC' }, 'some of it is kept for a start')
   t.same([statSync(file).size, statSync(reserve).size], [mebibyte, 7 * mebibyte])
 
   for (const path of [others, file]) rmSync(path)

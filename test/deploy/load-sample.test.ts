@@ -6,7 +6,7 @@ import { MetricRegistry } from '../../runtime/metrics/metrics.ts'
 import { fits } from '../patterns.ts'
 
 t.test('disk use: blocks reserved for the system → count neither as used nor as free', async t => {
-  const use = diskUseOf({ blocks: 1_000, bsize: 4_096, bfree: 890, bavail: 290 })
+  const use = diskUseOf({ bytes: 1_000 * 4_096, freeBytes: 890 * 4_096, availableBytes: 290 * 4_096 })
   t.same(use, { bytes: 400 * 4_096, used: 110 * 4_096 })
 })
 

@@ -114,7 +114,7 @@ t.test('upkeep: the disk is at its mark, and the smallest part fails → the oth
 
 t.test('upkeep: memory for two compacted parts → only those shrink, also again; at the disk’s mark, all do', async t => {
   for (const [highWater, first] of [[1, [0, 1]] as const, [0.000_001, [0, 1, 2]] as const]) {
-    const { space, after } = rig(t, true, 12 * mebibyte, [], highWater)
+    const { space, after } = rig(t, true, 21 * mebibyte, [], highWater)
     space.partSizes = [sizes(10, 50), sizes(20, 50), sizes(30, 50)]
     t.same(await after(10), first)
     space.partSizes[1] = sizes(10, 10)

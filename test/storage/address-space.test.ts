@@ -107,6 +107,15 @@ t.test(
 )
 
 t.test('maps of parts: few or many, small or large → room to grow, and space for further stores', async t => {
-  const gibibytes = (partBytes: number, parts: number): number => partMapFor(2 ** 47, partBytes, parts).bytes / 2 ** 30
-  t.same([gibibytes(0, 4), gibibytes(0, 256), gibibytes(2 ** 37, 4)], [256, 128, 512])
+  const gibibytes = (partBytes: number, parts: number, diskBytes: number): number =>
+    partMapFor(2 ** 47, partBytes, parts, diskBytes).bytes / 2 ** 30
+  t.same(
+    [gibibytes(0, 32, 2 ** 30), gibibytes(0, 32, 2 ** 38), gibibytes(0, 256, 2 ** 60), gibibytes(2 ** 37, 4, 0)],
+    [32, 256, 64, 512]
+  )
+  for (const parts of [4, 32, 256]) {
+    let left = 2 ** 47
+    for (let store = 0; store < 20; store++) left -= parts * partMapFor(left, 0, parts, 2 ** 42).bytes
+    t.ok(left > 2 ** 46, `20 stores with ${parts} parts leave half of the address space`)
+  }
 })

@@ -76,8 +76,8 @@ export class LmdbHarness implements StoreHarness {
     return this.writer!.compact({ tellStores: order => this.tell(order), stalled: console.error, ...options }).done
   }
 
-  divide(partitions: number, options: Partial<CompactionOptions> = {}): Promise<void> {
-    return this.compact({ division: { partitions, restateVersion: () => Promise.resolve() }, ...options })
+  divide(partitions: number, options: Partial<CompactionOptions> = {}, parts = partitions): Promise<void> {
+    return this.compact({ division: { partitions, parts, restateVersion: () => Promise.resolve() }, ...options })
   }
 
   /** Opens the file that holds an entry. @param partition undefined: the root */

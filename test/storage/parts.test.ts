@@ -182,7 +182,7 @@ t.test('commits of a part: scattered keys → small slices; neighbours → far l
   const table = rig.harness.openFileOf(0, 'write')
   t.teardown(() => table.close())
   const longest = (keys: readonly number[]): number => {
-    const slices = new TableCommits(table, rig.pathOf(0), { isPart: true }).slices(
+    const slices = new TableCommits(table, rig.pathOf(0), { parts: 4 }).slices(
       keys,
       () => 50,
       number => tablePrefix(0) + keyAt(number)

@@ -2,6 +2,7 @@ import { addressOf, type Ref, refTo, threadAddressOf } from '../../../bus/bus.ts
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { workKinds } from '../../../model/repair/work-kinds.ts'
+import { byPart } from '../../../model/table-parts.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { vnodeNameOf } from '../../ring/ring-view.ts'
 import { scrubDefaults, type ScrubSettings } from '../../ring/system-resources.ts'
@@ -57,9 +58,10 @@ export const scrubAgent = workerBehaviour<ScrubState, VnodeReply>({
     if (state.partitions !== undefined || self === undefined) return
     state.partitions = []
     // Read every partition, owned or not: hints and strays are in the others.
-    for (let partition = view.partitions - 1; partition >= 0; partition--) {
+    for (let partition = 0; partition < view.partitions; partition++) {
       if (partition % self.threads === indexOf(state)) state.partitions.push(partition)
     }
+    state.partitions.sort(byPart).reverse()
     state.task.run(steps(state, state.partitions, context))
   },
 
@@ -81,10 +83,10 @@ function vnodeOf({ args }: ScrubState, partition: number, { host }: ScrubContext
 
 function* steps(state: ScrubState, partitions: number[], context: ScrubContext): Steps {
   const { periodMs } = settingsIn(context)
-  const first = partitions.at(-1)
-  const stored = first === undefined ? undefined : yield* ask(state, first, 'scrub-mark', undefined, context)
+  const first = partitions.indexOf(indexOf(state))
+  const stored = first < 0 ? undefined : yield* ask(state, indexOf(state), 'scrub-mark', undefined, context)
   let after: Key | undefined
-  if (stored === undefined) partitions.pop()
+  if (stored === undefined) partitions.splice(first, 1)
   else if (followsMark(state, stored.mark, context)) {
     const { mark } = stored
     // Hosts that started together do not scrub together.
@@ -94,7 +96,7 @@ function* steps(state: ScrubState, partitions: number[], context: ScrubContext):
       rest(state, Math.min(dueInMs, drawn(periodMs, 1)), true, context)
       return
     }
-    while (partitions.length > 0 && partitions.at(-1)! < mark.partition) partitions.pop()
+    while (partitions.length > 0 && byPart(partitions.at(-1)!, mark.partition) < 0) partitions.pop()
     if (partitions.at(-1) === mark.partition) after = mark.after
   }
   while (partitions.length > 0) {

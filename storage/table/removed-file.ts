@@ -1,0 +1,20 @@
+import { type FileHandle, readFile } from 'node:fs/promises'
+import { basename, dirname } from 'node:path'
+import { flushFolder } from '../directory/durable-file.ts'
+
+/**
+ * Frees a file of the table that has lost its name, and closes the handle. LMDB lets child processes inherit its files, and their
+ * space would stay taken for as long as those run. So the file is emptied, unless it has a link or a thread still maps it.
+ */
+export async function freeRemovedFile(file: FileHandle, formerPath: string): Promise<void> {
+  try {
+    // A power cut must not give an empty file its name back.
+    await flushFolder(dirname(formerPath))
+    const { nlink, ino } = await file.stat({ bigint: true })
+    const isSame = (map: string): boolean => map.includes(` ${ino} `) || map.endsWith(`/${basename(formerPath)} (deleted)`)
+    if (nlink === 0n && !(await readFile('/proc/self/maps', 'latin1')).split('\n').some(isSame)) await file.truncate()
+  } catch {
+    // Only Linux lists the maps. The last process that closes the file frees it.
+  }
+  await file.close()
+}
