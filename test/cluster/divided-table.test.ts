@@ -1,17 +1,18 @@
-// test: seconds 500
-import { execFile } from 'node:child_process'
+// test: seconds 700
+import { execFile, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { existsSync, rmSync } from 'node:fs'
+import { once } from 'node:events'
+import { cpSync, existsSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import { until } from '../../bench/targets/waiting.ts'
-import { carillonPath } from '../../deploy/host-process.ts'
+import { carillonPath, endProcess } from '../../deploy/host-process.ts'
 import { connect, openStore, type Store } from '../../index.ts'
 import { stateFile } from '../../storage/directory/state-files.ts'
 import { bytesIn } from '../../storage/table/table-map.ts'
-import { partFile, partsDirectory } from '../../storage/table/table.ts'
+import { partFile, partPathsIn, partsDirectory } from '../../storage/table/table.ts'
 import { fits, rejectsWith } from '../patterns.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
 import { buildOf, checksumsIn, libraryOf, unlessInHistory } from './earlier-build.ts'
@@ -20,6 +21,8 @@ import { buildOf, checksumsIn, libraryOf, unlessInHistory } from './earlier-buil
 const beforeParts = '5d7bdd92'
 /** The first commit of the divided format. */
 const firstParts = 'acf3cb69'
+/** 0.7.0, which gives each of 256 partitions a part. */
+const manyParts = '4711f044'
 const patient = { timeoutMs: 30_000 }
 const waitMs = 90_000
 const keys = Array.from({ length: 1_500 }, (_, at) => `k${at}`)
@@ -39,6 +42,25 @@ async function wrongIn(store: Store, options = {}): Promise<string[]> {
     if (JSON.stringify(found?.value) !== JSON.stringify(valueOf(key))) wrong.push(key)
   })
   return wrong
+}
+
+/** @param meanwhile is repeated until the compaction is done */
+async function compact(store: Store, terms: { divide?: true }, meanwhile = async (): Promise<void> => {}): Promise<void> {
+  await store.admin('compact', terms)
+  const isDone = async (): Promise<boolean> => {
+    await meanwhile()
+    // A busy machine takes seconds to create the parts, and no call is answered meanwhile.
+    const last = await store.admin('compaction').catch(() => undefined)
+    if (last?.state === 'failed') throw new Error(last.error)
+    return last?.state === 'done'
+  }
+  await until('the compaction is done', isDone, waitMs)
+}
+
+async function entriesIn(store: Store, bucket: string): Promise<Record<string, unknown>> {
+  const found: Record<string, unknown> = {}
+  for await (const { key, value } of store.bucket(bucket).entries()) found[key] = value
+  return found
 }
 
 await t.test(
@@ -89,14 +111,100 @@ await t.test(
     {
       await using earlier = await (await libraryOf(firstParts)).openStore({ data })
       await fill(earlier, keys.slice(0, 1_200))
-      await earlier.admin('compact', { divide: true })
-      // A busy machine takes seconds to create the parts, and no call is answered meanwhile.
-      const state = () => earlier.admin('compaction').catch(() => undefined)
-      await until('it is divided', async () => (await state())?.state === 'done', waitMs)
+      await compact(earlier, { divide: true })
       await fill(earlier, keys.slice(1_200))
     }
     await using store = await openStore({ data })
     t.same([await wrongIn(store), existsSync(partFile(data, 0).data)], [[], true])
+  }
+)
+
+await t.test(
+  `a table that ${manyParts} has divided into 256 parts → it opens whole, takes writes, and compacts each part`,
+  { skip: await unlessInHistory(manyParts) },
+  async t => {
+    const data = join(temporaryDirectory(t), 'store')
+    const inodes = (): number[] => partPathsIn(data).map(path => statSync(path).ino)
+    {
+      await using earlier = await (await libraryOf(manyParts)).openStore({ data })
+      await fill(earlier, keys.slice(0, 500))
+      await compact(earlier, { divide: true })
+      await fill(earlier, keys.slice(500, 900))
+    }
+    const before = inodes()
+    {
+      await using store = await openStore({ data })
+      t.same((await wrongIn(store)).sort(), keys.slice(900).sort())
+      await fill(store, keys.slice(900, 1_200))
+      await compact(store, {})
+      await fill(store, keys.slice(1_200))
+    }
+    t.equal(inodes().filter((inode, part) => inode !== before[part]).length, 256, 'each part is a new file')
+    await using store = await openStore({ data })
+    t.same(await wrongIn(store), [])
+  }
+)
+
+await t.test(
+  'a host divides during a backup, and stops → the restored backup and a copy of its directory have every key',
+  async t => {
+    const top = temporaryDirectory(t)
+    const [backup, restored, copy] = [join(top, 'backup'), join(top, 'restored'), join(top, 'copy')]
+    const cluster = await TargetCluster.start(join(top, 'data'), 1)
+    t.teardown(() => cluster.stop())
+    const host = cluster.hosts[0]!
+    const large = Object.fromEntries(keys.map(key => [key, randomBytes(6_000).toString('base64')]))
+    const wrongLargeIn = async (store: Store): Promise<string[]> => {
+      const found = await entriesIn(store, 'large')
+      return Object.keys({ ...large, ...found }).filter(key => found[key] !== large[key])
+    }
+    {
+      await using store = await connect({ servers: host.nats, ...patient })
+      await fill(store)
+      await eachKey(keys, key => store.bucket('large').set(key, large[key]))
+      const backingUp = run(carillonPath, 'backup', backup, '--rate', '1', '--servers', host.nats)
+      const hasBegun = (): boolean => existsSync(backup) && readdirSync(backup, { recursive: true }).length > 3
+      await until('the backup has its first files', hasBegun, waitMs)
+      t.equal(backingUp.child.exitCode, null, 'the backup is still running')
+      await Promise.all([backingUp, compact(store, { divide: true }, () => fill(store, keys.slice(0, 20)))])
+    }
+    await host.stop()
+    await run(carillonPath, 'restore', backup, '--data', restored)
+    cpSync(host.place.data, copy, { recursive: true })
+    t.ok(partPathsIn(copy).length > 0, 'the copy is divided')
+    for (const data of [restored, copy]) {
+      await using store = await openStore({ data, ...patient })
+      t.same([await wrongIn(store), await wrongLargeIn(store)], [[], []], data)
+      await store.bucket('b').delete('k7')
+    }
+    await using changed = await openStore({ data: copy })
+    await using original = await openStore({ data: host.place.data })
+    t.same([await wrongIn(changed), await wrongIn(original)], [['k7'], []], 'only the copy has changed')
+  }
+)
+
+await t.test(
+  'a shared store divides while a second process writes, and its holder is killed → that process has every key',
+  async t => {
+    const options = { data: join(temporaryDirectory(t), 'store'), shared: true, ...patient }
+    const program = `const { openStore } = await import('${new URL('../../index.js', import.meta.url).href}')
+    await openStore(${JSON.stringify(options)})
+    console.log('open')`
+    const holder = spawn(process.execPath, ['--input-type=module', '--eval', program], { stdio: ['ignore', 'pipe', 'inherit'] })
+    t.teardown(() => endProcess(holder, 'SIGKILL'))
+    await once(holder.stdout, 'data', { signal: AbortSignal.timeout(waitMs) })
+    await using store = await openStore(options)
+    await fill(store, keys.slice(0, 1_200))
+    const during: Record<string, number> = {}
+    await compact(store, { divide: true }, async () => {
+      const number = Object.keys(during).length
+      await store.bucket('during').set(`k${number}`, number)
+      during[`k${number}`] = number
+    })
+    await fill(store, keys.slice(1_200))
+    await endProcess(holder, 'SIGKILL')
+    t.same([await wrongIn(store), await entriesIn(store, 'during')], [[], during])
+    t.ok(partPathsIn(options.data).length > 0, 'the table is divided')
   }
 )
 
