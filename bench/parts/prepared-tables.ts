@@ -24,17 +24,17 @@ export interface TableShape {
 export const bucketName = 'bench'
 const pageBytes = 4_096
 /** What an entry of the table takes apart from its value. */
-const entryBytes = 87
+const entryBytes = 80
 const run = promisify(execFile)
 
 export function keyOf(number: number): string {
   return `key-${String(number).padStart(10, '0')}`
 }
 
-/** About how many pairs make a table of this size, if its pages are full. */
+/** About how many pairs make a table of this size. A leaf that splits keeps one entry fewer than would fit. */
 export function pairsIn(tableBytes: number, valueBytes: number): number {
   const pages = (valueBytes + entryBytes) / pageBytes
-  return Math.ceil(tableBytes / pageBytes / (pages < 0.5 ? 1 / Math.floor(1 / pages) : Math.ceil(pages)))
+  return Math.ceil(tableBytes / pageBytes / (pages < 0.5 ? 1 / (Math.floor(1 / pages) - 1) : Math.ceil(pages)))
 }
 
 /** A folder of closed stores. Each is made when it is first needed. */
