@@ -4,18 +4,18 @@
  */
 
 /** Each part costs memory, and two flushes for each segment. With fewer, each compaction of one needs more room. */
-const partsMin = 32
+const partsMin = 16
 export const partsMax = 256
 /** A partition that shares its part with more is not worth reading all of it. */
-export const partPartitionsMax = 8
+export const partPartitionsMax = 16
 /** Share of the memory that the parts which are read in order may take of the page cache. */
 export const sweptMemoryShare = 1 / 3
 /** A table gets more than the fewest parts only while they take at most this share of the memory. */
-const plannedMemoryShare = 1 / 8
+const plannedMemoryShare = 1 / 5
 /** Parts that would take more than this share of the memory no longer all compact themselves. */
 const compactedMemoryShare = 1 / 3
 /** What LMDB allocates for each file that it writes. A compaction or the kernel's huge pages make all of it resident. */
-const fileMemoryBytes = 3.5 * 2 ** 20
+export const fileMemoryBytes = 3.5 * 2 ** 20
 /**
  * LMDB keeps the pages of each file's largest commit in memory, and as free space in the file. So one commit may change a share of
  * its part, within a limit for all parts together. Lower: more flushes.

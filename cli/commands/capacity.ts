@@ -257,6 +257,7 @@ const partNames: Readonly<Record<string, string>> = Object.freeze({
   trees: 'Merkle trees',
   routes: 'NATS routes',
   parts: 'parts of the table',
+  pageTables: 'page tables',
   pages: 'pages being written',
   pageCache: 'page cache',
   keyIndexes: 'key indexes',

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks'
 import { bytesText } from '../../api/wording.ts'
+import { partsMemoryBytes } from '../../model/table-parts.ts'
 import type { CompactionShown } from '../../ops/admin.ts'
 import type { HostShown } from '../../ops/cluster/cluster.ts'
 import { type DiskUse, forecastWords } from '../model/host-figures.ts'
@@ -51,7 +52,12 @@ export function DiskCard({ host, disk }: { readonly host: HostShown; readonly di
         </>
       )}
       {saved > 0 && <p>Compression saves {bytesText(saved)} of its records.</p>}
-      {parts !== undefined && <p>Its table is divided into {parts} files, which shrink by themselves.</p>}
+      {parts !== undefined && (
+        <p>
+          Its table is divided into {parts} files, which shrink by themselves. They keep up to{' '}
+          {bytesText(partsMemoryBytes(parts))} of memory.
+        </p>
+      )}
       {dividing !== undefined && <p role="status">Its table is being divided: {Math.floor(100 * dividing)} % done.</p>}
       <Failure text={polled.failure && `Can’t follow the compaction: ${polled.failure}.`} />
       {compaction !== undefined && <p role="status">{compactionWords(compaction)}</p>}

@@ -1,3 +1,5 @@
+import { fileMemoryBytes, partsMax } from '../table-parts.ts'
+
 /** A figure used by the estimate, with its source. */
 export interface Constant {
   readonly value: number
@@ -90,14 +92,10 @@ export const capacityConstants = Object.freeze({
   ),
   dividedBytesMin: constant(2 ** 30, 'B', 'size from which a table divides, at least', 'deploy/disk/table-upkeep.ts'),
   dividedMemoryShare: constant(0.25, '', 'share of the memory from which it divides', 'deploy/disk/table-upkeep.ts'),
-  partsMax: constant(256, '', 'parts of a divided table, at most', 'storage/table/table-layout.ts'),
-  partBytes: constant(
-    2.25 * 2 ** 20,
-    'B',
-    'memory of a part that has compacted itself',
-    'LMDB, mdb.c: me_dirty_list and me_dpages'
-  ),
-  partCommitPairs: constant(51, '', 'scattered pairs in one commit to a part', 'storage/table/table-commits.ts'),
+  partsMax: constant(partsMax, '', 'parts of a divided table, at most', 'model/table-parts.ts'),
+  partBytes: constant(fileMemoryBytes, 'B', 'memory of a part, besides its largest commit', 'LMDB, mdb.c: mdb_env_open'),
+  partCommitPairs: constant(51, '', 'scattered pairs in the smallest commit to a part', 'storage/table/table-commits.ts'),
+  pageTableShare: constant(1 / 512, '', 'memory of the kernel for each byte of the table that is mapped', '8 bytes a page'),
   partCommitPages: constant(
     3,
     'pages',

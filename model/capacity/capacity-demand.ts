@@ -5,6 +5,7 @@ import { type KeyHolder, type KeyMemory, keyMemoryOf } from './key-memory.ts'
 import { evenPartitions, partitionsFor } from './partition-count.ts'
 import { requestCost } from './request-cost.ts'
 import { type TablePages, tablePages, writtenPages } from './table-pages.ts'
+import { partsFor, partsMemoryBytes } from '../table-parts.ts'
 
 /** Resources that the fullest host of a cluster needs at a given size. */
 export interface Demand {
@@ -24,6 +25,7 @@ export interface Demand {
     readonly trees: number
     readonly routes: number
     readonly parts: number
+    readonly pageTables: number
     readonly pages: number
     readonly pageCache: number
   }
@@ -72,6 +74,7 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
   const [putUs, getUs] = [putTime(plan, cost), getTime(plan, cost)]
   const requestShare = requestShareOf(plan, hosts)
   const disk = diskOf(pages, segmentBytes * threads)
+  const parts = partsOf(plan, pages, partitions)
   const keyMemory = keyMemoryOf(plan, pairs, threads)
   const memory = {
     heaps: known.heapBytes.value + threads * known.youngHeapBytes.value,
@@ -83,7 +86,8 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
     ),
     trees: partitions * share * known.treeBytes.value,
     routes: (hosts - 1) * known.routeBytes.value,
-    parts: partsOf(plan, pages) * known.partBytes.value,
+    parts: partsMemoryBytes(parts),
+    pageTables: disk.table * known.pageTableShare.value,
     pages: disk.waiting,
     pageCache: plan.hotShare * disk.table,
     ...keyMemory.bytes
@@ -91,6 +95,7 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
   // The page cache takes all memory that is left, which may be more than the hot share.
   const cachedShare = Math.max(0, plan.hostMemory * plan.memoryUse - totalOf(memory) + memory.pageCache) / disk.table
   const load = {
+    parts,
     // The writes of a host that is down reach the others as hints.
     writes: writes * Math.min(1, n * evenShareOf(plan, hosts)),
     reads: reads * Math.min(1, replicasAsked(n, plan.r) * requestShare),
@@ -161,12 +166,13 @@ interface StoreLoad {
   readonly coldShare: number
   readonly entryBytes: number
   readonly threads: number
+  readonly parts: number
 }
 
-/** The parts that hold records; 0 if the table is one file. */
-function partsOf(plan: CapacityPlan, table: TablePages): number {
+/** 0 if the table is one file. */
+function partsOf(plan: CapacityPlan, table: TablePages, partitions: number): number {
   const dividedBytes = Math.max(known.dividedBytesMin.value, plan.hostMemory * known.dividedMemoryShare.value)
-  return table.used * known.pageBytes.value < dividedBytes ? 0 : Math.min(table.ends, known.partsMax.value)
+  return table.used * known.pageBytes.value < dividedBytes ? 0 : partsFor(partitions, plan.hostDisk, plan.hostMemory)
 }
 
 function iopsOf(plan: CapacityPlan, table: TablePages, load: StoreLoad): Demand['iops'] {
@@ -174,7 +180,7 @@ function iopsOf(plan: CapacityPlan, table: TablePages, load: StoreLoad): Demand[
   const batchSeconds = Math.min(known.segmentSeconds.value, (threads * known.segmentBytes.value) / (writes * entryBytes))
   // Even if new keys ascend, overwrites go anywhere.
   const scatteredShare = plan.keyOrder === 'ascending' ? plan.rewritten : 1
-  const parts = partsOf(plan, table)
+  const parts = Math.min(table.ends, load.parts)
   const scrubbedPages = ((threads * known.scrubBytes.value) / entryBytes) * (table.used / Math.max(1, table.pairs))
   return {
     logFlushes: Math.min(writes, threads * known.flushesMax.value, plan.hostIops * plan.iopsUse * known.flushShareMax.value),

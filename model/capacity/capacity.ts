@@ -98,7 +98,7 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ['segment', `min(${known.segmentBytes.value / 2 ** 20} MiB, ${known.segmentSeconds.value} s of writes)`],
   [
     'memory',
-    `${(known.heapBytes.value + known.codeBytes.value) / 1e6} MB + ${known.youngHeapBytes.value / 2 ** 20} MiB a data thread + hot cache + memory table + ${known.treeBytes.value} B a partition + ${known.routeBytes.value / 1e6} MB a route + ${known.partBytes.value / 2 ** 20} MiB a part + pages of a batch + key indexes + lists + page cache`
+    `${(known.heapBytes.value + known.codeBytes.value) / 1e6} MB + ${known.youngHeapBytes.value / 2 ** 20} MiB a data thread + hot cache + memory table + ${known.treeBytes.value} B a partition + ${known.routeBytes.value / 1e6} MB a route + ${known.partBytes.value / 2 ** 20} MiB and a commit a part + page tables + pages of a batch + key indexes + lists + page cache`
   ],
   [
     'hot cache',

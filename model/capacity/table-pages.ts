@@ -1,4 +1,5 @@
 import { capacityConstants as known } from './capacity-constants.ts'
+import { partCommitBytes } from '../table-parts.ts'
 
 /** Order in which the keys of a partition were first written. */
 export const keyOrders = ['any', 'ascending'] as const
@@ -81,9 +82,10 @@ export function writtenPages(table: TablePages, batchPairs: number, scatteredSha
   for (let level = table.leaves, pagePairs = table.leafPairs; level > 1; level /= table.fanOut, pagePairs *= table.fanOut)
     pages += pagesHit(level, scattered + Math.max(ends, appended / pagePairs))
   if (parts > 0) {
+    const growth = partCommitBytes(parts, (table.used * known.pageBytes.value) / parts) / partCommitBytes(parts, 0)
     const commits = Math.max(
       pagesHit(parts, batchPairs),
-      scattered / known.partCommitPairs.value + pagesHit(parts, batchPairs) / 2
+      scattered / (growth * known.partCommitPairs.value) + pagesHit(parts, batchPairs) / 2
     )
     return pages + commits * known.partCommitPages.value + Math.min(segments, batchPairs) * known.commitPages.value
   }

@@ -1,5 +1,5 @@
-import { type FileHandle, readFile } from 'node:fs/promises'
-import { basename, dirname } from 'node:path'
+import { type FileHandle, readFile, readlink } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { flushFolder } from '../directory/durable-file.ts'
 
 /**
@@ -11,7 +11,9 @@ export async function freeRemovedFile(file: FileHandle, formerPath: string): Pro
     // A power cut must not give an empty file its name back.
     await flushFolder(dirname(formerPath))
     const { nlink, ino } = await file.stat({ bigint: true })
-    const isSame = (map: string): boolean => map.includes(` ${ino} `) || map.endsWith(`/${basename(formerPath)} (deleted)`)
+    // On some file systems, maps show another inode.
+    const name = await readlink(`/proc/self/fd/${file.fd}`, 'latin1')
+    const isSame = (map: string): boolean => map.includes(` ${ino} `) || map.endsWith(name)
     if (nlink === 0n && !(await readFile('/proc/self/maps', 'latin1')).split('\n').some(isSame)) await file.truncate()
   } catch {
     // Only Linux lists the maps. The last process that closes the file frees it.

@@ -90,7 +90,7 @@ t.test('prefetch of a scan: the page was fetched ahead → it is not fetched aga
   }
 })
 
-t.test('sweep: only a background scan that wants a sixteenth of its part asks for one', async t => {
+t.test('sweep: only a background scan that wants much of its part asks for one', async t => {
   const sweptBy = async (part: number | undefined, pairsMax: number, bulk?: { end: Key | undefined }): Promise<number[]> => {
     const { disk, prefetcher } = rig(part)
     await new Promise<void>(done => prefetcher.fetchScan(2, keys[0], pairsMax, done, bulk))
@@ -98,7 +98,7 @@ t.test('sweep: only a background scan that wants a sixteenth of its part asks fo
   }
   t.same(await sweptBy(7, 100, { end: undefined }), [7])
   t.same(await sweptBy(7, 100, { end: keys[1_000] }), [7], 'a sixth of the file')
-  t.same(await sweptBy(7, 100, { end: keys[250] }), [], 'a twenty-fourth')
+  t.same(await sweptBy(7, 100, { end: keys[100] }), [], 'a sixtieth')
   t.same(await sweptBy(7, 1, { end: undefined }), [], 'a look at the first key')
   t.same(await sweptBy(7, 100), [], 'a listing')
   t.same(await sweptBy(undefined, 100, { end: undefined }), [], 'a table that is one file')
