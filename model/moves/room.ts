@@ -35,7 +35,9 @@ export function outlookOf(
   const replicasIn = (ring: Ring): ReadonlyMap<string, number> => countsOf(ring.owners.flat())
   const [before, after] = [replicasIn(rings[0]!), replicasIn(rings.at(-1)!)]
   const gained = countsOf(rings.slice(1).flatMap((ring, at) => gainsOf(rings[at]!, ring).map(({ host }) => host)))
-  const replicaBytes = replicaBytesOf(ringMembers(members).filter(diskOf), before)
+  // The row of a host that is down has the size from before its outage.
+  const running = ringMembers(members).filter(member => member.state !== 'down' && diskOf(member) !== undefined)
+  const replicaBytes = replicaBytesOf(running, before)
   const strayBytes = strayBytesOf(members)
   return [...new Set([...before.keys(), ...gained.keys()])].sort().flatMap(host => {
     const member = members.filter(({ name, state }) => name === host && !isGone(state)).sort(byIncarnation)[0]

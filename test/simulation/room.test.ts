@@ -264,3 +264,16 @@ t.test('room: a host of a cluster above its mark dies → a successor of its siz
   t.ok(Array.isArray(rig.commit([{ kind: 'replace', host, replaced: 'h3' }])))
   t.ok(rig.reaches('up up up'))
 })
+
+t.test(
+  'room: the data triples while a host is dead → a successor that fits only the mean with its old size is refused',
+  async t => {
+    const rig = new FullCluster(3, 0.1)
+    rig.cluster.kill('h3', true)
+    rig.run(20_000)
+    for (const key of keys) rig.client.put('h1', key, value + value)
+    const host = rig.launch(rig.dataBytes, true)
+    rig.run(heardMs)
+    fits(t, rig.commit([{ kind: 'replace', host, replaced: 'h3' }]), { ...refused, detail: /plan: h4 would/ })
+  }
+)
