@@ -391,8 +391,12 @@ function measureRoom(state: TransferState, context: TransferContext): void {
 }
 
 function takeRoom({ room }: TransferState, disk: DiskFacts, context: TransferContext): void {
-  const wasExhausted = room.isExhausted
-  room.measured(disk)
+  const { isExhausted: wasExhausted, division } = room
+  room.measured(disk, context.now())
+  if (room.division === 'overdue' && division !== 'overdue') {
+    context.metrics.counter('transfer_division_timeouts_total', 'Times that a transfer gave up waiting for a division').add()
+    context.log.warn({ share: disk.dividing_share }, 'the division of the table takes too long, so the move goes on beside it')
+  }
   if (wasExhausted || !room.isExhausted) return
   context.metrics.counter('transfer_out_of_room_total', 'Times that a transfer had to wait for room on this host’s disk').add()
   const text =

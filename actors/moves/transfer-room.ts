@@ -8,12 +8,17 @@ export const roomPeriodMs = 1_000
 const shareAtOnce = 0.25
 /** A smaller table is divided within seconds if the transfer waits. Otherwise the copy would chase it for minutes. */
 const awaitedDivisionBytesMax = 256 * 1024 * 1024
+/** A division that takes longer is slow or stuck, and the transfer goes on beside it. */
+export const divisionWaitMsMax = 60_000
 
 /** Keeps a transfer from filling the disk. Each measurement allows a part of what is left, so the transfer slows down and stops. */
 export class TransferRoom {
   readonly #highWater: number | undefined
   #allowedBytes: number
   #isExhausted = false
+  #division: 'none' | 'awaited' | 'overdue' = 'none'
+  /** When the transfer began to wait; meaningless while `#division` is `none`. */
+  #awaitedSinceMs = 0
 
   /** @param highWater the setting `storage.highWater`; undefined if there is no disk to measure */
   constructor(highWater: number | undefined) {
@@ -30,10 +35,17 @@ export class TransferRoom {
     return this.#isExhausted
   }
 
-  measured(facts: DiskFacts): void {
+  /** Whether the transfer waits for a division of the table, or has given that up. */
+  get division(): 'none' | 'awaited' | 'overdue' {
+    return this.#division
+  }
+
+  measured(facts: DiskFacts, nowMs: number): void {
     const movableBytes = facts.bytes === 0 ? Number.POSITIVE_INFINITY : movableBytesOf(diskSizeOf(facts, this.#highWater ?? 0))
-    const awaitsDivision = facts.dividing_share !== undefined && (facts.table_bytes ?? 0) < awaitedDivisionBytesMax
-    this.#allowedBytes = awaitsDivision ? 0 : shareAtOnce * movableBytes
+    const isDividing = facts.dividing_share !== undefined && (facts.table_bytes ?? 0) < awaitedDivisionBytesMax
+    if (this.#division === 'none') this.#awaitedSinceMs = nowMs
+    this.#division = !isDividing ? 'none' : nowMs - this.#awaitedSinceMs < divisionWaitMsMax ? 'awaited' : 'overdue'
+    this.#allowedBytes = this.#division === 'awaited' ? 0 : shareAtOnce * movableBytes
     this.#isExhausted = movableBytes <= 0
   }
 

@@ -10,6 +10,7 @@ import type { ReachOfHosts } from '../reach/reach.ts'
 import { reachTroubles } from '../reach/reach-words.ts'
 import { type Finding, ranked } from './finding.ts'
 import { found, type HealthReason, reasonFindings, reasonOf } from './health-table.ts'
+import { stallFindings } from './log-findings.ts'
 import { machineFindings } from './machine-findings.ts'
 import { type ProgramFacts, programFindings } from './program-findings.ts'
 import { bucketFindings, lostReasons, riskFindings, zoneFindings } from './quorum-findings.ts'
@@ -70,6 +71,7 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
   const { about, ring, checkup, reach, ...programs } = facts
   const findings = [
     ...clusterReasons(facts)
+      .flatMap(reason => withoutStall(reason, checkup?.hosts ?? []))
       .flatMap(reason => reasonFindings(reason, about))
       .map(finding => withSilence(finding, about.hosts, silent)),
     ...silentFindings(about, silent),
@@ -80,6 +82,7 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
     ...versionFindings(about),
     ...(checkup === undefined ? found('not_checked', uncheckedText, {}) : bucketFindings(checkup, about.hosts, ring)),
     ...(checkup?.hosts ?? []).flatMap(host => hintFindings(host, about.hosts)),
+    ...about.hosts.flatMap(dividingFindings),
     ...(checkup?.hosts ?? []).flatMap(uncomparedFindings),
     ...(checkup?.holds ?? []).flatMap(hold => holdFindings(hold, about.hosts)),
     ...(checkup?.hosts ?? []).flatMap(host => restartFindings(host, nowMs)),
@@ -97,6 +100,22 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
 }
 
 const uncheckedText = 'this release of the hosts reports neither disks, memory, limits nor crashes, so they were not checked'
+
+/** A stalled table makes its host unready. It is reported once, by the finding that has its remedy. */
+function withoutStall(reason: HealthReason, checkups: readonly HostCheckup[]): HealthReason[] {
+  if (reason.code !== 'host_unready' || reason.missing === undefined) return [reason]
+  const [stall] = stallFindings(checkups.find(({ host }) => host === reason.host)?.machine?.table_stall)
+  if (stall === undefined) return [reason]
+  // The cause behind the colon may have changed since the stall began.
+  const missing = reason.missing.filter(text => !text.startsWith(stall.detail.split(':', 1)[0]!))
+  return missing.length === 0 ? [] : [reasonOf('host_unready', reason.host, { missing })]
+}
+
+function dividingFindings({ name, state, waiting, dividing_share: share }: HostShown): Finding[] {
+  if (share === undefined || state !== 'joining' || waiting === true) return []
+  const what = `its join is held up by the division of its table, which is ${Math.floor(100 * share)} % done`
+  return found('join_awaits_division', { what, hosts: [name] })
+}
 
 /** A silent host that the cluster considers down is reported once, with the more precise reason. */
 function withSilence(finding: Finding, hosts: readonly HostShown[], silent: readonly SilentHost[]): Finding {

@@ -48,6 +48,12 @@ export const machineRows = {
     cause: 'joins and backups read a large file leaf by leaf, and it does not shrink by itself',
     remedy: ({ host }) => `run carillon compact --divide --host ${host}; see docs/storage.md#a-divided-table`
   }),
+  join_awaits_division: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'a move waits up to a minute for a division, and then shares the disk with it',
+    remedy: 'wait; if the division does not advance, check the disk and the log of that host'
+  }),
   parts_lost: checkRow({
     severity: 'problem',
     mayRefuse: false,

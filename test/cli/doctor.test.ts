@@ -10,6 +10,7 @@ import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
 import type { HostShown } from '../../ops/cluster/cluster.ts'
 import type { ClusterFacts } from '../../ops/findings/cluster-findings.ts'
+import { reasonOf } from '../../ops/findings/health-table.ts'
 import { fits } from '../patterns.ts'
 import { oneHostDown, stopHosts, TestCluster } from './test-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
@@ -141,6 +142,11 @@ const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
     ['warning uncompared a']
   ],
   ['a pass takes ten minutes', { checkups: { a: { uncompared: [{ peer: 'b', partition: 2, ms: 600_000 }] } } }, []],
+  [
+    'a newcomer divides its table',
+    { hosts: { d: { state: 'joining', dividing_share: 0.4 } }, owners: [['a', 'b', 'c']] },
+    ['warning join_awaits_division d']
+  ],
   ['fresh hints', { checkups: { a: { hints: [{ target: 'b', pending: 7, oldest_ms: 9_000 }] } } }, []],
   [
     'a disk above its high-water mark',
@@ -368,4 +374,14 @@ t.test('doctor: a restore holds up expiry → a warning that names it, and how t
   fits(t, findingsOf({ nowMs, cluster: { ...facts, checkup: { ...facts.checkup!, holds } }, silent: [], local: undefined }), [
     { severity: 'warning', code: 'deletions_held', detail: /restore of the bucket orders/, remedy: /restore --close/ }
   ])
+})
+
+t.test('doctor: a stalled table makes its host unready → one finding, unless the host lacks something else too', async t => {
+  const facts = clusterWith({ checkups: { a: { machine: { ...machine, table_stall: { cause: 'disk', detail: 'no space' } } } } })
+  const shortWith = (...more: string[]): string[] => {
+    const reasons = [reasonOf('host_unready', 'a', { missing: ['the table cannot be written: it hangs', ...more] })]
+    return shortOf({ cluster: { ...facts, about: { ...facts.about, health: { healthy: false, reasons } } } })
+  }
+  t.same(shortWith(), ['problem table_stalled a'])
+  t.same(shortWith('gets are not answered').sort(), ['problem host_unready a', 'problem table_stalled a'])
 })

@@ -194,6 +194,7 @@ const troubles: Readonly<Record<string, Trouble>> = {
     jobs: [{ bucket: 'b', parked: 1, failing: 1, late: 1, oldest_due_ms: 9e6, oldest_failing_ms: 9e6 }],
     groups: [{ ...group, failing_count: 1, behind_ms: 9e6 }]
   },
+  division: { hosts: [{}, {}, {}, { state: 'joining', dividing_share: 0.5 }] },
   outage: {
     reasons: [reasonOf('host_away', 'b', { state: 'down' }), reasons.no_room],
     about: { healing: { state: 'blocked', host: 'b', seconds_left: null, detail: 'no host is left' } },
