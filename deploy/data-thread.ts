@@ -1,6 +1,7 @@
 import type { HostConnection } from '../bus/nats/host-connection.ts'
 import { dataTree } from '../actors/tree.ts'
-import { type ThreadResources, storeResources, type HostRoom } from '../actors/vnode/shared/store-resources.ts'
+import { type ThreadResources, storeResources } from '../actors/vnode/shared/store-resources.ts'
+import type { HostRoom } from '../model/load/room-gauge.ts'
 import { eventRelaySpec, relayAt } from '../api/client/watches/local-watches.ts'
 import { ClientLimits } from '../api/client-limits.ts'
 import type { DoorTraces } from '../api/door-traces.ts'
@@ -246,7 +247,7 @@ function applyHostChange(name: string, argument: unknown, { settings, users, htt
     renewTls(settings, argument as TlsMaterial)
     http?.renew()
   } else if (name === 'users') users.renew(argument as readonly User[])
-  else if (name === 'room') room.fullShare = argument as number
+  else if (name === 'room') Object.assign(room, argument as HostRoom)
   else return false
   return true
 }

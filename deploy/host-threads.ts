@@ -32,6 +32,7 @@ import type { Fault as Injection } from './threads/fault-injection.ts'
 import { type HostUse, hostUse } from './threads/host-use.ts'
 import { embeddedHeapOf, hostHeapOf } from './threads/thread-heaps.ts'
 import { auditNote } from '../ops/audit/thread-audit.ts'
+import { ampleRoom, type HostRoom } from '../model/load/room-gauge.ts'
 import { withStall } from '../ops/cluster/readiness.ts'
 import type { HostLog } from '../ops/log/host-log.ts'
 import { usersAccepted, usersChanged } from './security/host-users.ts'
@@ -129,7 +130,7 @@ export class HostThreads {
   #relays: HostRelays | undefined
   #renewedTls: TlsMaterial | undefined
   #users: readonly User[] | undefined
-  #fullShare = 0
+  #room = ampleRoom
   #stall: string | undefined
   #isAside = true
   #takesGuests = false
@@ -369,13 +370,12 @@ export class HostThreads {
 
   /**
    * Tells the data threads whether the disk is too full for writes.
-   * @param fullShare see `HostRoom`
    * @throws a thread did not answer
    */
-  async tellRoom(fullShare: number): Promise<void> {
-    this.#fullShare = fullShare
+  async tellRoom(room: Readonly<HostRoom>): Promise<void> {
+    this.#room = room
     const running = this.#group.threads().filter(({ name, state }) => name.startsWith('data-') && state === 'running')
-    await Promise.all(running.map(thread => thread.command('room', fullShare, patience.stepMs)))
+    await Promise.all(running.map(thread => thread.command('room', room, patience.stepMs)))
   }
 
   /** See `withStall`. An api thread that is starting learns it later. */
@@ -428,7 +428,7 @@ export class HostThreads {
   /** Updates a restarted thread: certificate, users and disk space may have changed since it got its settings. */
   #replaced(name: string): void {
     const thread = this.#group.thread(name)
-    const room = name.startsWith('data-') && this.#fullShare > 0 ? this.#fullShare : undefined
+    const room = name.startsWith('data-') && this.#room.fullShare > 0 ? this.#room : undefined
     const guests = name === guestDoorThread && this.#takesGuests ? true : undefined
     if (name === 'api') this.tellStall(this.#stall)
     if (name === 'system') void this.standAside(this.#isAside)

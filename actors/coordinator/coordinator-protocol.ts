@@ -292,9 +292,11 @@ export type CoordinatorMessage =
   | RingNews
   /**
    * Sent repeatedly by a host's coordinators while its disk is above the high-water mark. `share` is the used fraction of the
-   * disk. Earlier releases ignore it.
+   * disk. For `blocksPuts`, see `HostRoom`; earlier releases neither send nor read it.
    */
-  | { readonly kind: 'disk-full'; readonly host: string; readonly share: number }
+  | { readonly kind: 'disk-full'; readonly host: string; readonly share: number; readonly blocksPuts?: boolean }
+  /** From a vnode of this thread: the disk has passed one of its limits. */
+  | { readonly kind: 'room-changed' }
   /** Timer of the coordinator: check for requests that are overdue. */
   | { readonly kind: 'tick' }
   /** Sent by the coordinator to itself through the data lane, to measure how long requests wait there. */

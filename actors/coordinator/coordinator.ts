@@ -16,7 +16,7 @@ import type { CoordinatorResources } from '../vnode/shared/store-resources.ts'
 import { BucketLimits } from './admission/bucket-limits.ts'
 import { FullHosts } from './admission/full-hosts.ts'
 import { RequestAdmission } from './admission/request-admission.ts'
-import { tellOfFullDisk } from './admission/room-check.ts'
+import { takeRoomNews, tellOfFullDisk } from './admission/room-check.ts'
 import type { CoordinatorMessage } from './coordinator-protocol.ts'
 import type { CoordinatorContext, CoordinatorState, RequestInFlight } from './coordinator-state.ts'
 import { adopt } from './datacenters/adopt-operation.ts'
@@ -152,7 +152,8 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'ring':
         return takeNews(state, message, context)
       case 'disk-full':
-        return state.fullHosts.heard(message.host, message.share, context.now())
+      case 'room-changed':
+        return takeRoomNews(state, message, context)
       case 'renew':
         return renew(state, context)
       case 'list-hints':

@@ -100,6 +100,8 @@ export type HostReply =
       readonly uptimeSeconds?: number | undefined
       /** Whether its disk has no room for new values. Releases up to 0.6.0 leave it out. */
       readonly lacksRoom?: boolean | undefined
+      /** See `HostRoom`. Earlier releases leave it out. */
+      readonly blocksPuts?: boolean | undefined
       readonly crashLoops?: readonly CrashLoop[] | undefined
     }
   | { readonly kind: 'host-metrics'; readonly host: string; readonly text: string }

@@ -1,7 +1,9 @@
+import { addressOf, refTo } from '../../bus/bus.ts'
 import { isErased } from '../../model/deletes/erasure.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { allowsSame, ampleRoom, type HostRoom } from '../../model/load/room-gauge.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
 import { emptySiblings, type Siblings } from '../../model/versions/siblings.ts'
@@ -9,8 +11,10 @@ import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model
 import { epochOf, uidOf, type VersionVector } from '../../model/versions/version-vector.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
+import type { CoordinatorMessage } from '../coordinator/coordinator-protocol.ts'
 import { Acknowledgement, refuse, stored } from './writes/acknowledgement.ts'
 import { BulkWrites } from './writes/bulk-writes.ts'
+import { declineGrowth } from './writes/declined-values.ts'
 import type { NoteRepair, RepairMessage } from './repair/damage-protocol.ts'
 import type { ExpiryMessage } from './deletes/expiry-protocol.ts'
 import { keepExpiries } from './deletes/vnode-expiries.ts'
@@ -86,6 +90,8 @@ interface VnodeState {
   readonly owed: VnodeOwed
   readonly bulk: BulkWrites
   readonly reader: ReplicaReader
+  /** The host's room when this vnode last got a message. */
+  room: Readonly<HostRoom>
   writes: number
   /** Writes that still have to be acknowledged. */
   unsettled: number
@@ -139,6 +145,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
       owed,
       bulk: new BulkWrites(partition, context),
       reader: context.resources.shared.reader,
+      room: ampleRoom,
       writes: 0,
       unsettled: 0
     }
@@ -148,6 +155,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
     if (isBarred(message, context)) return
     if (state.strays.isEvicting) state.strays.heard(message)
     if (waitsForDisk(state, message, context)) return
+    followRoom(state, context)
     try {
       switch (message.kind) {
         case 'write':
@@ -371,9 +379,12 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   // The incoming record is empty, so there is nothing to store.
   if (before === undefined && outline.dots.length === 0) return context.send<VnodeReply>(message.replyTo, stored.flushed)
   const merged = mergedBytes(before, incoming, message.resolver, outline)
+  const { key, durability } = message
+  const isAwaited = message.work === undefined && message.isBulk !== true
+  const noRoom = state.room.declinesValues && declineGrowth({ key, before, after: merged, isAwaited }, context)
+  if (noRoom) return refuse(message.replyTo, noRoom, context)
   state.writes++
   const newerMs = rivalStampOf(before, merged, incoming, message.resolver)
-  const { key, durability } = message
   const isPlain = purged === undefined && newerMs === undefined
   const reply: VnodeReply = isPlain ? stored[durability] : { kind: 'stored', durability, purged, newerMs }
   const done = new Acknowledgement(message.replyTo, message.key, state, context, reply)
@@ -382,6 +393,14 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   if (merged === incoming)
     state.records.commit({ key, before, after: merged, outline, origin: 'copied', durability, isRepair }, done, context)
   else state.records.commit({ key, before, after: merged, origin: 'merged', durability, isRepair }, done, context)
+}
+
+/** Other hosts' writes do not pass this thread's coordinator, which has to tell those hosts when to stop. */
+function followRoom(state: VnodeState, context: VnodeContext): void {
+  const { room } = context.resources.shared
+  if (allowsSame(state.room, room)) return
+  state.room = { ...room }
+  context.signal(refTo<CoordinatorMessage>(addressOf(context.thread, 'coordinator')), { kind: 'room-changed' })
 }
 
 function answer(state: VnodeState, message: Extract<VnodeMessage, { kind: 'read' }>, context: VnodeContext): void {

@@ -1,5 +1,6 @@
 import { reportExpiryMs } from '../../actors/coordinator/admission/full-hosts.ts'
-import { type DataRoom, HighWater, keptFreeBytes } from '../../model/load/high-water.ts'
+import { keptFreeBytes } from '../../model/load/high-water.ts'
+import { allowsSame, ampleRoom, type HostRoom, RoomGauge, type RoomSample } from '../../model/load/room-gauge.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../../runtime/time/clock.ts'
 import { errorOf, errorText } from '../../runtime/supervision/crash.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -15,6 +16,8 @@ import { diskOf } from '../scale/load-sample.ts'
 
 /** How often the disk is measured. Clients can write a few hundred MB between two measurements. */
 const intervalMs = 1_000
+/** A disk with less than `freeBytes` left could pass all of its limits in that time, and is measured more often. */
+const tight = Object.freeze({ freeBytes: 2 ** 30, intervalMs: 100 })
 
 export interface DiskWatchOptions {
   /** Setting `storage.highWater`. */
@@ -23,16 +26,18 @@ export interface DiskWatchOptions {
   readonly log: Log
   readonly metrics: Metrics
   /** @returns a result whose `bytes` is 0 if the disk cannot be read */
-  measure(): DataRoom
-  /** Tells the data threads. @param fullShare see `HostRoom` @throws {Error} a thread did not answer */
-  tell(fullShare: number): Promise<unknown>
+  measure(): RoomSample
+  /** Tells the data threads. @throws {Error} a thread did not answer */
+  tell(room: Readonly<HostRoom>): Promise<unknown>
 }
 
 /** Makes the data threads refuse clients' writes while the disk is above its high-water mark. */
 export class DiskWatch {
   readonly #options: DiskWatchOptions
-  readonly #highWater: HighWater
-  #reportedShare = 0
+  readonly #gauge: RoomGauge
+  #room = ampleRoom
+  /** What all data threads have confirmed; undefined if only some may have heard the latest. */
+  #reported: Readonly<HostRoom> | undefined = ampleRoom
   /** When the disk was last found above its mark. */
   #overMs = Number.NEGATIVE_INFINITY
   #timer: Cancellable | undefined
@@ -40,13 +45,20 @@ export class DiskWatch {
 
   constructor(options: DiskWatchOptions) {
     this.#options = options
-    this.#highWater = new HighWater(options.highWater)
+    this.#gauge = new RoomGauge(options.highWater)
     const help = 'Whether clients’ writes are refused because the disk is above its high-water mark: 1 or 0'
     options.metrics.observe('disk_above_high_water', help, () => Number(this.isOver))
+    const blocksHelp = 'Whether new values for this host’s keys are refused everywhere, because its data fills its disk: 1 or 0'
+    options.metrics.observe('disk_blocks_puts', blocksHelp, () => Number(this.blocksPuts))
   }
 
   get isOver(): boolean {
-    return this.#highWater.isOver
+    return this.#room.fullShare > 0
+  }
+
+  /** See `HostRoom`. */
+  get blocksPuts(): boolean {
+    return this.#room.blocksPuts
   }
 
   /** Whether writes may still be refused: other hosts assume that there is room only once the last report has expired. */
@@ -65,33 +77,45 @@ export class DiskWatch {
   }
 
   async #check(): Promise<void> {
-    const { clock, log, measure, tell, highWater } = this.#options
-    const room = measure()
-    if (room.bytes > 0) {
-      const wasOver = this.isOver
-      const isOver = this.#highWater.measure(room)
-      if (isOver) this.#overMs = clock.now()
-      if (isOver !== wasOver) {
-        const figures = { bytes: room.bytes, free: room.freeBytes, kept: Math.ceil(keptFreeBytes(highWater, room.bytes)) }
-        if (isOver)
-          log.error(
-            figures,
-            'the disk is above its high-water mark, so clients may only read and delete: free space or add hosts'
-          )
-        else log.info(figures, 'the disk has room again, and clients may write')
-      }
-      const fullShare = isOver ? 1 - room.freeBytes / room.bytes : 0
-      // Notify the threads only when the mark is crossed: the share quoted in errors to clients need not be current.
-      if ((fullShare === 0) !== (this.#reportedShare === 0)) {
-        try {
-          await tell(fullShare)
-          this.#reportedShare = fullShare
-        } catch (error) {
-          log.warn({ error: errorText(errorOf(error)) }, 'a data thread did not hear of the high-water mark: trying again')
-        }
-      }
+    const { clock, measure } = this.#options
+    const sample = measure()
+    if (sample.bytes > 0) {
+      this.#take(sample)
+      if (this.#reported === undefined || !allowsSame(this.#room, this.#reported)) await this.#report()
     }
-    if (!this.#isClosed) this.#timer = clock.after(untilNextMs(clock.now(), intervalMs), () => void this.#check())
+    const periodMs = sample.bytes > 0 && sample.freeBytes < tight.freeBytes ? tight.intervalMs : intervalMs
+    if (!this.#isClosed) this.#timer = clock.after(untilNextMs(clock.now(), periodMs), () => void this.#check())
+  }
+
+  #take(sample: RoomSample): void {
+    const { clock, log, highWater } = this.#options
+    const before = this.#room
+    this.#room = this.#gauge.measure(sample)
+    if (this.isOver) this.#overMs = clock.now()
+    if (allowsSame(before, this.#room)) return
+    const figures = { bytes: sample.bytes, free: sample.freeBytes, kept: Math.ceil(keptFreeBytes(highWater, sample.bytes)) }
+    if (!this.isOver) log.info(figures, 'the disk has room again, and clients may write')
+    else if (before.fullShare === 0)
+      log.error(figures, 'the disk is above its high-water mark, so clients may only read and delete: free space or add hosts')
+    if (this.blocksPuts && !before.blocksPuts)
+      log.error(
+        figures,
+        'this host’s data fills its disk, so all hosts refuse new values for its keys: delete keys or enlarge it'
+      )
+    if (this.#room.declinesValues && !before.declinesValues)
+      log.error(figures, 'the disk has room only for deletes, so this host falls behind the other owners: free space')
+  }
+
+  async #report(): Promise<void> {
+    const { log, tell } = this.#options
+    try {
+      await tell(this.#room)
+      this.#reported = this.#room
+    } catch (error) {
+      if (this.#reported !== undefined)
+        log.warn({ error: errorText(errorOf(error)) }, 'a data thread did not hear of the high-water mark: trying again')
+      this.#reported = undefined
+    }
   }
 }
 
@@ -105,19 +129,24 @@ export async function watchDisk(
 ): Promise<DiskWatch> {
   const giveWay = watchSetAside(data, logOf(log, 'storage'))
   const keepReserve = watchReserve(data)
+  let upkeepMs = 0
   const watch = new DiskWatch({
     highWater: storageHighWater,
     clock: systemClock,
     log: logOf(log, 'storage'),
     metrics,
     measure: () => {
-      keepReserve()
+      const isUpkeepDue = systemClock.now() >= upkeepMs
+      if (isUpkeepDue) {
+        upkeepMs = systemClock.now() + intervalMs - tight.intervalMs
+        keepReserve()
+      }
       const { bytes, used } = diskOf(data)
       const freeBytes = bytes - used + table.space.reclaimableBytes
-      if (bytes > 0) void giveWay(freeBytes - keptFreeBytes(storageHighWater, bytes))
-      return { bytes, freeBytes }
+      if (isUpkeepDue && bytes > 0) void giveWay(freeBytes - keptFreeBytes(storageHighWater, bytes))
+      return { bytes, freeBytes, otherBytes: Math.max(0, used - table.space.bytes().data_bytes) }
     },
-    tell: fullShare => threads.tellRoom(fullShare)
+    tell: room => threads.tellRoom(room)
   })
   await watch.start()
   return watch

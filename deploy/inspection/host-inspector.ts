@@ -47,6 +47,8 @@ export interface HostInspection {
   crashLoops(): readonly CrashLoop[]
   /** Whether the disk has no room for new values. */
   lacksRoom(): boolean
+  /** See `HostRoom`. */
+  blocksPuts(): boolean
   /** Whole seconds since the host started. */
   uptimeSeconds(): number
   /** Facts about the machine: disk, memory, limits. */
@@ -172,6 +174,7 @@ function describeBriefly(context: Context<HostMessage, HostInspection>, replyTo:
     data: resources.space.bytes(),
     uptimeSeconds: resources.uptimeSeconds(),
     lacksRoom: resources.lacksRoom(),
+    blocksPuts: resources.blocksPuts(),
     crashLoops: resources.crashLoops()
   }
   resources.readiness(readiness => context.send(replyTo, { kind: 'host-description', readiness, ...about }))

@@ -157,6 +157,7 @@ export class HostReports {
         const { bytes, used } = diskOf(data)
         return disk()?.wasOverLately === true || lacksRoom({ bytes, used_bytes: used })
       },
+      blocksPuts: () => disk()?.blocksPuts === true,
       uptimeSeconds: () => Math.floor((systemClock.now() - startedMs) / 1_000),
       machine: () => ({
         settings: chosenKeptSettings(settings),

@@ -63,10 +63,15 @@ export function usedShareOf({ bytes, freeBytes }: DataRoom, moreBytes = 0): numb
 /** Whether a disk is above its high-water mark, with hysteresis. */
 export class HighWater {
   readonly #highWater: number
+  readonly #keptShare: number
   #isOver = false
 
-  /** @param highWater see `keptFreeBytes` */
-  constructor(highWater: number) {
+  /**
+   * @param highWater see `keptFreeBytes`
+   * @param keptShare for a limit beyond the mark: the share of the space above the mark that it leaves free
+   */
+  constructor(highWater: number, keptShare = 1) {
+    this.#keptShare = keptShare
     this.#highWater = highWater
   }
 
@@ -76,7 +81,7 @@ export class HighWater {
 
   measure({ bytes, freeBytes }: DataRoom): boolean {
     const kept = keptFreeBytes(this.#highWater, bytes)
-    this.#isOver = freeBytes < (this.#isOver ? Math.min(bytes, kept * (1 + resumeShare)) : kept)
+    this.#isOver = freeBytes < (this.#isOver ? Math.min(bytes, kept * (this.#keptShare + resumeShare)) : kept * this.#keptShare)
     return this.#isOver
   }
 }

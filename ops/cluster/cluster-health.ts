@@ -38,17 +38,21 @@ export interface HealthReports {
   readonly lags?: readonly ReplicationPair[]
   /** Names of the hosts whose disks have no room for new values. */
   readonly full?: readonly string[]
+  /** Those of them that block the puts of all their keys: see `HostRoom`. */
+  readonly blocking?: readonly string[]
+  /** How other datacenters see their own rings. Only they know who gains partitions there. */
+  readonly viewsAbroad?: readonly RingView[]
 }
 
 /** A cluster is healthy if no row of `reasonRows` applies to it. A spare is no reason: it waits on purpose. */
 export function clusterHealthOf(view: RingView, reports: HealthReports = {}): ClusterHealth {
-  const { unready, clocks, table = {}, crashLoopsOf = () => [], lags = [], full = [] } = reports
+  const { unready, clocks, table = {}, crashLoopsOf = () => [], lags = [], full = [], blocking = [], viewsAbroad = [] } = reports
   const rings = [view, ...(view.others ?? [])]
   const hosts = rings.flatMap(ring => ring.hosts)
   const founding = foundingOf(view)
   const reasons = [
     ...rings.flatMap(ring => quorumReasons(ring, rings.length > 1)),
-    ...rings.flatMap(ring => ringRoomReasons(ring, full)),
+    ...rings.flatMap(ring => ringRoomReasons(ring, full, blocking)),
     ...(founding === undefined ? [] : [reasonOf('founding', null, founding)]),
     ...removalReasons(table, view),
     ...hosts.flatMap(awayReasons),
@@ -57,7 +61,7 @@ export function clusterHealthOf(view: RingView, reports: HealthReports = {}): Cl
     ...hosts.flatMap(({ name }) =>
       crashLoopsOf(name).map(({ actor, error }) => reasonOf('actor_crashing', name, { actor, error }))
     ),
-    ...stalledReasons(view, table),
+    ...[view, ...viewsAbroad].flatMap(each => stalledReasons(each, table)),
     ...heldReasons(view),
     ...lags.flatMap(behindReasons),
     ...hosts.flatMap(({ name, uid }) => clockReasons(name, clocks?.get(uid) ?? {})),
@@ -93,11 +97,21 @@ function quorumReasons(ring: Ring, hasOthers: boolean): HealthReason[] {
   return [reasonOf('no_quorum', null, { partitions, of: ring.owners.length, ...(dc !== undefined && { dc }) })]
 }
 
-function ringRoomReasons({ hosts, owners, future = [] }: Ring, full: readonly string[]): HealthReason[] {
+function ringRoomReasons(
+  { hosts, owners, future = [] }: Ring,
+  full: readonly string[],
+  blocking: readonly string[]
+): HealthReason[] {
   const own = hosts.filter(host => full.includes(host.name) && isReachable(host) && takesPart(host)).map(({ name }) => name)
   if (own.length === 0) return []
-  const named = (lists: RingView['owners']): string[][] => lists.map(list => list.map(index => hosts[index]!.name))
-  return roomReasons(own, named(owners), named(future))
+  const named = (lists: RingView['owners']): string[][] =>
+    lists.map(list => list.flatMap(index => (isReachable(hosts[index]!) ? hosts[index]!.name : [])))
+  return roomReasons(
+    own,
+    named(owners),
+    named(future),
+    own.filter(name => blocking.includes(name))
+  )
 }
 
 /**
@@ -107,13 +121,16 @@ function ringRoomReasons({ hosts, owners, future = [] }: Ring, full: readonly st
 export function roomReasons(
   full: readonly string[],
   owners: readonly (readonly string[])[],
-  future: readonly (readonly string[])[] = []
+  future: readonly (readonly string[])[] = [],
+  blocking: readonly string[] = []
 ): HealthReason[] {
   if (full.length === 0) return []
   const refuses = (names: readonly string[] = []): boolean =>
     names.length > 0 && names.filter(name => !full.includes(name)).length < quorumOf(names.length)
-  const partitions = owners.filter((names, partition) => refuses(names) || refuses(future[partition])).length
-  return [reasonOf('no_room', null, { full, partitions, of: owners.length })]
+  const partitions = owners.filter(
+    (names, partition) => names.some(name => blocking.includes(name)) || refuses(names) || refuses(future[partition])
+  ).length
+  return [reasonOf('no_room', null, { full, partitions, of: owners.length, ...(blocking.length > 0 && { blocking }) })]
 }
 
 export function awayReasons({ name, state }: { readonly name: string; readonly state: string }): HealthReason[] {
@@ -130,7 +147,7 @@ function unreadyReasons(host: HostView, missing: readonly string[] | undefined):
   return missing === undefined || !isReachable(host) ? [] : [reasonOf('host_unready', host.name, { missing })]
 }
 
-/** The hosts of this datacenter that should fetch data, and have no room for it. */
+/** The hosts of the view's datacenter that should fetch data, and have no room for it. */
 function stalledReasons(view: RingView, table: BucketTable): HealthReason[] {
   const { hosts, owners, future } = view
   // A host's own progress says nothing here: it covers only the exchanges that this host leads.

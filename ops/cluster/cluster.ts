@@ -1,10 +1,11 @@
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
-import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { highestN } from '../../actors/ring/bucket-table.ts'
 import { misplacedIn } from '../../actors/ring/misplaced-hosts.ts'
 import { takesPart } from '../../actors/ring/participants.ts'
 import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
+import { threadAddressOf } from '../../bus/bus.ts'
 import { levelOf } from '../../model/load/high-water.ts'
 import type { DataBytes } from '../../model/machine-facts.ts'
 import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
@@ -108,7 +109,11 @@ export async function clusterShown(
   clocks: ReadonlyMap<number, ClockShown>,
   timeoutMs: number
 ): Promise<ClusterShown> {
-  const [readiness, lags] = await Promise.all([readinessOfHosts(core, view, timeoutMs), lagsOf(core, view, timeoutMs)])
+  const [readiness, lags, viewsAbroad] = await Promise.all([
+    readinessOfHosts(core, view, timeoutMs),
+    lagsOf(core, view, timeoutMs),
+    viewsOfFullDatacenters(core, view, timeoutMs)
+  ])
   const owned = ownedBy(view)
   const hosts = hostsOfAll(view)
   const expectedZones = new Map(
@@ -152,9 +157,23 @@ export async function clusterShown(
       table,
       crashLoopsOf: host => readiness.get(host)?.crashLoops ?? [],
       lags,
-      full: hosts.filter(isFull).map(({ name }) => name)
+      viewsAbroad,
+      full: hosts.filter(isFull).map(({ name }) => name),
+      blocking: hosts.flatMap(({ name }) => (readiness.get(name)?.blocksPuts === true ? name : []))
     })
   }
+}
+
+/** Asks each other datacenter that has a disk above its mark. A host that does not answer is reported as unready. */
+async function viewsOfFullDatacenters(core: StoreCore, { others = [] }: RingView, timeoutMs: number): Promise<RingView[]> {
+  const isFull = (host: HostView): boolean => isReachable(host) && host.disk !== undefined && levelOf(host.disk) !== 'roomy'
+  const keepers = others
+    .flatMap(({ hosts }) => hosts.find(isFull) ?? [])
+    .map(({ name }) => ringKeeperOf(threadAddressOf(name, 'system')))
+  const replies = await Promise.allSettled(
+    keepers.map(keeper => core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, timeoutMs))
+  )
+  return replies.flatMap(reply => (reply.status === 'fulfilled' ? reply.value.view : []))
 }
 
 /** Readiness that each host reports, by name. Hosts of an earlier release do not report it, and are omitted. */
@@ -162,6 +181,7 @@ type ReadinessOfHosts = ReadonlyMap<string, HostReport>
 type HostReport = HostReadiness & {
   readonly crashLoops?: readonly CrashLoop[] | undefined
   readonly lacksRoom?: boolean | undefined
+  readonly blocksPuts?: boolean | undefined
   readonly shown?: Pick<HostShown, keyof DataBytes | 'uptime_seconds'>
 }
 
@@ -182,9 +202,9 @@ async function readinessOf(core: StoreCore, host: string, timeoutMs: number): Pr
   const reply = await answered(askHost(core, host, { kind: 'describe-host', brief: true }, 'host-description', timeoutMs))
   if (reply === undefined) return silent
   // A host of an earlier release sends its full description, which lacks the readiness.
-  const { readiness, data, crashLoops, lacksRoom, uptimeSeconds: seconds } = reply
+  const { readiness, data, crashLoops, lacksRoom, blocksPuts, uptimeSeconds: seconds } = reply
   const shown = { ...data, ...(seconds === undefined ? {} : { uptime_seconds: seconds }) }
-  return readiness && { ...readiness, crashLoops, lacksRoom, shown }
+  return readiness && { ...readiness, crashLoops, lacksRoom, blocksPuts, shown }
 }
 
 /**

@@ -27,15 +27,19 @@ export const reasonRows = {
     causedBy: ({ dc }, { hosts }) => awayNames(hosts.filter(host => dc === undefined || host.dc === dc))
   }),
   /** `full` names owners and future owners. `partitions` refuse writes at the default n and w; other buckets may need more. */
-  no_room: reasonRow<{ full: readonly string[]; partitions: number; of: number }>({
+  no_room: reasonRow<{ full: readonly string[]; partitions: number; of: number; blocking?: readonly string[] }>({
     severity: 'problem',
     mayRefuse: true,
     holdsStop: false,
     detail: ({ full, partitions, of }) =>
       `${listed(full)} ${full.length === 1 ? 'has' : 'have'} no room for new values, so ` +
       (partitions === 0 ? 'some writes may be refused' : `${partitions} of ${counted(of, 'partition')} refuse writes`),
-    cause: 'a write needs a quorum of owners whose disks are below the high-water mark, and during a move also of future owners',
-    remedy: 'free space there, enlarge the disks, delete keys, or add hosts: writes resume by themselves'
+    cause: 'a write needs a quorum of owners below the high-water mark, and no owner whose own data has gone far beyond it',
+    remedy: ({ full, blocking }) =>
+      'free space there, enlarge the disks, delete keys, or add hosts: writes resume by themselves' +
+      (blocking !== undefined && full?.length === 1
+        ? `. Or move data off ${listed(blocking)} with carillon weight or carillon replace`
+        : '')
   }),
   /** See the setting `foundingHosts`. */
   founding: reasonRow<{ joined: number; of: number }>({

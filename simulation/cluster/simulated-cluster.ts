@@ -6,7 +6,8 @@ import type { WorkBehaviours } from '../../actors/repair/work/work-keeper.ts'
 import { type FloorSettings, periodDefaults, type Periods } from '../../actors/ring/periods.ts'
 import type { GossipSettings, RunPort, SystemResources } from '../../actors/ring/system-resources.ts'
 import { dataTree, systemTree, workBehaviours } from '../../actors/tree.ts'
-import { type ThreadResources, storeResources, type HostRoom } from '../../actors/vnode/shared/store-resources.ts'
+import { type ThreadResources, storeResources } from '../../actors/vnode/shared/store-resources.ts'
+import { ampleRoom, type HostRoom } from '../../model/load/room-gauge.ts'
 import { wireCodecs } from '../../actors/wire.ts'
 import { codecRegistry } from '../../bus/codec.ts'
 import type { LinkWeather, MemoryNetwork } from '../../bus/memory/memory-bus.ts'
@@ -238,7 +239,7 @@ export class SimulatedCluster {
       epochs: 0,
       isRunning: false,
       hasLeft: false,
-      room: { fullShare: 0 },
+      room: { ...ampleRoom },
       highWater: this.#options.diskHighWater,
       hasCome,
       asksFirst

@@ -1,7 +1,7 @@
 import { reportExpiryMs } from '../../actors/coordinator/admission/full-hosts.ts'
 import type { HostMessage, HostReply } from '../../actors/membership/host-protocol.ts'
-import type { HostRoom } from '../../actors/vnode/shared/store-resources.ts'
-import { HighWater, keptFreeBytes } from '../../model/load/high-water.ts'
+import { keptFreeBytes } from '../../model/load/high-water.ts'
+import { ampleRoom, type HostRoom, RoomGauge } from '../../model/load/room-gauge.ts'
 import { type DataBytes, type DiskFacts, lacksRoom, type MachineFacts } from '../../model/machine-facts.ts'
 import type { Behaviour, Context, SupervisorSpec } from '../../runtime/actor.ts'
 import type { Clock } from '../../runtime/time/clock.ts'
@@ -13,14 +13,14 @@ const intervalMs = 1_000
  * A large real disk takes about this share of the space above its mark between two measurements. A simulated one is so small that
  * it fills within milliseconds, so it is also measured whenever it has grown by that much.
  */
-const unmeasuredShareMax = 0.2
+const unmeasuredShareMax = 0.1
 
 /** Watches a simulated disk, and tells the data threads whether it is above its mark, as `DiskWatch` does. */
 export class SizedDisk {
   readonly #highWater: number
   readonly #disk: VirtualDisk
   readonly #room: HostRoom
-  readonly #mark: HighWater
+  readonly #gauge: RoomGauge
   readonly #clock: Clock
   #measureAtBytes = 0
   #refusedUntilMs = 0
@@ -31,8 +31,8 @@ export class SizedDisk {
     this.#disk = disk
     this.#room = room
     this.#clock = clock
-    this.#mark = new HighWater(highWater)
-    room.fullShare = 0
+    this.#gauge = new RoomGauge(highWater)
+    Object.assign(room, ampleRoom)
     disk.onWritten = () => {
       if (disk.dataBytes >= this.#measureAtBytes) this.#measure()
     }
@@ -44,17 +44,20 @@ export class SizedDisk {
   }
 
   #measure(): void {
-    const { bytes, freeBytes, dataBytes } = this.#disk
+    const { bytes, freeBytes, dataBytes, otherBytes } = this.#disk
     if (!Number.isFinite(bytes)) return
     this.#measureAtBytes = dataBytes + unmeasuredShareMax * keptFreeBytes(this.#highWater, bytes)
-    if (this.#mark.isOver) this.#refusedUntilMs = this.#clock.now() + reportExpiryMs
-    const isOver = this.#mark.measure({ bytes, freeBytes })
-    if (isOver !== this.#room.fullShare > 0) this.#room.fullShare = isOver ? 1 - freeBytes / bytes : 0
+    if (this.#room.fullShare > 0) this.#refusedUntilMs = this.#clock.now() + reportExpiryMs
+    Object.assign(this.#room, this.#gauge.measure({ bytes, freeBytes, otherBytes }))
   }
 
   /** See `DiskWatch.mayRefuse`. */
   get lacksRoom(): boolean {
     return lacksRoom(this.facts) || this.#clock.now() < this.#refusedUntilMs
+  }
+
+  get blocksPuts(): boolean {
+    return this.#room.blocksPuts
   }
 
   get data(): DataBytes {
@@ -65,7 +68,7 @@ export class SizedDisk {
   get facts(): DiskFacts {
     const { bytes, freeBytes } = this.#disk
     if (!Number.isFinite(bytes)) return { bytes: 0, used_bytes: 0, full_in_seconds: null, ...this.data }
-    const refusal = this.#mark.isOver && ({ refuses_writes: true } as const)
+    const refusal = this.#room.fullShare > 0 && ({ refuses_writes: true } as const)
     return { bytes, used_bytes: bytes - freeBytes, full_in_seconds: null, ...this.data, ...refusal }
   }
 }
@@ -94,7 +97,8 @@ function descriptionOf({ host, thread, incarnation, resources }: Context<HostMes
   const leaf = { kind: 'host', state: 'running', restarts: 0, mailbox, last_crash: null, children: [] } as const
   const readiness = { ready: true, serves: true, missing: [] }
   const tree = { name: host, thread, incarnation, ...leaf }
-  return { kind: 'host-description', host, tree, readiness, data: resources.data, lacksRoom: resources.lacksRoom }
+  const { data, lacksRoom, blocksPuts } = resources
+  return { kind: 'host-description', host, tree, readiness, data, lacksRoom, blocksPuts }
 }
 
 /** The actors of the main thread of a host that watches its disk. */

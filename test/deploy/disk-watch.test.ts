@@ -11,7 +11,7 @@ async function rig() {
   const metrics = new MetricRegistry()
   const lines: string[] = []
   const told: number[] = []
-  const disk = { bytes: 100, freeBytes: 50, isSilent: false }
+  const disk = { bytes: 100, freeBytes: 50, otherBytes: 0, isSilent: false }
   const note = (level: string) => (about: object) => void lines.push(`${level} ${JSON.stringify(about)}`)
   const watch = new DiskWatch({
     highWater: 0.9,
@@ -19,7 +19,7 @@ async function rig() {
     log: { ...silentLog, error: note('error'), warn: note('warn'), info: note('info') },
     metrics,
     measure: () => disk,
-    async tell(fullShare) {
+    async tell({ fullShare }) {
       if (disk.isSilent) throw new Error('no answer')
       told.push(fullShare)
     }
@@ -39,18 +39,18 @@ t.test('disk watch: the disk fills and is emptied → threads are told twice, wi
   const { watch, lines, told, next, gauge } = await rig()
   await next(10)
   t.same(told, [])
-  await next(5)
+  await next(9)
   t.same([watch.isOver, gauge()], [true, 1])
-  await next(3)
+  await next(8)
   await next(10.5)
-  t.same(told, [0.95])
+  t.same(told, [0.91])
   await next(30)
-  t.same(told, [0.95, 0])
+  t.same(told, [0.91, 0])
   t.same([watch.isOver, gauge()], [false, 0])
   t.equal(watch.wasOverLately, true)
   for (let second = 0; second < 6; second++) await next(30)
   t.equal(watch.wasOverLately, false)
-  t.same(lines, ['error {"bytes":100,"free":5,"kept":10}', 'info {"bytes":100,"free":30,"kept":10}'])
+  t.same(lines, ['error {"bytes":100,"free":9,"kept":10}', 'info {"bytes":100,"free":30,"kept":10}'])
   watch.close()
   await next(1)
   t.equal(told.length, 2)
@@ -66,5 +66,12 @@ t.test('disk watch: a thread does not answer → it is told again; the disk cann
   t.same(told, [0.96])
   await next(0, 0)
   t.same([watch.isOver, told], [true, [0.96]])
+  watch.close()
+})
+
+t.test('disk watch: its own data passes the mark and both further limits → threads are told of each, with one line', async t => {
+  const { watch, lines, told, next } = await rig()
+  for (const free of [50, 9, 8, 7, 6, 3, 2]) await next(free)
+  t.same([told.map(share => Math.round(100 * share)), lines.length, watch.blocksPuts], [[91, 93, 97], 3, true])
   watch.close()
 })

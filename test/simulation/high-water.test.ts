@@ -52,3 +52,16 @@ t.test('high water: 5 hosts, all above their marks, an owner was away → it get
   t.same(world.onDisk(owners[1]!), ['missed'])
   t.same(cluster.crashes, [])
 })
+
+t.test('high water: an owner is away, and the fallbacks are above their marks → they keep hints only of deletes', async t => {
+  const world = new HintsCluster(key, { seed: 24 })
+  const { cluster, client, owners, others } = world
+  for (const host of others) cluster.machine(host).room.fullShare = 0.96
+  world.away(owners[1]!)
+  fits(t, client.put(owners[0]!, key, 'missed'), { kind: 'written' })
+  world.run(1_000)
+  t.equal(world.hintsOnDisks, 0)
+  fits(t, client.delete(owners[0]!, key), { kind: 'written' })
+  world.run(1_000)
+  t.equal(world.hintsOnDisks, 1)
+})

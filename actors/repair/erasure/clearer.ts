@@ -25,6 +25,7 @@ import type { ListReply } from '../../vnode/list-protocol.ts'
 import { type RangePage, RangeScan } from '../../vnode/scans/range-scan.ts'
 import type { StoreResources } from '../../vnode/shared/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import { isDeclined } from '../../vnode/writes/declined-values.ts'
 import type { ClearOrder, ClearReply } from './clearer-protocol.ts'
 import { type DeleteOutcome, type Deletion, listCorrelations, TombstoneList } from './tombstone-list.ts'
 
@@ -38,8 +39,11 @@ type ClearerContext = Context<ClearerMessage, ClearerResources>
 /** A record that a scan has found, and what to do with it. */
 type Found = { readonly key: Key; readonly partition: number } & (
   | (Deletion & { readonly action: 'delete'; readonly hadValue: boolean })
-  /** A hint, or a tombstone that this owner may have missed. */
-  | { readonly action: 'deliver'; readonly siblings: Uint8Array; readonly owner: HostView }
+  /**
+   * A hint, or a tombstone that this owner may have missed.
+   * All deliveries of a record share its `takers`: the owners that have not declined it.
+   */
+  | { readonly action: 'deliver'; readonly siblings: Uint8Array; readonly owner: HostView; readonly takers: Set<HostView> }
 )
 
 /** One record in flight, or a list of them. */
@@ -318,10 +322,14 @@ class Clearer {
   }
 }
 
-function outcomeOf({ list }: Asked, reply: Reply | undefined, context: ClearerContext): DeleteOutcome {
+function outcomeOf({ list, found: [found] }: Asked, reply: Reply | undefined, context: ClearerContext): DeleteOutcome {
   if (reply === undefined) return unanswered
   if (list !== undefined) return list.replied(context.correlation % listCorrelations, reply as VnodeReply | ListReply, context)
-  return 'fault' in reply ? reply.fault : 'stored'
+  if (!('fault' in reply)) return 'stored'
+  if (found?.action !== 'deliver' || !isDeclined(reply.fault)) return reply.fault
+  // A later pass finds the value at any owner that has it, and gives all owners the tombstone.
+  found.takers.delete(found.owner)
+  return found.takers.size > 0 ? 'stored' : reply.fault
 }
 
 type Terms = Pick<Job, 'order' | 'view' | 'properties'>
@@ -390,9 +398,10 @@ function note(job: Job, partition: number, key: Key, record: Uint8Array, context
   job.foundBytes += record.length
   if (order.pass === 'hints' || (!isLeft && order.type !== 'consistent')) {
     const isHint = order.pass === 'hints'
-    for (const owner of reachableOwners(job, partition, context.host))
+    const takers = new Set(reachableOwners(job, partition, context.host))
+    for (const owner of takers)
       if (isHint || owner.name !== context.host)
-        found.push({ action: 'deliver', key: isHint ? keyOfHint(key) : key, partition, siblings: record, owner })
+        found.push({ action: 'deliver', key: isHint ? keyOfHint(key) : key, partition, siblings: record, owner, takers })
     return
   }
   const seen = order.type === 'consistent' ? shownContext(decided) : siblings.context

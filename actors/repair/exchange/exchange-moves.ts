@@ -37,6 +37,8 @@ export class ExchangeMoves {
   readonly #gives: Giving
   /** A side whose disk is full gets no more records in this run. It still gives its own. */
   readonly #full = new Set<Side>()
+  /** A side that declines values still gets the records that differ, since the deletes among them make room. */
+  readonly #declining = new Set<Side>()
 
   constructor(messenger: ExchangeMessenger, figures: ExchangeFigures, gives: Giving) {
     this.#messenger = messenger
@@ -45,7 +47,7 @@ export class ExchangeMoves {
   }
 
   get hasMetFullDisk(): boolean {
-    return this.#full.size > 0
+    return this.#full.size > 0 || this.#declining.size > 0
   }
 
   *move(differences: readonly Difference[], scope: InWindow): Steps {
@@ -81,7 +83,7 @@ export class ExchangeMoves {
   /** Moves the next page of all records of a tree. @returns its last key, unless the tree has no more */
   *movePage(tree: OpenTree, source: Side, after: Key): Steps<{ readonly last: Key | undefined; readonly keys: number }> {
     if (source === 'self' && this.#gives === 'never') return { last: undefined, keys: 0 }
-    if (this.#full.has(otherOf(source))) {
+    if (this.#full.has(otherOf(source)) || this.#declining.has(otherOf(source))) {
       tree.note('answer-missing')
       return { last: after, keys: 0 }
     }
@@ -134,6 +136,7 @@ export class ExchangeMoves {
     if (reply.kind !== 'records-pushed') throw new Error(`${reply.kind} is no reply to push-records`)
     this.#figures[side === 'self' ? 'pulled' : 'pushed'] += reply.stored
     if (reply.isFull === true) this.#full.add(side)
+    if (reply.hasDeclined === true) this.#declining.add(side)
     this.#figures.failed += reply.failed
     this.#figures.purged += reply.obsolete.length
     if (reply.failed > 0) for (const tree of trees) if (hashesIn(records, tree).size > 0) tree.note('move-failed')

@@ -143,6 +143,8 @@ export type ExchangeReply =
       readonly failed: number
       /** Set if the responder's disk is full, and it stored none of the records. Releases up to 0.6.0 never set it. */
       readonly isFull?: true
+      /** Set if the host takes only records that add no values. Earlier releases ignore it. */
+      readonly hasDeclined?: true
       /** Keys that the responder has purged; the sender should purge them too. */
       readonly obsolete: readonly ObsoleteKey[]
       /**

@@ -7,6 +7,7 @@ import { type BucketTable, propertiesOf } from '../../ring/bucket-table.ts'
 import type { HostView } from '../../ring/ring-view.ts'
 import type { SystemResources } from '../../ring/system-resources.ts'
 import type { VnodeReply } from '../../vnode/vnode-protocol.ts'
+import { isDeclined } from '../../vnode/writes/declined-values.ts'
 import type { VnodeReplies, VnodeRequest, VnodeRequestTerms } from './vnode-requests.ts'
 import type { NodesAsk, ObsoleteKey, RecordsOf } from './exchange-protocol.ts'
 
@@ -49,7 +50,13 @@ export function mergeAsks(
 export function mergedOf(
   records: readonly RecordsOf[],
   replies: VnodeReplies
-): { readonly stored: number; readonly failed: number; readonly obsolete: readonly ObsoleteKey[]; readonly isFull?: true } {
+): {
+  readonly stored: number
+  readonly failed: number
+  readonly obsolete: readonly ObsoleteKey[]
+  readonly isFull?: true
+  readonly hasDeclined?: true
+} {
   let stored = 0
   let failed = 0
   const obsolete: ObsoleteKey[] = []
@@ -64,8 +71,10 @@ export function mergedOf(
       else if (reply?.kind !== 'surplus') failed++
     }
   }
-  const isFull = stored === 0 && replies.some(reply => reply?.kind === 'failed' && reply.fault.code === 'storage_full')
-  return { stored, failed, obsolete, ...(isFull && { isFull }) }
+  const faults = replies.flatMap(reply => (reply?.kind === 'failed' && reply.fault.code === 'storage_full' ? reply.fault : []))
+  const isFull = stored === 0 && !faults.every(isDeclined)
+  const hasDeclined = faults.some(isDeclined)
+  return { stored, failed, obsolete, ...(isFull && { isFull }), ...(hasDeclined && { hasDeclined }) }
 }
 
 /** One `compare` per record, to find out whether the host has anything more for its key. */

@@ -152,6 +152,21 @@ export class Deliveries<D extends Addressed> {
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, context.now() + restMs)
   }
 
+  /**
+   * A receiver has no room for a record, but may take the next ones, such as the deletes that make room.
+   * @param redirect gives the delivery that replaces this one; undefined leaves the record to a later run
+   */
+  declined(redirect: (delivery: D, host: HostView) => D | undefined, context: DeliveryContext): void {
+    const id = idOf(context)
+    const delivery = this.#inFlight.get(id)?.delivery
+    const host = delivery?.left[context.correlation % hostsMax]
+    if (delivery === undefined || host === undefined) return
+    this.#inFlight.delete(id)
+    const next = redirect(delivery, host)
+    if (next === undefined) this.figures.failed++
+    else this.add(next)
+  }
+
   /** Gives up the deliveries that were sent to a thread that is not listening. */
   unreachable(thread: ThreadAddress): void {
     this.#failWhere(({ delivery: { left, partition } }) =>

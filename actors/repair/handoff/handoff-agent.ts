@@ -1,10 +1,12 @@
 import { bucketOf, type Key } from '../../../model/key.ts'
+import { quorumOf } from '../../../model/quorum.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import type { HintsListed } from '../../coordinator/coordinator-protocol.ts'
 import type { RingKeeperReply } from '../../membership/ring-keeper-protocol.ts'
 import { propertiesOf } from '../../ring/bucket-table.ts'
 import { type HostView, isReachableDirectly, preferenceOf } from '../../ring/ring-view.ts'
 import type { VnodeReply } from '../../vnode/vnode-protocol.ts'
+import { isDeclined } from '../../vnode/writes/declined-values.ts'
 import { toVnodes, type VnodeDelivery } from './deliveries.ts'
 import { KeptWrites, keptWritesEvents } from './kept-writes.ts'
 import type { WorkFigures } from '../work/work-protocol.ts'
@@ -69,7 +71,8 @@ export const handoffAgent = workerBehaviour<HandoffState, HandoffMessage>({
       }
       case 'failed':
         if (kept.isPage(context)) return end(state, 'again', context)
-        kept.deliveries.refused(message.fault.code === 'overloaded', context)
+        if (isDeclined(message.fault)) kept.deliveries.declined((hint, host) => toOtherOwners(state, hint, host), context)
+        else kept.deliveries.refused(message.fault.code === 'overloaded', context)
         return proceed(state, context)
       default:
     }
@@ -130,4 +133,20 @@ function recipientsOf({ view, table, defaults }: RingKeeperReply, target: number
   const indices = future.includes(index) ? [index] : isOwner ? [index, ...gainers] : owners
   const hosts = indices.flatMap(each => view.hosts[each] ?? [])
   return hosts.every(isReachableDirectly) ? hosts : []
+}
+
+/**
+ * A hint holds up the erasure of expired values, which may be just what its target needs to get room. So the other owners take it
+ * instead, if they are a quorum. An exchange brings it to the target later.
+ * @param full the host that has declined the hint
+ */
+function toOtherOwners({ cluster, target }: HandoffState, hint: VnodeDelivery, full: HostView): VnodeDelivery | undefined {
+  if (cluster === undefined || full.uid !== target) return undefined
+  const { view, table, defaults } = cluster
+  const { n, smaller } = propertiesOf(table, bucketOf(hint.key), defaults)
+  const owners = preferenceOf(view.owners, hint.partition, n)
+  const future = view.future.length === 0 ? [] : preferenceOf(view.future, hint.partition, n)
+  const left = [...new Set([...owners, ...future])].map(index => view.hosts[index]!).filter(({ uid }) => uid !== target)
+  const isQuorum = smaller === undefined && owners.length - 1 >= quorumOf(owners.length)
+  return isQuorum && left.every(isReachableDirectly) ? { ...hint, left } : undefined
 }

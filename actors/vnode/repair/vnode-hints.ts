@@ -21,6 +21,7 @@ import { refuse, stored } from '../writes/acknowledgement.ts'
 import type { HintLedger, PartitionHints } from '../shared/hint-ledger.ts'
 import { mergeOfKey } from '../shared/key-merge.ts'
 import { firstNotesMax, NoteCount, type NoteKeys, sliceNotesMax } from '../shared/note-count.ts'
+import { declineGrowth } from '../writes/declined-values.ts'
 import { mergedBytes } from '../writes/merged-bytes.ts'
 import { scanSlice } from '../scans/sliced-scan.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
@@ -101,7 +102,7 @@ export class VnodeHints {
       message.update === undefined
         ? roomFault(sizeBefore, size)
         : updateFault(message, resolved, siblings.length, undefined, context)
-    const why = room ?? entriesFault(resolved, local)
+    const why = room ?? entriesFault(resolved, local) ?? declineHint(message.key, undefined, siblings, context)
     if (why !== undefined) return refuse(message.replyTo, why, context)
     if (message.owes !== undefined) this.#owed.owe(message.key, message.owes, siblings, false, message.resolver, context)
     if (!this.#write(target, message.key, siblings, message.durability, message.replyTo, context)) return
@@ -209,7 +210,10 @@ export class VnodeHints {
   #keep(message: Extract<HintMessage, { kind: 'hint' }>, context: VnodeContext): void {
     const { target, key, siblings, resolver, durability, replyTo } = message
     const before = context.resources.store.read(this.#partition, hintKeyOf(target, key))
-    this.#write(target, key, mergedBytes(before, siblings, resolver), durability, replyTo, context)
+    const merged = mergedBytes(before, siblings, resolver)
+    const noRoom = declineHint(key, before, merged, context)
+    if (noRoom !== undefined) return refuse(replyTo, noRoom, context)
+    this.#write(target, key, merged, durability, replyTo, context)
   }
 
   /** @returns false if the store refused the write at once, before any reader could see it */
@@ -289,6 +293,11 @@ export class VnodeHints {
     }
     context.send<VnodeReply>(replyTo, { kind: 'hints', pairs, next: next === undefined ? undefined : keyOfHint(next) })
   }
+}
+
+/** Hints stop at the high-water mark, so that another host's outage does not make this one block the puts of its own keys. */
+function declineHint(key: Key, before: Uint8Array | undefined, after: Uint8Array, context: VnodeContext): Fault | undefined {
+  return context.resources.shared.room.fullShare > 0 ? declineGrowth({ key, before, after, isAwaited: true }, context) : undefined
 }
 
 function entriesFault(written: Siblings, local: Siblings): Fault | undefined {

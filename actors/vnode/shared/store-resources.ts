@@ -18,12 +18,7 @@ import { RecentKeys } from './recent-keys.ts'
 import { ReplicaReader, type ServedRing } from './replica-reader.ts'
 import type { VnodeMessage } from '../vnode-protocol.ts'
 import type { Key } from '../../../model/key.ts'
-
-/** What data threads need to know about this host's disk space. The main thread measures it; coordinators read it. */
-export interface HostRoom {
-  /** Share of the disk in use, if that is above the high-water mark; otherwise 0. Clients may then only delete. */
-  fullShare: number
-}
+import { ampleRoom, type HostRoom } from '../../../model/load/room-gauge.ts'
 
 /**
  * Counts the writes of each partition that failed after readers could see them: a Merkle tree that includes one is wrong. Such
@@ -161,7 +156,7 @@ export function storeResources(
     settings,
     shared: {
       ring,
-      room: { fullShare: 0 },
+      room: { ...ampleRoom },
       partitions: new Set(),
       reader,
       readCache,
