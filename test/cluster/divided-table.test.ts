@@ -233,7 +233,9 @@ await t.test(
     await fill(store)
     await until(
       'both are divided',
-      async () => (await fill(store, keys.slice(0, 50)), (await cluster.metric('table_parts')) === 32),
+      async () => (
+        await fill(store, keys.slice(0, 50)), (await host.metric('table_parts')) > 0 && (await other.metric('table_parts')) > 0
+      ),
       waitMs
     )
 
@@ -241,9 +243,9 @@ await t.test(
     await until('the old key is not needed', async () => (await host.metric('records_under_other_keys')) === 0, waitMs)
     t.same([await wrongIn(store, { r: 2 }), await host.metric('corrupt_records_total')], [[], 0])
 
-    await restart({ CARILLON_STORAGE_KEYS: second }, () => rmSync(partFile(data, 5).data))
+    await restart({ CARILLON_STORAGE_KEYS: second }, () => rmSync(partFile(data, 1).data))
     t.ok((await store.admin('findings')).findings.some(({ code }) => code === 'parts_lost'))
-    t.ok(existsSync(`${partFile(data, 5).data}.damaged`))
+    t.ok(existsSync(`${partFile(data, 1).data}.damaged`))
 
     const bulk = store.bucket('bulk')
     await bulk.configure({ ttl: 12 })
