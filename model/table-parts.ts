@@ -13,7 +13,7 @@ export const sweptMemoryShare = 1 / 3
 /** A table gets more than the fewest parts only while they take at most this share of the memory. */
 const plannedMemoryShare = 1 / 5
 /** Parts that would take more than this share of the memory no longer all compact themselves. */
-const compactedMemoryShare = 1 / 3
+export const compactedMemoryShare = 1 / 3
 /** What LMDB allocates for each file that it writes. A compaction or the kernel's huge pages make all of it resident. */
 export const fileMemoryBytes = 3.5 * 2 ** 20
 /**

@@ -2,6 +2,7 @@ import { type Ref, refTo } from '../../bus/bus.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { digestOf } from '../../model/versions/siblings-codec.ts'
 import { wireOfAll, wireOfParcels } from '../../model/wire-version.ts'
+import { byPart } from '../../model/table-parts.ts'
 import { propertiesOf } from '../ring/bucket-table.ts'
 import type { BucketChoice } from '../ring/key-classes.ts'
 import { type HostView, vnodeAddressOf } from '../ring/ring-view.ts'
@@ -127,7 +128,8 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
     // If the ring changes, another run starts once it has settled.
     if (!isSettled(view) || (before !== undefined && before.view.epoch !== view.epoch)) return end(state, 'again', context)
     state.self = self
-    if (before === undefined) state.partitions = [...view.owners.keys()].filter(each => straysIn(cluster, each, self))
+    if (before === undefined)
+      state.partitions = [...view.owners.keys()].filter(each => straysIn(cluster, each, self)).sort(byPart)
     const { eviction } = state
     // A bucket's n may have been raised, so that this host owns its keys again.
     const isSame = eviction && JSON.stringify(straysIn(cluster, eviction.partition, self)) === JSON.stringify(eviction.buckets)

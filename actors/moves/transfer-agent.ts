@@ -7,6 +7,7 @@ import { groupBucket, type Key, pointerBucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { DiskFacts } from '../../model/machine-facts.ts'
 import { arrivalOf } from '../../model/moves/ring-change.ts'
+import { byPart, partGroupOf } from '../../model/table-parts.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import type { ListsAdopted } from '../feed/list-protocol.ts'
@@ -249,7 +250,7 @@ function plan(state: TransferState, context: TransferContext): void {
   }
   // If more hosts join, this one first loses the partitions in whose lists it comes last. So those are copied last.
   const placeOf = ({ partition }: Run): number => view.future[partition]?.indexOf(self) ?? 0
-  runs.sort((a, b) => placeOf(b) - placeOf(a))
+  runs.sort((a, b) => placeOf(b) - placeOf(a) || byPart(a.partition, b.partition))
   state.sources = new Set(runs.map(run => run.source))
   state.isCovered = partition =>
     state.basis !== undefined && isCovered(view, table, self, partition, state.copied.get(partition) ?? [])
@@ -267,12 +268,12 @@ function abandon(state: TransferState, context: TransferContext): void {
 }
 
 /**
- * Each partition is first fetched from one of its sources, chosen by a hash. The others come later, when the partition is in
- * the table and cheap to compare. The last run starts first.
+ * Each partition is first fetched from one of its sources, chosen by a hash of its part. The others come later, when the
+ * partition is in the table and cheap to compare. The last run starts first.
  */
 function inTurns(runs: readonly Run[]): Run[] {
   const firsts = new Map<number, Run>()
-  const rankOf = ({ partition, source }: Run): number => mix32(partition, source)
+  const rankOf = ({ partition, source }: Run): number => mix32(partGroupOf(partition), source)
   for (const run of runs) if (rankOf(run) <= rankOf(firsts.get(run.partition) ?? run)) firsts.set(run.partition, run)
   return [...runs.filter(run => firsts.get(run.partition) !== run), ...firsts.values()]
 }

@@ -31,7 +31,7 @@ command. If it is already compacting, the command waits for that.
 New directories pack small records with dictionaries. --packing on makes an older one do so, and packs what it holds. Releases up
 to 0.4.0 then refuse the directory. --packing off unpacks it for them. Both last until the other is given.
 
-A new directory divides its table into a file for each partition once it is large. --divide makes any directory do so now. There
+A new directory divides its table into several files once it is large. --divide makes any directory do so now. There
 is no way back, and releases up to 0.6.0 refuse the directory.
 
 --json prints {host, state, began_ms, done_share, bytes_before, bytes_after, error}, and packing or divide if they were given.`
@@ -41,7 +41,7 @@ export function define(command: Command, terminal: Terminal): void {
     .description('Return the space that deleted values have left in the files of one host, while it serves.')
     .option('--host <NAME>', 'the host to compact (default: the first that answers)')
     .addOption(new Option('--packing <MODE>', 'also pack or unpack its records').choices(['on', 'off']))
-    .option('--divide', 'also divide its table into a file for each partition')
+    .option('--divide', 'also divide its table into several files')
   addAdminOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const direct = await directConnection(terminal, cluster, flags)

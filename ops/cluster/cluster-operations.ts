@@ -149,9 +149,7 @@ export const clusterOperations = {
         '',
         'Also pack the records with dictionaries from now on, or unpack them for 0.4.0'
       ),
-      divide: parameter.flag(
-        'Also divide the table into a file for each partition. Releases up to 0.6.0 then refuse the directory'
-      )
+      divide: parameter.flag('Also divide the table into several files. Releases up to 0.6.0 then refuse the directory')
     },
     reply: { ...compaction, status: 202 },
     errors: [400, 404, 507],

@@ -1,6 +1,7 @@
 import { bytesText, durationText } from '../../api/wording.ts'
 import { isStoppable } from '../../bus/server/nats-binary.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
+import { compactedMemoryShare, partsMemoryBytes } from '../../model/table-parts.ts'
 import { diskFindings } from './disk-findings.ts'
 import type { Finding } from './finding.ts'
 import { found } from './health-table.ts'
@@ -26,6 +27,7 @@ export function machineFindings(machine: MachineFacts, nowMs: number, host = 'NA
     ...divisionFindings(machine, host),
     ...certificateFindings(machine, nowMs),
     ...memoryFindings(machine),
+    ...partMemoryFindings(machine),
     ...fileFindings(machine),
     ...addressFindings(machine),
     ...kernelFindings(machine),
@@ -43,6 +45,12 @@ function divisionFindings({ undivided, disk }: MachineFacts, host: string): Find
   const what = `the table has ${bytesText(disk.table_bytes ?? 0)} in one file`
   const { why } = undivided
   return found('table_undivided', why === undefined ? what : { what: `${what}, and cannot be divided`, why }, { host })
+}
+
+function partMemoryFindings({ disk: { table_parts: parts = 0 }, memory: { bytes } }: MachineFacts): Finding[] {
+  const needed = partsMemoryBytes(parts)
+  if (needed <= bytes * compactedMemoryShare) return []
+  return found('parts_memory', `the table’s ${parts} parts take up to ${bytesText(needed)} of ${bytesText(bytes)} memory`)
 }
 
 function certificateFindings({ certificate_expires_ms: expiresMs }: MachineFacts, nowMs: number): Finding[] {

@@ -104,6 +104,12 @@ export const machineRows = {
     cause: 'the programs of this machine need nearly all of it',
     remedy: 'add memory, or move other programs: the system ends processes once none is left'
   }),
+  parts_memory: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'the table has too many parts for this machine, so some may keep their free space until a restart',
+    remedy: 'add memory, or replace the host by an empty one, which gets fewer parts; see docs/storage.md#a-divided-table'
+  }),
   swapped: checkRow({
     severity: 'warning',
     mayRefuse: false,

@@ -181,6 +181,11 @@ const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
       ['a certificate for one more day', { certificate_expires_ms: inOneDay }, 'problem certificate'],
       ['a certificate for 20 more days', { certificate_expires_ms: nowMs + 20 * 86_400_000 }, 'warning certificate'],
       ['3 % of memory left', { memory: { ...machine.memory, available_bytes: 0.5 * gb } }, 'problem memory'],
+      [
+        '256 parts in 2 GB',
+        { disk: { ...machine.disk, table_parts: 256 }, memory: { ...machine.memory, bytes: 2 * gb } },
+        'warning parts_memory'
+      ],
       ['1 GB swapped', { memory: { ...machine.memory, swapped_bytes: gb } }, 'warning swapped'],
       ['900 of 1,024 files open', { open_files: { limit: 1024, used: 900 } }, 'problem open_files'],
       ['a limit of 1,024 files', { open_files: { limit: 1024, used: 60 } }, 'warning open_files'],

@@ -156,7 +156,11 @@ const troubles: Readonly<Record<string, Trouble>> = {
         settings: { weight: 2 }
       },
       { ...disk({ data_bytes: 5 * gb, data_free_bytes: 4 * gb }), certificate_expires_ms: Date.now() + 20_000 * day },
-      { memory: { bytes: 16 * gb, available_bytes: gb, swapped_bytes: gb }, open_files: { limit: 1_024, used: 9 } },
+      {
+        ...disk({ table_parts: 256 }),
+        memory: { bytes: 2 * gb, available_bytes: gb / 8, swapped_bytes: gb },
+        open_files: { limit: 1_024, used: 9 }
+      },
       { kernel: { waiting_connections_max: 9, commit_left_bytes: null }, nats_server_version: '2.10.4' }
     ],
     checkups: [
