@@ -4,7 +4,7 @@
  */
 const poolThreads = Number(process.env['UV_THREADPOOL_SIZE']) || 4
 
-/** Files that are flushed at once: under a light load, and if work waits. */
+/** Files that are flushed at once: usually, and while the table is behind. */
 export const commitLanes = Object.freeze({ calm: 2, hurried: Math.max(2, Math.floor(poolThreads / 2) + 1) })
 
 /** Lanes for the prefetches of one data thread. @param writerLanes see `DiskBudget.writerLanes` */

@@ -34,6 +34,8 @@ export interface WriteTerms {
   counted(): void
   /** The number of segments that wait, this one included, if all of them may be spread. Otherwise 0. */
   unhurried(): number
+  /** Whether other work waits for the table writer. */
+  isAwaited(): boolean
 }
 
 /** The records of one partition that are to be written. */
@@ -74,7 +76,9 @@ export class RecordWrites {
       total += places.size
     }
     const pause = this.#pauses(total)
-    await this.#step([...byFile.keys()], async file => {
+    // A segment grows beyond its usual size only while the table is busy.
+    const isBehind = content.bytes.length > limits.logSegmentBytes || this.#terms.isAwaited()
+    await this.#step([...byFile.keys()], isBehind, async file => {
       const batches = byFile.get(file)!
       checkMap(file, batches)
       // A single file commits some partitions while it is given the next. A part waits for each commit, so it gets all at once.
@@ -98,14 +102,14 @@ export class RecordWrites {
       recordOf
     }
     checkMap(file, [batch])
-    await this.#step([file], () => this.#write(file, [batch]))
+    await this.#step([file], false, () => this.#write(file, [batch]))
   }
 
   /**
    * Changes files so that a start notices if one of them is of another time. In a divided table, each of these is durable before
    * the next: the root's note that the step has begun; the records, each part's ending with its stamp; the root's list of stamps.
    */
-  async #step(files: readonly WrittenFile[], write: (file: WrittenFile) => Promise<void>): Promise<void> {
+  async #step(files: readonly WrittenFile[], isBehind: boolean, write: (file: WrittenFile) => Promise<void>): Promise<void> {
     const { table, commits, budget } = this.#terms
     const { layout, root } = table
     const save = async (next: Layout): Promise<void> => {
@@ -114,7 +118,7 @@ export class RecordWrites {
       table.layout = next
     }
     if (layout !== undefined) await save({ ...layout, isBegun: true })
-    budget.writerLanes = Math.min(files.length, this.#terms.unhurried() === 1 ? commitLanes.calm : commitLanes.hurried)
+    budget.writerLanes = Math.min(files.length, isBehind ? commitLanes.hurried : commitLanes.calm)
     try {
       await inLanes(files, budget.writerLanes, file => write(file).finally(() => commits.of(file).finished()))
     } finally {

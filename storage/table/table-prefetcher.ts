@@ -58,6 +58,7 @@ interface Batch {
   readonly partition: number
   readonly keys: TableKey[]
   readonly done: (() => void)[]
+  isBegun?: boolean
 }
 
 /** A prefetch costs about as much as a wait of this length. */
@@ -99,6 +100,8 @@ export class TablePrefetcher implements Prefetcher {
   readonly #parts: PrefetcherParts
   readonly #faults: () => number
   readonly #requests: Batch[] = []
+  /** By part: the latest of those batches. */
+  readonly #gathering = new Map<number | undefined, Batch>()
   readonly #scans: Batch[] = []
   readonly #inFlight = new Set<Promise<unknown>>()
   /** For each partition, the page after the one that was scanned last. */
@@ -160,11 +163,12 @@ export class TablePrefetcher implements Prefetcher {
   fetch(partition: number, key: Key, done: () => void): void {
     this.#left--
     this.prefetches++
-    const last = this.#requests.at(-1)
-    const { fileOf } = this.#parts
-    const joins = last !== undefined && last.keys.length < requestKeysMax && fileOf(last.partition) === fileOf(partition)
-    if (!joins) this.#requests.push({ partition, keys: [], done: [] })
-    const batch = this.#requests.at(-1)!
+    const { part } = this.#parts.fileOf(partition)
+    let batch = this.#gathering.get(part)
+    if (batch === undefined || batch.isBegun === true || batch.keys.length >= requestKeysMax) {
+      this.#gathering.set(part, (batch = { partition, keys: [], done: [] }))
+      this.#requests.push(batch)
+    }
     batch.keys.push(tablePrefix(partition) + key)
     batch.done.push(done)
     this.#advance()
@@ -280,6 +284,7 @@ export class TablePrefetcher implements Prefetcher {
       if (isScan && this.#scanLanes >= Math.max(1, this.#lanes - 1)) return
       const batch = (isScan ? this.#scans : this.#requests).shift()
       if (batch === undefined) return
+      batch.isBegun = true
       this.#busyLanes++
       if (isScan) this.#scanLanes++
       const startMs = performance.now()
@@ -287,7 +292,7 @@ export class TablePrefetcher implements Prefetcher {
         if (!isScan) this.#parts.budget.felt('read', (performance.now() - startMs) / batch.keys.length)
         this.#busyLanes--
         if (isScan) this.#scanLanes--
-        for (const fetched of batch.done) fetched()
+        for (const fetched of batch.done.splice(0)) fetched()
         this.#advance()
       })
     }

@@ -489,6 +489,7 @@ export class TableWriter {
       packing: this.#packing,
       budget: this.diskBudget,
       counted: () => void this.#pairs++,
+      isAwaited: () => this.#queued > 1,
       unhurried: () => (this.#unhurried < this.#queued || this.#closed ? 0 : this.#queued)
     })
   }
