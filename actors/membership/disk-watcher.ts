@@ -1,4 +1,5 @@
-import { DiskHealth, diskTerms } from '../../model/membership/disk-health.ts'
+import type { HostRoom } from '../../model/load/room-gauge.ts'
+import { type DegradedMark, DiskHealth, diskTerms } from '../../model/membership/disk-health.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/time/clock.ts'
 import type { RecordReader } from '../../storage/record-store.ts'
@@ -9,7 +10,7 @@ import { announceMark, markRenewalMs, ringLeaseMs } from './ring-keeper-protocol
 /** What the watcher reads of its data thread. */
 interface WatcherResources {
   readonly store: Pick<RecordReader, 'figures'>
-  readonly shared: { readonly ring: { readonly news?: RingNews | undefined } }
+  readonly shared: { readonly ring: { readonly news?: RingNews | undefined }; readonly room: Readonly<HostRoom> }
 }
 
 interface WatcherState {
@@ -19,10 +20,11 @@ interface WatcherState {
 
 /** Time between two looks at a quiet disk. A sole host looks less often, since no other could take its requests. */
 const quietLookMs = 500
+const withoutRoom: DegradedMark = Object.freeze({ cause: 'disk_full', isFull: true })
 
 /**
- * Watches the commit log of its data thread, and tells the ring keeper of every host while the disk is slow or hangs. The mark
- * does not travel by gossip, because gossip and the main thread can wait for the same disk.
+ * Watches the commit log of its data thread, and tells the ring keeper of every host while the disk is slow, hangs or declines
+ * values. The mark does not travel by gossip, because gossip and the main thread can wait for the same disk.
  */
 export const diskWatcher: Behaviour<WatcherState, { readonly kind: 'look' }, undefined, WatcherResources> = {
   kind: 'disk-watcher',
@@ -43,8 +45,9 @@ export const diskWatcher: Behaviour<WatcherState, { readonly kind: 'look' }, und
     health.look(openOperation, backlogShare, nowMs)
     context.after(health.isAlert ? diskTerms.lookMs : untilNextMs(nowMs, hosts.length > 1 ? quietLookMs : ringLeaseMs), message)
 
-    const { mark } = health
-    if (mark === undefined || (mark === before && nowMs - state.reportedMs < markRenewalMs)) return
+    const isDeclining = shared.room.declinesValues && health.mark?.cause !== 'disk_hangs'
+    const mark = isDeclining ? withoutRoom : health.mark
+    if (mark === undefined || (health.mark === before && nowMs - state.reportedMs < markRenewalMs)) return
     const uid = hostNamed(view, context.host)?.uid
     if (uid === undefined) return
     state.reportedMs = nowMs

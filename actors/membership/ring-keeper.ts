@@ -217,7 +217,10 @@ function noteReturn({ returns }: KeeperState, uid: number, context: KeeperContex
 /** Every host reports every mark, since a host whose disk hangs may not answer a scrape. */
 function observeMark(state: KeeperState, member: string, cause: string, { metrics }: KeeperContext): void {
   const holds = (): number => Number(hostsOfAll(state.view!).some(host => host.name === member && host.degraded?.cause === cause))
-  metrics.observe('host_degraded', 'Whether a member has a slow or hanging disk, or a slow network', holds, { member, cause })
+  metrics.observe('host_degraded', 'Whether a member has a slow, hanging or full disk, or a slow network', holds, {
+    member,
+    cause
+  })
 }
 
 function publishAgain(state: KeeperState, context: KeeperContext): void {

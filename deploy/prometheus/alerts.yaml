@@ -83,7 +83,7 @@ groups:
           do: Free or add disk space now, then look for the cause; carillon_bucket_requests_total shows the busiest buckets.
 
       - alert: CarillonHostDegraded
-        expr: max by (job, member) (max_over_time(carillon_host_degraded{cause!="network_slow"}[1m])) == 1
+        expr: max by (job, member) (max_over_time(carillon_host_degraded{cause=~"disk_slow|disk_hangs"}[1m])) == 1
         for: 2m
         labels: { severity: critical }
         annotations:

@@ -9,8 +9,6 @@ const keptFromPuts = 3 / 4
 const keptFromCopies = 1 / 3
 /** Other files are the cause of a full disk once they have taken this share: half of the way from the mark to `keptFromPuts`. */
 const takenByOthersMax = (1 - keptFromPuts) / 2
-/** The host's own writes stop well before only this share is free. */
-const leftByOwnWritesMin = keptFromCopies / 4
 
 /** What data threads need to know about this host's disk space. The main thread measures it. */
 export interface HostRoom {
@@ -64,7 +62,9 @@ export class RoomGauge {
     }
     const keptBytes = keptFreeBytes(this.#highWater, bytes)
     // A host that starts above its mark has not seen what grew, and goes by what the disk holds.
-    if (spaceBytes - freeBytes > otherBytes && freeBytes >= leftByOwnWritesMin * keptBytes) this.#spaceBytes ??= spaceBytes
+    // Its own clients would have stopped before it declines values.
+    const seemsOwn = declinesValues ? freeBytes + otherBytes < keptFromPuts * keptBytes : spaceBytes - freeBytes > otherBytes
+    if (seemsOwn) this.#spaceBytes ??= spaceBytes
     const isOwnData = this.#spaceBytes !== undefined && this.#spaceBytes - spaceBytes < takenByOthersMax * keptBytes
     return { fullShare: 1 - freeBytes / bytes, blocksPuts: isOverForPuts && isOwnData, declinesValues }
   }

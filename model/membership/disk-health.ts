@@ -3,9 +3,9 @@ import { slowRoundTripMs } from './network-health.ts'
 
 /** Why a host is degraded. */
 export interface DegradedMark {
-  /** A slow network is only reported. */
-  readonly cause: 'disk_hangs' | 'disk_slow' | 'network_slow'
-  /** Whether so many writes have waited for the disk that the host may have to refuse further ones. */
+  /** A slow network is only reported. Release 0.7.0 takes `disk_full` for a slow disk, and bypasses the host alike. */
+  readonly cause: 'disk_hangs' | 'disk_slow' | 'disk_full' | 'network_slow'
+  /** Whether the host may have to refuse writes, since so many have waited for the disk, or that has no room. */
   readonly isFull: boolean
   /** Set if the disk seems well again, and the mark only waits for its end. */
   readonly isRecovering?: true
@@ -22,6 +22,7 @@ export function isOfDisk(mark: DegradedMark | undefined): boolean {
 /** Completes "NAME is degraded: …". */
 export function degradedText({ cause, isFull }: DegradedMark): string {
   if (cause === 'network_slow') return `its network is slow, with round trips of over ${slowRoundTripMs} ms in its datacenter`
+  if (cause === 'disk_full') return 'its disk has room only for deletes'
   return `its disk ${cause === 'disk_hangs' ? 'hangs' : 'is slow'}${isFull ? ', and writes have piled up in its memory' : ''}`
 }
 

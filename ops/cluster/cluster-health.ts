@@ -138,7 +138,8 @@ export function awayReasons({ name, state }: { readonly name: string; readonly s
 }
 
 function degradedReasons({ name, degraded }: HostView): HealthReason[] {
-  if (degraded === undefined) return []
+  // A full disk is reported as `no_room`.
+  if (degraded === undefined || degraded.cause === 'disk_full') return []
   if (!isOfDisk(degraded)) return [reasonOf('network_slow', name, {})]
   return [reasonOf('host_degraded', name, { cause: degraded.cause, piled_up: degraded.isFull })]
 }

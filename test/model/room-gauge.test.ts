@@ -35,4 +35,9 @@ t.test('room gauge: other files grow beside much own data → it blocks no puts'
 
 t.test('room gauge: a start above the mark → it blocks puts only if its data prevails, and some room is left', async t => {
   t.same([after([1_000, 130]), after([130, 1_000]), after([1_000, 200])], ['over blocks', 'over', 'over declines'])
+  t.same(
+    [after([1_000, 170]), after([1_160, 10])],
+    ['over declines', 'over blocks declines'],
+    'or other files cannot be the cause'
+  )
 })

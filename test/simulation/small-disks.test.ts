@@ -1,7 +1,7 @@
 // test: seconds 300
 import t from 'tap'
 import { fits } from '../patterns.ts'
-import { noticedMs, SmallDisks } from './small-disks-rig.ts'
+import { noticedMs, SmallDisks, value } from './small-disks-rig.ts'
 
 for (const type of ['plain', 'consistent'] as const)
   t.test(`small disks: ${type} values fill one of 3 → refusal and health name it, and a clear ends that`, async t => {
@@ -43,6 +43,32 @@ t.test('small disks: another program nearly fills one → all puts succeed, a cl
   rig.site.wait(120_000)
   t.ok(disk.dataBytes > 160_000 && disk.dataBytes < 200_000)
 })
+
+for (const freeBytes of [30_000, 0])
+  t.test(
+    `small disks: another program leaves one ${freeBytes} bytes → conditions, votes, listings and clears go around it`,
+    async t => {
+      const rig = new SmallDisks([2_000, 2_000, 600])
+      const { site, cluster } = rig
+      await site.admin('h1', 'bucket-set', { bucket: 'votes', properties: { type: 'consistent' } })
+      const { disk } = cluster.machine('h3')
+      disk.otherBytes = disk.freeBytes - freeBytes
+      site.wait(noticedMs)
+      await site.describe('h1')
+      for (const name of ['plain', 'votes']) {
+        const bucket = site.store.bucket(name)
+        for (let key = 0; key < 30; key++) await site.during(bucket.create(`k${key}`, value))
+        const count = async (keys = 0): Promise<number> => {
+          for await (const _ of bucket.keys()) keys++
+          return keys
+        }
+        t.equal(await site.during(count()), 30)
+        t.ok(disk.freeBytes >= freeBytes / 2, `${disk.freeBytes} bytes are left`)
+        await rig.clear(name)
+        t.equal(await site.during(count()), 0)
+      }
+    }
+  )
 
 for (const end of ['expire', 'are cleared'])
   t.test(

@@ -96,12 +96,12 @@ export function clearStep(
   return stepOfPass(progress, order, hosts)
 }
 
-/** Uids of the hosts that take no part. One whose disk is only slow does take part if it may have the only copy of a key. */
+/** Uids of the hosts that take no part. One whose disk is only slow or full does take part if it may have the only copy of a key. */
 function leftOutOf(ring: Pick<RingView, 'hosts' | 'owners'>, properties: ServedProperties): number[] {
   const late = ring.hosts.filter(host => !storesPromptly(host))
   const uids = late.map(({ uid }) => uid)
   if (shortage(ring, uids, properties) === undefined) return uids
-  return late.flatMap(host => (isReachableDirectly(host) && host.degraded?.cause === 'disk_slow' ? [] : host.uid))
+  return late.flatMap(host => (isReachableDirectly(host) && host.degraded?.cause !== 'disk_hangs' ? [] : host.uid))
 }
 
 function stepOfPass(

@@ -7,6 +7,7 @@ import { decodeSiblings, encodeSiblings, outlineOf, type SiblingsOutline } from 
 import { counterOf } from '../../../model/versions/version-vector.ts'
 import { takesNoVotes } from '../../ring/bucket-table.ts'
 import { Acknowledgement } from './acknowledgement.ts'
+import { declineVote } from './declined-values.ts'
 import { ReplicaSpan } from '../replica-span.ts'
 import type { VnodeContext } from '../shared/store-resources.ts'
 import type { VnodeFloors } from '../deletes/vnode-floor.ts'
@@ -110,6 +111,11 @@ export class VnodeVoter {
     context: VnodeContext
   ): void {
     if (costlyAssertions.areOn && before !== undefined) assertMayVote(before, siblings, record)
+    // A proposer relies on the vote of its own host.
+    if (context.resources.shared.room.declinesValues && hostOf(replyTo.address) !== context.host) {
+      const fault = declineVote(this.#partition, key, record.length - (before?.length ?? 0), context)
+      if (fault !== undefined) return context.send(replyTo, { kind: 'failed', fault })
+    }
     const done = new Acknowledgement(replyTo as Ref<VnodeReply>, key, this.#votes, context, reply)
     const others = context.resources.shared.ring.news?.view.others
     // As with other writes, the host that made a value owes it to the other datacenters. They need no intents.
