@@ -4,6 +4,7 @@ import { fillableBytes } from '../../storage/directory/disk-space.ts'
 import { replaceFile } from '../../storage/directory/durable-file.ts'
 import { Reserve } from '../../storage/directory/reserve.ts'
 import { HeldDirectory } from '../../storage/directory/held-directory.ts'
+import { partPathsIn } from '../../storage/table/table.ts'
 
 /**
  * Reserved disk space, freed when a host starts on a full disk. A start needs space, because it moves the log of the last run to
@@ -11,10 +12,12 @@ import { HeldDirectory } from '../../storage/directory/held-directory.ts'
  * space.
  */
 const reserveBytes = 8 * 1024 * 1024
+/** Added for each part of the table, since even the smallest commits make its file grow by about this much. */
+const partBytes = 128 * 1024
 /** The reserve is only filled if this much space remains free. */
 const freeBesidesReserveMin = 4 * reserveBytes
-/** Otherwise it is filled to this size, as after a start on a full disk, if that leaves the logs some room for deletes. */
-const tight = Object.freeze({ bytes: reserveBytes / 2, freeBytesMin: 1024 * 1024 })
+/** Otherwise it is filled to this share, as after a start on a full disk, if that leaves the logs some room for deletes. */
+const tight = Object.freeze({ share: 1 / 2, freeBytesMin: 1024 * 1024 })
 /** Borrowed in addition to the size of a file, since disks hand out whole blocks. */
 const marginBytes = 16 * 1024
 /** Checks that are skipped after the disk refused the reserve in spite of free space, as under a quota. */
@@ -23,17 +26,20 @@ const checksAfterFailure = 60
 /** @returns a check to call regularly. It fills the reserve if there is enough space. The host also runs without one. */
 export function watchReserve(directory: string): () => void {
   const reserve = new Reserve(directory)
-  let skipped = 0
+  let [skipped, parts] = [0, 0]
   return () => {
     if (skipped-- > 0) return
     try {
-      const size = reserve.bytes
+      parts ||= partPathsIn(directory).length
+      const [size, fullBytes] = [reserve.bytes, reserveBytes + parts * partBytes]
       // A borrower has given back what was refilled meanwhile.
-      if (size > reserveBytes) truncateSync(reserve.path, reserveBytes)
-      if (size >= reserveBytes) return
+      if (size > fullBytes) truncateSync(reserve.path, fullBytes)
+      if (size >= fullBytes) return
       const room = size + fillableBytes(directory)
-      const wanted =
-        room >= reserveBytes + freeBesidesReserveMin ? reserveBytes : Math.min(tight.bytes, room - tight.freeBytesMin)
+      const wanted = Math.max(
+        Math.min(fullBytes, room - freeBesidesReserveMin),
+        Math.min(fullBytes * tight.share, room - tight.freeBytesMin)
+      )
       if (wanted <= size) return
       HeldDirectory.checkAround(reserve.path)
       if (reserve.grow(wanted - size) === wanted - size) return

@@ -1,4 +1,4 @@
-import { open } from 'node:fs/promises'
+import { type FileHandle, open } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
 import { assert } from '../../model/assertion.ts'
@@ -213,9 +213,7 @@ export class Compaction {
       unwatch()
       if (this.#stage !== 'freeing') this.#enter('discarding')
       await reopened
-      await this.#prefetcher.close()
-      if (this.#stage === 'freeing') await this.#file.table.close().finally(() => freeRemovedFile(old, this.#file.paths.data))
-      else await this.#discard().finally(() => old.close())
+      await this.#release(old)
     }
   }
 
@@ -238,7 +236,10 @@ export class Compaction {
       await this.#copyKeys(keys)
       await this.#copy.flush()
       keys = await this.#holdingWriter(async () => {
-        if (this.#behindBytes <= lastChanges.bytesMax || this.#behindBytes >= 0.9 * beforeBytes) return void (await finish())
+        if (this.#behindBytes <= lastChanges.bytesMax || this.#behindBytes >= 0.9 * beforeBytes) {
+          await finish()
+          return undefined
+        }
         beforeBytes = this.#behindBytes
         this.#checkRoom()
         return this.#takeChanged()
@@ -269,6 +270,17 @@ export class Compaction {
     // There is no way back. The writer must not delete another segment until the new file is durably in place.
     this.#source.replace(await this.#copy.install(step => this.#source.retry(step, this.#options.stalled)), this.#layout)
     this.#enter('freeing')
+  }
+
+  async #release(old: FileHandle): Promise<void> {
+    const isReplaced = this.#stage === 'freeing'
+    try {
+      await this.#prefetcher.close()
+      await (isReplaced ? this.#file.table.close() : this.#discard())
+      if (isReplaced) await freeRemovedFile(old, this.#file.paths.data)
+    } finally {
+      await old.close()
+    }
   }
 
   async #discard(): Promise<void> {

@@ -60,7 +60,7 @@ export class RecordWrites {
 
   /** Resolves when all records of a segment are durable. */
   async segment(content: SegmentContent, compresses: boolean): Promise<void> {
-    const { table, commits, packing } = this.#terms
+    const { table, packing } = this.#terms
     const shrunkBuckets = new Set<string>()
     const byFile = new Map<WrittenFile, Batch[]>()
     let total = 0
@@ -120,7 +120,13 @@ export class RecordWrites {
     if (layout !== undefined) await save({ ...layout, isBegun: true })
     budget.writerLanes = Math.min(files.length, isBehind ? commitLanes.hurried : commitLanes.calm)
     try {
-      await inLanes(files, budget.writerLanes, file => write(file).finally(() => commits.of(file).finished()))
+      await inLanes(files, budget.writerLanes, async file => {
+        try {
+          await write(file)
+        } finally {
+          await commits.of(file).finished()
+        }
+      })
     } finally {
       budget.writerLanes = 0
     }

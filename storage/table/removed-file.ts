@@ -3,7 +3,7 @@ import { dirname } from 'node:path'
 import { flushFolder } from '../directory/durable-file.ts'
 
 /**
- * Frees a file of the table that has lost its name, and closes the handle. LMDB lets child processes inherit its files, and their
+ * Frees a file of the table that has lost its name. LMDB lets child processes inherit its files, and their
  * space would stay taken for as long as those run. So the file is emptied, unless it has a link or a thread still maps it.
  */
 export async function freeRemovedFile(file: FileHandle, formerPath: string): Promise<void> {
@@ -18,5 +18,4 @@ export async function freeRemovedFile(file: FileHandle, formerPath: string): Pro
   } catch {
     // Only Linux lists the maps. The last process that closes the file frees it.
   }
-  await file.close()
 }

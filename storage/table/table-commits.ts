@@ -95,7 +95,7 @@ export class TableCommits {
     for (let from = 0, to = 0; from < entries.length; from = to) {
       const end = Math.min(entries.length, from + sliceEntriesMax)
       let pages = pagesMax
-      for (let room = commitRoom(this.#path); room > 0 && pages > 0 && to < end; to++) {
+      for (let room = commitRoom(this.#path, parts); room > 0 && pages > 0 && to < end; to++) {
         const [entry, next] = [entries[to]!, entries[to + 1]]
         if (mayExceed && !isOneRun && to % probeEvery === 0 && next !== undefined)
           leafPages = areShared(entry, next) ? sharedPages : lonePages

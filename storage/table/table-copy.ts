@@ -169,7 +169,13 @@ export class TableCopy {
       await commits?.ended()
       await table.close()
       const file = deletes ? await open(paths.data, 'r+').catch(() => undefined) : undefined
-      if (file !== undefined) await rm(paths.data).finally(() => freeRemovedFile(file, paths.data))
+      if (file === undefined) continue
+      try {
+        await rm(paths.data)
+        await freeRemovedFile(file, paths.data)
+      } finally {
+        await file.close()
+      }
     }
     if (!deletes) return
     for (const path of [...Object.values(copyFile(directory)), newPartsDirectory(directory)])

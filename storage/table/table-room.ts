@@ -36,9 +36,10 @@ export function ampleRoom(path: string): number {
   return diskSpace(path).availableBytes - ampleBytes
 }
 
-/** How much of the disk one commit should need at most. */
-export function commitRoom(path: string): number {
-  return commitRoomOf(diskSpace(path).availableBytes)
+/** How much of the disk one commit should need at most. Each part keeps the pages that its commits have freed, so they share it. */
+export function commitRoom(path: string, parts = 1): number {
+  const { availableBytes } = diskSpace(path)
+  return Math.min(commitRoomOf(availableBytes), Math.max(smallCommit.bytesMin, availableBytes / parts))
 }
 
 /** As `commitRoom`, for a disk with this many bytes available. */

@@ -91,7 +91,7 @@ t.test(
     fillDisk(join(disk, 'others'))
     await moved()
     t.same([store.figures().memoryTablePairs, harness.writer!.figures().failures], [0, 0])
-    t.ok(new Reserve(harness.directory).bytes > 4 * mebibyte, 'it has got back what the parts do not need')
+    t.ok(new Reserve(harness.directory).bytes > 12 * mebibyte, 'it has got back what the parts do not need')
     for (let start = 0; start < 2; start++) {
       await harness.kill()
       fillDisk(join(disk, 'others'))
