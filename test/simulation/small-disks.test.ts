@@ -85,6 +85,18 @@ for (const end of ['expire', 'are cleared'])
     }
   )
 
+t.test('small disks: a host has missed more sets of elements than fit → all go once they expire', async t => {
+  const rig = new SmallDisks([2_000, 2_000, 200])
+  const { site } = rig
+  await site.admin('h1', 'bucket-set', { bucket: 'b', properties: { type: 'set', ttl: 90 } })
+  rig.kill('h3')
+  for (let key = 0; key < 300; key++) await site.during(site.store.bucket('b').apply(`k${key}`, { add: [value.slice(1_200)] }))
+  rig.start('h3')
+  site.wait(noticedMs)
+  t.ok(rig.shareOf('h3') > 0.9)
+  t.ok(rig.drainsTo(0.1))
+})
+
 t.test('small disks: a datacenter has missed more than fits → its disks stop in time, and a clear frees them', async t => {
   const rig = new SmallDisks([3_000, 3_000, 3_000, 9_000, 9_000, 9_000], { datacenters: 2 })
   // As on a real disk, the room for deletes exceeds the pages that are in flight: 600 of the 800 KB that are free.

@@ -84,8 +84,8 @@ export function eraseKey(key: Key, { byMs, obstacles }: Agreement, terms: Erasur
     due,
     others,
     replyTo => ({ kind: 'compare', key, digest: digestOf(record), replyTo }),
-    reply => {
-      if (!agrees(reply, siblings, erasure, byMs)) terms.report.failed({ cause: 'replicas_differ' })
+    (reply, host) => {
+      if (!hasDeclined(reply, host) && !agrees(reply, siblings, erasure, byMs)) terms.report.failed({ cause: 'replicas_differ' })
       else if (--left === 0) write(due)
     }
   )
@@ -136,13 +136,20 @@ function askVnodes(
   terms: ErasureTerms,
   hosts: readonly HostView[],
   message: (replyTo: Ref<VnodeReply>) => VnodeMessage,
-  onReply: (reply: EraserReply) => void
+  onReply: (reply: EraserReply, host: HostView) => void
 ): void {
   const { partition, report } = terms
   for (const host of hosts)
     ask(terms, refTo<VnodeMessage>(vnodeAddressOf(host, partition)), message, reply =>
-      reply.kind === 'failed' ? report.failed({ cause: 'refused', host: host.name, detail: reply.fault.detail }) : onReply(reply)
+      reply.kind === 'failed'
+        ? report.failed({ cause: 'refused', host: host.name, detail: reply.fault.detail })
+        : onReply(reply, host)
     )
+}
+
+/** A full owner without the record knows of no renewal, and repair cannot bring it the record before erasures have made room. */
+function hasDeclined(reply: EraserReply, { degraded }: HostView): boolean {
+  return degraded?.cause === 'disk_full' && reply.kind === 'record' && decodeSiblingsOrEmpty(reply.siblings).versions.length === 0
 }
 
 /** Whether the reply of another owner to a `compare` shows that it knows of no renewal. */
