@@ -103,8 +103,10 @@ export class TableSpace {
    * before the disk is full. The table needs room for the log that waits, and the files of that log may be kept for reuse.
    */
   get reclaimableBytes(): number {
-    const { evenlyReusableBytes, waitingBytes } = this.#parts.writer
-    return evenlyReusableBytes + (this.#running?.compaction.spareBytes ?? 0) - waitingBytes
+    const { directory, writer } = this.#parts
+    let freeBytes = 0
+    failureOf(() => ({ freeBytes } = roomForCopy(directory)))
+    return writer.evenlyReusableBytes(freeBytes) + (this.#running?.compaction.spareBytes ?? 0) - writer.waitingBytes
   }
 
   /** Whether a compaction of the whole table is running. */
@@ -196,7 +198,7 @@ export class TableSpace {
     await tellStores('empty-log')
     const progress = (share: number): void => {
       const { freeBytes, keptBytes } = roomForCopy(directory)
-      if (freeBytes + writer.evenlyReusableBytes < keptBytes)
+      if (freeBytes + writer.evenlyReusableBytes(freeBytes) < keptBytes)
         throw new Error(`only ${bytesText(freeBytes)} of the disk were left: free some space, and try again`)
       this.#last = { ...begun, done_share: share / 2 }
     }

@@ -65,7 +65,9 @@ export class RoomGauge {
     // Its own clients would have stopped before it declines values.
     const seemsOwn = declinesValues ? freeBytes + otherBytes < keptFromPuts * keptBytes : spaceBytes - freeBytes > otherBytes
     if (seemsOwn) this.#spaceBytes ??= spaceBytes
-    const isOwnData = this.#spaceBytes !== undefined && this.#spaceBytes - spaceBytes < takenByOthersMax * keptBytes
+    const hasMuchData = spaceBytes - freeBytes > Math.min(otherBytes, keptBytes)
+    const isOwnData =
+      hasMuchData && this.#spaceBytes !== undefined && this.#spaceBytes - spaceBytes < takenByOthersMax * keptBytes
     return { fullShare: 1 - freeBytes / bytes, blocksPuts: isOverForPuts && isOwnData, declinesValues }
   }
 }

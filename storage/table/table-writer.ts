@@ -254,8 +254,8 @@ export class TableWriter {
   }
 
   /** See `WrittenTable.evenlyReusableBytes`. */
-  get evenlyReusableBytes(): number {
-    return this.#closed ? 0 : this.#table.evenlyReusableBytes
+  evenlyReusableBytes(freeBytes: number): number {
+    return this.#closed ? 0 : this.#table.evenlyReusableBytes(freeBytes)
   }
 
   /** Bytes by which compression has shrunk the records that the table holds. */

@@ -113,14 +113,16 @@ export class WrittenTable {
   }
 
   /**
-   * What new records can reuse before any file has to grow. Free pages serve only their own file, and keys spread evenly over the
-   * parts that are in use. So those count with the least that one of them has.
+   * What new records will reuse before the disk is full. Free pages serve only their own file, and keys spread evenly over the
+   * parts that are in use. So each counts with no more than the fullest one can take: its free pages, and its share of the disk.
+   * @param freeBytes what the disk has left
    */
-  get evenlyReusableBytes(): number {
+  evenlyReusableBytes(freeBytes: number): number {
     const sizes = this.recordFiles.map(file => file.sizes)
     const meanBytes = sizes.reduce((sum, { usedBytes }) => sum + usedBytes, 0) / sizes.length
     const inUse = sizes.filter(({ usedBytes }) => usedBytes >= meanBytes / 2)
-    return inUse.length * Math.min(...inUse.map(each => each.reusableBytes))
+    const eachBytes = Math.min(...inUse.map(each => each.reusableBytes)) + Math.floor(freeBytes / inUse.length)
+    return inUse.reduce((sum, each) => sum + Math.min(each.reusableBytes, eachBytes), 0)
   }
 
   /** Takes the files that a compaction has written. @param layout set after a division */

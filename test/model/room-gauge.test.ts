@@ -30,6 +30,7 @@ t.test('room gauge: own data shrinks again → puts resume only well below their
 
 t.test('room gauge: other files grow beside much own data → it blocks no puts', async t => {
   t.equal(after([1_000, 70], [1_000, 90], [1_000, 120]), 'over')
+  t.equal(after([10, 1_060], [60, 1_060]), 'over', 'nor does little own data that only tips it over')
   t.equal(after([1_000, 0], [1_000, 200]), 'over declines')
 })
 

@@ -165,7 +165,15 @@ t.test('compaction of a part: most of its records are erased → only its file s
   )
   const sizes = () => partitions.map(part => statSync(rig.pathOf(part)).size)
   const before = sizes()
-  t.ok(rig.harness.writer!.evenlyReusableBytes < rig.harness.writer!.reusableBytes / 4, 'the other parts cannot use that space')
+  t.ok(
+    rig.harness.writer!.evenlyReusableBytes(0) < rig.harness.writer!.reusableBytes / 4,
+    'the other parts cannot use that space'
+  )
+  const reusableWith = (freeBytes: number): number => rig.harness.writer!.evenlyReusableBytes(freeBytes)
+  t.ok(
+    reusableWith(400_000) > reusableWith(0) && reusableWith(400_000) < reusableWith(0) + 400_000,
+    'unless the fullest can grow'
+  )
   await rig.harness.compact({ part: 1, reached: point => point === 'begun' && rig.change([1, 9_001], 100) })
   t.same(
     sizes().map((size, part) => size < before[part]! / 4),
