@@ -95,7 +95,7 @@ const logToMemoryMax = 4
  * A segment costs a divided table two flushes for each part, however small it is. So it gathers this many pairs for each part. While
  * the table is busy with the one before, it also grows up to this share of the memory table.
  */
-const gathered = Object.freeze({ partPairs: 4, memoryShare: 1 / 2 })
+const gathered = Object.freeze({ partPairs: 12, memoryShare: 1 / 2 })
 
 /**
  * A data thread's store. Writes go to the commit log and the memory table. The host's table writer then moves sealed segments to

@@ -74,7 +74,8 @@ export class PartSweeper {
       this.#swept.delete(other)
       total -= each.bytes
     }
-    if (total > this.#bytesMax) return undefined
+    // A backup enters the next part while it reads the end of the last, so a second one is always admitted.
+    if (total > this.#bytesMax && this.#swept.size > 1) return undefined
     // After a failure, the scan meets the same fault, and reports it.
     const read = (): Promise<void> => this.#read(path, bytes).catch(() => {})
     this.#tail = this.#tail.then(read).then(() => void Object.assign(swept, { isDone: true, askedMs: performance.now() }))
