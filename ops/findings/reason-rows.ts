@@ -38,7 +38,7 @@ export const reasonRows = {
     remedy: ({ full, blocking }) =>
       'free space there, enlarge the disks, delete keys, or add hosts: writes resume by themselves' +
       (blocking !== undefined && full?.length === 1
-        ? `. Or move data off ${listed(blocking)} with carillon weight or carillon replace`
+        ? `. Or move data off ${listed(blocking)} with a lower weight, or replace it; see docs/growing.md`
         : '')
   }),
   /** See the setting `foundingHosts`. */

@@ -169,11 +169,6 @@ t.test('compaction of a part: most of its records are erased → only its file s
     rig.harness.writer!.evenlyReusableBytes(0) < rig.harness.writer!.reusableBytes / 4,
     'the other parts cannot use that space'
   )
-  const reusableWith = (freeBytes: number): number => rig.harness.writer!.evenlyReusableBytes(freeBytes)
-  t.ok(
-    reusableWith(400_000) > reusableWith(0) && reusableWith(400_000) < reusableWith(0) + 400_000,
-    'unless the fullest can grow'
-  )
   await rig.harness.compact({ part: 1, reached: point => point === 'begun' && rig.change([1, 9_001], 100) })
   t.same(
     sizes().map((size, part) => size < before[part]! / 4),
@@ -183,6 +178,16 @@ t.test('compaction of a part: most of its records are erased → only its file s
   await rig.stop()
   await rig.open()
   t.same(rig.wrong(), [])
+})
+
+t.test('free pages: three of four parts have lost a third → each counts up to its share of what the disk has left', async t => {
+  const rig = await PartsRig.divided(t, 8_000)
+  await rig.change(
+    numbers(2_700).filter(number => number % 4 > 0),
+    undefined
+  )
+  const { writer } = rig.harness
+  t.equal(writer!.evenlyReusableBytes(400_000) - writer!.evenlyReusableBytes(0), 300_000)
 })
 
 t.test('commits of a part: scattered keys → small slices; neighbours → far larger ones', async t => {
