@@ -49,6 +49,9 @@ t.test('a host whose disk is full restarts → it serves its data; without its r
   t.match(second.err, /the disk is full/)
   await second.signal('SIGTERM')
 
+  const reserve = join(disk, 'data', 'reserve')
+  t.ok(statSync(reserve).size > 2 ** 20, 'it has kept enough for another start')
+  rmSync(reserve)
   fillDisk(join(disk, 'rest'))
   const third = new CarillonProcess(t, words)
   t.same(await third.ended, { status: 1, signal: null })
