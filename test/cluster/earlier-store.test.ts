@@ -56,7 +56,7 @@ async function check(t: Test, store: Store, context: string): Promise<void> {
 /** The last release whose files of state had the ending `.json`. */
 const withJsonFiles = 'a0afe6ae'
 
-for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', lastRelease]) {
+for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', '5d7bdd92', lastRelease]) {
   const title = `a directory of openStore in ${commit} → every kind of value is there and can be changed, and that release opens it again`
   await t.test(title, { skip: await unlessInHistory(commit) }, async t => {
     const data = join(temporaryDirectory(t), 'store')

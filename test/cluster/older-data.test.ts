@@ -8,6 +8,7 @@ for (const format of [
   { commit: '9d752f60', hasSummaries: true },
   { commit: '6355e64f', hasSummaries: true },
   { commit: '92f3f40d', hasSummaries: true },
-  { commit: '06064cdf', hasSummaries: true, packs: true }
+  { commit: '06064cdf', hasSummaries: true, packs: true },
+  { commit: '5d7bdd92', hasSummaries: true, packs: true }
 ])
   await testEarlierData(format)
