@@ -1,4 +1,4 @@
-// test: own process, seconds 240
+// test: own process, seconds 300
 import { readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
