@@ -97,6 +97,19 @@ t.test('small disks: a host has missed more sets of elements than fit → all go
   t.ok(rig.drainsTo(0.1))
 })
 
+t.test('small disks: values expire while one is full to its last byte → the others gain no further tombstones', async t => {
+  const rig = new SmallDisks([2_000, 2_000, 600])
+  await rig.fill('b', 40, { ttl: 20 })
+  const { disk } = rig.cluster.machine('h3')
+  disk.otherBytes = disk.bytes
+  rig.site.wait(120_000)
+  const share = rig.shareOf('h1')
+  rig.site.wait(60_000)
+  t.ok(rig.shareOf('h1') <= share)
+  disk.otherBytes = 0
+  t.ok(rig.drainsTo(0.02))
+})
+
 t.test('small disks: a datacenter has missed more than fits → its disks stop in time, and a clear frees them', async t => {
   const rig = new SmallDisks([3_000, 3_000, 3_000, 9_000, 9_000, 9_000], { datacenters: 2 })
   // As on a real disk, the room for deletes exceeds the pages that are in flight: 600 of the 800 KB that are free.

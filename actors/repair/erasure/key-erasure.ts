@@ -85,7 +85,9 @@ export function eraseKey(key: Key, { byMs, obstacles }: Agreement, terms: Erasur
     others,
     replyTo => ({ kind: 'compare', key, digest: digestOf(record), replyTo }),
     (reply, host) => {
-      if (!hasDeclined(reply, host) && !agrees(reply, siblings, erasure, byMs)) terms.report.failed({ cause: 'replicas_differ' })
+      if (wasNotStoredHere(reply, due)) terms.report.failed({ cause: 'replicas_differ' })
+      else if (!hasDeclined(reply, host) && !agrees(reply, siblings, erasure, byMs))
+        terms.report.failed({ cause: 'replicas_differ' })
       else if (--left === 0) write(due)
     }
   )
@@ -145,6 +147,13 @@ function askVnodes(
         ? report.failed({ cause: 'refused', host: host.name, detail: reply.fault.detail })
         : onReply(reply, host)
     )
+}
+
+/** If a full disk here has refused an erasure that another owner has, each further one would give that owner another tombstone. */
+function wasNotStoredHere(reply: EraserReply, { context, siblings, erasure }: DueKey): boolean {
+  if (!context.resources.shared.room.declinesValues || reply.kind !== 'record') return false
+  const merged = merge(siblings, decodeSiblingsOrEmpty(reply.siblings))
+  return merged.versions.some(({ tombstone }) => tombstone) && !erasure.expired.some(version => hasVersion(merged, version))
 }
 
 /** A full owner without the record knows of no renewal, and repair cannot bring it the record before erasures have made room. */
