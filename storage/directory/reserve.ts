@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { appendFileSync, statSync, truncateSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+import { fillableBytes } from './disk-space.ts'
 import { failureOf } from './pinned-files.ts'
 
 /** What each borrower has to leave in the reserve. The table leaves room for the host's small files, and those for a start. */
@@ -30,7 +31,7 @@ export class Reserve {
 
   /** Takes back as much of the lent space as the disk has. Call it as soon as some is freed. */
   reclaim(): void {
-    if (this.#lentBytes > 0) this.#lentBytes -= this.grow(this.#lentBytes)
+    if (this.#lentBytes > 0) this.#lentBytes -= this.grow(Math.min(this.#lentBytes, fillableBytes(dirname(this.path))))
   }
 
   /** @returns the bytes that did fit */
