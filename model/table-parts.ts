@@ -38,7 +38,7 @@ export function partCommitBytes(parts: number, partBytes = Number.POSITIVE_INFIN
   )
 }
 
-/** The most memory that so many parts keep. */
+/** Maximum memory of this number of parts. */
 export function partsMemoryBytes(parts: number): number {
   return parts * (fileMemoryBytes + partCommitBytes(parts))
 }

@@ -5,7 +5,7 @@ import { slowRoundTripMs } from './network-health.ts'
 export interface DegradedMark {
   /** A slow network is only reported. Release 0.7.0 takes `disk_full` for a slow disk, and bypasses the host alike. */
   readonly cause: 'disk_hangs' | 'disk_slow' | 'disk_full' | 'network_slow'
-  /** Whether the host may have to refuse writes, since so many have waited for the disk, or that has no room. */
+  /** Whether the host may have to refuse writes, because its backlog is large or its disk is full. */
   readonly isFull: boolean
   /** Set if the disk seems well again, and the mark only waits for its end. */
   readonly isRecovering?: true

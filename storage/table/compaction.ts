@@ -21,7 +21,7 @@ import type { WrittenFile, WrittenTable } from './written-table.ts'
 
 /** Bytes that one round copies, apart from changed records. Higher: more memory. Lower: more commits. */
 const roundBytesDefault = 4 * 1024 * 1024
-/** The copy is flushed after so many rounds, since the logs' flushes would wait behind all of it at the end. */
+/** Rounds between two flushes of the copy. One large flush at its end would delay the logs. */
 const flushRounds = 8
 /** Changed keys are copied at most this often, since each may have a page and a file to itself. */
 const catchUpMs = 10_000

@@ -1,6 +1,6 @@
 /*
- * Node's thread pool flushes the logs, commits the table and prefetches its pages. A lane is one thread of it. The logs always
- * keep one, the table writer takes what it needs of the others, and prefetches get the rest.
+ * Node's thread pool flushes the logs, commits the table and prefetches its pages. A lane is one thread of it. The table writer
+ * leaves one to the logs, and prefetches get the rest. Each data thread may always prefetch in one, even if the logs then wait.
  */
 const poolThreads = Number(process.env['UV_THREADPOOL_SIZE']) || 4
 
