@@ -7,7 +7,7 @@ import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import { bytesType, jsonType, valueMembers } from '../json-value.ts'
 import { CorruptRecord } from '../client/errors.ts'
-import { type Reading, readingOf, writtenEtag, writtenFence } from '../reading.ts'
+import { type Reading, readingOf, ttlSecondsOf, writtenEtag, writtenFence } from '../reading.ts'
 import type { Shown } from './kv-request.ts'
 import { type DoorConnection, headerJson, headerText } from './connection.ts'
 
@@ -52,24 +52,24 @@ export function header(name: string, value: string | number | undefined): string
 /** @returns a fault if the value cannot be read, or is too large for one message */
 export function gotReply(got: Got, shows: Shown, nowMs: number): KvReply | Fault {
   try {
-    return readReply(got, readingOf(got, nowMs), shows)
+    return readReply(got, readingOf(got, nowMs), shows, nowMs)
   } catch (error) {
     if (error instanceof CorruptRecord) return error.fault
     throw error
   }
 }
 
-function readReply(got: Got, { versions, context, etag }: Reading, shows: Shown): KvReply | Fault {
+function readReply(got: Got, { versions, context, etag }: Reading, shows: Shown, nowMs: number): KvReply | Fault {
   const seen = `${header('Carillon-Context', context)}Carillon-Siblings: ${versions.length}\r\n${receiptHeader(got)}Carillon-Consistency: ${got.strength}\r\n`
   if (versions.length === 0) return { payload: notFoundBytes, headers: notFoundHeaders + seen }
-  const headers = seen + header('Carillon-ETag', etag)
+  const shown = versions[shows === 'siblings' ? 0 : shows]
+  if (shown === undefined)
+    return fault(
+      'bad_request',
+      `the key has ${versions.length} concurrent values, and number ${shows} does not exist: count from 0`
+    )
+  const headers = seen + header('Carillon-ETag', etag) + header('Carillon-TTL', ttlSecondsOf(shown, nowMs))
   if (shows !== 'siblings') {
-    const shown = versions[shows]
-    if (shown === undefined)
-      return fault(
-        'bad_request',
-        `the key has ${versions.length} concurrent values, and number ${shows} does not exist: count from 0`
-      )
     const type = shown.contentType === bytesType ? bytesType : headerText(shown.contentType || bytesType).trim()
     return { payload: shown.value, headers: `${headers}Content-Type: ${type}\r\n` }
   }

@@ -26,6 +26,18 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
     t.match(header(got, 'Carillon-Context'), /^[A-Za-z0-9_-]+$/)
   })
 
+  await t.test('kv door: a get of values with different expiries → Carillon-TTL of the one that is shown first', async t => {
+    for (const hours of ['0', '1', '2'])
+      await ask(`put.${bucket}.expiring`, { payload: hours, headers: { 'Carillon-TTL': String(Number(hours) * 3_600) } })
+    const get = (accept: string) => ask(`get.${bucket}.expiring`, { headers: { 'Carillon-Accept': accept } })
+    const hoursOf = (reply: RawMessage) =>
+      header(reply, 'Carillon-TTL') && Math.round(Number(header(reply, 'Carillon-TTL')) / 3_600)
+    const each = await Promise.all([0, 1, 2].map(at => get(`sibling=${at}`)))
+    t.strictSame(Object.fromEntries(each.map(reply => [reply.payload.toString(), hoursOf(reply)])), { 0: '', 1: 1, 2: 2 })
+    t.equal(hoursOf(await ask(`get.${bucket}.expiring`)), hoursOf(each[0]!))
+    t.equal(hoursOf(await get('siblings')), hoursOf(each[0]!))
+  })
+
   await t.test('kv door: a key with dots → the rest of the subject', async t => {
     await ask(`put.${bucket}.a.b.c`, { payload: 'dots' })
     t.equal((await ask(`get.${bucket}.a.b.c`)).payload.toString(), 'dots')
