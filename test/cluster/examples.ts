@@ -72,11 +72,11 @@ export async function examples(t: Test, cluster: DevCluster): Promise<void> {
   )
 
   const python = spawnSync('python3', ['--version']).status === 0 ? false : 'python3 is not installed'
-  await t.test('examples/python: put, get, replace and delete over a plain connection', { skip: python }, async t => {
+  await t.test('examples/python: two concurrent changes, then a third → all three stay', { skip: python }, async t => {
     const { hostname, port } = new URL(server)
     t.equal(
       await run('python3', [join(root, 'examples/python/bells.py'), hostname, port]),
-      "{'sound': 'ding'}\n{'sound': 'dong'} versions: 1\ndeleted: there is no value under this key\n"
+      "['dang', 'ding', 'dong'] versions: 1\nafter the delete: []\n"
     )
   })
 }
