@@ -16,9 +16,14 @@ const fromApt = {
   fish: 'fish',
   openssl: 'openssl',
   python3: 'python3',
+  go: 'golang-go',
+  'nats.go': 'golang-github-nats-io-go-nats-dev',
   tc: 'iproute2',
   'mkfs.ext4': 'e2fsprogs'
 }
+
+/** Where apt puts libraries, which are not on PATH. */
+const libraryFolders = ['/usr/share/gocode/src/github.com/nats-io']
 
 /** Packages of apt that no test needs. */
 const forGuest = { mmdebstrap: 'mmdebstrap', 'qemu-system-x86_64': 'qemu-system-x86' }
@@ -48,7 +53,7 @@ export async function installPrograms(programs) {
   const prefix = join(root, '.setup', 'programs')
   const folders = [...process.env.PATH.split(delimiter), '/usr/sbin', '/sbin', join(prefix, 'bin')]
   process.env.PATH = folders.join(delimiter)
-  const missing = programs.filter(program => !folders.some(folder => existsSync(join(folder, program))))
+  const missing = programs.filter(program => ![...folders, ...libraryFolders].some(folder => existsSync(join(folder, program))))
   const install = async (packages, [installer, ...words], needs) => {
     const wanted = missing.filter(program => program in packages)
     if (wanted.length === 0) return

@@ -20,6 +20,7 @@ const firstSeed = randomInt(1_000, 1_000_000_000)
 const seeds = process.env.CARILLON_CI_SEEDS ?? `${firstSeed}..${firstSeed + 199}`
 /** The set-up may install nats-server for this user only, where parts that run as root would not find it. */
 const forHosts = ['nats-server', 'promtool', 'openssl', 'python3', 'tc', 'mkfs.ext4']
+const forClusters = [...forHosts, 'go', 'nats.go']
 const onCurrentNats = { programs: ['nats-server', 'openssl', 'python3'], needsAptLists: true, natsServer: currentNatsServer }
 const testCommand = 'scripts/test.mjs --no-skips'
 /** Ends a command that hangs. Each test file has a shorter limit of its own. */
@@ -46,7 +47,7 @@ const parts = {
   },
   clusters: {
     about: 'the tests with real hosts',
-    programs: forHosts,
+    programs: forClusters,
     needsRoot: true,
     needsAptLists: true,
     folders: ['cluster']
@@ -66,7 +67,7 @@ const parts = {
   soak: {
     about: 'the long tests, or those that CARILLON_SOAK_FILES names',
     isScheduled: true,
-    programs: forHosts,
+    programs: forClusters,
     commands: [`${testCommand} --soak-only ${process.env.CARILLON_SOAK_FILES ?? ''}`]
   },
   seeds: {

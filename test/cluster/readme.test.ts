@@ -1,8 +1,10 @@
 // test: quick, seconds 600
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
+import { connect as connectNats } from 'nats'
+import { until } from '../../bench/targets/waiting.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { root } from '../project/checkout.ts'
 import { fits } from '../patterns.ts'
@@ -28,13 +30,14 @@ t.test('README.md, nats.md, http.md: their examples run in order on three hosts 
     examples.map(example => example.language),
     ['js', 'sh', 'sh', 'sh', 'sh', 'js', 'js', 'js']
   )
-  const overTelnet = examplesOf(readFileSync(join(root, 'docs', 'nats.md'), 'utf8')).filter(({ language }) => language === 'wire')
-  t.equal(overTelnet.length, 1)
+  const overNats = examplesOf(readFileSync(join(root, 'docs', 'nats.md'), 'utf8')).filter(({ language }) => language !== 'sh')
+  t.equal(overNats.length, 2)
   const overHttp = examplesOf(readFileSync(join(root, 'docs', 'http.md'), 'utf8')).filter(example => example.printed !== '')
   t.equal(overHttp.length, 4)
-  for (const [index, { language, code, printed }] of [...examples, ...overTelnet, ...overHttp].entries()) {
+  for (const [index, { language, code, printed }] of [...examples, ...overNats, ...overHttp].entries()) {
     const name = `example ${index + 1} (${language}), ${code.split('\n')[0]}`
-    const runnable = moved(code)
+    // These hosts wait longer than by default, so their clients have to as well.
+    const runnable = moved(code).replace('timeout: 3000', `timeout: ${exampleMsMax}`)
     if (language === 'wire') {
       const { sent, received } = sidesOf(code)
       fits(t, await overSocket(first.natsPort, sent, received.length), patternOf(received.join('\n')), name)
@@ -56,7 +59,32 @@ t.test('README.md, nats.md, http.md: their examples run in order on three hosts 
     [2, 3, 4, 5, 6],
     'the counter, run five times at once, misses no visit'
   )
+  await t.test('groups.md: its requests over NATS → the replies that it shows', t => groupExchange(t, cluster.servers))
 })
+
+async function groupExchange(t: Test, servers: string[]): Promise<void> {
+  const nats = await connectNats({ servers })
+  t.teardown(() => nats.close())
+  const examples = examplesOf(readFileSync(join(root, 'docs', 'groups.md'), 'utf8'))
+  const { sent, received } = sidesOf(examples.find(({ language }) => language === 'exchange')!.code)
+  const ask = (what: string, body: object) => nats.request(`carillon.kv.${what}`, JSON.stringify(body), { timeout: exampleMsMax })
+  let seen = 0
+  for (const [at, request] of sent.entries()) {
+    const shown = patternOf(received[at]!.replace(/"number":\d+/, '"number":…'))
+    let text = ''
+    // On a busy machine, empty replies and temporary errors may come first, and a change may be marked as repeated.
+    const isAnswered = async () => {
+      const reply = await ask('changes.orders', { ...JSON.parse(request), seen })
+      const { number = seen, status = 200, changes } = reply.json<{ number?: number; status?: number; changes?: unknown[] }>()
+      seen = number
+      text = reply.string().replace(',"repeated":true', '')
+      return shown.test(text) || (status < 503 && changes?.length !== 0)
+    }
+    await until(`${request} is answered`, isAnswered, exampleMsMax)
+    fits(t, text, shown)
+    if (at === 0) await ask('batch.orders', { operations: [{ op: 'put', key: 'o-17', value: { total: 30 } }] })
+  }
+}
 
 /** The lines of the output that an excerpt shows, in their order. */
 function excerptOf(output: string, excerpt: string): string {

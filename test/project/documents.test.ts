@@ -6,8 +6,11 @@ import { wholeProgram } from '../../cli/command-line.ts'
 import { allCommands } from '../../cli/commands.ts'
 import type { Terminal } from '../../cli/terminal.ts'
 import { faultStatus } from '../../model/fault.ts'
+import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { dataThreadOf, type HostView } from '../../actors/ring/ring-view.ts'
 import { examplesOf } from '../cluster/document-examples.ts'
 import { read, root } from './checkout.ts'
+import { keyExamples } from './key-examples.ts'
 
 t.test('docs/errors.md: exactly one heading for each code of model/fault.ts, each with its three parts', async t => {
   const sections = read('docs/errors.md').split(/^## /m).slice(1)
@@ -21,6 +24,15 @@ t.test('docs/errors.md: exactly one heading for each code of model/fault.ts, eac
 t.test('docs/errors.md: the table has the HTTP status of each code', async t => {
   const rows = [...read('docs/errors.md').matchAll(/^\| `(\w+)` \| (\d+) \|/gm)].map(([, code, status]) => [code, Number(status)])
   t.same(Object.fromEntries(rows), { ...faultStatus })
+})
+
+t.test('docs/nats.md: its test values for a key → the position, partition and thread that hosts compute', async t => {
+  t.equal(keyExamples.length, 4)
+  for (const { bucket, key, ...shown } of keyExamples) {
+    const position = positionOf(keyOfText(bucket, key))
+    const partition = partitionOf(position, 256)
+    t.same(shown, { position, partition, thread: dataThreadOf({ threads: 3 } as HostView, partition) })
+  }
 })
 
 t.test('docs/glossary.md: each term is explained once', async t => {

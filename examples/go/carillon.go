@@ -1,0 +1,526 @@
+// A client of Carillon for JSON values, on nats.go. Copy this file into your program, and give it your package's name.
+// The numbered rules are those of docs/nats.md. main.go shows how to use it.
+
+package main
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/bits"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+const (
+	attemptsMax  = 20
+	movesAfter   = 3 // Failed attempts.
+	stayMin      = 2 * time.Second
+	pauseMin     = 50 * time.Millisecond
+	pauseMax     = 2 * time.Second
+	replyGrace   = time.Second
+	pingInterval = 2 * time.Second
+	ringInterval = 5 * time.Second
+	groupWait    = time.Second
+	groupTimeout = groupWait + 6*time.Second
+	groupLease   = 10 * time.Second
+)
+
+// Options configure a Client. Only Servers is required.
+type Options struct {
+	Servers   []string
+	Cluster   string        // The default is "carillon".
+	User      string        // Leave it empty with the cluster's token.
+	Token     string        // The user's token, or the cluster's.
+	Timeout   time.Duration // How long a host may work on one attempt. The default is 2 s.
+	AskOwners bool          // Sends each request to a data thread that has the key, if one can be reached.
+	NATS      []nats.Option // For all connections, such as nats.Name or nats.RootCAs.
+}
+
+// Error is a failed request. docs/errors.md explains the codes.
+type Error struct {
+	Status       int
+	Code, Detail string
+	Outcome      string // A write was "refused", or it is "indeterminate" and may still take effect.
+	RetryAfterMs int    `json:"retry_after_ms"`
+}
+
+func (e *Error) Error() string { return fmt.Sprintf("%s (%s): %s", e.Code, e.Outcome, e.Detail) }
+
+func (e *Error) isTemporary() bool { return e.Status == 429 || e.Status == 503 || e.Status == 504 }
+
+func unavailable(cause error, outcome string) *Error {
+	return &Error{Status: 503, Code: "unavailable", Detail: cause.Error(), Outcome: outcome}
+}
+
+// Client is safe for concurrent use.
+type Client struct {
+	options Options
+	life    context.Context
+	end     context.CancelFunc
+	routes  atomic.Pointer[[]*link] // For each partition, the thread of an owner, or nil.
+	mutex   sync.Mutex              // Guards server.
+	server  *link
+}
+
+// Connect connects to one of the servers, and learns the others from it.
+func Connect(options Options) (*Client, error) {
+	if options.Cluster == "" {
+		options.Cluster = "carillon"
+	}
+	if options.Timeout == 0 {
+		options.Timeout = 2 * time.Second
+	}
+	c := &Client{options: options}
+	c.life, c.end = context.WithCancel(context.Background())
+	if _, err := c.anyServer(); err != nil {
+		c.end()
+		return nil, err
+	}
+	if options.AskOwners {
+		go c.followRing()
+	}
+	return c, nil
+}
+
+// Close ends all connections. Let Consume return first, so that it can leave its group.
+func (c *Client) Close() { c.end() }
+
+// A link is a connection that is replaced instead of reconnected, so it never sends a write late (rule 5).
+type link struct {
+	*nats.Conn
+	opened time.Time
+	use    context.Context
+	retire context.CancelFunc // The link gets no new requests, and closes when those in flight have had their time.
+}
+
+func (l *link) isUsable() bool { return l != nil && l.use.Err() == nil && l.IsConnected() }
+
+func (c *Client) dial(urls ...string) (*link, error) {
+	use, retire := context.WithCancel(c.life)
+	onEnd := func(*nats.Conn) { retire() }
+	options := []nats.Option{nats.PingInterval(pingInterval), nats.MaxPingsOutstanding(2)}
+	if user := c.options.User; user != "" {
+		options = append(options, nats.UserInfo(user, c.options.Token), nats.CustomInboxPrefix("_INBOX."+user))
+	} else if c.options.Token != "" {
+		options = append(options, nats.UserInfo("app", c.options.Token))
+	}
+	options = append(options, c.options.NATS...)
+	options = append(options, nats.NoReconnect(), nats.LameDuckModeHandler(onEnd), nats.ClosedHandler(onEnd))
+	conn, err := nats.Connect(strings.Join(urls, ","), options...)
+	if err != nil {
+		retire()
+		return nil, err
+	}
+	go func() {
+		<-use.Done()
+		pause(c.life, c.options.Timeout+groupTimeout)
+		conn.Close()
+	}()
+	return &link{conn, time.Now(), use, retire}, nil
+}
+
+func (c *Client) anyServer() (*link, error) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if c.server.isUsable() {
+		return c.server, nil
+	}
+	urls := c.options.Servers
+	if c.server != nil {
+		urls = append(c.server.Servers(), urls...)
+	}
+	server, err := c.dial(urls...)
+	if err == nil {
+		c.server = server
+	}
+	return server, err
+}
+
+// moveOn gives up a server that answers, but may be cut off from the other hosts (rule 5).
+func (c *Client) moveOn() {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if time.Since(c.server.opened) > stayMin {
+		c.server.retire()
+	}
+}
+
+// send makes one attempt, at any server unless the link is usable. If a host answers with an error, it returns both.
+func (c *Client) send(ctx context.Context, to *link, request *nats.Msg, timeout time.Duration) (*nats.Msg, error) {
+	err := c.life.Err()
+	if err == nil && !to.isUsable() {
+		to, err = c.anyServer()
+	}
+	if err != nil {
+		return nil, unavailable(err, "refused")
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	reply, err := to.RequestMsgWithContext(ctx, request)
+	switch {
+	case errors.Is(err, nats.ErrMaxPayload):
+		return nil, &Error{Status: 413, Code: "too_large", Detail: err.Error(), Outcome: "refused"}
+	case errors.Is(err, nats.ErrNoResponders):
+		return nil, unavailable(err, "refused")
+	case err != nil:
+		return nil, unavailable(err, "indeterminate")
+	case reply.Header.Get("Carillon-Code") == "": // Rule 1.
+		return reply, nil
+	}
+	failure := &Error{Outcome: "indeterminate"}
+	if json.Unmarshal(reply.Data, failure) == nil && failure.Status < 500 {
+		failure.Outcome = "refused"
+	}
+	return reply, failure
+}
+
+// retry repeats an attempt while its failure allows that (rule 3). One indeterminate attempt makes any later failure so.
+func (c *Client) retry(ctx context.Context, mayRetry func(*Error) bool, attempt func(atOwner bool) error) error {
+	isInDoubt, atOwner := false, true
+	for count, backoff := 1, pauseMin; ; count++ {
+		err := attempt(atOwner)
+		var failure *Error
+		if !errors.As(err, &failure) {
+			if err != nil && isInDoubt {
+				return unavailable(err, "indeterminate")
+			}
+			return err
+		}
+		if isInDoubt = isInDoubt || failure.Outcome == "indeterminate"; isInDoubt {
+			failure.Outcome = "indeterminate"
+		}
+		atOwner = atOwner && failure.Status < 500
+		if count >= movesAfter && failure.Status >= 503 {
+			c.moveOn()
+		}
+		jitter := time.Duration(time.Now().UnixNano()) % (backoff / 2)
+		wait := backoff - jitter + time.Duration(failure.RetryAfterMs)*time.Millisecond
+		if count == attemptsMax || !mayRetry(failure) || c.life.Err() != nil || !pause(ctx, wait) {
+			return err
+		}
+		if backoff *= 2; backoff > pauseMax {
+			backoff = pauseMax
+		}
+	}
+}
+
+// pause returns false if the context ends first.
+func pause(ctx context.Context, duration time.Duration) bool {
+	timer, cancel := context.WithTimeout(ctx, duration)
+	defer cancel()
+	<-timer.Done()
+	return ctx.Err() == nil
+}
+
+// Bucket reads and writes values of type T. A key is any string of 1 to 512 bytes.
+type Bucket[T any] struct {
+	Client *Client
+	Name   string
+	TTL    string // For written values: seconds to live, or "keep". The default is the bucket's own setting.
+}
+
+// Found is the result of a read.
+type Found[T any] struct {
+	Values []T           // All siblings, newest first. It is empty if the key has no value.
+	TTL    time.Duration // Until the newest value expires, or 0 if it never does.
+	seen   string
+}
+
+func (b Bucket[T]) subject(operation string) string {
+	if user := b.Client.options.User; user != "" {
+		operation = "@" + user + "." + operation
+	}
+	return b.Client.options.Cluster + ".kv." + operation + "." + b.Name
+}
+
+// ask makes one attempt. The key travels in a header, since not every key is a valid subject.
+func (b Bucket[T]) ask(ctx context.Context, atOwner bool, operation, key, seen string, value *T) (_ *nats.Msg, err error) {
+	c, request := b.Client, nats.NewMsg(b.subject(operation))
+	request.Header.Set("Carillon-Key", base64.RawURLEncoding.EncodeToString([]byte(key)))
+	request.Header.Set("Carillon-Timeout", fmt.Sprint(c.options.Timeout.Milliseconds()))
+	if operation == "get" {
+		request.Header.Set("Carillon-Accept", "siblings") // Rule 4.
+	}
+	if seen != "" {
+		request.Header.Set("Carillon-Context", seen)
+	}
+	if value != nil {
+		if request.Data, err = json.Marshal(value); err != nil {
+			return nil, err
+		}
+		request.Header.Set("Content-Type", "application/json")
+		if b.TTL != "" {
+			request.Header.Set("Carillon-TTL", b.TTL)
+		}
+	}
+	var owner *link
+	if routes := c.routes.Load(); routes != nil && atOwner {
+		owner = (*routes)[partitionOf(b.Name, key, len(*routes))]
+	}
+	return c.send(ctx, owner, request, c.options.Timeout+replyGrace) // Rule 2.
+}
+
+func (b Bucket[T]) read(ctx context.Context, atOwner bool, key string) (found Found[T], err error) {
+	reply, err := b.ask(ctx, atOwner, "get", key, "", nil)
+	if failure, ok := err.(*Error); ok && failure.Code != "not_found" {
+		failure.Outcome = "refused" // A read stores nothing.
+		return found, failure
+	}
+	found.seen = reply.Header.Get("Carillon-Context") // A deleted key has one too.
+	if err != nil {
+		return found, nil
+	}
+	found.TTL, _ = time.ParseDuration(reply.Header.Get("Carillon-TTL") + "s")
+	found.Values, err = valuesOf[T](reply.Data)
+	return found, err
+}
+
+func valuesOf[T any](list []byte) (values []T, err error) {
+	var siblings []struct{ Value T }
+	err = json.Unmarshal(list, &siblings)
+	for _, sibling := range siblings {
+		values = append(values, sibling.Value)
+	}
+	return values, err
+}
+
+// Get reads all values of a key.
+func (b Bucket[T]) Get(ctx context.Context, key string) (found Found[T], err error) {
+	err = b.Client.retry(ctx, (*Error).isTemporary, func(atOwner bool) error {
+		found, err = b.read(ctx, atOwner, key)
+		return err
+	})
+	return found, err
+}
+
+// Update replaces a key's values with what change makes of them. It loses no concurrent update, unless the bucket is
+// last-write-wins. The function has to merge all siblings. It also has to be idempotent, like adding to a set: after a
+// failure it is called again, and may find its own result.
+func (b Bucket[T]) Update(ctx context.Context, key string, change func(siblings []T) T) error {
+	mayRetry := func(e *Error) bool { return e.isTemporary() || e.Status == 409 || e.Status == 412 }
+	return b.Client.retry(ctx, mayRetry, func(atOwner bool) error {
+		found, err := b.read(ctx, atOwner, key)
+		if err != nil {
+			return err
+		}
+		operation, value := "put", change(found.Values)
+		if len(found.Values) == 0 {
+			operation = "create" // In a consistent bucket, a put without a context would replace another writer's value.
+		}
+		_, err = b.ask(ctx, atOwner, operation, key, found.seen, &value)
+		return err
+	})
+}
+
+// Set replaces whatever the key holds.
+func (b Bucket[T]) Set(ctx context.Context, key string, value T) error {
+	return b.writeOnce(ctx, "set", key, &value)
+}
+
+// Delete removes whatever the key holds.
+func (b Bucket[T]) Delete(ctx context.Context, key string) error {
+	return b.writeOnce(ctx, "delete", key, nil)
+}
+
+// writeOnce leaves an indeterminate write to the caller, since repeating it could erase a value that was written in between.
+func (b Bucket[T]) writeOnce(ctx context.Context, operation, key string, value *T) error {
+	mayRetry := func(e *Error) bool { return e.isTemporary() && e.Outcome == "refused" }
+	return b.Client.retry(ctx, mayRetry, func(atOwner bool) error {
+		_, err := b.ask(ctx, atOwner, operation, key, "", value)
+		return err
+	})
+}
+
+// Change is what a consumer gets. Op is "put", "delete" or "expire". Without a key it is "gap" or "current": see docs/changes.md.
+type Change[T any] struct {
+	Op, Key string
+	Values  []T   // All siblings of a put, newest first.
+	Err     error // Set if the values could not be read or decoded. Return it to get the change again.
+}
+
+type groupReply struct {
+	Number  int64
+	Gap     string
+	Current bool
+	Changes []struct {
+		Op, Key, Code   string
+		KeyBytes        []byte `json:"key_base64"`
+		Value, Siblings json.RawMessage
+	}
+}
+
+// Consume shares the changes of the keys with a prefix among the members of a group (docs/groups.md). A new group begins with
+// all existing keys. A change may come twice, and comes again if handle fails. After 5 s in handle, another member may get it too.
+// Consume returns when the context ends, a request has failed for good, or handle fails for "gap" or "current".
+func (b Bucket[T]) Consume(ctx context.Context, group, prefix string, handle func(Change[T]) error) error {
+	c, member := b.Client, strings.TrimPrefix(nats.NewInbox(), nats.InboxPrefix)
+	report := map[string]any{"seen": 0} // What the next request says about the last reply.
+	pull := func(ctx context.Context) (reply groupReply, sent time.Time, err error) {
+		report["group"], report["member"], report["prefix"] = group, member, prefix
+		report["start"], report["wait_ms"] = "first", groupWait.Milliseconds()
+		payload, _ := json.Marshal(report)
+		err = c.retry(ctx, (*Error).isTemporary, func(bool) error {
+			sent = time.Now()
+			message, err := c.send(ctx, nil, &nats.Msg{Subject: b.subject("changes"), Data: payload}, groupTimeout)
+			if err != nil {
+				return err
+			}
+			return json.Unmarshal(message.Data, &reply)
+		})
+		return reply, sent, err
+	}
+	leave := func() {
+		ctx, cancel := context.WithTimeout(c.life, groupTimeout)
+		defer cancel()
+		report["leave"] = true
+		pull(ctx) // If this fails, the lease runs out instead.
+		report = map[string]any{"seen": 0}
+	}
+	defer leave()
+	for {
+		reply, sent, err := pull(ctx)
+		if err == nil && reply.Gap != "" {
+			err = handle(Change[T]{Op: "gap"})
+		}
+		if err == nil && reply.Current {
+			err = handle(Change[T]{Op: "current"})
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		} else if err != nil {
+			return err
+		}
+		changes, keys := changesOf[T](reply)
+		report = map[string]any{"seen": reply.Number, "keys": keys}
+		for handled, change := range changes {
+			if ctx.Err() != nil || time.Since(sent) > groupLease/2 {
+				report["handled"], report["failed"] = handled, false
+				leave() // Gives back the rest. The next request joins again.
+				break
+			}
+			if handle(change) != nil {
+				report["handled"], report["failed"] = handled, true
+				break
+			}
+		}
+	}
+}
+
+func changesOf[T any](reply groupReply) (changes []Change[T], keys []any) {
+	keys = []any{}
+	for _, given := range reply.Changes {
+		change := Change[T]{Op: given.Op, Key: given.Key + string(given.KeyBytes)}
+		switch {
+		case given.Code != "":
+			change.Err = fmt.Errorf("the change has no value: %s", given.Code)
+		case given.Siblings != nil:
+			change.Values, change.Err = valuesOf[T](given.Siblings)
+		case given.Value != nil:
+			change.Values = make([]T, 1)
+			change.Err = json.Unmarshal(given.Value, &change.Values[0])
+		}
+		changes, keys = append(changes, change), append(keys, map[string][]byte{"key_base64": []byte(change.Key)})
+	}
+	return changes, keys
+}
+
+// The rest of this file serves only Options.AskOwners.
+
+type ringReply struct {
+	Partitions int
+	Owners     [][]int
+	Hosts      []struct {
+		Name, State string
+		Threads     int
+		IsAside     bool
+	}
+}
+
+// followRing connects to the owners in the background, so that no request waits for a thread that is out of reach.
+func (c *Client) followRing() {
+	var threads map[string]*link
+	for isOpen := true; isOpen; isOpen = pause(c.life, ringInterval) {
+		var ring ringReply
+		if !c.lookUp("ring", &ring) || ring.Partitions == 0 {
+			continue
+		}
+		routes, used := make([]*link, ring.Partitions), map[string]*link{}
+		for partition, owners := range ring.Owners {
+			for _, index := range owners {
+				if host := ring.Hosts[index]; (host.State == "up" || host.State == "leaving") && !host.IsAside {
+					name := fmt.Sprintf("%s.data-%d", host.Name, partition%host.Threads)
+					if _, isTried := used[name]; !isTried {
+						used[name] = c.threadLink(name, threads[name])
+					}
+					routes[partition] = used[name]
+					break
+				}
+			}
+		}
+		c.routes.Store(&routes)
+		for name, thread := range threads {
+			if thread != nil && thread != used[name] {
+				thread.retire()
+			}
+		}
+		threads = used
+	}
+}
+
+// threadLink returns nil if this client cannot or may not reach the thread. Its requests then go to a server.
+func (c *Client) threadLink(name string, known *link) (thread *link) {
+	if known.isUsable() {
+		return known
+	}
+	subject := "c." + name + "-link.~"
+	if c.options.User != "" {
+		subject = "link." + name
+	}
+	var address struct{ URL string }
+	if c.lookUp(subject, &address) && address.URL != "" {
+		thread, _ = c.dial(address.URL)
+	}
+	return thread
+}
+
+func (c *Client) lookUp(subject string, result any) bool {
+	reply, err := c.send(c.life, nil, &nats.Msg{Subject: c.options.Cluster + "." + subject}, c.options.Timeout)
+	return err == nil && json.Unmarshal(reply.Data, result) == nil
+}
+
+func partitionOf(bucket, key string, partitions int) int {
+	return int(uint64(xxh32([]byte(bucket+"\x00"+key))) * uint64(partitions) >> 32)
+}
+
+// xxh32 is XXH32 with seed 0, which Go's standard library lacks.
+func xxh32(data []byte) uint32 {
+	var p1, p2, p3, p4, p5 uint32 = 0x9e3779b1, 0x85ebca77, 0xc2b2ae3d, 0x27d4eb2f, 0x165667b1
+	word, rotate := binary.LittleEndian.Uint32, bits.RotateLeft32
+	hash, length := p5, uint32(len(data))
+	if length >= 16 {
+		lanes := [4]uint32{p1 + p2, p2, 0, -p1}
+		for ; len(data) >= 16; data = data[16:] {
+			for at := range lanes {
+				lanes[at] = rotate(lanes[at]+word(data[4*at:])*p2, 13) * p1
+			}
+		}
+		hash = rotate(lanes[0], 1) + rotate(lanes[1], 7) + rotate(lanes[2], 12) + rotate(lanes[3], 18)
+	}
+	for hash += length; len(data) >= 4; data = data[4:] {
+		hash = rotate(hash+word(data)*p3, 17) * p4
+	}
+	for _, last := range data {
+		hash = rotate(hash+uint32(last)*p5, 11) * p1
+	}
+	hash = (hash ^ hash>>15) * p2
+	hash = (hash ^ hash>>13) * p3
+	return hash ^ hash>>16
+}
