@@ -34,17 +34,20 @@ const checksumSeed = 0x0fee_d001
 const placeSeed = 0x0fee_d002
 const charactersMax = 64 * 1024
 const pattern = /^[A-Za-z0-9_-]+$/
+const ofOtherBucket = refused('belongs to another bucket')
+const ofOtherCluster = refused('belongs to another bucket or cluster')
 
 /**
- * An opaque token for consumers: base64url of version, hash of the place, marks, fingerprints, snapshot, XXH32.
- * @param place the cluster and bucket that the position belongs to
+ * An opaque token for consumers: base64url of version, hash of the place, marks, fingerprints, snapshot, XXH32. Without a snapshot,
+ * a hash of the bucket stands in its place, which hosts up to 0.7.0 neither write nor read.
+ * @param place the cluster and bucket that the position belongs to, with a space between them
  */
 export function encodePosition({ marks, snapshot, recent }: FeedPosition, place: string): string {
   const key = Buffer.from(snapshot?.after ?? '', 'latin1')
   let length = 1 + placeBytes + varintLength(marks.length / 3) + 1 + checksumBytes
   for (let at = 0; at < marks.length; at += 3)
     length += varintLength(marks[at]!) + varintLength(marks[at + 1]!) + varintLength(marks[at + 2]! - marks[at + 1]!)
-  if (snapshot !== undefined) length += varintLength(snapshot.partition) + key.length
+  length += snapshot === undefined ? placeBytes : varintLength(snapshot.partition) + key.length
   if (recent !== undefined) length += recent.reduce((sum, each) => sum + varintLength(each), varintLength(recent.length))
   const bytes = Buffer.allocUnsafe(length)
   bytes[0] = recent === undefined ? 1 : 2
@@ -56,7 +59,8 @@ export function encodePosition({ marks, snapshot, recent }: FeedPosition, place:
   }
   if (recent !== undefined) for (const each of [recent.length, ...recent]) at = writeVarint(bytes, at, each)
   bytes[at++] = snapshot === undefined ? 0 : 1
-  if (snapshot !== undefined) {
+  if (snapshot === undefined) at = bytes.writeUInt32LE(bucketHashOf(place), at)
+  else {
     at = writeVarint(bytes, at, snapshot.partition)
     at += key.copy(bytes, at)
   }
@@ -73,13 +77,21 @@ export function decodePosition(token: string, place: string): FeedPosition | Fau
   if (hash32(bytes.subarray(0, end), checksumSeed) !== bytes.readUInt32LE(end)) return refused('is truncated or was altered')
   if (bytes[0] === 0 || bytes[0]! > formatVersionMax)
     return refused(`has version ${bytes[0]}, but this host supports versions up to ${formatVersionMax}`)
-  if (bytes.readUInt32LE(1) !== hashOf(place)) return refused('belongs to another bucket or cluster')
   try {
-    return read({ bytes: bytes.subarray(0, end), at: 1 + placeBytes })
+    const cursor = { bytes: bytes.subarray(0, end), at: 1 + placeBytes }
+    const position = read(cursor)
+    if (bytes.readUInt32LE(1) === hashOf(place)) return position
+    const namesBucket = position.snapshot === undefined && cursor.at + placeBytes <= end
+    return namesBucket && bytes.readUInt32LE(cursor.at) !== bucketHashOf(place) ? ofOtherBucket : ofOtherCluster
   } catch (error) {
     if (error instanceof MalformedBytes) return refused(`is malformed (${error.message})`)
     throw error
   }
+}
+
+/** Whether another cluster may have issued the token for this bucket, as before a restore. Its consumer gets a gap. */
+export function isOfOtherCluster(token: string, place: string): boolean {
+  return decodePosition(token, place) === ofOtherCluster
 }
 
 /** @throws {MalformedBytes} */
@@ -129,6 +141,10 @@ function withoutKeyOf(recent: readonly number[], fingerprint: number): readonly 
 
 function hashOf(place: string): number {
   return hash32(Buffer.from(place, 'utf8'), placeSeed)
+}
+
+function bucketHashOf(place: string): number {
+  return hashOf(place.slice(place.lastIndexOf(' ') + 1))
 }
 
 function refused(why: string): Fault {

@@ -16,7 +16,7 @@ import type { Page } from '../vnode/vnode-protocol.ts'
 import type { FeedPorts } from './feed-ports.ts'
 import { type ChangesPulled, leaseMs, noChanges, type PullChanges } from './feed-protocol.ts'
 import { FeedRequests } from './feed-requests.ts'
-import { FeedSession, startOf } from './feed-session.ts'
+import { FeedSession, startOf, startOfConsumer } from './feed-session.ts'
 import { GroupServer, type GroupPorts } from './groups/group-server.ts'
 import { GroupOrderRun } from './groups/group-orders.ts'
 import type { ListerReply } from './list-protocol.ts'
@@ -314,7 +314,7 @@ function serve(state: State, message: PullChanges | GroupOrder, context: ServerC
 
 /** @param silent see `RelayPorts.takeOver` */
 function pullShare(state: State, pull: MemberPull, context: ServerContext, silent?: ThreadAddress): void {
-  const { bucket, prefix, replyTo, since, share } = pull
+  const { bucket, prefix, replyTo, share } = pull
   if (state.relays.pass(pull)) return
   const name = { bucket, prefix, group: share.group }
   const id = groupIdOf(name)
@@ -322,7 +322,7 @@ function pullShare(state: State, pull: MemberPull, context: ServerContext, silen
   let feed = state.groups.get(id)
   const isLeaving = share.leavesAfter !== undefined
   if (!isLeaving && (feed === undefined || (feed.isPaused && share.seen === 0))) {
-    const start = watchersFault(state, pull, context) ?? startOf(name, since, state.ports)
+    const start = watchersFault(state, pull, context) ?? startOfConsumer(pull, state.ports)
     if (isFault(start)) return refuse(replyTo, start, context)
   }
   if (feed === undefined) {
@@ -398,7 +398,7 @@ function endGroup(state: State, name: string, group: GroupServer): void {
 }
 
 function sessionOf(state: State, message: PullChanges, nowMs: number): FeedSession | Fault {
-  const start = startOf(message, message.since, state.ports)
+  const start = startOfConsumer(message, state.ports)
   return isFault(start) ? start : (makeRoom(state, nowMs) ?? new FeedSession(start, state.ports))
 }
 

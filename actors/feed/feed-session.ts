@@ -2,7 +2,13 @@ import { threadAddressOf } from '../../bus/bus.ts'
 import { stampsId } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { awayMarkOf, type FeedMarks, leadIdOf, loneIdOf, type Mark, marksOf } from '../../model/feed-marks.ts'
-import { decodePosition, type FeedPosition, type SnapshotPlace } from '../../model/feed-position.ts'
+import {
+  decodePosition,
+  encodePosition,
+  type FeedPosition,
+  isOfOtherCluster,
+  type SnapshotPlace
+} from '../../model/feed-position.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { uidOf } from '../../model/versions/version-vector.ts'
 import { wireOfAll, wireOfStoredLists } from '../../model/wire-version.ts'
@@ -50,6 +56,12 @@ export function startOf(
   if (isFault(from)) return from
   if ((from?.snapshot?.partition ?? 0) >= ports.view().partitions) return notHere
   return { prefix: `${bucket}\0${prefix}` as Key, place, from, isFirst: since === sinceFirst }
+}
+
+/** As `startOf`, for a consumer. If its position is from before a restore into this cluster, it begins with a gap. */
+export function startOfConsumer(pull: Pick<PullChanges, 'bucket' | 'prefix' | 'since'>, ports: FeedPorts): FeedStart | Fault {
+  const place = ports.placeOf(pull.bucket)
+  return startOf(pull, isOfOtherCluster(pull.since, place) ? encodePosition(unknownPosition, place) : pull.since, ports)
 }
 
 /** The feed since it began, or since its last gap. */

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import fc from '../properties.ts'
-import { decodePosition, encodePosition, fingerprintOf, withFingerprint } from '../../model/feed-position.ts'
+import { decodePosition, encodePosition, fingerprintOf, isOfOtherCluster, withFingerprint } from '../../model/feed-position.ts'
 import { isFault } from '../../model/fault.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { fits } from '../patterns.ts'
@@ -34,13 +34,22 @@ t.test('feed position: any marks and snapshot → the token gives them back', as
 
 t.test('feed position: of another bucket, truncated, altered or no token → bad_request with the reason', async t => {
   const token = encodePosition(position, place)
-  fits(t, decodePosition(token, 'abc orders'), { code: 'bad_request', detail: /another bucket or cluster/ })
+  fits(t, decodePosition(token, 'abc orders'), { code: 'bad_request', detail: /another bucket:/ })
   for (const wrong of ['', 'x', '!', token.slice(0, -1), `${token}A`, 'A'.repeat(70_000)])
     fits(t, decodePosition(wrong, place), { code: 'bad_request' }, wrong.slice(0, 20))
   for (let at = 0; at < token.length; at++) {
     const altered = token.slice(0, at) + (token[at] === 'A' ? 'B' : 'A') + token.slice(at + 1)
     t.ok(isFault(decodePosition(altered, place)), `character ${at}`)
   }
+})
+
+t.test('feed position: of another cluster → told from one of another bucket, unless it does not name its bucket', async t => {
+  const inSnapshot = encodePosition({ ...position, snapshot: { partition: 1, after: keyOfText('users', 'a') } }, place)
+  const of070 = 'Ab397NkCgYDAAhEDgIDAAwADAIR28a8'
+  const verdicts = (token: string) => [place, 'new users', 'abc orders'].map(at => isOfOtherCluster(token, at))
+  t.strictSame(decodePosition(of070, place), position)
+  t.strictSame(verdicts(encodePosition(position, place)), [false, true, false])
+  for (const token of [inSnapshot, of070]) t.strictSame(verdicts(token), [false, true, true])
 })
 
 t.test('feed position: many changes → it keeps the fingerprints of the last eight keys, each with its latest state', async t => {

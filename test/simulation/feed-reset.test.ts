@@ -1,12 +1,14 @@
 import t from 'tap'
 import { feedServerOf } from '../../actors/feed/feed-protocol.ts'
 import { listerOn, listPauseMs, type ResetLists, type ResetStepTaken } from '../../actors/feed/list-protocol.ts'
+import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import type { Store } from '../../api/client/store.ts'
 import { refTo, threadAddressOf } from '../../bus/bus.ts'
+import { decodePosition, encodePosition, type FeedPosition } from '../../model/feed-position.ts'
 import { ClientProcess } from '../../simulation/programs/client-process.ts'
 import { ProgramWorld } from '../../simulation/programs/program-world.ts'
 import { rejectsWith } from '../patterns.ts'
-import { FollowedCluster, startAsking } from './feed-rig.ts'
+import { FollowedCluster, startAsking, startPull } from './feed-rig.ts'
 import { JobRig } from './operated-jobs-rig.ts'
 
 function inCluster(script: (world: ProgramWorld, store: Store) => Promise<void>): Promise<void> {
@@ -125,3 +127,31 @@ t.test('reset: a group of another datacenter stands at its first key → it gets
     ['gap']
   )
 })
+
+t.test('restore: a position of another cluster → one gap and all keys, alone or in any group; of another bucket → refused', t =>
+  inCluster(async (world, store) => {
+    const { cluster } = world
+    const keeper = ringKeeperOf(threadAddressOf('h1', 'system'))
+    const described = startAsking<RingKeeperReply>(cluster, keeper, { kind: 'describe-cluster' })
+    const { feed } = consumer(world, store, { group: 'existing' })
+    await world.pause(5_000)
+    await feed.return()
+    const position = decodePosition(feed.position, `${described[0]!.cluster.id} b`) as FeedPosition
+    for (const group of [undefined, 'unknown', 'existing']) {
+      const got: string[] = []
+      let [since, seen] = [encodePosition(position, 'lost b'), 7]
+      for (let turn = 0; turn < 6; turn++) {
+        const share = group === undefined ? undefined : { group, member: 'm', seen }
+        const replies = startPull(cluster, 'h1', { since, waitMs: 500, share })
+        await world.until(() => replies.length > 0, 20_000, 50)
+        const pulled = replies[0]!
+        if (pulled.gap !== undefined) got.push('gap')
+        got.push(...pulled.changes.map(({ key }) => key))
+        since = pulled.position
+        seen = pulled.number ?? 0
+      }
+      t.strictSame(got, ['gap', 'b\0old'], group ?? 'alone')
+    }
+    await rejectsWith(t, store.bucket('other').changes({ since: feed.position }).ready(), { code: 'bad_request' })
+  })
+)

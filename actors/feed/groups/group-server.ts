@@ -239,6 +239,7 @@ export class GroupServer {
     const { feeds, records } = this.#ports
     const start = startOf(this.#name, since, feeds)
     if (isFault(start)) {
+      this.#rollback.noteGap()
       const unknown = encodePosition(unknownPosition, feeds.placeOf(this.#name.bucket))
       const why = since === unknown ? start : startOf(this.#name, '', feeds)
       return isFault(why)

@@ -1,7 +1,7 @@
 import { type ThreadAddress, threadAddressOf } from '../../../bus/bus.ts'
 import { isFault } from '../../../model/fault.ts'
 import { marksOf, type ReadonlyMarks } from '../../../model/feed-marks.ts'
-import { decodePosition } from '../../../model/feed-position.ts'
+import { decodePosition, isOfOtherCluster } from '../../../model/feed-position.ts'
 import { dataThreadOf, ownersOf } from '../../ring/ring-view.ts'
 import { hasLostMark, lostFormersOf } from '../../vnode/changes/list-head.ts'
 import type { FeedPorts } from '../feed-ports.ts'
@@ -34,6 +34,7 @@ export class RollbackCheck {
   readonly #positions = new Map<string, Unchecked>()
   /** One gap serves all members. If lists go back after that, the group's feed sees it. */
   #state: 'resting' | 'asking' | 'found' | 'ended' = 'resting'
+  #hasBegunWithGap = false
 
   constructor(bucket: string, ports: FeedPorts, onFound: () => void) {
     this.#bucket = bucket
@@ -54,10 +55,21 @@ export class RollbackCheck {
   /** Checks a position that a member has brought from another run. */
   add(position: string): void {
     if (this.#state === 'ended' || this.#positions.has(position) || this.#positions.size >= positionsMax) return
-    const decoded = decodePosition(position, this.#ports.placeOf(this.#bucket))
+    const place = this.#ports.placeOf(this.#bucket)
+    if (!this.#hasBegunWithGap && isOfOtherCluster(position, place)) {
+      // A new member has created the group before the restore could. The call is deferred, since a sync may be admitting members.
+      this.#state = 'found'
+      return this.#ports.after(0, this.#onFound)
+    }
+    const decoded = decodePosition(position, place)
     if (isFault(decoded)) return
     this.#positions.set(position, { marks: marksOf(decoded.marks), untilMs: this.#ports.now() + patienceMs, isSuspect: true })
     if (this.#state === 'resting') this.#ask()
+  }
+
+  /** The group begins with a gap, which serves all members that come from another cluster. */
+  noteGap(): void {
+    this.#hasBegunWithGap = true
   }
 
   end(): void {
