@@ -36,7 +36,9 @@ export class CarillonStore extends session.Store {
   /** @throws {BadRequest} */
   constructor(options: CarillonStoreOptions) {
     super()
-    this.#bucket = bucketOf(options?.store, options?.bucket ?? defaults.bucket, 'new CarillonStore({ store })')
+    const bucket = bucketOf<SessionData>(options?.store, options?.bucket ?? defaults.bucket, 'new CarillonStore({ store })')
+    // A save may be later than a logout that it has not seen, so clocks cannot decide.
+    this.#bucket = bucket.withWinningDeletes('all')
     this.#settings = withDefaults(options, defaults)
     this.#store = options.store
     if (!(this.#settings.ttl > 0)) throw bad('ttl', options.ttl, 'a number of seconds above 0')

@@ -55,7 +55,8 @@ export class KeyvCarillon extends EventEmitter {
   constructor(store: AdaptedStore, options: KeyvCarillonOptions = {}) {
     super()
     checkNames(options, ['bucket'])
-    this.#bucket = bucketOf(store, options.bucket ?? 'keyv', 'new KeyvCarillon(store)', textAsIs)
+    // Keys are set again after a delete, so a failed delete that turns up late must not hide the newer value.
+    this.#bucket = bucketOf(store, options.bucket ?? 'keyv', 'new KeyvCarillon(store)', textAsIs).withWinningDeletes('older')
   }
 
   async get<Value>(key: string): Promise<Value | undefined> {

@@ -10,6 +10,7 @@ import type { KeyOrder } from './calls/key-order.ts'
 import type { Resolvers } from './values/resolvers.ts'
 import type { KeyStore } from './store-core.ts'
 import type { StoreKey } from './values/store-key.ts'
+import type { DeletesHide } from './values/winning-deletes.ts'
 import type { StoreWatch, WatchOptions } from './watches/watch.ts'
 import type { CachedReads } from './calls/cached-reads.ts'
 
@@ -67,6 +68,8 @@ export interface BucketPorts {
   readonly doubtful: DoubtfulReads
   readonly resolvers: Resolvers
   readonly timeoutMs: number
+  /** See `Bucket.withWinningDeletes`. */
+  readonly deletesHide?: DeletesHide
   pairBytesMax(): number
   readonly inFlightMax: number
 }

@@ -68,6 +68,7 @@ import {
   type UpdateOptions
 } from './calls/update.ts'
 import { JsonCodec, ownBytesOf, type EncodedValue, type ValueCodec } from './values/value-codec.ts'
+import { type DeletesHide, deletesIn, leavingTombstone, withoutDeleted } from './values/winning-deletes.ts'
 import type { StoreWatch, WatchOptions } from './watches/watch.ts'
 
 /** A host waits up to this long for the others to learn of a new type or n, before it answers. */
@@ -96,6 +97,14 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     this.#ports = ports
     this.#codec = codec
     this.#session = session
+  }
+
+  /**
+   * @internal A twin of this bucket for the adapters. Its deletes always leave a tombstone, which hides concurrent values from
+   * `get`, `getMany` and `entries`. If it hides `all`, an `update` of a deleted key writes nothing.
+   */
+  withWinningDeletes(deletesHide: DeletesHide): Bucket<T, K> {
+    return new Bucket(this.name, { ...this.#ports, deletesHide }, this.#codec, this.#session)
   }
 
   /**
@@ -192,7 +201,16 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const given = contextOf(options?.context)
     const ifMatch = ifMatchOf(options?.ifMatch)
     const traceparent = traceparentOf(options)
-    const send = () => this.#ports.core.delete({ key: name, context: given, ifMatch }, quorum, timeoutMs, traceparent)
+    const { core, deletesHide } = this.#ports
+    const send = () => {
+      const deleting = core.delete({ key: name, context: given, ifMatch }, quorum, timeoutMs, traceparent)
+      if (deletesHide === undefined) return deleting
+      return leavingTombstone(
+        deleting,
+        async () => readingOf(await core.get(name, noOptions, timeoutMs, traceparent), this.#ports.wallMs()),
+        context => core.delete({ key: name, context, ifMatch: '' }, quorum, timeoutMs, traceparent)
+      )
+    }
     const session = this.#session
     const kind = given === undefined && ifMatch === '' ? 'shared delete' : 'alone'
     if (session === undefined) return storedOf(await this.#inTurn(name, kind, timeoutMs, send))
@@ -419,7 +437,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
 
   #found(key: Key, got: Got, reading: Reading): Found<T> | undefined {
     const doubtful: string[] = []
-    const found = foundOf(got, reading, this.#codec, doubtful)
+    const found = foundOf(got, withoutDeleted(reading, got, this.#ports.deletesHide), this.#codec, doubtful)
     if (found !== undefined && this.#codec instanceof JsonCodec && doubtful.length > 0)
       for (const token of [found.context, found.etag]) this.#ports.doubtful.remember(key, token, this.#codec, doubtful)
     return found
@@ -543,6 +561,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
         const got = await ((options === noOptions ? cached?.get(key) : undefined) ?? core.get(key, options, timeoutMs))
         return { got, reading: readingOf(got, this.#ports.wallMs()) }
       },
+      staysDeleted: got => this.#ports.deletesHide === 'all' && deletesIn(got).length > 0,
       merge: async () => {
         const resolver = await resolvers.forBucket(this.name)
         if (resolver === undefined) return undefined

@@ -1,7 +1,9 @@
 // test: own process, seconds 300
 import { readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
+import SessionStore from '../../api/adapters/express-session.ts'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { connect, KeyExists, openStore, type Store } from '../../index.ts'
@@ -78,6 +80,40 @@ for (const commit of [withJsonFiles, '92f3f40d', '06064cdf', '5d7bdd92', lastRel
     t.equal((await back.bucket('counter').get('k', patient))?.value, 6)
   })
 }
+
+await t.test(
+  "sessions of the last release → they stay, and each adapter sees the other's saves and logouts",
+  { skip },
+  async t => {
+    const data = join(temporaryDirectory(t), 'store')
+    const module = new URL('../api/adapters/express-session.js', pathToFileURL(await buildOf(lastRelease)))
+    const { default: EarlierSessions } = (await import(module.href)) as { default: typeof SessionStore }
+    const session = (visits: number) => ({ cookie: { originalMaxAge: null }, visits })
+    const save = (sessions: SessionStore, id: string, visits: number) =>
+      sessions.set(id, sessions.createSession({ sessionID: id } as never, session(visits)))
+    const visitsIn = async (sessions: SessionStore) =>
+      Object.fromEntries((await sessions.all()).map(({ id, visits }) => [id, visits]))
+
+    await using earlier = await (await libraryOf(lastRelease)).openStore({ data, ...patient })
+    const written = new EarlierSessions({ store: earlier })
+    for (const id of ['new', 'saved', 'touched', 'ended', 'reused']) await written.set(id, session(1))
+    await Promise.all([
+      save(written, 'saved', 2),
+      written.touch('touched', session(1)),
+      written.destroy('ended'),
+      written.destroy('reused')
+    ])
+    await written.set('reused', session(3))
+    await earlier.close()
+
+    await using store = await openStore({ data, ...patient })
+    const [before, now] = [new EarlierSessions({ store }), new SessionStore({ store })]
+    t.strictSame(await visitsIn(now), { new: 1, saved: 2, touched: 1, reused: 3 })
+    await Promise.all([before.destroy('new'), now.destroy('touched')])
+    await Promise.all([save(now, 'new', 4), save(before, 'touched', 4), save(before, 'saved', 5), save(now, 'reused', 6)])
+    for (const sessions of [before, now]) t.strictSame(await visitsIn(sessions), { saved: 5, reused: 6 })
+  }
+)
 
 await t.test(
   'a full and an incremental backup of the last release → restored whole; both releases verify a new one',

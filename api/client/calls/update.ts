@@ -38,6 +38,8 @@ export interface UpdatedKey<T> {
   read(options: QuorumOptions): Promise<{ readonly got: Got; readonly reading: Reading }>
   /** Writes only if the key is unchanged since it was read: `ifMatch` is its ETag, or '' if there was no value. */
   write(value: T, read: Reading, ifMatch: string): Promise<Written>
+  /** Whether the key has a delete that no update may undo. */
+  staysDeleted?(got: Got): boolean
   valuesOf(reading: Reading): readonly T[]
   /** The merge function that the bucket names, if this program has it. */
   merge(): Promise<((values: readonly T[]) => Promise<T>) | undefined>
@@ -76,6 +78,7 @@ export async function update<T>(
     const startedMs = key.nowMs()
     let { got, reading } = await key.read(attempts === 1 ? noOptions : byCoordinator)
     if (reading.versions.length > 1 && attempts === 1) ({ got, reading } = await key.read(byCoordinator))
+    if (key.staysDeleted?.(got) === true) return undefined
     const isNew = reading.versions.length === 0
     const value = await key.callBack(async () => change(isNew ? undefined : await oneOf(key, reading, merge)))
     if (value === undefined) return undefined
