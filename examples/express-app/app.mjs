@@ -28,7 +28,9 @@ export function boxOffice(store, secret) {
     const lock = await store.lock(`show:${show}`, { ttl: 10, waitMs: 10_000 })
     let seat
     try {
-      seat = ((await shows.get(show))?.value ?? 0) + 1
+      // A set that has failed may turn up later, beside the current value.
+      const sold = (await shows.get(show))?.siblings.map(({ value }) => value) ?? []
+      seat = Math.max(0, ...sold) + 1
       if (seat <= 3) await shows.set(show, seat, { signal: lock.signal })
     } finally {
       await lock.release()
