@@ -5,7 +5,7 @@ import SessionStore from '../../api/adapters/express-session.ts'
 import { connect } from '../../api/client/client.ts'
 import { isTemporaryError } from '../../api/client/errors.ts'
 import { until } from '../../bench/targets/waiting.ts'
-import { startCluster } from './cluster-rig.ts'
+import { inject, startCluster } from './cluster-rig.ts'
 
 const kills = 25
 const users = 64
@@ -35,6 +35,10 @@ await t.test(
     const sessions = new SessionStore({ store })
     const load = promisify(sessions.load.bind(sessions))
     const figures = { saved: 0, failed: 0, turnedUp: 0 }
+    const moreSaves = (count: number) => {
+      const enough = figures.saved + count
+      return until(`${count} more saves succeed`, () => figures.saved >= enough, patienceMs)
+    }
 
     for (let kill = 0; kill < kills; kill++) {
       const ids = Array.from({ length: users }, (_, at) => `${kill}-${at}`)
@@ -52,11 +56,13 @@ await t.test(
           )
         }
       })
-      const enough = figures.saved + 10 * users
-      await until('the saves are in full flow', () => figures.saved >= enough, patienceMs)
+      await moreSaves(10 * users)
 
       const { name } = cluster.hosts[kill % cluster.hosts.length]!
       const killed = cluster.processOf(name)!
+      // A kill alone seldom falls between the logging of a write and the sending of its copies.
+      inject(cluster, name, 'data-0', { kind: 'mute', isMute: true })
+      await moreSaves(users)
       killed.kill('SIGKILL')
       stop.abort()
       // The cluster restarts the host at once, but it has to stay away until the users have logged out.
@@ -74,6 +80,6 @@ await t.test(
       t.strictSame((await forAll('a get', id => sessions.get(id))).filter(Boolean), [], `kill ${kill + 1}`)
     }
     t.strictSame(await insist('a listing', () => sessions.all()), [])
-    t.ok(figures.failed > 0, JSON.stringify(figures))
+    t.ok(figures.turnedUp > 0, `failed saves have turned up: ${JSON.stringify(figures)}`)
   }
 )
