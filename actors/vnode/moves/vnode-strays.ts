@@ -22,7 +22,8 @@ type StrayRef = Ref<StrayReply | Settlement>
 
 /**
  * Messages that only an owner or a future owner should receive. If one arrives while this host is forgetting the records,
- * its sender has a different view of the ring.
+ * its sender has a different view of the ring. `raise-floor` is not among them: an eviction voids the rounds that were
+ * prepared before it.
  */
 const ownerOnlyKinds: ReadonlySet<VnodeMessage['kind']> = new Set([
   'write',
@@ -30,8 +31,7 @@ const ownerOnlyKinds: ReadonlySet<VnodeMessage['kind']> = new Set([
   'offer',
   'vote',
   'take',
-  'prepare-floor',
-  'raise-floor'
+  'prepare-floor'
 ] as const)
 const floorsPerScan = 64
 /** A floor that covers nothing. */
@@ -84,6 +84,8 @@ export class VnodeStrays {
   /** Must be called for each message while `isEvicting`. */
   heard(message: VnodeMessage): void {
     if (!ownerOnlyKinds.has(message.kind) || ('key' in message && !isChosen(this.#buckets, bucketOf(message.key)))) return
+    // This round is about to be refused. If it ended the eviction too, both might retry in step for ever.
+    if (message.kind === 'prepare-floor' && this.#floors.isWriting) return
     this.#token = undefined
     this.#opening = undefined
   }

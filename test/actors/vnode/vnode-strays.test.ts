@@ -159,6 +159,21 @@ for (const [event, message] of [
   })
 }
 
+for (const [step, message] of [
+  ['prepares', replyTo => ({ kind: 'prepare-floor', n: 3, replyTo })],
+  ['raises', replyTo => ({ kind: 'raise-floor', n: 3, classes: floor.classes, token: 'earlier', floor: floor.vector, replyTo })]
+] as [string, Request][])
+  t.test(`I39: a round ${step} a floor just as the eviction of one bucket begins → only the round fails`, async t => {
+    const rig = rigWithRecord(true)
+    rig.sendToVnode(replyTo => ({ kind: 'begin-eviction', buckets: { isListed: true, names: ['other'] }, replyTo }))
+    rig.sendToVnode(message)
+    rig.run(10)
+    t.same(
+      rig.replies.map(({ kind }) => kind),
+      ['failed', 'eviction']
+    )
+  })
+
 t.test('strays: reads and hints → the token stays valid; a crash of the vnode → it becomes invalid', async t => {
   const rig = rigWithRecord()
   const token = tokenOf(rig)
