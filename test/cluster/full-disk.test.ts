@@ -59,10 +59,15 @@ async function outlast(t: Test, disk: string, store: Store, stop: () => Promise<
   const resumed = () => until('writes resume', async () => (await write(20)).length === 0, timeoutMs)
   const moved = () => until('the log is in the table', watchLog(data), timeoutMs)
   // The log stays small on a nearly full disk, so the disk is ample until the last moment.
-  const writeAndFill = async (): Promise<void> => {
+  const writeAndFill = async (fill: () => void): Promise<void> => {
     execFileSync('mount', ['-o', 'remount,size=1g', disk])
     t.same(await write(1_600), [])
     execFileSync('mount', ['-o', 'remount,size=120m', disk])
+    fill()
+  }
+  // As after a start on a full disk. The table would otherwise borrow from the reserve, and hardly ever fail.
+  const fillWithoutReserve = (): void => {
+    rmSync(reserve, { force: true })
     fillDisk(others)
   }
   t.same(await write(400), [])
@@ -76,14 +81,12 @@ async function outlast(t: Test, disk: string, store: Store, stop: () => Promise<
       if (!hasMoved()) return false
       rmSync(others, { force: true })
       await resumed()
-      await writeAndFill()
+      await writeAndFill(fillWithoutReserve)
       hasMoved = watchLog(data)
       return false
     }
     await until('the table has no room', overfill, 2 * timeoutMs)
-    // As after a start on a full disk.
-    rmSync(reserve)
-    fillDisk(others)
+    fillWithoutReserve()
     let codes: string[] = []
     await until('writes are refused', async () => (codes = await write(100)).length > 0, timeoutMs)
     t.same(codes, ['storage_full'], `the ${time} time`)
@@ -93,7 +96,7 @@ async function outlast(t: Test, disk: string, store: Store, stop: () => Promise<
     await moved()
     await until('the reserve is back', () => statSync(reserve, { throwIfNoEntry: false })?.size === 8 * 1024 * 1024)
   }
-  await writeAndFill()
+  await writeAndFill(() => fillDisk(others))
   await stop()
   rmSync(others)
   return acknowledged

@@ -22,7 +22,8 @@ for (const [at, courses] of [singleCourses(rounds), ...dividedCourses].entries()
       const directory = join(disk.directory, 'data')
       const acknowledged = new Acknowledged()
       let recovered = 0
-      for (const [index, course] of courses.entries()) {
+      const lives = [...courses]
+      for (const [index, course] of lives.entries()) {
         const round = index + 1
         await writeUntilKilled(directory, round, course, Math.floor(Math.random() * 400), acknowledged, async child => {
           child.kill('SIGSTOP')
@@ -33,7 +34,11 @@ for (const [at, courses] of [singleCourses(rounds), ...dividedCourses].entries()
         await disk.mount()
         const { writer, report } = await startTableWriter({ directory })
         recovered += report.segments
-        t.same(tableFilesIn(directory), filesAfter(course), course.join(' until '))
+        const files = tableFilesIn(directory)
+        // At this point the rename is not flushed yet, so the table may be one file again. The next life then divides it.
+        const isUndone = course.join() === 'division,renamed' && !files.includes('parts')
+        if (isUndone) lives.splice(round, 0, ['division', 'replaced'])
+        t.same(files, filesAfter(isUndone ? ['division', 'copied'] : course), course.join(' until '))
         t.same(report.damage, [], 'only torn tails')
         const store = LmdbStore.open({ directory, thread: 0, generation: round, tableWriter: tableWriterOf(writer) })
         const pairs = verifyWrites(store, acknowledged.flushed)
