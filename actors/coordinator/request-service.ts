@@ -1,22 +1,18 @@
+import { assert } from '../../model/assertion.ts'
 import type { Fault } from '../../model/fault.ts'
-import { isMergeable } from '../../model/mergeable/bucket-type.ts'
-import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isInternalKey } from '../../model/probe-key.ts'
-import { wireOfSetsAndLocks } from '../../model/wire-version.ts'
 import { ClientRead, startRead } from './reads/client-read.ts'
-import { changeValue, setBasis, writeAfterRead } from './writes/conditional-write.ts'
-import type { ClearRequest, DeleteRequest, EraseRequest, GetRequest, PutRequest, StoreRequest } from './coordinator-protocol.ts'
+import type { ClearRequest, DeleteRequest, EraseRequest, GetRequest, StoreRequest } from './coordinator-protocol.ts'
 import { type CoordinatorContext, type CoordinatorState, refuse, type Route, type RoutedRequest } from './coordinator-state.ts'
-import { keepTtl, noOptions } from './option-table.ts'
+import { noOptions } from './option-table.ts'
 import { decide } from './votes/decision-admission.ts'
 import { readEach } from './datacenters/each-read.ts'
 import { refuseRequest } from './tracing/ended-request.ts'
 import { listGet } from './reads/get-list.ts'
-import { listPut } from './writes/put-list.ts'
-import { put } from './writes/put-operation.ts'
-import { plainBasis, type RoutedWrite } from './writes/put-terms.ts'
-import { askedOf, deadlineOf, needsOf } from './request-needs.ts'
-import { hopsMax, isConditional, routeOf } from './request-route.ts'
+import type { RoutedWrite } from './writes/put-terms.ts'
+import { startWrite } from './writes/write-start.ts'
+import { deadlineOf, needsOf } from './request-needs.ts'
+import { hopsMax, routeOf } from './request-route.ts'
 import { traceOf } from './tracing/request-trace.ts'
 import { roomFault } from './admission/room-check.ts'
 import { passesLimits } from './admission/job-exemptions.ts'
@@ -37,8 +33,7 @@ export function serve(state: CoordinatorState, request: StoreRequest, context: C
 /** Decides an erasure like a delete. It is never forwarded, since another host would take it for a client's delete. */
 export function erase(state: CoordinatorState, { key, byMs, replyTo }: EraseRequest, context: CoordinatorContext): void {
   const request: DeleteRequest = { kind: 'delete', key, context: undefined, ifMatch: '', options: {}, hops: hopsMax, replyTo }
-  const route = routeOf(state, request, context)!
-  const routed = 'code' in route ? route : take(state, request, route, context)
+  const routed = takeHere(state, request, context)
   const why = 'code' in routed ? routed : decide(state, routed, context, byMs)
   if (why !== undefined) refuseRequest(request, why, state, context)
 }
@@ -58,8 +53,7 @@ export function clearKey(state: CoordinatorState, { key, clears, replyTo }: Clea
     hops: hopsMax,
     replyTo
   }
-  const route = state.admission.late(context) ?? routeOf(state, request, context)!
-  const routed = 'code' in route ? route : take(state, request, route, context)
+  const routed = state.admission.late(context) ?? takeHere(state, request, context)
   if ('code' in routed) return refuse(replyTo, routed, state, context)
   const { set, properties } = routed.route
   let reachable = 0
@@ -67,7 +61,7 @@ export function clearKey(state: CoordinatorState, { key, clears, replyTo }: Clea
     if (isPresent && isReachable && host.isBypassed !== true) reachable++
   const needs = { needed: Math.max(reachable, routed.needs.needed), primaries: 0, durable: 0 }
   const ofAll = { ...routed, request, needs }
-  const why = properties.type === 'consistent' ? decide(state, ofAll, context) : write(state, ofAll, context)
+  const why = properties.type === 'consistent' ? decide(state, ofAll, context) : startWrite(state, ofAll, context)
   if (why !== undefined) refuse(replyTo, why, state, context)
 }
 
@@ -90,7 +84,14 @@ function start(state: CoordinatorState, request: StoreRequest, context: Coordina
   if (route.properties.type === 'consistent') return decide(state, routed, context)
   return request.kind === 'get'
     ? get(state, routed as RoutedRequest<GetRequest>, context)
-    : write(state, routed as RoutedWrite, context)
+    : startWrite(state, routed as RoutedWrite, context)
+}
+
+/** For a request of this host's own actors. */
+function takeHere(state: CoordinatorState, request: DeleteRequest, context: CoordinatorContext): RoutedRequest | Fault {
+  const route = routeOf(state, request, context)
+  assert(route !== undefined, 'a request without hops left is not forwarded')
+  return 'code' in route ? route : take(state, request, route, context)
 }
 
 function take(state: CoordinatorState, request: StoreRequest, route: Route, context: CoordinatorContext): RoutedRequest | Fault {
@@ -116,33 +117,4 @@ function get(state: CoordinatorState, routed: RoutedRequest<GetRequest>, context
   const isHot = state.hotReads.note(key, routed.route.position)
   if (!listGet(routed, isHot, state, context)) startRead(state, routed, new ClientRead(routed), context)
   return undefined
-}
-
-function write(state: CoordinatorState, given: RoutedWrite, context: CoordinatorContext): Fault | undefined {
-  const { type, writes } = given.route.properties
-  const merges = isMergeable(type)
-  if (given.request.kind === 'put' && (merges || given.request.contentType === mutationType))
-    return changeValue(state, given as RoutedRequest<PutRequest>, context)
-  const routed = writes === 'replace' ? asSet(given) : given
-  const basis = routed.request.kind === 'put' && routed.request.mode === 'set' ? setBasis : plainBasis
-  if (needsRead(routed, merges, state)) writeAfterRead(state, routed, context)
-  else if (!listPut(routed, basis, state, context)) put(state, routed, basis, context)
-  return undefined
-}
-
-/** For a bucket whose puts without a context replace. */
-function asSet(routed: RoutedWrite): RoutedWrite {
-  const { request } = routed
-  const isBlind = request.kind === 'put' && request.mode === 'put' && (request.context === undefined || request.isContextImplied)
-  return isBlind === true ? { ...routed, request: { isSetImplied: true, ...request, mode: 'set' } } : routed
-}
-
-function needsRead({ request, route, needs }: RoutedWrite, merges: boolean, state: CoordinatorState): boolean {
-  if (isConditional(request)) return true
-  if (request.kind === 'delete') return merges || request.context === undefined
-  if (request.mode === 'touch' || request.ttlSeconds === keepTtl) return true
-  if (request.mode !== 'set') return false
-  // The acknowledgements of a set take the place of a read, if there are as many, and replicas report what the set has not seen.
-  const read = needsOf(askedOf(request, 'read'), route, 'read')
-  return 'code' in read || needs.needed < read.needed || state.ring!.wire < wireOfSetsAndLocks
 }

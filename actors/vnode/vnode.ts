@@ -1,26 +1,20 @@
 import { addressOf, refTo } from '../../bus/bus.ts'
-import { isErased } from '../../model/deletes/erasure.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
-import { allowsSame, ampleRoom, type HostRoom } from '../../model/load/room-gauge.ts'
+import { allowsSame, ampleRoom } from '../../model/load/room-gauge.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
-import { isProbeKey } from '../../model/probe-key.ts'
-import { emptySiblings, type Siblings } from '../../model/versions/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/versions/siblings-codec.ts'
-import { epochOf, uidOf, type VersionVector } from '../../model/versions/version-vector.ts'
+import { emptySiblings } from '../../model/versions/siblings.ts'
+import { decodeSiblings, digestOf } from '../../model/versions/siblings-codec.ts'
+import { epochOf, uidOf } from '../../model/versions/version-vector.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import type { CoordinatorMessage } from '../coordinator/coordinator-protocol.ts'
-import { Acknowledgement, refuse, stored } from './writes/acknowledgement.ts'
 import { BulkWrites } from './writes/bulk-writes.ts'
-import { declineGrowth } from './writes/declined-values.ts'
 import type { NoteRepair, RepairMessage } from './repair/damage-protocol.ts'
 import type { ExpiryMessage } from './deletes/expiry-protocol.ts'
 import { keepExpiries } from './deletes/vnode-expiries.ts'
 import { isBarred } from './barred-hosts.ts'
 import type { FloorMessage, RestoreMessage, SweepMessage } from './deletes/floor-protocol.ts'
-import { mergedBytes } from './writes/merged-bytes.ts'
 import type { TreeMessage } from './repair/merkle-protocol.ts'
 import type { OwedMessage } from './repair/owed-protocol.ts'
 import type { PeekMessage } from './peek-protocol.ts'
@@ -28,22 +22,13 @@ import type { ReplicaReader } from './shared/replica-reader.ts'
 import { ReplicaSpan } from './replica-span.ts'
 import type { VnodeContext, VnodeResources } from './shared/store-resources.ts'
 import type { StrayMessage } from './moves/stray-protocol.ts'
-import { updateFault } from './writes/value-update.ts'
 import { VnodeFloors } from './deletes/vnode-floor.ts'
 import { VnodeSweeper } from './deletes/vnode-sweeper.ts'
 import { VnodeHints } from './repair/vnode-hints.ts'
 import { VnodeIntake } from './moves/vnode-intake.ts'
-import { declinedCopy } from './moves/further-copies.ts'
 import { takeOffer } from './moves/vnode-offer.ts'
 import { VnodeOwed } from './repair/vnode-owed.ts'
-import {
-  futureDigest,
-  type IntakeMessage,
-  type Replicate,
-  type VnodeMessage,
-  type VnodeReply,
-  type Write
-} from './vnode-protocol.ts'
+import { futureDigest, type IntakeMessage, type VnodeMessage, type VnodeReply } from './vnode-protocol.ts'
 import { VnodeRecords } from './writes/vnode-records.ts'
 import { VnodeRepair } from './repair/vnode-repair.ts'
 import { markRestore } from './moves/vnode-restore.ts'
@@ -51,19 +36,7 @@ import { count, scan } from './scans/vnode-scan.ts'
 import { VnodeStrays } from './moves/vnode-strays.ts'
 import { VnodeTree } from './repair/vnode-tree.ts'
 import { VnodeVoter } from './writes/vnode-voter.ts'
-import { conditionFault } from './writes/write-condition.ts'
-import {
-  quorumRecordOf,
-  rivalStampOf,
-  mintedStampOf,
-  withQuorumRecord,
-  withVersion,
-  writtenContext,
-  isCrowded,
-  roomFault,
-  sizeAfter,
-  sizeOf
-} from './writes/minting.ts'
+import { mint, recordIn, replicate, type WritingVnode } from './writes/replica-write.ts'
 
 type Background =
   | TreeMessage
@@ -76,38 +49,19 @@ type Background =
   | OwedMessage
   | ExpiryMessage
 
-interface VnodeState {
-  readonly partition: number
+interface VnodeState extends WritingVnode {
   readonly repair: VnodeRepair
-  readonly floors: VnodeFloors
   readonly sweeper: VnodeSweeper
-  readonly records: VnodeRecords
   readonly tree: VnodeTree
-  readonly hints: VnodeHints
   readonly intake: VnodeIntake
   readonly strays: VnodeStrays
   readonly voter: VnodeVoter
-  readonly owed: VnodeOwed
   readonly bulk: BulkWrites
   readonly reader: ReplicaReader
-  /** The host's room when this vnode last got a message. */
-  room: Readonly<HostRoom>
-  writes: number
-  /** Writes that still have to be acknowledged. */
-  unsettled: number
 }
 
 const nothing = new Uint8Array(0)
 const same: VnodeReply = Object.freeze({ kind: 'same' })
-const crowded: VnodeReply = Object.freeze({ kind: 'crowded' })
-const beginsEpoch = fault(
-  'unavailable',
-  'this host has lost a write and is starting a new epoch: try again, or use another host',
-  { outcome: 'refused' }
-)
-const readIsPurged = fault('unavailable', 'a value that this request has read was deleted and purged meanwhile: try again', {
-  outcome: 'refused'
-})
 
 /**
  * One replica of one partition: merges incoming records with its own, mints dots and stores the result.
@@ -290,109 +244,14 @@ function peek(state: VnodeState, message: PeekMessage, context: VnodeContext): v
   context.send(replyTo, { kind: 'peeked', slot, needed, strength, digest, siblings })
 }
 
-/** @param isLast see `RecordStore.read` */
-function read(state: VnodeState, key: Key, context: VnodeContext, isLast = false): Uint8Array | undefined {
-  const record = context.resources.store.read(state.partition, key, isLast)
-  // A probe exercises the store like any request, but its record is never merged. Otherwise it would grow with each new epoch of
-  // each host.
-  return isProbeKey(key) ? undefined : record
-}
-
 /** The record, merged with the hints kept here for other hosts. */
 function readMerged(state: VnodeState, key: Key, context: VnodeContext): Uint8Array | undefined {
-  return state.hints.withHints(key, read(state, key, context), context)
+  return state.hints.withHints(key, recordIn(state.partition, key, context), context)
 }
 
 function recordOf(state: VnodeState, key: Key, record: Uint8Array | undefined): VnodeReply {
   const siblings = record ?? nothing
   return state.floors.isAny ? { kind: 'record', siblings, floor: state.floors.vectorFor(key) } : { kind: 'record', siblings }
-}
-
-function mint(state: VnodeState, message: Write, context: VnodeContext): void {
-  const { dots } = context.resources
-  const before = read(state, message.key, context, true)
-  if (message.standIn !== undefined) return state.hints.mint(message, message.standIn, before, context)
-  const local = before === undefined ? emptySiblings : decodeSiblings(before)
-  const unmet = conditionFault(message.condition, local, context.wallMs())
-  if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
-  if (!dots.hasNoGaps && local.context.cloud.length / 2 > limits.brokenEpochDotsMax)
-    return refuse(message.replyTo, beginsEpoch, context)
-  const admitted = state.floors.isAny ? admittedWrite(state, message, local) : message
-  if (admitted === undefined) return refuse(message.replyTo, readIsPurged, context)
-  const counter = dots.next()
-  const { value, contentType, expiresMs, tombstone } = message
-  const modifiedMs = isErased(message) ? message.modifiedMs : mintedStampOf(message.modifiedMs, local, message.resolver)
-  const sibling = { vnode: dots.vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
-  const resolved = withVersion(admitted, local, sibling, dots.hasNoGaps, context)
-  if ('code' in resolved) return refuse(message.replyTo, resolved, context)
-  const siblings = encodeSiblings(resolved)
-  const sizeBefore = sizeOf(local, before?.length ?? 0)
-  const size = sizeAfter(message, resolved, siblings.length)
-  if (message.update === undefined && message.isFirst === false && isCrowded(sizeBefore, size))
-    return context.send<VnodeReply>(message.replyTo, crowded)
-  const excess =
-    message.update === undefined ? roomFault(sizeBefore, size) : updateFault(message, resolved, siblings.length, before, context)
-  if (excess !== undefined) return refuse(message.replyTo, excess, context)
-  state.writes++
-  const done = new Acknowledgement(message.replyTo, message.key, state, context, stored[message.durability])
-  if (message.owes !== undefined) state.owed.owe(message.key, message.owes, siblings, true, message.resolver, context)
-  const { key, durability } = message
-  const origin = isErased(message) ? 'merged' : 'minted'
-  // If the store refuses at once, no other host knows the dot, so the write has no effect.
-  if (!state.records.commit({ key, before, after: siblings, origin, durability }, done, context)) return
-  context.send(message.replyTo, {
-    kind: 'minted',
-    siblings,
-    context: writtenContext(message, resolved, sibling)
-  })
-}
-
-/**
- * What a write has read comes from other replicas, and may be late like any message.
- * @returns undefined if it has a value that was purged here
- */
-function admittedWrite({ floors }: VnodeState, message: Write, local: Siblings): Write | undefined {
-  const known = quorumRecordOf(message)
-  if (known === undefined) return message
-  const taken = floors.admitRead(message.key, local, known)
-  return taken === known ? message : taken && withQuorumRecord(message, taken)
-}
-
-function replicate(state: VnodeState, message: Replicate, context: VnodeContext): void {
-  const before = read(state, message.key, context, true)
-  const declined = before === undefined && message.work === 'exchange' && declinedCopy(state.partition, message.key, context)
-  if (declined) return context.send(message.replyTo, declined)
-  let incoming = message.siblings
-  let outline = outlineOf(incoming)
-  let purged: VersionVector | undefined
-  if (!state.floors.admitsAll(message.key, outline.dots)) {
-    const theirs = decodeSiblings(incoming)
-    const taken = state.floors.admit(message.key, before, theirs, message.floor, message.replyTo, context)
-    if (taken === undefined) return
-    if (taken !== theirs) {
-      // The sender still has versions that were purged here.
-      if (taken.context !== theirs.context) purged = state.floors.vectorFor(message.key)
-      incoming = encodeSiblings(taken)
-      outline = outlineOf(incoming)
-    }
-  }
-  // The incoming record is empty, so there is nothing to store.
-  if (before === undefined && outline.dots.length === 0) return context.send<VnodeReply>(message.replyTo, stored.flushed)
-  const merged = mergedBytes(before, incoming, message.resolver, outline)
-  const { key, durability } = message
-  const isAwaited = message.work === undefined && message.isBulk !== true
-  const noRoom = state.room.declinesValues && declineGrowth({ key, before, after: merged, isAwaited }, context)
-  if (noRoom) return refuse(message.replyTo, noRoom, context)
-  state.writes++
-  const newerMs = rivalStampOf(before, merged, incoming, message.resolver)
-  const isPlain = purged === undefined && newerMs === undefined
-  const reply: VnodeReply = isPlain ? stored[durability] : { kind: 'stored', durability, purged, newerMs }
-  const done = new Acknowledgement(message.replyTo, message.key, state, context, reply)
-  if (message.owes !== undefined) state.owed.owe(key, message.owes, merged, true, message.resolver, context)
-  const isRepair = message.work !== undefined
-  if (merged === incoming)
-    state.records.commit({ key, before, after: merged, outline, origin: 'copied', durability, isRepair }, done, context)
-  else state.records.commit({ key, before, after: merged, origin: 'merged', durability, isRepair }, done, context)
 }
 
 /** Other hosts' writes do not pass this thread's coordinator, which has to tell those hosts when to stop. */
@@ -423,7 +282,7 @@ function compare(state: VnodeState, message: Extract<VnodeMessage, { kind: 'comp
 }
 
 function inspect(state: VnodeState, message: Extract<VnodeMessage, { kind: 'inspect' }>, context: VnodeContext): void {
-  const record = read(state, message.key, context)
+  const record = recordIn(state.partition, message.key, context)
   const siblings = record === undefined ? emptySiblings : decodeSiblings(record)
   const { versions } = siblings
   const hasExpired = hasValue(siblings, 0) && !hasValue(siblings, context.wallMs())

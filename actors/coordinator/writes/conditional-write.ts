@@ -23,14 +23,15 @@ import {
 } from '../coordinator-state.ts'
 import { readEach } from '../datacenters/each-read.ts'
 import { missingDatacenter } from '../datacenters/other-datacenters.ts'
-import { refuseRequest, withPart } from '../tracing/ended-request.ts'
+import { withPart } from '../tracing/ended-request.ts'
 import type { GetConsumer } from '../reads/get-operation.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 import { keepTtl } from '../option-table.ts'
 import { revivalFault } from './kept-expiry.ts'
 import { listPut } from './put-list.ts'
 import { put, putAgain } from './put-operation.ts'
-import { expiresMsOf, type RoutedWrite, type WriteBasis, type WriteRequest } from './put-terms.ts'
+import { withOutcome } from './put-rules.ts'
+import { expiresMsOf, failUnasked, type RoutedWrite, type WriteBasis, type WriteRequest } from './put-terms.ts'
 import { mayBeListed } from '../request-list.ts'
 import { askedOf, needsOf, readStrengthOf } from '../request-needs.ts'
 import { isConditional, routeAgain } from '../request-route.ts'
@@ -78,7 +79,7 @@ export function writeAfterRead(
       condition: conditionOf(request, known.context),
       changed: again => {
         if (triesLeft > 0) writeAfterRead(state, again, context, triesLeft - 1)
-        else refuseRequest(request, keepsChanging, state, context, again)
+        else failUnasked(again, keepsChanging, false, state, context)
       }
     }
   })
@@ -127,7 +128,7 @@ export function changeValue(
   context: CoordinatorContext
 ): Fault | undefined {
   const mutation = mutationIn(routed.request, routed.route)
-  if (isFault(mutation)) return { ...mutation, outcome: 'refused' }
+  if (isFault(mutation)) return withOutcome(mutation, 'preparing', false)
   const { mode, ttlSeconds, contentType, isRestore = false } = routed.request
   readFirst(state, routed, context, found => {
     const { known, exists, isBlind, strength: read } = found
@@ -152,7 +153,7 @@ export function changeValue(
 /**
  * Reads from a quorum, checks the condition, and writes.
  * @param basisOf returns undefined if it has answered the request
- * @param hasWritten see `WriteBasis`
+ * @param hasWritten see `PutFacts`
  */
 function readFirst(
   state: CoordinatorState,
@@ -162,11 +163,11 @@ function readFirst(
   hasWritten = false
 ): void {
   const { request, route } = routed
-  const outcome = hasWritten ? 'indeterminate' : 'refused'
+  const fail = (why: Fault, progress = routed): void => failUnasked(progress, why, hasWritten, state, context)
   const needs = needsOf(askedOf(request, 'read'), route, 'read')
-  if ('code' in needs) return refuseRequest(request, { ...needs, outcome }, state, context, routed)
+  if ('code' in needs) return fail(needs)
   const missing = missingDatacenter(state, request.options)
-  if (missing !== undefined) return refuseRequest(request, { ...missing, outcome }, state, context, routed)
+  if (missing !== undefined) return fail(missing)
 
   /** @param slots undefined if a sole owner has read its record */
   const write = (record: Uint8Array, slots: ReplicaSlots | undefined, isStrict: boolean): void => {
@@ -178,11 +179,11 @@ function readFirst(
     const unmet =
       unmetCondition(request, exists, record) ??
       (exists ? undefined : revivalFault(request, known, expiresMsOf(routed, context), wallMs))
-    if (unmet !== undefined) return refuseRequest(request, unmet, state, context, read)
+    if (unmet !== undefined) return fail(unmet, read)
     const strength = readStrengthOf(route, slots?.present.needed ?? needs.needed, isStrict)
     const basis = basisOf({ known, exists, wallMs, strength, isBlind })
     if (basis === undefined) return
-    if (hasWritten) return putAgain(state, read, basis, context)
+    if (hasWritten) return putAgain(state, read, { sent: { restamps: 0 }, ...basis }, context)
     const next = routeAgain(read, state, context)
     if (next === undefined) return
     if (slots !== undefined || !listPut(next, basis, state, context)) put(state, next, basis, context)
@@ -194,7 +195,7 @@ function readFirst(
   const reading = { ...routed, needs }
   const consumer: GetConsumer = {
     got: ({ siblings, slots, hasSloppyDatacenter }) => write(siblings, slots, slots.isStrict && hasSloppyDatacenter !== true),
-    refused: (why, slots) => refuseRequest(request, { ...why, outcome }, state, context, withPart(routed, 'read', slots))
+    refused: (why, slots) => fail(why, withPart(routed, 'read', slots))
   }
   if (isEverywhere && request.kind === 'delete' && !isConditional(request))
     readEach(state, reading, context, result => consumer.got(result, state, context))
@@ -229,15 +230,12 @@ function mutationIn(request: PutRequest, { bucket, properties }: Route): Mutatio
 const ownersAway = fault(
   'quorum_unavailable',
   'the request depends on what the key holds, but none of its owners answered: try again when one is back',
-  { needed: 1, answered: 0, outcome: 'refused' }
+  { needed: 1, answered: 0 }
 )
 
 const keepsChanging = fault(
   'precondition_failed',
-  `the key changed during each of ${conditionTriesMax + 1} attempts: read it again`,
-  {
-    outcome: 'refused'
-  }
+  `the key changed during each of ${conditionTriesMax + 1} attempts: read it again`
 )
 
 function conditionOf(request: PutRequest | DeleteRequest, seen: CausalContext): WriteCondition | undefined {
@@ -273,6 +271,6 @@ function answerUnchanged(
   const epoch = state.ring?.view.epoch ?? ''
   const receipt = request.options.receipt === true ? receiptOf(grade, 0, [], 'committed', epoch, context) : undefined
   const reply = { kind: 'written', context: emptyContext, strength: grade, answered: 0, epoch, receipt, value } as const
-  if (isBlind) refuseRequest(request, ownersAway, state, context, routed)
+  if (isBlind) failUnasked(routed, ownersAway, false, state, context)
   else answer(request.replyTo, reply, state, context)
 }

@@ -1,4 +1,5 @@
 import type { UndeliveredReason } from '../../../bus/bus.ts'
+import { assert } from '../../../model/assertion.ts'
 import { emptyContext, join } from '../../../model/causal-context.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { isProbeKey } from '../../../model/probe-key.ts'
@@ -17,18 +18,35 @@ import {
   refuse,
   timeoutFault
 } from '../coordinator-state.ts'
-import { endedRequest, noteEnded, noteRefused, refuseRequest, withPart } from '../tracing/ended-request.ts'
+import { endedRequest, noteEnded, noteRefused, withPart } from '../tracing/ended-request.ts'
 import type { EndedRequest } from '../tracing/kept-request.ts'
 import { type EachDatacenter, eachDatacenterOf, missingDatacenter } from '../datacenters/other-datacenters.ts'
 import { findUnexpired } from './expired-siblings.ts'
-import { acceptWrite, durabilityOf, type Minted, type RoutedWrite, type WriteBasis, writeOf } from './put-terms.ts'
+import {
+  eventOfRefusal,
+  isOpen,
+  type PutEvent,
+  type PutFacts,
+  type PutStage,
+  type Restart,
+  stageAfter,
+  withOutcome
+} from './put-rules.ts'
+import {
+  acceptWrite,
+  durabilityOf,
+  factsOf,
+  failUnasked,
+  type Minted,
+  type RoutedWrite,
+  type WriteBasis,
+  writeOf
+} from './put-terms.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 import { fallbackAtOf } from '../reply-times.ts'
 import { needsOf, slotsOf } from '../request-needs.ts'
 import { passToFirst, routeBy, routeAgain } from '../request-route.ts'
 
-/** How many times a write may get a later stamp because an owner has a newer version. */
-const stampTriesMax = 4
 /** Retry limit and pause for a joining host, which is announced before its threads and vnodes are running. */
 const joiningAttemptsMax = 20
 const joiningPauseMs = 50
@@ -40,26 +58,26 @@ const none: readonly number[] = Object.freeze([])
 export function put(state: CoordinatorState, routed: RoutedWrite, basis: WriteBasis, context: CoordinatorContext): void {
   const missing = missingDatacenter(state, routed.request.options)
   if (missing === undefined) new PutOperation(state, routed, basis, context.now()).start(state, context)
-  else
-    refuseRequest(routed.request, { ...missing, outcome: basis.hasWritten ? 'indeterminate' : 'refused' }, state, context, routed)
+  else failUnasked(routed, missing, basis.sent !== undefined, state, context)
 }
 
 /** Starts another write for a request that has sent a version already. It is not forwarded, since that would hide the first. */
-export function putAgain(state: CoordinatorState, routed: RoutedWrite, given: WriteBasis, context: CoordinatorContext): void {
-  const basis = { hasWritten: true, ...given } as const
+export function putAgain(state: CoordinatorState, routed: RoutedWrite, basis: WriteBasis, context: CoordinatorContext): void {
+  assert(basis.sent !== undefined, 'a write that is made again knows of its earlier version')
   // The earlier route stays if this host may no longer mint.
   const route = routeBy(state.ring!, state, routed.request.key)
   const needs =
     route.set.replicas[route.set.selfSlot]?.isPresent === true ? needsOf(routed.request.options, route, 'write') : undefined
   if (needs === undefined) put(state, routed, basis, context)
-  else if ('code' in needs) refuseRequest(routed.request, { ...needs, outcome: 'indeterminate' }, state, context, routed)
+  else if ('code' in needs) failUnasked(routed, needs, true, state, context)
   else put(state, { ...routed, route, needs }, basis, context)
 }
 
 /**
- * A write. This host's vnode mints the dot, the other owners are sent the result in the same turn, and the client gets a reply
- * once W have stored it. For each owner that is away or fails, the next reachable host beyond the preference list keeps a hint.
- * That host counts towards W unless the quorum is strict. If no owner can be reached, this host mints as a stand-in.
+ * One attempt of a write, by the rules of put-rules.ts. This host's vnode mints the dot, the other owners are sent the result in the
+ * same turn, and the client gets a reply once W have stored it. For each owner that is away or fails, the next reachable host beyond
+ * the preference list keeps a hint. That host counts towards W unless the quorum is strict. If no owner can be reached, this host
+ * mints as a stand-in.
  * @see DeCandia et al., Dynamo (SOSP 2007), sections 4.5 and 4.6
  */
 export class PutOperation implements RequestInFlight {
@@ -72,9 +90,15 @@ export class PutOperation implements RequestInFlight {
   readonly #basis: WriteBasis
   /** Set if the write waits for other datacenters. */
   readonly #others: EachDatacenter | undefined
-  #lastFault: Fault | undefined
+  readonly #facts: PutFacts
+  /** The coordinator counts the write as unanswered exactly while this is open. */
+  #stage: PutStage = 'preparing'
+  /** Set from `replicating` on. Until then, only this host's vnode has been asked. */
   #minted: Minted | undefined
-  #isAnswered = false
+  /** The last fault that a replica has reported. */
+  #lastFault: Fault | undefined
+  /** The stamp of the last rival that an owner has reported. */
+  #rivalMs = 0
   /** Slots of joining hosts that were not reached, and are asked again. */
   #unreached = none
   #joiningAttempts = 0
@@ -90,6 +114,7 @@ export class PutOperation implements RequestInFlight {
     this.bytes = request.kind === 'put' ? request.value.length : 0
     this.#routed = routed
     this.#basis = basis
+    this.#facts = factsOf(routed, basis)
     this.#standInAtMs = fallbackAtOf(startedMs, routed.deadlineMs)
     this.#others = isProbeKey(request.key) || since !== undefined ? undefined : eachDatacenterOf(state, request.options)
     this.slots = slotsOf(this.id, routed, 'write', startedMs)
@@ -106,10 +131,11 @@ export class PutOperation implements RequestInFlight {
 
   start(state: CoordinatorState, context: CoordinatorContext): void {
     this.#begin(state, context)
-    if (this.#verdict() === 'unmet') return this.#conclude(state, context)
+    if (this.#verdict() === 'unmet') return this.#step('fault', state, context, this.#unmet())
     const slot = this.slots.ownSlot
     const replica = this.slots.replicaAt(slot)
-    if (replica === undefined) throw new RangeError('a host that holds no replica cannot mint')
+    assert(replica !== undefined, 'only an owner or a stand-in mints')
+    this.#step('asked', state, context)
     this.slots.asked(slot, context.recently())
     const standIn = replica.isFallback ? this.slots.ownerOf(slot).host.uid : undefined
     const write = writeOf(this.#routed, this.#basis, standIn, context.replyRef(correlationOf(this.id, slot)), state, context)
@@ -119,7 +145,8 @@ export class PutOperation implements RequestInFlight {
   /** Instead of `start`, for a write that began in a list. The list has entered into `slots` what the replicas did. */
   resume(minted: Minted | undefined, isAnswered: boolean, state: CoordinatorState, context: CoordinatorContext): void {
     this.#begin(state, context)
-    this.#isAnswered = isAnswered
+    assert(minted !== undefined || !isAnswered, 'a list answers only a write that was minted')
+    this.#stage = isAnswered ? 'acknowledged' : minted === undefined ? 'minting' : 'replicating'
     if (isAnswered) noteAnswer(state)
     if (minted !== undefined) this.#replicate(minted, context)
   }
@@ -134,26 +161,27 @@ export class PutOperation implements RequestInFlight {
     if (!this.slots.is(slot, 'asked')) return
     switch (reply.kind) {
       case 'minted':
+        assert(slot === this.slots.ownSlot, 'only the vnode of this host mints')
+        this.#step('minted', state, context)
         this.slots.minted(context.recently())
         this.#replicate(reply, context)
         return this.#sendAbroad(reply.siblings, state, context)
       case 'crowded':
-        // The key has many versions, and only the first owner may add more.
-        return passToFirst(this.#handOver(state), state, context)
+        return this.#step('crowded', state, context)
       case 'stored':
         state.peers.heardIn(this.slots, slot, 'write', context.recently())
-        if (
-          reply.newerMs !== undefined &&
-          (this.#isOutstamped(reply.newerMs, state, context) || this.#isContested(state, context))
-        )
-          return
+        // A rival that is reported after the reply was in no quorum that this write had to meet.
+        if (reply.newerMs !== undefined && this.#stage === 'replicating') {
+          this.#rivalMs = reply.newerMs
+          this.#step('rival', state, context)
+          if (!isOpen(this.#stage)) return
+        }
         this.slots.answered(slot, reply.durability === 'flushed', context.recently())
         break
       case 'failed':
         this.#lastFault = reply.fault
         this.slots.failed(slot, context.recently(), reply.fault.detail)
-        // No version was made, so nothing was sent to other owners.
-        if (this.#minted === undefined) return this.#notMinted(reply.fault, state, context)
+        if (this.#stage === 'minting') return this.#step(eventOfRefusal(reply.fault), state, context, reply.fault)
         if (reply.fault.code !== 'overloaded' || this.#mayRelieve(state)) this.#standInFor(slot, context)
         break
       default:
@@ -166,12 +194,13 @@ export class PutOperation implements RequestInFlight {
     if (!this.slots.is(slot, 'asked')) return
     // More requests would not help a host that is too slow already.
     const isBusy = reason === 'overloaded' || reason === 'expired'
-    if (!isBusy && this.#willAskAgain(slot, state, context)) return
+    const isJoining = !this.slots.ownerOf(slot).isPresent
+    if (!isBusy && isJoining && this.#joiningAttempts < joiningAttemptsMax) return this.#askAgainLater(slot, state, context)
     this.slots.failed(slot, context.recently(), reason)
-    if (this.#minted === undefined) {
+    if (this.#stage === 'minting') {
       const code = reason === 'overloaded' ? 'overloaded' : 'unavailable'
       const detail = `the vnode on ${context.host} did not accept the write (${reason}): try again, or use another host`
-      return this.#refuse(fault(code, detail, { outcome: 'refused' }), state, context)
+      return this.#step('fault', state, context, fault(code, detail))
     }
     if (!isBusy || this.#mayRelieve(state)) this.#standInFor(slot, context)
     this.#proceed(state, context)
@@ -179,18 +208,18 @@ export class PutOperation implements RequestInFlight {
 
   /** Whether a host may stand in for a busy one. Without a hint, that gets the write from a later exchange. */
   #mayRelieve({ peers }: CoordinatorState): boolean {
-    return this.slots.set.mayFallBack && ((!this.#isAnswered && this.slots.verdict === 'unmet') || peers.mayRepeat())
+    return this.slots.set.mayFallBack && ((isOpen(this.#stage) && this.slots.verdict === 'unmet') || peers.mayRepeat())
   }
 
   /** Owners are late: other hosts take the write in their place while the client waits. Joining hosts are asked again. */
   overdue(state: CoordinatorState, context: CoordinatorContext): void {
-    if (this.#minted === undefined) return
+    if (this.#stage === 'minting') return
     const unreached = this.#unreached
     this.#unreached = none
     // A replica may have answered after all: a thread reported as unreachable may still have received the first message.
     for (const slot of unreached) if (this.slots.is(slot, 'asked')) this.#sendTo(slot, context)
     const nowMs = context.now()
-    if (this.#isAnswered || nowMs < this.#standInAtMs) return
+    if (!isOpen(this.#stage) || nowMs < this.#standInAtMs) return
     let waits = false
     for (const slot of this.#lateOwners()) {
       if (this.#mayPassBy(slot, nowMs, state)) this.#standInFor(slot, context)
@@ -209,14 +238,11 @@ export class PutOperation implements RequestInFlight {
   }
 
   expired(state: CoordinatorState, context: CoordinatorContext): void {
-    this.#leaveHints(state, context)
-    if (!this.#isAnswered) {
-      const late = this.slots.present.verdict === 'met' ? this.#others?.late : undefined
-      const why: Fault =
-        late === undefined
-          ? timeoutFault(this.#operationName(), this.#routed.needs.needed, this.#stored(), 'indeterminate')
-          : { ...late, outcome: 'indeterminate' }
-      this.#refuse(why, state, context)
+    if (this.#stage !== 'minting') this.#leaveHints(state, context)
+    if (isOpen(this.#stage)) {
+      const abroad = this.slots.present.verdict === 'met' ? this.#others?.late : undefined
+      const why = abroad ?? timeoutFault(this.#operationName(), this.#routed.needs.needed, this.#stored(), 'indeterminate')
+      this.#step('fault', state, context, why)
     }
     end(this, state)
   }
@@ -225,13 +251,11 @@ export class PutOperation implements RequestInFlight {
     return this.slots.waitingOn(place)
   }
 
-  #willAskAgain(slot: number, state: CoordinatorState, context: CoordinatorContext): boolean {
-    if (this.slots.ownerOf(slot).isPresent || this.#joiningAttempts >= joiningAttemptsMax) return false
-    if (this.#unreached.includes(slot)) return true
+  #askAgainLater(slot: number, state: CoordinatorState, context: CoordinatorContext): void {
+    if (this.#unreached.includes(slot)) return
     this.#joiningAttempts++
     this.#unreached = [...this.#unreached, slot]
     state.wheel.add(this.id, context.now() + joiningPauseMs, context.now())
-    return true
   }
 
   /** Slots of other hosts that own the key, have not answered, and could get a stand-in. */
@@ -244,14 +268,13 @@ export class PutOperation implements RequestInFlight {
 
   /** The host in `slot` did not take the write: the next fallback gets a hint for its owner. */
   #standInFor(slot: number, context: CoordinatorContext): void {
-    if (this.#minted === undefined || !this.slots.ownerOf(slot).isPresent) return
+    if (!this.slots.ownerOf(slot).isPresent) return
     const standIn = this.slots.standIn(this.slots.ownerSlotOf(slot))
     if (standIn >= 0) this.#sendTo(standIn, context)
   }
 
   /** Time is up: fallbacks keep hints for the owners that did not answer, and deliver them later. */
   #leaveHints(state: CoordinatorState, context: CoordinatorContext): void {
-    if (this.#minted === undefined) return
     for (const slot of this.#lateOwners()) {
       if (!this.#mayPassBy(slot, context.now(), state)) continue
       const standIn = this.slots.standIn(slot)
@@ -278,6 +301,11 @@ export class PutOperation implements RequestInFlight {
     return here === 'unmet' || others === 'met' ? here : others
   }
 
+  get #version(): Minted {
+    assert(this.#minted !== undefined, 'a write is minted before it is sent, acknowledged or made again')
+    return this.#minted
+  }
+
   #replicate(minted: Minted, context: CoordinatorContext): void {
     this.#minted = minted
     for (let slot = 0; slot < this.slots.count; slot++) if (this.slots.is(slot, 'idle')) this.#sendTo(slot, context)
@@ -292,7 +320,7 @@ export class PutOperation implements RequestInFlight {
   #messageFor(slot: number, correlation: number, context: CoordinatorContext): VnodeMessage {
     const { key } = this.#routed.request
     const { resolver } = this.#routed.route.properties
-    const { siblings } = this.#minted!
+    const { siblings } = this.#version
     const durability = durabilityOf(this.#routed)
     const replyTo = context.replyRef<VnodeReply>(correlation)
     return this.slots.isOwner(slot)
@@ -311,99 +339,93 @@ export class PutOperation implements RequestInFlight {
     state.senders.send(request.key, route.partition, siblings, watcher, context)
   }
 
+  /** Called after each answer of a replica or of another datacenter. */
   #proceed(state: CoordinatorState, context: CoordinatorContext): void {
-    if (!this.#isAnswered && this.#verdict() !== 'waiting') this.#conclude(state, context)
-    if (this.#isAnswered && !this.slots.isWaiting) end(this, state)
+    if (!isOpen(this.#stage)) return this.#endIfDone(state)
+    const verdict = this.#verdict()
+    if (verdict === 'unmet') this.#step('fault', state, context, this.#unmet())
+    else if (verdict === 'met') this.#step(this.slots.isStrict ? 'met' : 'met-sloppily', state, context)
   }
 
-  #conclude(state: CoordinatorState, context: CoordinatorContext): void {
-    if (this.#verdict() === 'unmet') return this.#refuse(this.#unmet(), state, context)
-    // A stand-in knows nothing of what the owners hold.
-    if (!this.slots.isStrict && this.#isContested(state, context)) return
-    const routed = this.#routed
-    this.#isAnswered = true
+  /** Enters the next stage. Only this answers the client, or starts the write over. @param why set if the event may fail the write */
+  #step(event: PutEvent, state: CoordinatorState, context: CoordinatorContext, why?: Fault): void {
+    const stage = this.#stage
+    assert(isOpen(stage), 'an attempt is answered or started over only once')
+    const next = (this.#stage = stageAfter(stage, event, this.#facts))
+    if (isOpen(next)) return
     noteAnswer(state)
+    if (next === 'acknowledged') return this.#acknowledge(state, context)
+    if (next !== 'failed') return this.#restart(next, state, context)
+    assert(why !== undefined, 'a write fails for a reason')
+    this.#fail(withOutcome(why, stage, this.#facts.hasWritten), state, context)
+  }
+
+  #endIfDone(state: CoordinatorState): void {
+    if (!this.slots.isWaiting) end(this, state)
+  }
+
+  #acknowledge(state: CoordinatorState, context: CoordinatorContext): void {
+    const routed = this.#routed
     const counted = this.slots.counted()
+    assert(counted.length >= this.slots.present.needed, 'a write is acknowledged only once W replicas have stored it')
     const acks = routed.request.options.receipt === true ? counted : undefined
     const quorum = { answered: counted.length, acks, isStrict: this.slots.isStrict, others: this.#others }
     const nowMs = context.now()
-    acceptWrite(routed, this.#basis, this.#minted!, quorum, nowMs, state, context)
+    acceptWrite(routed, this.#basis, this.#version, quorum, nowMs, state, context)
     const ms = nowMs - routed.begunMs
     if (!isProbeKey(routed.request.key) && (ms >= state.slow.fromMs || routed.trace !== undefined))
       noteEnded(this.#ended(), ms, state, context)
+    this.#endIfDone(state)
+  }
+
+  #fail(why: Fault, state: CoordinatorState, context: CoordinatorContext): void {
+    assert(why.outcome === 'indeterminate' || this.#minted === undefined, 'a write that has a version is never called refused')
+    noteRefused({ ...this.#ended(), fault: why }, state, context)
+    refuse(this.#routed.request.replyTo, why, state, context)
+    this.#endIfDone(state)
+  }
+
+  /** Replies to this attempt are dropped from now on. If it has a version, the next one replaces that. */
+  #restart(restart: Restart, state: CoordinatorState, context: CoordinatorContext): void {
+    end(this, state)
+    const routed = withPart(this.#routed, 'write', this.slots)
+    const basis = this.#basis
+    switch (restart) {
+      case 'forwarding':
+        return passToFirst(routed, state, context)
+      case 'rechecking':
+        return basis.changed!(routed)
+      case 'making-room':
+        return findUnexpired(state, routed, context, unexpired => {
+          const next = routeAgain(routed, state, context)
+          if (next !== undefined) put(state, next, { unexpired, ...basis }, context)
+        })
+      case 'restamping': {
+        // The condition is left out: it has held, and would now fail on the write's own version.
+        const { seen = routed.request.context ?? emptyContext, expiresMs, read } = basis
+        const sent = { restamps: this.#facts.restamps + 1, rivalMs: this.#rivalMs }
+        return putAgain(state, routed, { seen: join(seen, this.#version.context), expiresMs, read, sent }, context)
+      }
+      case 'reading':
+        return basis.contested!(state, routed, this.#version.context, context)
+    }
   }
 
   #unmet(): Fault {
-    const outcome = this.#minted === undefined ? 'refused' : 'indeterminate'
     const missing = this.#others?.missing
-    if (missing !== undefined) return { ...missing, outcome }
+    if (missing !== undefined) return missing
     const { needed } = this.#routed.needs
     const last = this.#lastFault
     // A full or failing disk is reported as such, because an operator has to act on it. Any other failure is reported as missing
     // replicas.
     return last?.code === 'storage_full' || last?.code === 'storage_failed'
-      ? { ...last, outcome, needed, answered: this.#stored() }
-      : quorumFault(this.#operationName(), needed, this.#stored(), this.slots.set, outcome)
+      ? { ...last, needed, answered: this.#stored() }
+      : quorumFault(this.#operationName(), needed, this.#stored(), this.slots.set, undefined)
   }
 
   #ended(): EndedRequest {
     const { request, begunMs } = this.#routed
     const others = this.#others?.spans(this.slots.startedMs + (this.slots.mintedMs ?? 0), begunMs)
     return { ...endedRequest(request, withPart(this.#routed, 'write', this.slots)), others }
-  }
-
-  #notMinted(why: Fault, state: CoordinatorState, context: CoordinatorContext): void {
-    const { changed, unexpired, hasWritten } = this.#basis
-    const isCondition = why.code === 'precondition_failed' || why.code === 'key_exists'
-    if (isCondition && changed !== undefined) changed(this.#handOver(state))
-    else if (why.code === 'too_many_siblings' && unexpired === undefined && !hasWritten) this.#makeRoom(state, context)
-    else this.#refuse(why, state, context)
-  }
-
-  /** The key is full, but perhaps of expired values. The write is made once more, without them. */
-  #makeRoom(state: CoordinatorState, context: CoordinatorContext): void {
-    const routed = this.#handOver(state)
-    findUnexpired(state, routed, context, unexpired => {
-      const next = routeAgain(routed, state, context)
-      if (next !== undefined) put(state, next, { unexpired, ...this.#basis }, context)
-    })
-  }
-
-  /** In a last-write-wins bucket, one of the first W owners has a version with a later stamp. The write is made again after it. */
-  #isOutstamped(newerMs: number, state: CoordinatorState, context: CoordinatorContext): boolean {
-    const { seen = this.#routed.request.context ?? emptyContext, after, renews, expiresMs, read } = this.#basis
-    const triesLeft = after?.triesLeft ?? stampTriesMax
-    // A touch has to lose against any later write.
-    if (this.#routed.route.properties.resolver !== 'last-write-wins' || triesLeft === 0 || renews !== undefined) return false
-    if (this.#isAnswered || this.#minted === undefined) return false
-    if (this.#routed.request.kind === 'delete' && this.#routed.request.clears !== undefined) return false
-    const basis = { seen: join(seen, this.#minted.context), expiresMs, read, after: { newerMs, triesLeft: triesLeft - 1 } }
-    putAgain(state, this.#handOver(state), basis, context)
-    return true
-  }
-
-  /** The replicas may hold a version that the write has not seen. If it is a set, it starts over with a read. */
-  #isContested(state: CoordinatorState, context: CoordinatorContext): boolean {
-    const { contested } = this.#basis
-    if (contested === undefined || this.#isAnswered || this.#minted === undefined) return false
-    contested(state, this.#handOver(state), this.#minted.context, context)
-    return true
-  }
-
-  /** Another operation answers the client. @returns the request, with what it has done here */
-  #handOver(state: CoordinatorState): RoutedWrite {
-    this.#isAnswered = true
-    noteAnswer(state)
-    end(this, state)
-    return withPart(this.#routed, 'write', this.slots)
-  }
-
-  #refuse(given: Fault, state: CoordinatorState, context: CoordinatorContext): void {
-    const why: Fault = this.#basis.hasWritten ? { ...given, outcome: 'indeterminate' } : given
-    this.#isAnswered = true
-    noteAnswer(state)
-    noteRefused({ ...this.#ended(), fault: why }, state, context)
-    refuse(this.#routed.request.replyTo, why, state, context)
-    if (!this.slots.isWaiting) end(this, state)
   }
 }

@@ -1,5 +1,6 @@
 import type { Ref } from '../../../bus/bus.ts'
 import type { CausalContext } from '../../../model/causal-context.ts'
+import type { Fault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
 import type { ValueUpdate } from '../../../model/mergeable/apply.ts'
 import { hasValue } from '../../../model/mergeable/folded.ts'
@@ -19,6 +20,8 @@ import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type
 import { type EachDatacenter, withOtherDatacenters } from '../datacenters/other-datacenters.ts'
 import { readStrengthOf } from '../request-needs.ts'
 import { isLedHere } from '../request-route.ts'
+import { refuseRequest } from '../tracing/ended-request.ts'
+import { type PutFacts, withOutcome } from './put-rules.ts'
 
 /*
  * What a write asks of its vnode and tells its client, in a list or in an operation of its own.
@@ -28,8 +31,8 @@ export type WriteRequest = PutRequest | DeleteRequest
 export type RoutedWrite = RoutedRequest<WriteRequest>
 export type Minted = Extract<VnodeReply, { kind: 'minted' }>
 
-/** What earlier steps of the request have found. */
-export interface WriteBasis {
+/** What the vnode needs besides the request. */
+interface WriteContent {
   /** What the new version replaces; default: the context of the request. */
   readonly seen?: CausalContext | undefined
   readonly condition?: WriteCondition | undefined
@@ -37,29 +40,62 @@ export interface WriteBasis {
   readonly update?: ValueUpdate | undefined
   /** What a delete keeps of a mergeable value: see `logOfDeleted`. */
   readonly log?: Uint8Array | undefined
-  /** Continues the request if the key has changed since the condition was checked. Nothing was written. */
-  readonly changed?: ((routed: RoutedWrite) => void) | undefined
   /** For a touch of plain values: what a quorum holds. */
   readonly renews?: Siblings | undefined
   /** Set if the key was full: see `findUnexpired`. */
   readonly unexpired?: Siblings | undefined
   /** The expiry that the write keeps; default: see `expiresMsOf`. */
   readonly expiresMs?: number | undefined
-  /** Continues a set that may have missed a version. @param written the context of what it has written so far */
-  readonly contested?: (state: CoordinatorState, routed: RoutedWrite, written: CausalContext, context: CoordinatorContext) => void
-  /** The guarantee of the read on which the write rests. The reply claims no more. */
+}
+
+/** What the reply needs of the read before the write. */
+interface ReadBefore {
+  /** The guarantee of that read. The reply claims no more. */
   readonly read?: Strength | undefined
-  /** Time of the read before a mutation. The reply has the new value, even if that has expired since. */
+  /** Its time, before a mutation. The reply has the new value, even if that has expired since. */
   readonly readWallMs?: number
-  /** Set if the request has sent a version already, so that no failure is certain to have had no effect. */
-  readonly hasWritten?: true
-  /** Set if the write was stamped before, and lost to a version with this stamp. */
-  readonly after?: { readonly newerMs: number; readonly triesLeft: number }
+}
+
+/** The two restarts that begin with a read. A write has those that its kind allows. */
+interface Rereads {
+  /** Carries out `rechecking`. */
+  readonly changed?: ((routed: RoutedWrite) => void) | undefined
+  /** Carries out `reading`. @param written the context of what the set has written so far */
+  readonly contested?: (state: CoordinatorState, routed: RoutedWrite, written: CausalContext, context: CoordinatorContext) => void
+}
+
+/** What earlier steps of the request have found. The rules see only `factsOf` it. */
+export interface WriteBasis extends WriteContent, ReadBefore, Rereads {
+  /** Set if earlier attempts have sent a version: how many of them lost by their stamp, and the stamp to which the last one did. */
+  readonly sent?: { readonly restamps: number; readonly rivalMs?: number }
 }
 
 export const plainBasis: WriteBasis = Object.freeze({})
 export const noValue: TypedValue = Object.freeze({ value: new Uint8Array(0), contentType: '' })
 const updatedValue: TypedValue = Object.freeze({ ...noValue, contentType: 'application/json' })
+
+export function factsOf({ request, route }: RoutedWrite, { sent, unexpired, renews, changed, contested }: WriteBasis): PutFacts {
+  const isClear = request.kind === 'delete' && request.clears !== undefined
+  return {
+    hasWritten: sent !== undefined,
+    hasMadeRoom: unexpired !== undefined,
+    restamps: sent?.restamps ?? 0,
+    mayRecheck: changed !== undefined,
+    mustWin: route.properties.resolver === 'last-write-wins' && renews === undefined && !isClear,
+    isUnreadSet: contested !== undefined
+  }
+}
+
+/** Fails a write that is still `preparing`. @param hasWritten see `PutFacts` */
+export function failUnasked(
+  routed: RoutedWrite,
+  why: Fault,
+  hasWritten: boolean,
+  state: CoordinatorState,
+  context: CoordinatorContext
+): void {
+  refuseRequest(routed.request, withOutcome(why, 'preparing', hasWritten), state, context, routed)
+}
 
 export function durabilityOf({ request, route, needs }: RoutedWrite): Durability {
   return needs.durable > 0 ? 'flushed' : (request.options.durability ?? route.properties.durability)
@@ -68,7 +104,7 @@ export function durabilityOf({ request, route, needs }: RoutedWrite): Durability
 /** The message for the vnode that mints. @param standIn uid of the owner for which this host stands in */
 export function writeOf(
   routed: RoutedWrite,
-  { seen, condition, update, log, after, renews, unexpired, expiresMs }: WriteBasis,
+  { seen, condition, update, log, sent, renews, unexpired, expiresMs }: WriteBasis,
   standIn: number | undefined,
   replyTo: Ref<VnodeReply>,
   state: CoordinatorState,
@@ -97,9 +133,9 @@ export function writeOf(
     era,
     renews,
     unexpired,
-    modifiedMs: Math.max(context.wallMs(), (after?.newerMs ?? -1) + 1),
+    modifiedMs: Math.max(context.wallMs(), (sent?.rivalMs ?? -1) + 1),
     clears: tombstone ? request.clears : undefined,
-    isFirst: isLedHere(state, request, route, context),
+    isFirst: sent !== undefined || isLedHere(state, request, route, context),
     expiresMs: expiresMs ?? expiresMsOf(routed, context),
     owes: isProbeKey(request.key) ? undefined : state.senders.tags,
     resolver,
