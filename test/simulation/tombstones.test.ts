@@ -2,9 +2,9 @@
 import t, { type Test } from 'tap'
 import { hostOf } from '../../bus/bus.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
-import { isDeleted } from '../../model/versions/siblings.ts'
-import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
-import type { SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
+import { isDeleted, live } from '../../model/versions/siblings.ts'
+import { decodeSiblings, decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
+import type { Machine, SimulatedCluster } from '../../simulation/cluster/simulated-cluster.ts'
 import { fits } from '../patterns.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { areEqual, place, recordOf, sumOf } from './exchange-cluster.ts'
@@ -261,7 +261,7 @@ t.test('tombstones: one host leads 256 partitions that all have some → each pa
 })
 
 t.test(
-  'I9: last-write-wins: a put loses to a tombstone that only one owner still has → the owners become equal, and purge',
+  'I12: last-write-wins: a put has an earlier stamp than a tombstone that only one owner still has → all owners keep the put',
   async t => {
     const { cluster, client } = servingCluster({ seed: 3, hosts: 3, ...quick, defaults: { resolver: 'last-write-wins' } })
     const key = keyOfText('default', 'stamped ahead')
@@ -277,6 +277,10 @@ t.test(
     cluster.network.intercept(from => hostOf(from) === spared)
     t.equal(client.put('h3', key, 'second')?.kind, 'written')
     cluster.network.intercept(undefined)
-    t.ok(cluster.simulation.runUntil(() => holders().length === 0, 180_000, 500))
+    const valueOn = ({ disk }: Machine): string =>
+      live(decodeSiblingsOrEmpty(disk.pairs(partitionOf(positionOf(key), partitions))?.get(key) ?? new Uint8Array(0)))
+        .map(({ value }) => Buffer.from(value).toString())
+        .join()
+    t.ok(cluster.simulation.runUntil(() => cluster.machines.every(machine => valueOn(machine) === 'second'), 180_000, 500))
   }
 )

@@ -1,12 +1,20 @@
 import type { Ref } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
-import { covers as isSeen } from '../../../model/causal-context.ts'
+import { covers as isSeen, join as joinContexts } from '../../../model/causal-context.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
-import { admitted, type Floor, stripped } from '../../../model/deletes/floor.ts'
+import { admitted, type Floor, isPurgeable, stripped } from '../../../model/deletes/floor.ts'
 import { hintsEnd, hintsStart, standInIdOf } from '../../../model/repair/hint.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../../model/key.ts'
 import { owedEnd } from '../../../model/repair/owed.ts'
-import { joinPurges, purgedIn, type Purges, purgesUnder } from '../../../model/deletes/purges.ts'
+import {
+  joinPurges,
+  latestStampIn,
+  purgedIn,
+  purgedRivalsOf,
+  purgeOf,
+  type Purges,
+  purgesUnder
+} from '../../../model/deletes/purges.ts'
 import { emptySiblings, hasVersion, type Siblings } from '../../../model/versions/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { counterOf, covers, descends, join } from '../../../model/versions/version-vector.ts'
@@ -61,6 +69,8 @@ export class VnodeFloors {
   readonly #kept: LookedUpFloor[] = []
   /** Only grows. It is written with each floor, and before the tombstones that it covers are erased. */
   #purges: Purges = []
+  /** Equals `latestStampIn(#purges)`, so that a write needs only one comparison. */
+  #purgedStampMs = 0
   #prepared: Prepared | undefined
   /** The most that any round has been able to prove since this vnode started. */
   #bound: Floor = []
@@ -94,6 +104,13 @@ export class VnodeFloors {
     return covers(this.#bound, vnode, counter)
   }
 
+  /** `record` with a context that covers the purged tombstones to which a last-write-wins version with this stamp could lose. */
+  withPurgedRivals(key: Key, record: Siblings, modifiedMs: number): Siblings {
+    if (modifiedMs > this.#purgedStampMs) return record
+    const rivals = purgedRivalsOf(this.#purges, bucketOf(key), this.vectorFor(key) ?? [], modifiedMs)
+    return { context: joinContexts(record.context, rivals), versions: record.versions }
+  }
+
   /** The floors kept here, for a host that takes the partition over. */
   get kept(): readonly KeptFloor[] {
     return this.#kept.map(({ n, vector, classes }) => ({ n, vector, classes, purges: this.#purges }))
@@ -116,6 +133,11 @@ export class VnodeFloors {
     this.#intake = new FloorIntake(id, floors, systemKeysEnd, this.#store)
   }
 
+  /** Called for each page. The owner may have purged tombstones since the first one, which then never arrive here. */
+  learnPurges(floors: readonly KeptFloor[]): void {
+    for (const { vector, purges } of floors) this.#learn(purgesUnder(vector, purges))
+  }
+
   /**
    * All pages have arrived, so the owner's floors now hold here too.
    * @param onSettled called once they are flushed, or with the fault
@@ -124,8 +146,7 @@ export class VnodeFloors {
     const adopted = this.#intake?.floors ?? []
     this.#intake = undefined
     const all = new SettledWrites(this.#partition, context, onSettled)
-    for (const { n, vector, classes, purges } of adopted) {
-      this.#learn(purgesUnder(vector, purges))
+    for (const { n, vector, classes } of adopted) {
       const own = this.#kept.find(kept => kept.n === n)
       const isSame = own !== undefined && classesHash(own.classes) === classesHash(classes)
       if (own !== undefined && !descends(own.vector, vector)) reached('an intake changes a floor')
@@ -257,6 +278,7 @@ export class VnodeFloors {
 
   #learn(purges: Purges): void {
     this.#purges = joinPurges(this.#purges, purges)
+    this.#purgedStampMs = latestStampIn(this.#purges)
   }
 
   /** Rewrites a damaged copy of a floor from the other copy. */
@@ -367,6 +389,8 @@ export class VnodeFloors {
     const left = stripped(held, this.vectorFor(key), others)
     if (left === held) return acknowledge(replyTo, undefined, context)
     reached('a floor strips a record')
+    const isPurge = left === undefined && this.#kept.length > 0 && isPurgeable(this.vectorFor(key) ?? [], held)
+    if (isPurge && !this.notePurges([purgeOf(bucketOf(key), held)])) return refuse(replyTo, unnoted, context)
     const done = new SettledWrites(this.#partition, context, why => acknowledge(replyTo, why, context))
     if (left === undefined) return void this.#records.erase(key, record, done, context)
     this.#records.commit(
@@ -381,6 +405,7 @@ const outdated = fault('unavailable', 'another floor round or a restart has repl
   outcome: 'refused'
 })
 const unflushed = fault('unavailable', 'an earlier floor is not flushed yet: start over', { outcome: 'refused' })
+const unnoted = fault('unavailable', 'the store has refused the note of a purge: try again', { outcome: 'refused' })
 const changed = fault('unavailable', 'a record arrived or was lost that the floor does not allow for: start over', {
   outcome: 'refused'
 })

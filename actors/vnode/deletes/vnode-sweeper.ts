@@ -8,7 +8,7 @@ import { holdsLog } from '../../../model/mergeable/entry.ts'
 import { deletedLogKeptMs } from '../../../model/mergeable/mutation-log.ts'
 import { purgeOf } from '../../../model/deletes/purges.ts'
 import type { Siblings } from '../../../model/versions/siblings.ts'
-import { contextOfBytes, decodeSiblings } from '../../../model/versions/siblings-codec.ts'
+import { decodeSiblings } from '../../../model/versions/siblings-codec.ts'
 import { join } from '../../../model/versions/version-vector.ts'
 import type { Counter } from '../../../runtime/metrics/metrics.ts'
 import { readIfSound } from '../../../storage/record-store.ts'
@@ -217,7 +217,7 @@ export class VnodeSweeper {
   /** Writes down what the tombstones cover, and then erases them. The log keeps that order. */
   #purge(sweep: Sweep, covered: ReadonlyMap<Key, Uint8Array>, context: VnodeContext): void {
     if (covered.size === 0) return
-    const purges = [...covered].map(([key, record]) => purgeOf(bucketOf(key), contextOfBytes(record)))
+    const purges = [...covered].map(([key, record]) => purgeOf(bucketOf(key), decodeSiblings(record)))
     if (!this.#floors.notePurges(purges)) return covered.forEach((_, key) => this.noteTombstone(key))
     for (const [key, record] of covered) {
       const settled = (why: Fault | undefined): void => (why === undefined ? undefined : this.noteTombstone(key))

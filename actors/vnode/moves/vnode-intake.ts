@@ -143,6 +143,7 @@ export class VnodeIntake {
     const current = this.#floors.intake
     if (current?.isAt(intake, after ?? systemKeysEnd) !== true) return context.send(replyTo, lost)
     if (!current.areKept(message.floors)) return context.send(replyTo, lost)
+    this.#floors.learnPurges(message.floors)
     if (sameRoot !== undefined && !hasRoot(context.resources.store, this.#partition, sameRoot))
       return context.send(replyTo, changed)
     const { own, pairs } = sameRoot === undefined ? this.#pageOf(message, context) : this.#firstRecord(context)

@@ -103,8 +103,10 @@ function draftOf(state: WritingVnode, message: Write, before: Uint8Array | undef
   // An erasure has to lose against every write that the expired value would have lost against.
   const modifiedMs = isErased(message) ? message.modifiedMs : mintedStampOf(message.modifiedMs, local, message.resolver)
   const sibling = { vnode: dots.vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
-  const written = withVersion(admitted, local, sibling, dots.hasNoGaps, context)
-  if ('code' in written) return written
+  const added = withVersion(admitted, local, sibling, dots.hasNoGaps, context)
+  if ('code' in added) return added
+  const mayLoseToDelete = message.resolver === 'last-write-wins' && !tombstone
+  const written = mayLoseToDelete ? state.floors.withPurgedRivals(message.key, added, modifiedMs) : added
   const isPlain = message.update === undefined
   assert(!isPlain || written.versions.length > 0, 'a write leaves a value or a tombstone')
   assert(!isPlain || covers(written.context, sibling.vnode, counter), 'a record has seen the write that made it')

@@ -4,8 +4,12 @@ import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { limits } from '../../../model/limits.ts'
 import { hintKeyOf, standInIdOf } from '../../../model/repair/hint.ts'
 import { owedTagOf } from '../../../model/repair/owed.ts'
+import type { Purges } from '../../../model/deletes/purges.ts'
+import { bucketOf, type Key } from '../../../model/key.ts'
 import { key } from '../coordinator/coordinator-rig.ts'
+import { recordOf } from '../records.ts'
 import {
+  classes,
   damage,
   diskFills,
   diskFrees,
@@ -145,4 +149,30 @@ table('floor, strip', {
   'the record is still the one that was obsolete → erased': [[replicate(value(5)), stripOf(value(5))], { ...stored, kept: [] }],
   'the key has changed since → its value stays': [[replicate(value(5)), stripOf(value(4))], { ...stored, kept: [5] }],
   'the floor here is as high → the value stays': [[replicate(value(5)), ...raised, strip], { ...stored, kept: [5] }]
+})
+
+const deletedAhead = replicate(recordOf(idA, 5, { tombstone: true, value: Buffer.alloc(0), modifiedMs: 500 }))
+const setAt = (modifiedMs: number): Step => write({ resolver: 'last-write-wins', modifiedMs })
+const hasSeen = (...vector: number[]) => ({ replies: [{ kind: 'minted', context: { vector } }, { kind: 'stored' }] })
+const [replacesDelete, replacesNothing] = [ownId < idA ? hasSeen(ownId, 1, idA, 5) : hasSeen(idA, 5, ownId, 1), hasSeen(ownId, 1)]
+const page = (after: Key | undefined, upTo: Key | undefined, purges: Purges): Step =>
+  send({ kind: 'take', intake: 'i', after, upTo, pairs: [], resolvers: [], floors: [{ n: 3, vector: floor, classes, purges }] })
+/** A floor as it is stored, whose note of purges ends with this text. */
+const storedFloor =
+  (stamp: string): Step =>
+  rig => {
+    const text = `{"version":1,"n":3,"vector":[${idA},5],"classes":{"replicas":3,"others":[]},"purges":[["${bucketOf(key)}",[${idA},5]${stamp}]]}`
+    rig.disk.write(floorKeysOf(3).map(each => ({ partition: 0, key: each, record: Buffer.from(text) })))
+  }
+table('I12: floor, last write wins', {
+  'a set at the stamp of a purged delete → replaces it': [[deletedAhead, ...raised, sweep, setAt(500)], replacesDelete],
+  'a set with a later stamp → its context stays short': [[deletedAhead, ...raised, sweep, setAt(501)], replacesNothing],
+  'a restart after the purge → replaces it': [[deletedAhead, ...raised, sweep, restart, setAt(1)], replacesDelete],
+  'repair has stripped the delete → replaces it': [[deletedAhead, ...raised, strip, restart, setAt(1)], replacesDelete],
+  'the source of a transfer purges between two pages → replaces it': [
+    [page(undefined, key, []), page(key, undefined, [[bucketOf(key), floor, 500]]), restart, setAt(1)],
+    replacesDelete
+  ],
+  'a stored floor with a stamp → replaces it': [[storedFloor(',500'), restart, setAt(1)], replacesDelete],
+  'a stored floor of 0.7.0, without a stamp → it holds': [[storedFloor(''), restart, replicate(value(5))], obsolete]
 })
