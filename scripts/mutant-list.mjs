@@ -4,6 +4,7 @@ const floor = 'model/deletes/floor.ts'
 const held = 'model/consistent/held.ts'
 const decision = 'actors/coordinator/votes/decision.ts'
 const floorRound = 'actors/repair/floors/floor-round.ts'
+const replicaWrite = 'actors/vnode/writes/replica-write.ts'
 const voter = 'actors/vnode/writes/vnode-voter.ts'
 
 const isBehind = 'const isBehind = records.some(({ context }) => !hasSeenAll(own.context, context))'
@@ -84,7 +85,7 @@ export const mutants = {
   // An operation brings back what it has read before a purge.
   'purged-read': {
     kind: 'mergeable',
-    edits: [['actors/vnode/vnode.ts', 'state.floors.isAny ? admittedWrite(state, message, local) : message', 'message']]
+    edits: [[replicaWrite, 'state.floors.isAny ? admittedWrite(state, message, local) : message', 'message']]
   },
   // An owner confirms a value that it has not flushed.
   'unflushed-confirmation': {
@@ -130,6 +131,28 @@ export const mutants = {
         'Math.max(byMs, newest(siblings)!.modifiedMs + stampStepMs)'
       ]
     ]
+  },
+  // A write forgets that a purged delete had a later stamp, and loses to an owner that still has it.
+  'purged-stamp': {
+    kind: 'last-write-wins',
+    edits: [[replicaWrite, 'state.floors.withPurgedRivals(message.key, added, modifiedMs)', 'added']]
+  },
+  // A write keeps the millisecond of the version that it replaces, and loses to a touch or an erasure of that.
+  'shared-millisecond': {
+    kind: 'last-write-wins',
+    edits: [['actors/vnode/writes/minting.ts', 'return held.modifiedMs + 1', 'return undefined']]
+  },
+  // An owner votes for a version that the floor of another owner covers.
+  'vote-under-floor': {
+    kind: 'consistent',
+    edits: [['actors/vnode/deletes/vnode-floor.ts', 'return covers(this.#bound, vnode, counter)', 'return false']]
+  },
+  // An owner votes although the proposer counts by another ring.
+  'vote-in-other-ring': { kind: 'consistent', edits: [[voter, 'voting !== message.ring || ', '']] },
+  // A write whose message arrives twice is carried out twice.
+  'repeated-write': {
+    kind: 'plain',
+    edits: [['actors/coordinator/request-service.ts', '!state.recent.begin(request.replyTo, request.hops)', 'false']]
   }
 }
 

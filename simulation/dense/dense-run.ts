@@ -73,6 +73,8 @@ const noticeMs = 1_000
 const readMsMax = 30_000
 /** A store refuses writes, or takes them, for this long at a time. */
 const busyMs = 25
+/** How long a host may stay away that was killed during a purge. */
+const killedMsMax = 300
 
 class DenseRun implements DenseWorld {
   readonly scenario: DenseScenario
@@ -91,6 +93,8 @@ class DenseRun implements DenseWorld {
   readonly #violations: Violation[] = []
   /** The disks that go back, each with the keys whose changes that undoes. */
   readonly #restores: readonly (Extract<PlannedFault, { kind: 'restore' }> & { readonly undone: Set<Key> })[]
+  readonly #killDice: DenseWorld['dice']
+  #nextKillMs = 0
   #feed: DenseFeed | undefined
   #loadFromMs = Number.POSITIVE_INFINITY
   #calls = 0
@@ -109,6 +113,7 @@ class DenseRun implements DenseWorld {
     })
     this.cluster.clock.hasWholeWallMs = scenario.kind !== 'consistent'
     this.dice = this.cluster.random.fork('subject')
+    this.#killDice = this.cluster.random.fork('purge kills')
     this.#injector = new FaultInjector(this.cluster, text => this.say?.(`==== ${text}`))
     this.#late = new LateMessages(this.cluster.simulation, scenario.rules, this.say)
     this.#subject = subjects[scenario.kind](this)
@@ -187,7 +192,19 @@ class DenseRun implements DenseWorld {
     if (write.key <= systemKeysEnd) return this.#subject.noted?.(write)
     if (bucketOf(key) !== this.bucket) return
     this.#late.happened(record === undefined ? 'purge' : 'write')
+    if (record === undefined) this.#interruptPurge(key, machine)
     this.#subject.wrote(write)
+  }
+
+  /** Sometimes kills an owner that has yet to purge this key, so that it returns with a tombstone that the others lack. */
+  #interruptPurge(key: Key, first: Machine): void {
+    const { purgeKillShare, partitions, loadMs } = this.scenario
+    const atMs = this.cluster.clock.now()
+    if (atMs < this.#nextKillMs || atMs + killedMsMax > this.#loadFromMs + loadMs) return
+    const late = this.ownersOf(key)?.find(owner => owner !== first && recordOn(owner, key, partitions) !== undefined)
+    if (late === undefined || this.#killDice.next() >= purgeKillShare) return
+    this.#nextKillMs = atMs + killedMsMax
+    this.#injector.schedule([{ kind: 'kill', host: late.name, atMs, lastsMs: this.#killDice.below(killedMsMax) }])
   }
 
   #saw(seen: SeenMessage): void {

@@ -65,6 +65,8 @@ export interface DenseScenario extends DenseSeed {
   /** Share of the time in which each disk takes longer for a flush than a request may take. */
   readonly slowShare: number
   readonly faults: readonly PlannedFault[]
+  /** Share of the purges at which another owner that still has the tombstone is killed. */
+  readonly purgeKillShare: number
 }
 
 export function oneOf<T>(dice: Random, choices: readonly T[]): T {
@@ -90,6 +92,8 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
   const ns = hasQuickProbes ? [1, 1, 1, 2, hosts - 1] : hosts === 3 ? [3, 3, 3, 3, 2, 2, 1] : [3, 3, 3, 3, 2]
   const n = isVoted ? 3 : oneOf(random.fork('n'), ns)
   const hasStandIns = !isVoted && hosts > n
+  // Only the stamps of this kind decide what stays.
+  const hasWrongClocks = kind === 'last-write-wins' && hosts > 1 && random.fork('has wrong clocks').next() < 0.4
   return {
     ...{ seed, kind, shape, hosts, datacenters, n, loadMs, hasQuickProbes },
     isFollowed: random.fork('feed').next() < (shape === 'join' || shape === 'leave' ? 0.5 : 0.15),
@@ -103,10 +107,11 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
     requestMs: oneOf(dice, isVoted ? [20, 50, 150, 400] : [50, 150, 400, 400]),
     rivalShare: oneOf(dice, isVoted ? [0.1, 0.5, 1, 1] : [0, 0.1, 0.3]),
     keys: oneOf(dice, isVoted ? [1, 1, 2, 4] : [1, 2, 4, 6]),
-    keyMs: oneOf(dice, hasQuickProbes ? [600, loadMs] : isVoted ? [150, 400, 900] : [100, 200, 600]),
+    keyMs: oneOf(dice, hasQuickProbes || hasWrongClocks ? [600, loadMs] : isVoted ? [150, 400, 900] : [100, 200, 600]),
     rules: [
       ...(isVoted ? drawLateRules(random.fork('rules'), true) : drawUnvotedRules(random.fork('rules'))),
-      ...(hasStandIns ? drawHintRules(random.fork('hints')) : [])
+      ...(hasStandIns ? drawHintRules(random.fork('hints')) : []),
+      ...(hasWrongClocks ? [missedWrites] : [])
     ],
     busyShare: oneOf(dice, hasQuickProbes ? [0, 0, 0.1] : isVoted ? [0, 0.15, 0.3] : [0, 0.1, 0.25]),
     slowShare: oneOf(random.fork('slow disks'), shape === 'sole' ? [0.1, 0.3] : [0, 0, 0, 0.1]),
@@ -115,8 +120,11 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
       ...drawShortFaults(random.fork('faults'), names, loadMs, isVoted ? faultShare : faultShare / 2),
       ...(isVoted ? [] : drawOutages(random.fork('outages'), names, loadMs)),
       ...(hasQuickProbes ? drawSplits(random.fork('splits'), names, loadMs) : []),
-      ...(isVoted || hosts === 1 || hasQuickProbes ? [] : drawWrongHosts(random.fork('wrong hosts'), names, loadMs, n))
-    ]
+      ...(isVoted || hosts === 1 || hasQuickProbes ? [] : drawWrongHosts(random.fork('wrong hosts'), names, loadMs, n)),
+      ...(hasWrongClocks ? drawClockJumps(random.fork('clock jumps'), names, loadMs) : []),
+      ...drawRepeatedRequests(random.fork('repeated requests'), names, loadMs)
+    ],
+    purgeKillShare: oneOf(random.fork('purge kills'), hasWrongClocks ? [0, 0.3, 1] : [0])
   }
 }
 
@@ -216,6 +224,32 @@ function drawWrongHosts(dice: Random, names: readonly string[], loadMs: number, 
     faults.push({ kind: 'restore', host: oneOf(dice, names), ageMs, atMs: ageMs + dice.below(loadMs), lastsMs: 5 })
   }
   return faults
+}
+
+/** A wrong stamp matters only to an owner that has missed it. */
+const missedWrites: LateRule = {
+  kinds: ['replicate-list'],
+  strikes: 'message',
+  share: 0.3,
+  lostShare: 1,
+  heldMsMax: 0,
+  awaits: undefined
+}
+
+/** One clock after the other runs ahead, and is corrected. */
+function drawClockJumps(dice: Random, names: readonly string[], loadMs: number): PlannedFault[] {
+  const everyMs = oneOf(dice, [100, 1_000])
+  const offsetMs = oneOf(dice, [200, 2_000])
+  return Array.from({ length: loadMs / everyMs }, (_, at) => ({
+    ...{ kind: 'skew', host: oneOf(dice, names), offsetMs },
+    ...{ atMs: at * everyMs, lastsMs: dice.next() * everyMs }
+  }))
+}
+
+/** Requests of the first client arrive twice. */
+function drawRepeatedRequests(dice: Random, names: readonly string[], loadMs: number): PlannedFault[] {
+  if (dice.next() >= faultShare) return []
+  return names.map(to => ({ kind: 'duplication', amount: 0.4, from: 'c1', to, atMs: 0, lastsMs: loadMs }))
 }
 
 function drawRingChanges(dice: Random, shape: Shape, names: readonly string[]): PlannedFault[] {

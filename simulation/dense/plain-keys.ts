@@ -10,6 +10,7 @@ import type { SeenMessage } from '../cluster/watched-system.ts'
 import type { Write } from './call-history.ts'
 import { oneOf } from './dense-scenario.ts'
 import type { DenseCall, DenseWorld } from './dense-subject.ts'
+import { StampProof } from './stamp-proof.ts'
 import { StandInProof } from './stand-in-proof.ts'
 import { UnvotedKeys, type WriteFields } from './unvoted-keys.ts'
 
@@ -30,6 +31,7 @@ export class PlainKeys extends UnvotedKeys {
   readonly properties: Partial<BucketProperties>
   readonly #lastWins: boolean
   readonly #standIns: StandInProof
+  readonly #stamps: StampProof | undefined
   readonly #mix: readonly CallName[]
   /** By client and key. */
   readonly #known = new Map<string, Known>()
@@ -42,6 +44,7 @@ export class PlainKeys extends UnvotedKeys {
     this.properties = { resolver }
     this.#standIns = new StandInProof(world)
     this.#lastWins = resolver === 'last-write-wins'
+    this.#stamps = this.#lastWins ? new StampProof(world, this.history) : undefined
     const adding = oneOf(dice, ['put', 'update', 'set'] as const)
     this.#mix = ['get', ...this.drawMix(callNames, adding, oneOf(dice, ['delete', 'delete-seen'] as const))]
   }
@@ -76,6 +79,7 @@ export class PlainKeys extends UnvotedKeys {
       if (reply?.kind === 'written' && (foundNothing || condition !== undefined))
         this.history.endRead(read, key, condition?.shown ?? [], reply.strength === 'strong', write)
       this.history.end(write, reply)
+      this.#stamps?.answered(write)
       if (reply?.kind === 'written' && kind !== 'touch')
         this.#known.set(`${client} ${key}`, { context: reply.context, seen: [id] })
     })
@@ -105,6 +109,7 @@ export class PlainKeys extends UnvotedKeys {
 
   override wrote(write: StoreWrite): void {
     super.wrote(write)
+    this.#stamps?.wrote(write)
     if (write.record === undefined) return
     for (const version of live(decodeSiblings(write.record))) this.#stored.add(this.history.write(idOf(version))!)
   }

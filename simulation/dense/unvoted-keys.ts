@@ -30,7 +30,7 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
   readonly #ttlsMs: readonly number[]
   /** Whether brief values last until the eraser's next second, since it takes them only then. */
   readonly #endsWithSeconds: boolean
-  /** How far a host's clock may be off, and the millisecond to which hosts round. */
+  /** How far two clocks may be apart, and the millisecond to which hosts round. */
   readonly #slackMs: number
   /** Share of the calls with which a key begins to rest. */
   readonly #restShare: number
@@ -59,7 +59,8 @@ export abstract class UnvotedKeys implements DenseSubject, ValueRules {
       [briefMs, 3 * briefMs]
     ])
     this.#endsWithSeconds = dice.fork('seconds').next() < 0.5
-    this.#slackMs = scenario.faults.reduce((sum, fault) => sum + (fault.kind === 'skew' ? Math.abs(fault.offsetMs) : 0), 1)
+    const offsetsMs = scenario.faults.flatMap(fault => (fault.kind === 'skew' ? fault.offsetMs : []))
+    this.#slackMs = 1 + Math.max(0, ...offsetsMs) - Math.min(0, ...offsetsMs)
   }
 
   abstract call(client: string, key: Key): DenseCall | undefined

@@ -1,17 +1,25 @@
 import type { Got } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { RingNews } from '../../actors/ring/ring-news.ts'
+import { vnodeNameOf } from '../../actors/ring/ring-view.ts'
+import type { FloorMessage } from '../../actors/vnode/deletes/floor-protocol.ts'
+import { votingOf } from '../../actors/vnode/shared/replica-reader.ts'
 import type { VoteMessage } from '../../actors/vnode/writes/vote-protocol.ts'
-import { hostOf, type Ref } from '../../bus/bus.ts'
+import { actorOf, type Address, hostOf, type Ref } from '../../bus/bus.ts'
 import { type Ballot, ballotOf, compareBallots, isIntent, noBallot } from '../../model/consistent/ballot.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import { covers } from '../../model/causal-context.ts'
 import { type Key, keyText, partitionOf, positionOf } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import type { Sibling } from '../../model/versions/siblings.ts'
-import { decodeSiblings, decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
+import { contextOfBytes, decodeSiblings, decodeSiblingsOrEmpty } from '../../model/versions/siblings-codec.ts'
+import type { Floor } from '../../model/deletes/floor.ts'
+import { counterOf, join } from '../../model/versions/version-vector.ts'
 import type { StoreWrite } from '../cluster/simulated-cluster.ts'
 import type { SeenMessage } from '../cluster/watched-system.ts'
 import { type DenseWorld, recordOn } from './dense-subject.ts'
 import { recordText } from './dense-trace.ts'
+
+type Raise = Extract<FloorMessage, { kind: 'raise-floor' }>
 
 /** A value or a delete that a host has proposed. */
 interface Proposal {
@@ -43,6 +51,14 @@ export class VoteProof {
   readonly #flushed = new Map<Key, Set<Ballot>>()
   /** In the order of their ballots. */
   readonly #proposals = new Map<Key, Proposal[]>()
+  /** The rings that each host has been told, in that order. */
+  readonly #rings = new Map<string, string[]>()
+  /** The place in that list of the ring in which each vnode has last voted. */
+  readonly #ringPlaces = new Map<string, number>()
+  /** All that the rounds have proved, by the name of the partition's vnodes. */
+  readonly #floors = new Map<string, Floor>()
+  /** The versions that a floor had covered before they reached an owner, as `owner vnode counter`. */
+  readonly #obsolete = new Set<string>()
 
   constructor(world: DenseWorld) {
     this.#world = world
@@ -50,6 +66,8 @@ export class VoteProof {
 
   saw({ from, to, message }: SeenMessage): void {
     if (message.kind === 'vote' || message.kind === 'confirm') this.#noteAsked(message as VoteMessage)
+    if (message.kind === 'ring' && actorOf(to.address) === 'coordinator') this.#noteRing(hostOf(to.address), message as RingNews)
+    if (message.kind === 'raise-floor') this.#noteFloor(actorOf(to.address), message as Raise)
     if (message.kind === 'got' && (message as Got).isExpired === true) this.#checkExpiry(message as Got)
     const asked = message.kind === 'voted' ? this.#asked.get(idOf(to)) : undefined
     if (asked === undefined || from === undefined || asked.ballot.round === 0) return
@@ -57,12 +75,14 @@ export class VoteProof {
     this.#countVote(hostOf(from), asked.request.key, asked.ballot)
     const { kind, key } = asked.request
     if (kind === 'confirm') this.#checkFlushed(hostOf(from), key, asked.ballot)
+    else this.#checkVote(from, asked.request, asked.ballot)
     if (kind === 'vote' && this.#world.ownersOf(key) !== undefined)
       this.#flushed.set(key, (this.#flushed.get(key) ?? new Set()).add(asked.ballot))
   }
 
   wrote({ machine, key, before, record }: StoreWrite): void {
     if (record !== undefined) this.#checkContext(key, record)
+    if (record !== undefined) this.#noteObsolete(machine.name, key, before, record)
     const passed = record === undefined && before !== undefined ? this.#takeFlushed(key, before) : []
     const owners = before === undefined ? undefined : this.#world.ownersOf(key)
     if (owners?.includes(machine) !== true) return
@@ -84,6 +104,31 @@ export class VoteProof {
       if (owner !== machine && theirs?.tombstone === false && isBelow(theirs, highest))
         this.#report(key, `${change()} while ${owner.name} holds a value of round ${ballotOf(theirs).round}`)
     }
+  }
+
+  #noteRing(host: string, { view }: RingNews): void {
+    this.#rings.set(host, [...(this.#rings.get(host) ?? []), votingOf(view)])
+  }
+
+  #noteFloor(vnode: string, { floor }: Raise): void {
+    this.#floors.set(vnode, join(this.#floors.get(vnode) ?? [], floor))
+  }
+
+  #noteObsolete(owner: string, key: Key, before: Uint8Array | undefined, record: Uint8Array): void {
+    const floor = this.#floors.get(vnodeNameOf(partitionOf(positionOf(key), this.#world.scenario.partitions))) ?? []
+    for (const { vnode, counter } of decodeSiblings(record).versions)
+      if (counterOf(floor, vnode) >= counter && (before === undefined || !covers(contextOfBytes(before), vnode, counter)))
+        this.#obsolete.add(`${owner} ${vnode} ${counter}`)
+  }
+
+  /** An owner votes only in the ring that it serves, and for nothing that another owner may take for obsolete. */
+  #checkVote(voter: Address, { key, ring }: VoteMessage, { round, vnode, counter }: Ballot): void {
+    const owner = hostOf(voter)
+    const place = this.#rings.get(owner)?.indexOf(ring, this.#ringPlaces.get(voter)) ?? -1
+    if (place >= 0) this.#ringPlaces.set(voter, place)
+    else this.#report(key, `${owner} votes in the ring ${ring}, which it has left or does not know`)
+    if (this.#obsolete.has(`${owner} ${vnode} ${counter}`))
+      this.#report(key, `${owner} votes for a version of round ${round} that a proved floor calls obsolete`)
   }
 
   /** An answer that relies on an expiry rests on a vote from after it, unless the key has had a sole owner. */
