@@ -15,8 +15,8 @@ export type Floor = VersionVector
  * The part of `incoming` that a replica with `floor` accepts.
  *
  * A version that the floor covers, but that the replica's own record has not seen, was purged here, with its tombstone or
- * earlier. There is one exception. If the sender holds the version although its floor is at least as high, this replica has lost
- * it.
+ * earlier. There is one exception. If the sender holds a value although its floor is at least as high, this replica has lost
+ * it, together with the tombstones beside it.
  * @param local this replica's record of the key; undefined if there is none
  * @param senders the sender's floor, if it gave one
  * @returns `incoming` itself if everything is accepted; undefined if nothing is
@@ -27,18 +27,13 @@ export function admitted(
   incoming: Siblings,
   senders: Floor | undefined
 ): Siblings | undefined {
-  let purged = 0
-  let purgedValues = 0
-  const isPurged = incoming.versions.map(version => {
-    const { vnode, counter, tombstone } = version
-    if (!covers(floor, vnode, counter)) return false
-    if (local !== undefined && isSeen(local.context, vnode, counter)) return false
-    if (!tombstone && senders !== undefined && descends(senders, floor)) return false
-    purged++
-    if (!tombstone) purgedValues++
-    return true
-  })
-  if (purged === 0) return incoming
+  const isPurged = incoming.versions.map(
+    ({ vnode, counter }) => covers(floor, vnode, counter) && (local === undefined || !isSeen(local.context, vnode, counter))
+  )
+  const purged = isPurged.filter(Boolean).length
+  const purgedValues = incoming.versions.filter(({ tombstone }, index) => isPurged[index] && !tombstone).length
+  const isLostHere = purgedValues > 0 && senders !== undefined && descends(senders, floor)
+  if (purged === 0 || isLostHere) return incoming
   // Tombstones whose context has more than the floor cannot be purged by their sender, so the replicas would differ for ever.
   if (purged === incoming.versions.length) return purgedValues > 0 || isPurgeable(floor, incoming) ? undefined : incoming
   // An intent or a delete with a ballot may outrank the rest. Its context alone would erase it from the other owners too.

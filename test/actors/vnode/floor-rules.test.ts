@@ -1,5 +1,6 @@
 import { floorKeysOf } from '../../../actors/ring/floor-codec.ts'
 import { allBuckets } from '../../../actors/ring/key-classes.ts'
+import { mergedBytes } from '../../../actors/vnode/writes/merged-bytes.ts'
 import { digestOf } from '../../../model/versions/siblings-codec.ts'
 import { limits } from '../../../model/limits.ts'
 import { hintKeyOf, standInIdOf } from '../../../model/repair/hint.ts'
@@ -107,6 +108,14 @@ table('floor, admit', {
   'the sender holds a value under the same floor → stored': [
     [...raised, replicate(value(5), { floor })],
     { ...stored, kept: [5] }
+  ],
+  'the sender holds a value and a tombstone under the same floor → both are stored': [
+    [
+      prepare,
+      raise([idA, 5, idB, 1]),
+      replicate(mergedBytes(tombstone(5), value(1, idB), 'siblings'), { floor: [idA, 5, idB, 1] })
+    ],
+    { ...stored, kept: [5, 1] }
   ],
   'the sender has a lower floor → obsolete': [[...raised, replicate(value(5), { floor: [idA, 4] })], obsolete]
 })
