@@ -102,6 +102,8 @@ async function main(options) {
     const { name, failed } = result
     results.push(result)
     console.log(`${failed > 0 ? 'FAIL' : 'ok  '} ${name}  ${countsText(result).replace(', 0 failed', '')}  ${timeText(result)}`)
+    if (result.skipped > 0)
+      for (const reason of new Set(result.skips.map(({ message }) => message))) console.log(`     ${reason}`)
     if (failed > 0) {
       // Report at once, so that an interrupted run shows failures too. The file keeps them until another run fails.
       const report = failureReport(result)

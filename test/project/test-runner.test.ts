@@ -167,8 +167,9 @@ t.test('runner: a file without valid results → one failure that says why, exit
 })
 
 t.test('runner: only skipped tests, or no matching file → no test ran, exit 1', async t => {
-  const skipped = await runSuite(t.testdir(), { a: say('TAP version 14', 'ok 1 - x # SKIP', '1..1') })
+  const skipped = await runSuite(t.testdir(), { a: say('TAP version 14', 'ok 1 - x # SKIP Go is missing', '1..1') })
   t.equal(skipped.status, 1)
+  t.match(skipped.stdout, 'skipped: Go is missing')
   t.equal(skipped.last, '0 passed, 0 failed, 1 skipped')
   t.match(skipped.stdout, 'No test ran.')
   const none = await runSuite(t.testdir(), { a: passing }, ['a.test', 'nowhere'])
