@@ -265,6 +265,8 @@ export interface HintsListed {
   readonly owed?: number | undefined
   /** Version of the handover for which this thread is closed to writes, once the earlier ones have ended. */
   readonly drainedFor?: number
+  /** Set while requests under an earlier ring are in flight, which may leave further hints. */
+  readonly isSettling?: boolean
   /** Counts since the thread started: created = delivered + superseded + pending. */
   readonly figures: HintFigures
 }

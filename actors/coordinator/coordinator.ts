@@ -353,7 +353,7 @@ function reportHints(context: CoordinatorContext): void {
  * lose them. The caller retries.
  */
 function listHints(
-  { ring, gate, operations }: CoordinatorState,
+  { ring, gate, operations, settling }: CoordinatorState,
   message: Extract<CoordinatorMessage, { kind: 'list-hints' }>,
   context: CoordinatorContext
 ): void {
@@ -370,6 +370,7 @@ function listHints(
     hints,
     ...(owed === 0 ? {} : { owed }),
     ...(drainedFor !== undefined && { drainedFor }),
+    ...(settling !== undefined && { isSettling: true }),
     figures: ledger.figures
   })
 }

@@ -16,7 +16,7 @@ const farewellRoundsMax = 20
 
 /**
  * Lets a host that no longer owns anything leave. All others must use the ring without it, so that it gets no more data, and its
- * threads must have no hints left. Called in each round.
+ * threads must have no hints left, and no write that may leave one. Called in each round.
  */
 export function drain(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
@@ -43,8 +43,8 @@ export function drain(state: GossipState, context: GossipContext): void {
   }
 }
 
-export function takeHints({ drain }: GossipState, { hints, owed = 0 }: HintsListed, context: GossipContext): void {
-  if (drain.unheard.delete(context.correlation)) drain.hints += hints.length + owed
+export function takeHints({ drain }: GossipState, { hints, owed = 0, isSettling }: HintsListed, context: GossipContext): void {
+  if (drain.unheard.delete(context.correlation)) drain.hints += hints.length + owed + (isSettling === true ? 1 : 0)
 }
 
 /**

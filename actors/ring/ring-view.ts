@@ -198,6 +198,11 @@ export function wantsRepair({ isBack, isAside }: HostView): boolean {
   return isBack && isAside !== true
 }
 
+/** Whether the host owns nothing after the current change, as when it leaves or is replaced. */
+export function losesAll({ hosts, future }: RingView, { uid }: HostView): boolean {
+  return future.length > 0 && future.every(owners => owners.every(index => hosts[index]!.uid !== uid))
+}
+
 export function hostNamed(view: Pick<RingView, 'hosts'> | undefined, name: string): HostView | undefined {
   return view?.hosts.find(host => host.name === name)
 }

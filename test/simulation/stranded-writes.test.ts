@@ -1,7 +1,7 @@
 import t from 'tap'
 import { gossipAgentOf } from '../../actors/membership/gossip-protocol.ts'
 import type { Message } from '../../bus/bus.ts'
-import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { StrandedWrites } from '../../simulation/checks/stranded-writes.ts'
 import { startAsking } from './feed-rig.ts'
 import { keys, LostHostsRig, partitions } from './lost-hosts-rig.ts'
@@ -69,5 +69,34 @@ for (const isHealed of [true, false])
       // As if the host had handed nothing over.
       for (const name of rig.running) cluster.machine(name).disk.write([{ partition, key, record: undefined }])
       t.equal(new StrandedWrites().areIn(cluster, key, lone), isHealed)
+    }
+  )
+
+for (const kind of ['leave', 'replace'] as const)
+  t.test(
+    `I40: ${kind}: only the departing host stores failed writes, also in partitions that were copied → the owners get them all`,
+    async t => {
+      const rig = new LostHostsRig(1, 4, { hasVotes: false })
+      const { cluster } = rig
+      const isOn = (host: string, key: Key) =>
+        cluster
+          .machine(host)
+          .disk.pairs(partitionOf(positionOf(key), partitions))
+          ?.has(key) === true
+      cluster.network.intercept((from, { message }) => from.startsWith('h3.data') && /^(replicate|hint$)/.test(message.kind))
+      rig.commit('h1', kind === 'leave' ? { kind, host: 'h3' } : { kind, host: rig.newcomer(), replaced: 'h3' })
+      const lone: Key[] = []
+      for (let count = 0; count < 300 && !cluster.isGone('h3'); count++) {
+        const key = keyOfText('plain', `lone-${count}`)
+        rig.client.startPut('h3', key, 'lone')
+        rig.run(200)
+        if (isOn('h3', key)) lone.push(key)
+      }
+      t.ok(lone.length > 5)
+      t.ok(cluster.isGone('h3'))
+      t.strictSame(
+        lone.filter(key => !cluster.present.some(({ name }) => isOn(name, key))),
+        []
+      )
     }
   )

@@ -4,7 +4,9 @@ import { emptyContext, join } from '../../../model/causal-context.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { isProbeKey } from '../../../model/probe-key.ts'
 import type { Verdict } from '../../../model/quorum.ts'
-import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import type { Replica } from '../../ring/ring-index.ts'
+import { losesAll } from '../../ring/ring-view.ts'
+import type { Replicate, VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import {
   begin,
   budgetOf,
@@ -287,6 +289,19 @@ export class PutOperation implements RequestInFlight {
     }
   }
 
+  /**
+   * A version without a quorum may be only here, in a partition that was copied already. Feeds and reads may have shown it, so it
+   * must not go with this host, which stays until its hints are delivered.
+   */
+  #keepHintIfLeaving(context: CoordinatorContext): void {
+    const { replicas, selfSlot } = this.slots.set
+    const self = replicas[selfSlot]
+    const heir = replicas.findLast(({ isSelf }) => !isSelf)
+    if (self === undefined || heir === undefined || !losesAll(this.#routed.route.view, self.host)) return
+    // A hint counts once it is stored, which has to be before this host next looks for hints.
+    context.send(self.vnode, hintOf({ ...this.#copy(0, context), durability: 'committed' }, heir))
+  }
+
   #operationName(): string {
     return this.#routed.request.kind === 'delete' ? 'delete' : 'write'
   }
@@ -318,14 +333,16 @@ export class PutOperation implements RequestInFlight {
   }
 
   #messageFor(slot: number, correlation: number, context: CoordinatorContext): VnodeMessage {
+    const copy = this.#copy(correlation, context)
+    return this.slots.isOwner(slot) ? copy : hintOf(copy, this.slots.ownerOf(slot))
+  }
+
+  #copy(correlation: number, context: CoordinatorContext): Replicate {
     const { key } = this.#routed.request
     const { resolver } = this.#routed.route.properties
     const { siblings } = this.#version
     const durability = durabilityOf(this.#routed)
-    const replyTo = context.replyRef<VnodeReply>(correlation)
-    return this.slots.isOwner(slot)
-      ? { kind: 'replicate', key, siblings, resolver, durability, replyTo }
-      : { kind: 'hint', target: this.slots.ownerOf(slot).host.uid, key, siblings, resolver, durability, replyTo }
+    return { kind: 'replicate', key, siblings, resolver, durability, replyTo: context.replyRef<VnodeReply>(correlation) }
   }
 
   #sendAbroad(siblings: Uint8Array, state: CoordinatorState, context: CoordinatorContext): void {
@@ -355,6 +372,7 @@ export class PutOperation implements RequestInFlight {
     if (isOpen(next)) return
     noteAnswer(state)
     if (next === 'acknowledged') return this.#acknowledge(state, context)
+    if (stage === 'replicating') this.#keepHintIfLeaving(context)
     if (next !== 'failed') return this.#restart(next, state, context)
     assert(why !== undefined, 'a write fails for a reason')
     this.#fail(withOutcome(why, stage, this.#facts.hasWritten), state, context)
@@ -428,4 +446,8 @@ export class PutOperation implements RequestInFlight {
     const others = this.#others?.spans(this.slots.startedMs + (this.slots.mintedMs ?? 0), begunMs)
     return { ...endedRequest(request, withPart(this.#routed, 'write', this.slots)), others }
   }
+}
+
+function hintOf({ key, siblings, resolver, durability, replyTo }: Replicate, owner: Replica): VnodeMessage {
+  return { kind: 'hint', target: owner.host.uid, key, siblings, resolver, durability, replyTo }
 }
