@@ -100,7 +100,12 @@ export class CarillonStore extends session.Store {
   }
 
   override clear(callback?: Callback): Promise<void> {
-    return answer(callback, async () => void (await this.#bucket.clear({ prefix: this.#settings.prefix })))
+    return answer(callback, async () => {
+      const { prefix } = this.#settings
+      await this.#bucket.clear({ prefix })
+      // A clear spares what is written while it runs. Only a plain bucket keeps a tombstone beside such a save.
+      for await (const { key } of this.#bucket.entries({ prefix })) await deleteValues(this.#bucket, [key])
+    })
   }
 
   /** A request creates its session at most once. So if it is still running after a logout, it does not bring the session back. */

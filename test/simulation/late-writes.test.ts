@@ -118,3 +118,21 @@ t.test('Keyv: a failed set or delete turns up late → it undoes no later delete
     for (const name of ['replaced', 'refilled']) t.strictSame([...new Set(await cache(name).getMany(ids))], ['new'], name)
   })
 )
+
+t.test('express-session in a consistent bucket: sessions are saved throughout a clear → none is left', t =>
+  inCluster(async (world, store) => {
+    await store.bucket('sessions').configure({ type: 'consistent' })
+    const operator = new SessionStore({ store: new ClientProcess(world, 'operator').store })
+    await world.pause(2_000)
+    const app = new SessionStore({ store })
+    await forAll(id => app.set(id, data))
+    const clear = { hasEnded: false }
+    const saving = forAll(async id => {
+      while (!clear.hasEnded) await app.set(id, app.createSession({ sessionID: id } as never, { ...data }))
+    })
+    await operator.clear()
+    clear.hasEnded = true
+    await saving
+    t.equal(await app.length(), 0)
+  })
+)

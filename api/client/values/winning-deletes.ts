@@ -4,7 +4,7 @@ import { isErased } from '../../../model/deletes/erasure.ts'
 import type { Sibling } from '../../../model/versions/siblings.ts'
 import { decodeSiblingsOrEmpty } from '../../../model/versions/siblings-codec.ts'
 import { isPlainVersion } from '../../../model/versions/version-family.ts'
-import { PreconditionFailed } from '../errors.ts'
+import { StoreError } from '../errors.ts'
 import type { Reading } from './found.ts'
 
 /*
@@ -41,15 +41,18 @@ export async function leavingTombstone(
   read: () => Promise<Reading>,
   remove: (seen: CausalContext) => Promise<Written>
 ): Promise<Written> {
-  const written = await deleting.catch(ignoreCondition)
+  const written = await deleting.catch(ignoring('precondition_failed'))
   if (written === undefined || written.answered === 0) {
     const { versions, context = emptyContext } = await read()
-    // In a consistent bucket the context is a condition. If that fails, a later write has been decided.
-    if (versions.length === 0) await remove(context).catch(ignoreCondition)
+    // In a consistent bucket the context is a condition. If that fails, a later write has been decided. If a key without a value is
+    // full, other deletes have left their tombstones.
+    if (versions.length === 0) await remove(context).catch(ignoring('precondition_failed', 'too_many_siblings'))
   }
   return deleting
 }
 
-function ignoreCondition(error: unknown): undefined {
-  if (!(error instanceof PreconditionFailed)) throw error
+function ignoring(...codes: readonly StoreError['code'][]): (error: unknown) => undefined {
+  return error => {
+    if (!(error instanceof StoreError && codes.includes(error.code))) throw error
+  }
 }
