@@ -175,9 +175,11 @@ func (c *Client) send(ctx context.Context, to *link, request *nats.Msg, timeout 
 	case reply.Header.Get("Carillon-Code") == "": // Rule 1.
 		return reply, nil
 	}
-	failure := &Error{Outcome: "indeterminate"}
-	if json.Unmarshal(reply.Data, failure) == nil && failure.Status < 500 {
+	failure := &Error{}
+	if json.Unmarshal(reply.Data, failure) == nil && failure.Outcome == "" && failure.Status < 500 {
 		failure.Outcome = "refused"
+	} else if failure.Outcome == "" {
+		failure.Outcome = "indeterminate"
 	}
 	return reply, failure
 }
@@ -279,17 +281,28 @@ func (b Bucket[T]) read(ctx context.Context, atOwner bool, key string) (found Fo
 		return found, nil
 	}
 	found.TTL, _ = time.ParseDuration(reply.Header.Get("Carillon-TTL") + "s")
-	found.Values, err = valuesOf[T](reply.Data)
+	var siblings []sibling
+	if err = json.Unmarshal(reply.Data, &siblings); err == nil {
+		found.Values, err = valuesOf[T](siblings...)
+	}
 	return found, err
 }
 
-func valuesOf[T any](list []byte) (values []T, err error) {
-	var siblings []struct{ Value T }
-	err = json.Unmarshal(list, &siblings)
-	for _, sibling := range siblings {
-		values = append(values, sibling.Value)
+type sibling struct {
+	Value    json.RawMessage
+	Encoding string // Set if the value was stored as bytes, as without a Content-Type.
+}
+
+func valuesOf[T any](siblings ...sibling) ([]T, error) {
+	values := make([]T, len(siblings))
+	for at, each := range siblings {
+		if each.Encoding != "" {
+			return nil, errors.New("a value was not stored as JSON")
+		} else if err := json.Unmarshal(each.Value, &values[at]); err != nil {
+			return nil, err
+		}
 	}
-	return values, err
+	return values, nil
 }
 
 // Get reads all values of a key.
@@ -301,9 +314,9 @@ func (b Bucket[T]) Get(ctx context.Context, key string) (found Found[T], err err
 	return found, err
 }
 
-// Update replaces a key's values with what change makes of them. It loses no concurrent update, unless the bucket is
-// last-write-wins. The function has to merge all siblings. It also has to be idempotent, like adding to a set: after a
-// failure it is called again, and may find its own result.
+// Update replaces a key's values with what change makes of them. It loses no concurrent update in a plain or a consistent bucket.
+// Do not use it if the bucket is last-write-wins or has a data type. The function has to merge all siblings. It also has to be
+// idempotent, like adding to a set: after a failure it is called again, and may find its own result.
 func (b Bucket[T]) Update(ctx context.Context, key string, change func(siblings []T) T) error {
 	mayRetry := func(e *Error) bool { return e.isTemporary() || e.Status == 409 || e.Status == 412 }
 	return b.Client.retry(ctx, mayRetry, func(atOwner bool) error {
@@ -351,9 +364,10 @@ type groupReply struct {
 	Gap     string
 	Current bool
 	Changes []struct {
-		Op, Key, Code   string
-		KeyBytes        []byte `json:"key_base64"`
-		Value, Siblings json.RawMessage
+		Op, Key, Code string
+		KeyBytes      []byte `json:"key_base64"`
+		Siblings      []sibling
+		sibling
 	}
 }
 
@@ -406,10 +420,12 @@ func (b Bucket[T]) Consume(ctx context.Context, group, prefix string, handle fun
 				leave() // Gives back the rest. The next request joins again.
 				break
 			}
+			report["handled"], report["failed"] = handled, true // Set first, so that a panic confirms nothing more.
 			if handle(change) != nil {
-				report["handled"], report["failed"] = handled, true
 				break
 			}
+			delete(report, "handled")
+			delete(report, "failed")
 		}
 	}
 }
@@ -422,10 +438,9 @@ func changesOf[T any](reply groupReply) (changes []Change[T], keys []any) {
 		case given.Code != "":
 			change.Err = fmt.Errorf("the change has no value: %s", given.Code)
 		case given.Siblings != nil:
-			change.Values, change.Err = valuesOf[T](given.Siblings)
+			change.Values, change.Err = valuesOf[T](given.Siblings...)
 		case given.Value != nil:
-			change.Values = make([]T, 1)
-			change.Err = json.Unmarshal(given.Value, &change.Values[0])
+			change.Values, change.Err = valuesOf[T](given.sibling)
 		}
 		changes, keys = append(changes, change), append(keys, map[string][]byte{"key_base64": []byte(change.Key)})
 	}

@@ -60,7 +60,10 @@ def read(key):
         if error.code != 'not_found':
             raise
         reply, body = error.headers, '[]'
-    return {sound for sibling in json.loads(body) for sound in sibling['value']}, reply.get('Carillon-Context')
+    values = [sibling['value'] for sibling in json.loads(body)]
+    if not all(isinstance(value, list) for value in values):
+        raise TypeError(f'a value of {key} is not a list in JSON')
+    return {sound for value in values for sound in value}, reply.get('Carillon-Context')
 
 
 def write(key, sounds, context):
