@@ -495,6 +495,8 @@ export class SimulatedCluster {
   }
 
   #startData(machine: Machine, thread: number): void {
+    // Before a real thread starts, recovery has moved its log durably to the table. So it reads nothing that a power cut could undo.
+    machine.disk.flush()
     const resources = (clock: HostClock): ThreadResources => {
       const store = this.#store(machine, clock)
       const { identity, use, threads } = this.#processes.get(machine)!
