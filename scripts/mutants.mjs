@@ -27,13 +27,18 @@ if (![seeds, from, threads].every(number => Number.isInteger(number) && number >
 const folder = join(root, '.build', `mutants-${process.pid}`)
 mkdirSync(folder, { recursive: true })
 try {
+  const unchanged = await import(pathToFileURL(await bundleOf(undefined)).href)
   for (const name of names.length > 0 ? names : Object.keys(mutants)) {
     const failure = await firstFailure(await bundleOf(name), mutants[name].kind)
-    if (failure === undefined) process.exitCode = 1
-    const [{ invariant, text }] = failure?.violations ?? [{}]
-    const result =
-      failure === undefined ? `NOT FOUND in ${seeds} seeds` : `seed ${failure.seed} fails, ${invariant}: ${text.slice(0, 160)}`
-    console.log(`${name}: ${result}`)
+    const isFound = failure !== undefined && unchanged.runDenseSeed(failure).violations.length === 0
+    if (!isFound) process.exitCode = 1
+    if (failure === undefined) console.log(`${name}: NOT FOUND in ${seeds} seeds`)
+    else {
+      const [{ invariant, text }] = failure.violations
+      console.log(
+        `${name}: seed ${failure.seed} fails${isFound ? '' : ' WITHOUT THE MUTANT TOO'}, ${invariant}: ${text.slice(0, 160)}`
+      )
+    }
   }
 } finally {
   rmSync(folder, { recursive: true, force: true })
@@ -44,9 +49,9 @@ function refuse(why) {
   process.exit(2)
 }
 
-/** Bundles the dense runs from the sources, with the edits of one mutant. No source changes. */
+/** Bundles the dense runs from the sources, with the edits of one mutant or of none. No source changes. */
 async function bundleOf(name) {
-  const outfile = join(folder, `${name}.mjs`)
+  const outfile = join(folder, `${name ?? 'unchanged'}.mjs`)
   const load = ({ path }) => ({
     contents: mutated(name, relative(root, path).replaceAll(sep, '/'), readFileSync(path, 'utf8')),
     loader: 'ts'
@@ -54,7 +59,7 @@ async function bundleOf(name) {
   await build({
     ...{ entryPoints: [join(root, 'simulation/dense/dense-run.ts')], outfile, bundle: true, packages: 'external' },
     ...{ platform: 'node', format: 'esm', logLevel: 'error' },
-    plugins: [{ name: 'mutant', setup: bundler => bundler.onLoad({ filter: /\.ts$/ }, load) }]
+    plugins: name === undefined ? [] : [{ name: 'mutant', setup: bundler => bundler.onLoad({ filter: /\.ts$/ }, load) }]
   })
   return outfile
 }

@@ -94,7 +94,7 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
   const hasStandIns = !isVoted && hosts > n
   // Only the stamps of this kind decide what stays.
   const hasWrongClocks = kind === 'last-write-wins' && hosts > 1 && random.fork('has wrong clocks').next() < 0.4
-  return {
+  const scenario: DenseScenario = {
     ...{ seed, kind, shape, hosts, datacenters, n, loadMs, hasQuickProbes },
     isFollowed: random.fork('feed').next() < (shape === 'join' || shape === 'leave' ? 0.5 : 0.15),
     partitions: oneOf(dice, hasQuickProbes && !isVoted ? [4] : partitions),
@@ -126,6 +126,22 @@ export function drawDenseScenario(seed: number, kind: DenseKind): DenseScenario 
     ],
     purgeKillShare: oneOf(random.fork('purge kills'), hasWrongClocks ? [0, 0.3, 1] : [0])
   }
+  const patience = random.fork('patience')
+  return isVoted && shape === 'three' && patience.next() < 0.15 ? { ...scenario, ...drawPatientRivals(patience) } : scenario
+}
+
+/** Requests that outlast a delete and its purge. Nothing else is late, since that would hold up the purge. */
+function drawPatientRivals(dice: Random): Partial<DenseScenario> {
+  const kinds = oneOf(dice, [['vote'], ['vote'], ['vote', 'voted', 'outvoted']])
+  const rule = {
+    kinds,
+    strikes: 'request',
+    share: oneOf(dice, [0.05, 0.15]),
+    lostShare: 0,
+    heldMsMax: 400,
+    awaits: 'purge'
+  } as const
+  return { rules: [rule], clients: 6, pauseMs: 50, requestMs: 1_000, rivalShare: 1, keys: 1, busyShare: 0, slowShare: 0 }
 }
 
 function drawPeriods(dice: Random, isVoted: boolean, hasStandIns: boolean): Periods {

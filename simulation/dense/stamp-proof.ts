@@ -1,5 +1,6 @@
 import { restampsMax } from '../../actors/coordinator/writes/put-rules.ts'
 import { covers } from '../../model/causal-context.ts'
+import { isErased } from '../../model/deletes/erasure.ts'
 import { type Key, keyText } from '../../model/key.ts'
 import { isStampOfTouch, newest, type Sibling } from '../../model/versions/siblings.ts'
 import { decodeSiblings } from '../../model/versions/siblings-codec.ts'
@@ -29,6 +30,8 @@ export class StampProof {
   readonly #stamped = new Map<Key, Stamped[]>()
   /** By host and key. */
   readonly #purged = new Map<string, readonly Sibling[]>()
+  /** The latest stamp that each key has had, erasures aside. */
+  readonly #latestMs = new Map<Key, number>()
 
   constructor(world: DenseWorld, history: CallHistory) {
     this.#world = world
@@ -38,6 +41,7 @@ export class StampProof {
   wrote({ machine, key, before, record }: StoreWrite): void {
     const siblings = decodeSiblings((record ?? before)!)
     const winner = newest(siblings)!
+    this.#checkErasure(key, winner)
     const place = `${machine.name} ${key}`
     const purged = this.#purged.get(place) ?? []
     const all = this.#stamped.get(key) ?? []
@@ -55,6 +59,14 @@ export class StampProof {
       if (stamped.purged.some(tombstone => isSameDot(tombstone, winner)))
         this.#world.report('I12', key, `${keyText(key)}: ${versionText(version)} loses to the purged ${versionText(winner)}`)
     }
+  }
+
+  /** An erasure is stamped just after what has expired, so that it loses against a later write that it has missed. */
+  #checkErasure(key: Key, version: Sibling): void {
+    const latestMs = this.#latestMs.get(key) ?? 0
+    if (!isErased(version)) this.#latestMs.set(key, Math.max(latestMs, version.modifiedMs))
+    else if (version.modifiedMs >= latestMs + 1)
+      this.#world.report('I32', key, `${keyText(key)}: the erasure ${versionText(version)} would outrank the next write`)
   }
 
   /** A put has a later millisecond than each that it follows, since a touch or an erasure moves that stamp within its millisecond. */

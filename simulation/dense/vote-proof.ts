@@ -5,7 +5,7 @@ import type { FloorMessage } from '../../actors/vnode/deletes/floor-protocol.ts'
 import { votingOf } from '../../actors/vnode/shared/replica-reader.ts'
 import type { VoteMessage } from '../../actors/vnode/writes/vote-protocol.ts'
 import { actorOf, type Address, hostOf, type Ref } from '../../bus/bus.ts'
-import { type Ballot, ballotOf, compareBallots, isIntent, noBallot } from '../../model/consistent/ballot.ts'
+import { type Ballot, ballotOf, compareBallots, isIntent, noBallot, roundsId } from '../../model/consistent/ballot.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import { covers } from '../../model/causal-context.ts'
 import { type Key, keyText, partitionOf, positionOf } from '../../model/key.ts'
@@ -59,6 +59,8 @@ export class VoteProof {
   readonly #floors = new Map<string, Floor>()
   /** The versions that a floor had covered before they reached an owner, as `owner vnode counter`. */
   readonly #obsolete = new Set<string>()
+  /** The values that a purged record had seen, each with that record's round. */
+  readonly #purgedValues = new Map<string, number>()
 
   constructor(world: DenseWorld) {
     this.#world = world
@@ -156,6 +158,9 @@ export class VoteProof {
   /** A purge waits until its record has seen every lower version that an owner has flushed, so that the floor refuses their copies. */
   #checkPurge(owner: string, key: Key, record: Uint8Array, passed: readonly Ballot[]): void {
     const { context } = decodeSiblings(record)
+    for (const { ballot, value } of this.#proposals.get(key) ?? [])
+      if (value !== null && covers(context, ballot.vnode, ballot.counter))
+        this.#purgedValues.set(value, Math.max(this.#purgedValues.get(value) ?? 0, counterOf(context.vector, roundsId)))
     const unseen = passed.find(({ vnode, counter }) => !covers(context, vnode, counter))
     if (unseen !== undefined)
       this.#report(key, `${owner} purges ${recordText(record)}, which has not seen a version of round ${unseen.round}`)
@@ -179,6 +184,9 @@ export class VoteProof {
     const proposals = this.#proposals.get(request.key) ?? []
     if (version === undefined || isIntent(version) || proposals.some(each => compareBallots(each.ballot, ballot) === 0)) return
     const value = version.tombstone ? null : Buffer.from(version.value).toString()
+    // No owner can tell any more whether it had taken effect, so its request must not be run again.
+    if (value !== null && ballot.round > (this.#purgedValues.get(value) ?? ballot.round))
+      this.#report(request.key, `the value ${value} is proposed again after its purge`)
     proposals.push({ ballot, value, sentMs: this.#world.cluster.clock.wallMs(), voters: new Set(), isChosen: false })
     this.#proposals.set(
       request.key,
