@@ -273,11 +273,11 @@ t.test('I9: floor: a purged tombstone has won against a later write on another o
   t.equal(admitted([3, 6, 5, 2], undefined, winner, [3, 6]), undefined)
 })
 
-t.test('I5: floor: a covered value arrives beside a purged tombstone → kept if it is known here, or was lost here', async t => {
+t.test('I5: floor: a covered value arrives beside a covered tombstone → kept if it is known here, or was lost here', async t => {
   const value = version(3, 4)
   const incoming = siblings([value, tombstone(3, 5)])
   t.strictSame(admitted([3, 6], siblings([value]), incoming, undefined)?.versions, [value])
-  t.strictSame(admitted([3, 6], undefined, incoming, [3, 6])?.versions, [value])
+  t.equal(admitted([3, 6], undefined, incoming, [3, 6]), incoming, 'the tombstone was lost with it')
 })
 
 t.test('I12: floor: the old owner has replaced a version of the new one → what the new one had replaced stays so', async t => {
