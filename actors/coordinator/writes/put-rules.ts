@@ -28,7 +28,7 @@ export type PutStage = OpenStage | Restart | 'acknowledged' | 'failed'
 
 /**
  * - `asked`, `minted`: the vnode was sent the write, and has made the version
- * - `crowded`: the key has so many versions that only its first owner may add one
+ * - `crowded`: the key is growing towards its limits, and only its first owner may add a version
  * - `changed`: the condition does not hold at the vnode
  * - `full`: the key has reached its limit of versions or bytes
  * - `rival`: an owner holds a version that the write has not seen, or whose stamp it does not exceed
