@@ -32,9 +32,7 @@ import { secretsOf, withSecrets } from './security/host-secrets.ts'
 import { hostTlsOf } from './security/host-tls.ts'
 import { version } from './version.ts'
 import type { Embedding } from './threads/thread-settings.ts'
-
-/** A shorter `healAfterMs` was probably meant as seconds or minutes. */
-const rebootMs = 60_000
+import { settingWarnings } from './configuration/setting-warnings.ts'
 
 export type { Host } from './running-host.ts'
 export { removalOf, renamingOf } from './disk/cluster-file.ts'
@@ -112,11 +110,7 @@ async function run(
       { data: settings.data },
       'the kernel cannot lock the data directory, so another container may take it while this one is paused: install flock, and use a file system with locks'
     )
-  if (settings.healAfterMs > 0 && settings.healAfterMs < rebootMs)
-    log.warn(
-      { healAfterMs: settings.healAfterMs },
-      'healAfterMs is less than a minute, so even a restart may take a host out of the cluster: 30 minutes are 1800000'
-    )
+  for (const { key, value, text } of settingWarnings(settings)) log.warn({ [key]: value }, text)
   try {
     const namesake = settings.busServers.length > 0 ? undefined : await under('data_refused', () => namesakeOf(settings))
     if (namesake !== undefined) throw new HostStartError('data_refused', namesake)

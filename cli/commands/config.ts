@@ -6,6 +6,7 @@ import { systemClock } from '../../runtime/time/system-clock.ts'
 import { ConfigurationError, type ConfigurationProblem } from '../../deploy/configuration/configuration-error.ts'
 import { printedSettings, shownValue } from '../../deploy/configuration/configuration-print.ts'
 import type { Configuration } from '../../deploy/configuration/configuration.ts'
+import { settingWarnings } from '../../deploy/configuration/setting-warnings.ts'
 import { withSecrets } from '../../deploy/security/host-secrets.ts'
 import { checkBusTls } from '../../deploy/nats/bus-tls.ts'
 import { hostTlsOf } from '../../deploy/security/host-tls.ts'
@@ -17,7 +18,7 @@ interface Flags {
 export const notes = {
   print: '--json prints {settings: [{key, value, source}]}.',
   check:
-    '--json prints {ok, problems: [{key, source, text}], ignored_variables}. If ok, file names the file that was read, or is null.'
+    '--json prints {ok, problems: [{key, source, text}], ignored_variables}. If ok, file names the file that was read, or is null. If a value seems to be in the wrong unit, there are also warnings: [{key, value, text}].'
 }
 
 /** `config print` and `config check`. */
@@ -46,11 +47,18 @@ export function define(command: Command, terminal: Terminal): void {
     )
   addHostOptions(check.option('--json', 'print JSON')).action(async ({ json, ...flags }: Flags & HostFlags) => {
     const found = checked(flags)
+    const warnings = found instanceof ConfigurationError ? [] : settingWarnings(found.settings)
     if (json === true) {
       const problems = found instanceof ConfigurationError ? found.problems : []
       const ignored = found instanceof ConfigurationError ? [] : found.ignoredVariables
       const file = found instanceof ConfigurationError ? undefined : (found.file ?? null)
-      const report = { ok: problems.length === 0, problems, ignored_variables: ignored, file }
+      const report = {
+        ok: problems.length === 0,
+        problems,
+        ignored_variables: ignored,
+        file,
+        ...(warnings.length > 0 && { warnings })
+      }
       await terminal.output.write(`${JSON.stringify(report)}\n`)
     }
     if (found instanceof ConfigurationError) throw new CommandFailure(found.message)
@@ -58,6 +66,7 @@ export function define(command: Command, terminal: Terminal): void {
     const ignored =
       found.ignoredVariables.length === 0 ? '' : `; ignored variables that are not settings: ${found.ignoredVariables.join(', ')}`
     await terminal.output.write(`the configuration of host ${found.settings.name} is valid${ignored}\n${whatWasRead(found)}\n`)
+    for (const { text } of warnings) await terminal.errors.write(`warning: ${text}\n`)
   })
 }
 

@@ -39,7 +39,7 @@ A host reads its settings from four places. Later ones override earlier ones:
 A program that embeds a host passes its settings to \`startHost\`, under the names of the flags in camel case. Nothing else is read. [start-host.md](start-host.md) has the details.
 
 \`carillon config print\` shows every value and its source (\`--json\` for programs; secrets are masked).
-\`carillon config check\` checks whether a host accepts the configuration: exit status 0, or 1 with one sentence for each problem. If it finds none, it says which file it has read, if any.
+\`carillon config check\` checks whether a host accepts the configuration: exit status 0, or 1 with one sentence for each problem. If it finds none, it says which file it has read, if any. Like a starting host, it warns of a size or time that is so small that it was probably meant in another unit.
 Both take the flags of \`carillon host\`. The error for an invalid value names its key, the value and what was expected; for an unknown key or flag it suggests the closest known one.
 \`CARILLON_*\` variables that do not resemble any setting are ignored, since Kubernetes sets some for a service named carillon. \`config check\` lists them.
 

@@ -58,6 +58,10 @@ t.test(
   async t => {
     fits(t, await carillon(['config', 'check']), { status: 0, out: /\nno file was read.*--config FILE\n$/ })
     t.equal(JSON.parse((await carillon(['config', 'check', '--json'])).out).file, null)
+    fits(t, await carillon(['config', 'check', '--storage-divide-bytes', '4', '--hot-cache-bytes', '0']), {
+      status: 0,
+      err: /^warning: storage.divideBytes is less than 64 KiB.*\n$/
+    })
     const file = join(realpathSync(folder), 'carillon.yaml')
     writeFileSync(file, 'name: from-file\nhttp:\n  port: 7171\n')
     const environment = { CARILLON_TOKEN: 'a-secret-token', CARILLON_ZONE: 'z2' }

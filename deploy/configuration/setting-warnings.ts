@@ -1,0 +1,22 @@
+import { type HostSettings, settings } from './configuration-schema.ts'
+
+/** Settings whose small values are valid, but were probably meant in a larger unit. 0 has a meaning of its own. */
+const plausible = [
+  ['healAfterMs', 60_000, 'a minute, so even a restart may take a host out of the cluster: 30 minutes are 1800000'],
+  ['requestTimeoutMs', 50, '50 ms, so sound requests may time out: 2 seconds are 2000'],
+  ['autoscaleCooldownMs', 1_000, 'a second, so the load of one step may cause the next: 2 minutes are 120000'],
+  ['storageDivideBytes', 65_536, '64 KiB, so even a tiny table divides, which cannot be undone: 4 GiB are 4294967296'],
+  ['hotCacheBytes', 65_536, '64 KiB, so hardly any records are cached: 16 MiB are 16777216'],
+  ['keyIndexBytes', 65_536, '64 KiB, so hardly any bucket gets a key index: 64 MiB are 67108864'],
+  ['bytesPerSecond', 1_024, '1 KiB, so a client can send hardly any requests: 10 MiB are 10485760']
+] as const
+
+/** A host logs these as it starts, and `carillon config check` prints them. */
+export function settingWarnings(given: HostSettings): { key: string; value: number; text: string }[] {
+  return plausible
+    .filter(([name, least]) => given[name] > 0 && given[name] < least)
+    .map(([name, , text]) => {
+      const { key } = settings.find(setting => setting.name === name)!
+      return { key, value: given[name], text: `${key} is less than ${text}` }
+    })
+}
