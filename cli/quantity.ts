@@ -32,7 +32,8 @@ export function quantityOf(text: string, unit: QuantityUnit): number {
   const [, digits, rest] = /^([0-9]{1,18}(?:\.[0-9]{1,9})?)([A-Za-z%]{0,5})$/.exec(text.trim()) ?? []
   const value = digits === undefined || rest === undefined ? undefined : scaled(Number(digits), rest, unit)
   if (value === undefined) throw new InvalidArgumentError(`Write it as ${examples[unit]}.`)
-  return value
+  // In binary, 4.1 × 1,000,000 is not a whole number.
+  return Number.isInteger(value) ? value : Number(value.toPrecision(15))
 }
 
 function scaled(value: number, rest: string, unit: QuantityUnit): number | undefined {
@@ -43,11 +44,21 @@ function scaled(value: number, rest: string, unit: QuantityUnit): number | undef
   return (value * scale) / (suffix === 'bit' ? 8 : 1)
 }
 
+/** @param text a valid quantity @returns how it is read, as the end of a sentence, if its author may have meant something else */
+export function doubtAbout(text: string, unit: QuantityUnit): string | undefined {
+  if (unit === 'network' && !/(?:bit|B)$/.test(text)) return `is read as bytes a second: write ${text}bit or ${text}B`
+  if (unit === 'share' && Number(text) > 1) {
+    const percent = Number((100 * Number(text)).toPrecision(15))
+    return `is read as ${percent} %: write ${text}% or ${percent}%`
+  }
+  return undefined
+}
+
 /** An option that takes a quantity within bounds. */
 export function quantityOption(flags: string, description: string, unit: QuantityUnit, least: number, most: number): Option {
   return new Option(flags, description).argParser(text => {
     const value = quantityOf(text, unit)
-    if (!(value >= least && value <= most)) throw new InvalidArgumentError(`Expected ${least} to ${most}.`)
-    return value
+    if (value >= least && value <= most) return value
+    throw new InvalidArgumentError(`Expected ${least} to ${most}.${unit === 'count' ? '' : ` Write it as ${examples[unit]}.`}`)
   })
 }
