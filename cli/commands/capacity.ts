@@ -3,20 +3,20 @@ import { bytesText, counted } from '../../api/wording.ts'
 import { capacityFormulae, type CapacityEstimate, estimateCapacity } from '../../model/capacity/capacity.ts'
 import { capacityConstants, unusedConstants } from '../../model/capacity/capacity-constants.ts'
 import { type Demand, totalOf } from '../../model/capacity/capacity-demand.ts'
-import { capacityBounds, capacityDefaults, type CapacityPlan } from '../../model/capacity/capacity-plan.ts'
+import { capacityBounds, capacityDefaults, type CapacityFigure, type CapacityPlan } from '../../model/capacity/capacity-plan.ts'
+import { asksOwners, callers, usableCores } from '../../model/capacity/request-cost.ts'
 import { keyOrders } from '../../model/capacity/table-pages.ts'
 import { limits } from '../../model/limits.ts'
 import { placements } from '../../model/ring/teams.ts'
 import { renamed } from '../options.ts'
-import { type QuantityUnit, quantityOption } from '../quantity.ts'
+import { doubtAbout, type QuantityUnit, quantityOption } from '../quantity.ts'
 import { tableOf } from '../text/table.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { joined, labelled } from '../text/wrapping.ts'
 
 type Flags = CapacityPlan & { readonly formulae?: boolean; readonly json?: boolean }
-type Bounded = keyof typeof capacityBounds
 
-const requiredOptions: readonly (readonly [Bounded, flags: string, description: string, QuantityUnit])[] = [
+const requiredOptions: readonly (readonly [CapacityFigure, flags: string, description: string, QuantityUnit])[] = [
   ['keys', '--keys <N>', 'number of keys today', 'count'],
   ['keyBytes', '--key-bytes <BYTES>', 'average size of a key', 'bytes'],
   ['valueBytes', '--value-bytes <BYTES>', 'average size of a value, as clients send it', 'bytes'],
@@ -25,7 +25,7 @@ const requiredOptions: readonly (readonly [Bounded, flags: string, description: 
 ]
 
 const defaultedOptions: readonly (readonly [
-  Exclude<keyof typeof capacityDefaults, 'keyOrder' | 'placement'>,
+  CapacityFigure & keyof typeof capacityDefaults,
   string,
   string,
   QuantityUnit,
@@ -47,7 +47,7 @@ const defaultedOptions: readonly (readonly [
   ['hostMemory', '--host-memory <BYTES>', 'memory of a host', 'bytes', '16GB'],
   ['hostDisk', '--host-disk <BYTES>', 'disk of a host', 'bytes', '500GB'],
   ['hostIops', '--host-iops <N>', 'reads and writes per second of a host’s disk', 'count', ''],
-  ['hostNetwork', '--network <BITS>', 'network bandwidth of a host, one way', 'network', '1Gbit'],
+  ['hostNetwork', '--network <RATE>', 'network bandwidth of a host, one way, such as 10Gbit', 'network', '1Gbit'],
   ['cpuUse', '--cpu-use <SHARE>', 'highest share of CPU to use: latency grows beyond it', 'share', ''],
   ['memoryUse', '--memory-use <SHARE>', 'highest share of memory to use', 'share', ''],
   ['diskUse', '--disk-use <SHARE>', 'highest share of disk space to use', 'share', ''],
@@ -58,7 +58,7 @@ const defaultedOptions: readonly (readonly [
 export const notes = `
 Numbers may have units: 10M, 16GB, 512MiB, 1Gbit, 30%. The exit status is 1 if no cluster is large enough.
 
---json prints {hosts, decided_by, partitions, per_host, use: {cpu, memory, disk, network, iops}, warnings, plan, formulae, constants}.`
+--json prints {hosts, hosts_if_asking_owners, forwarded_share, decided_by, partitions, per_host, use: {cpu, memory, disk, network, iops}, warnings, plan, formulae, constants}.`
 
 /** Contacts no cluster. Exits with status 1 if even the largest cluster is too small. */
 export function define(command: Command, terminal: Terminal): void {
@@ -67,13 +67,24 @@ export function define(command: Command, terminal: Terminal): void {
     const { least, most } = capacityBounds[name]
     command.addOption(renamed(quantityOption(flags, description, unit, least, most), name).makeOptionMandatory())
   }
+  const doubts = new Map<CapacityFigure, string>()
   for (const [name, flags, description, unit, shown] of defaultedOptions) {
     const { least, most } = capacityBounds[name]
     const option = renamed(quantityOption(flags, description, unit, least, most), name)
     const value = capacityDefaults[name]
     command.addOption(shown === '' ? option.default(value) : option.default(value, shown))
+    command.on(`option:${option.name()}`, (text: string) => {
+      const doubt = doubtAbout(text.trim(), unit)
+      if (doubt === undefined) doubts.delete(name)
+      else doubts.set(name, `${option.long} ${text} ${doubt}.`)
+    })
   }
   command
+    .addOption(
+      new Option('--caller <KIND>', 'how requests arrive: plain NATS at any host or at an owner, the TypeScript client, or HTTP')
+        .choices(callers)
+        .default(capacityDefaults.caller)
+    )
     .addOption(
       new Option('--key-order <ORDER>', 'order in which new keys arrive').choices(keyOrders).default(capacityDefaults.keyOrder)
     )
@@ -83,16 +94,18 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--formulae', 'show the formulae, and the source of each measured constant')
     .option('--json', 'print JSON')
     .action(async (flags: Flags) => {
-      const estimate = estimateOf(flags)
+      const estimate = estimateOf(flags, [...doubts.values()])
+      const warnings = [...doubts.values(), ...warningsOf(estimate)]
       await terminal.output.write(
         flags.json === true
-          ? `${JSON.stringify({ ...shownAsJson(estimate), formulae: Object.fromEntries(capacityFormulae), constants: { ...capacityConstants, ...unusedConstants } })}\n`
-          : await shownAsText(terminal, estimate, flags.formulae === true)
+          ? `${JSON.stringify({ ...shownAsJson(estimate, warnings), formulae: Object.fromEntries(capacityFormulae), constants: { ...capacityConstants, ...unusedConstants } })}\n`
+          : await shownAsText(terminal, estimate, warnings, flags.formulae === true)
       )
     })
 }
 
-function estimateOf(plan: Flags): CapacityEstimate {
+/** @param doubts about the input, which may be why no cluster is large enough */
+function estimateOf(plan: Flags, doubts: readonly string[]): CapacityEstimate {
   let estimate: CapacityEstimate | undefined
   try {
     estimate = estimateCapacity(plan)
@@ -100,16 +113,22 @@ function estimateOf(plan: Flags): CapacityEstimate {
     if (error instanceof RangeError) throw new UsageError(error.message)
     throw error
   }
-  if (estimate === undefined)
-    throw new CommandFailure('the load needs more hosts than a cluster may have (4,096): use larger hosts, or several clusters')
-  return estimate
+  if (estimate !== undefined) return estimate
+  const tooLarge = 'the load needs more hosts than a cluster may have (4,096): use larger hosts, or several clusters'
+  throw new CommandFailure([tooLarge, ...doubts].join('. '))
 }
 
-function shownAsJson(estimate: CapacityEstimate): object {
+function hostsIfAskingOwners({ plan, hosts }: CapacityEstimate): number | undefined {
+  return asksOwners(plan.caller) ? hosts : estimateCapacity({ ...plan, caller: 'owner' })?.hosts
+}
+
+function shownAsJson(estimate: CapacityEstimate, warnings: readonly string[]): object {
   const { plan: flags, hosts, decidedBy, host, use } = estimate
   const { json: _, ...plan } = flags as Flags
   return {
     hosts,
+    hosts_if_asking_owners: hostsIfAskingOwners(estimate) ?? null,
+    forwarded_share: host.forwarded,
     decided_by: decidedBy,
     partitions: host.partitions,
     per_host: {
@@ -130,12 +149,17 @@ function shownAsJson(estimate: CapacityEstimate): object {
       iops: host.iops
     },
     use: Object.fromEntries(Object.entries(use).map(([name, { needed, allowed }]) => [name, needed / allowed])),
-    warnings: warningsOf(estimate),
+    warnings,
     plan
   }
 }
 
-async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFormulae: boolean): Promise<string> {
+async function shownAsText(
+  terminal: Terminal,
+  estimate: CapacityEstimate,
+  warnings: readonly string[],
+  hasFormulae: boolean
+): Promise<string> {
   const { plan, hosts, decidedBy, host } = estimate
   const reason =
     decidedBy === 'replicas'
@@ -144,6 +168,7 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
   const keys = Math.ceil(host.pairs) === 1 ? '1 key' : `${countText(host.pairs)} keys`
   const head = [
     labelled(terminal.output, '', `${counted(hosts, 'host')}: ${reason}.`),
+    ...callerAdvice(estimate).map(advice => labelled(terminal.output, '', advice)),
     ...(decidedBy === 'memory' && plan.hotShare > 0 ? [labelled(terminal.output, '', memoryAdvice(plan))] : []),
     labelled(
       terminal.output,
@@ -154,7 +179,7 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
     labelled(terminal.output, '', lossText(host)),
     labelled(terminal.output, '', `Create the cluster with ${host.partitions} partitions.`),
     labelled(terminal.output, '', 'A quiet host uses more CPU than estimated, since its batches are smaller.'),
-    ...warningsOf(estimate).map(warning => labelled(terminal.output, '', warning)),
+    ...warnings.map(warning => labelled(terminal.output, '', warning)),
     ''
   ].join('\n')
   const table = await tableOf(terminal.output, ['PER HOST', 'NEEDED', 'AVAILABLE', 'USED', 'DETAILS'], resourceRows(estimate))
@@ -169,6 +194,18 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
     `${what}: ${where}`
   ])
   return `${head}\n${table}\n${formulae}\n${await tableOf(terminal.output, ['CONSTANT', 'WHAT, AND WHERE IT WAS MEASURED'], constants)}`
+}
+
+function callerAdvice(estimate: CapacityEstimate): string[] {
+  const { plan, hosts, host, decidedBy } = estimate
+  const cores = usableCores(plan.caller, plan.hostCpu)
+  const fewer = hostsIfAskingOwners(estimate) ?? hosts
+  const oneThread = `One thread of a host serves HTTP, so only ${Number(cores.toFixed(1))} of its cores count.`
+  const forwarded = `${Math.round(100 * host.forwarded)} % of the requests are forwarded to an owner of their key.`
+  return [
+    ...(decidedBy === 'cpu' && cores < plan.hostCpu ? [oneThread] : []),
+    ...(fewer < hosts ? [`${forwarded} Callers that ask the owners need ${counted(fewer, 'host')}: see --caller.`] : [])
+  ]
 }
 
 function memoryAdvice({ hotShare }: CapacityPlan): string {
@@ -237,6 +274,7 @@ function warningsOf({ plan, hosts, host }: CapacityEstimate): string[] {
   const pairBytes = plan.keyBytes + plan.valueBytes
   const tooLarge = `By default, hosts refuse pairs of over ${bytesText(limits.pairBytesDefault)}: raise pairBytesMax.`
   return [
+    ...(plan.growthPerYear > 0 && plan.years === 0 ? ['--growth-per-year has no effect without --years.'] : []),
     ...(hosts > hostsAdvisedMax ? [tooManyHosts] : []),
     ...(pairBytes > limits.pairBytesDefault ? [tooLarge] : []),
     ...host.overBudget.map(holder => overBudgetTexts[holder])

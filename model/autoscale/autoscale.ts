@@ -243,14 +243,14 @@ function settledChoice(
   hosts: readonly LoadedHost[],
   layouts: KnownLayouts
 ): Choice {
-  const { targets } = settings
+  const { targets, shrinkBelow } = settings
   const members = ringMembers(ring!.members)
   const reset = { ...before, growing: 0, shrinking: 0 }
   if (hosts.length < members.length)
     return { why: `${members.length - hosts.length} hosts have not reported their load`, memory: reset }
   const least = Math.max(settings.hostsMin, needed)
   const most = Math.max(settings.hostsMax, least)
-  const situation = { targets, shape: ring!.shape, layouts, members, hosts, waiting: waitingIn(ring!.members) }
+  const situation = { targets, shrinkBelow, shape: ring!.shape, layouts, members, hosts, waiting: waitingIn(ring!.members) }
   const uses = usesOf(targets, hosts)
   const check = { settings, situation, uses, atMs, least, most }
   if (hosts.length < least || (hosts.length <= most && uses.some(isPressing)))

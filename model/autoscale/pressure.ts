@@ -1,4 +1,3 @@
-import { requestCost } from '../capacity/request-cost.ts'
 import { burdenOf, type Layout } from './layout.ts'
 import type { HostLoad } from './load.ts'
 
@@ -49,13 +48,14 @@ export interface Effect {
 const noEffect: Effect = Object.freeze({ spread: 1, work: 1, skew: 1, dataOf: () => 1 })
 const refusalPressure = 1.5
 
-export function effectOf(before: Layout, after: Layout): Effect {
+/** @param cost the factor for the CPU of a request */
+export function effectOf(before: Layout, after: Layout, cost: number): Effect {
   const sharesOf = ({ hosts }: Layout) => new Map(hosts.map(({ name, share }) => [name, share]))
   const [had, has] = [sharesOf(before), sharesOf(after)]
   const { mean, most } = burdenOf(after)
   return {
     spread: had.size / has.size,
-    work: (mean / burdenOf(before).mean) * (requestCost(has.size) / requestCost(had.size)),
+    work: (mean / burdenOf(before).mean) * cost,
     skew: most / mean,
     dataOf: host => (!has.has(host) ? undefined : had.get(host) === 0 ? 1 : has.get(host)! / had.get(host)!)
   }

@@ -1,3 +1,4 @@
+import { requestCost } from '../capacity/request-cost.ts'
 import { limits } from '../limits.ts'
 import type { Member } from '../membership/membership.ts'
 import type { RingOptions } from '../ring/ring.ts'
@@ -10,6 +11,7 @@ import { spareFor } from './replacement.ts'
 /** A cluster whose ring is at rest, with the load of each member. */
 export interface Situation {
   readonly targets: AutoscaleTargets
+  readonly shrinkBelow: number
   readonly shape: RingOptions
   readonly layouts: KnownLayouts
   /** The hosts of the ring. `hosts` has the same names. */
@@ -23,12 +25,24 @@ export interface Situation {
 interface Forecast {
   readonly members: readonly Member[]
   readonly layout: Layout
+  /** If a request costs what it does now, as for callers that ask the owners. So a leave never counts on hops that it saves. */
   readonly uses: readonly Use[]
+  /** If all callers use plain NATS at any host, and pay the dearest hop. */
+  readonly usesWithHops: readonly Use[]
 }
 
-function forecastOf({ targets, shape, layouts, members: present, hosts }: Situation, members: readonly Member[]): Forecast {
-  const layout = layoutOf(members, shape, layouts)
-  return { members, layout, uses: usesOf(targets, hosts, effectOf(layoutOf(present, shape, layouts), layout)) }
+function forecastOf(situation: Situation, members: readonly Member[]): Forecast {
+  const { targets, shrinkBelow, shape, layouts, members: present, hosts } = situation
+  const [before, layout] = [layoutOf(present, shape, layouts), layoutOf(members, shape, layouts)]
+  const usesAt = (cost: number) => usesOf(targets, hosts, effectOf(before, layout, cost))
+  // A larger allowance would add hosts that leave again at once if the callers need no hop.
+  const allowance = Math.min(plainCostOf(members, shape) / plainCostOf(present, shape), 1 / shrinkBelow)
+  return { members, layout, uses: usesAt(1), usesWithHops: usesAt(allowance) }
+}
+
+function plainCostOf(members: readonly Member[], { replicas: n }: RingOptions): number {
+  const hosts = members.length
+  return members.reduce((sum, { threads }) => sum + requestCost({ caller: 'nats', hosts, threads, n }), 0) / hosts
 }
 
 /** Whether hosts should be added for this use. */
@@ -52,8 +66,8 @@ export function newcomersFor(situation: Situation, least: number, most: number):
     const newcomers = [...next.members.slice(count), nextNewcomer(situation, next)]
     next = forecastOf(situation, [...members, ...seated(members, newcomers, shape)])
     const size = next.members.length
-    if (size <= least || excessOf(next) < excessOf(best) || (hasSymptom && best === now)) best = next
-    const meetsTargets = peakOf(next.uses.filter((use, at) => isSizing(use) && isPressing(now.uses[at]!))) <= 1
+    if (size <= least || mayHelpMore(next, best) || (hasSymptom && best === now)) best = next
+    const meetsTargets = peakOf(next.usesWithHops.filter((use, at) => isSizing(use) && isPressing(now.uses[at]!))) <= 1
     if (size >= least && meetsTargets && (!hasSymptom || relievesAll(now, next))) return next.members.slice(count)
   }
   return best.members.slice(count)
@@ -63,8 +77,13 @@ function isSizing({ isSymptom, excuse }: Use): boolean {
   return isSymptom !== true && excuse === undefined
 }
 
+/** The kind of caller is unknown, so it is enough if a step helps one kind. */
+function mayHelpMore(next: Forecast, best: Forecast): boolean {
+  return excessOf(next.uses) < excessOf(best.uses) || excessOf(next.usesWithHops) < excessOf(best.usesWithHops)
+}
+
 /** The sum of the pressures of all resources that some host has too little of. Of the disks, the fullest counts. */
-function excessOf({ uses }: Forecast): number {
+function excessOf(uses: readonly Use[]): number {
   const short = uses.filter(use => isSizing(use) && peakOf([use]) > 1).sort((a, b) => a.pressure - b.pressure)
   return [...new Map(short.map(use => [use.resource, use.pressure])).values()].reduce((sum, each) => sum + each, 0)
 }

@@ -200,12 +200,7 @@ export const capacityConstants = Object.freeze({
     'partitions that a data thread should hold at most',
     'chosen: four times as many as in the benchmarks'
   ),
-  ringPlacesMax: constant(
-    250_000,
-    '',
-    'partitions × hosts at which the rings of a join take 250 ms',
-    'docs/capacity.md, What breaks first'
-  )
+  ringPlacesMax: constant(250_000, '', 'partitions × hosts at which the rings of a join take 250 ms', 'decision 65')
 })
 
 /** No formula uses these, but programs may read them from `carillon capacity --json`. */

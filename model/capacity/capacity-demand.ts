@@ -3,7 +3,7 @@ import { capacityConstants as known } from './capacity-constants.ts'
 import type { CapacityPlan } from './capacity-plan.ts'
 import { type KeyHolder, type KeyMemory, keyMemoryOf } from './key-memory.ts'
 import { evenPartitions, partitionsFor } from './partition-count.ts'
-import { requestCost } from './request-cost.ts'
+import { foreignShare, forwardedShare, requestCost, type Routing } from './request-cost.ts'
 import { type TablePages, tablePages, writtenPages } from './table-pages.ts'
 import { partsFor, partsMemoryBytes } from '../table-parts.ts'
 
@@ -32,6 +32,8 @@ export interface Demand {
   readonly overBudget: readonly KeyHolder[]
   /** Disk operations a second. Each page counts as one, although the system may merge neighbours. */
   readonly iops: { readonly logFlushes: number; readonly tableWrites: number; readonly coldReads: number; readonly scrub: number }
+  /** Share of the requests that take a hop to an owner. */
+  readonly forwarded: number
   /** CPU time of a put and a get, in µs, summed over all participating hosts. */
   readonly putUs: number
   readonly getUs: number
@@ -70,8 +72,8 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
   const batchPairs = writes * share * known.segmentSeconds.value
   const segmentBytes = Math.min(known.segmentBytes.value, (batchPairs * entryBytes) / threads)
   const pages = tablePages(pairs, keyBytes, recordBytes * plan.compressTo, plan.keyOrder, partitions * share, batchPairs)
-  const cost = requestCost(hosts, threads)
-  const [putUs, getUs] = [putTime(plan, cost), getTime(plan, cost)]
+  const routing = { caller: plan.caller, hosts, threads, n }
+  const [putUs, getUs] = [putTime(plan, routing), getTime(plan, routing)]
   const requestShare = requestShareOf(plan, hosts)
   const disk = diskOf(pages, segmentBytes * threads)
   const parts = partsOf(plan, pages, partitions)
@@ -103,7 +105,7 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
     entryBytes,
     threads
   }
-  const network = (writes * putBytes(plan, hosts) + reads * getBytes(plan, hosts)) * requestShare + known.gossipBytes.value
+  const network = (writes * putBytes(plan, routing) + reads * getBytes(plan, routing)) * requestShare + known.gossipBytes.value
   return {
     partitions,
     threads,
@@ -113,6 +115,7 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
     memory,
     overBudget: keyMemory.overBudget,
     iops: iopsOf(plan, pages, load),
+    forwarded: forwardedShare(routing),
     putUs,
     getUs,
     cpu: ((writes * putUs + reads * getUs) * requestShare + (hosts - 1) * known.routeSecondUs.value) / 1e6,
@@ -136,6 +139,10 @@ function requestShareOf(plan: CapacityPlan, hosts: number): number {
   return Math.max(evenShareOf(plan, hosts), Math.min(1, (known.loadFactor.value * n) / running / hosts))
 }
 
+function matesOf({ n, placement }: CapacityPlan, hosts: number): number {
+  return (placement === 'teams' ? n : hosts) - 1
+}
+
 /** Share of its network that a mate has for a refill, even if requests would take all of it. */
 const refillShareMin = 0.05
 
@@ -147,12 +154,12 @@ function transfersOf(
   pairBytes: number,
   network: number
 ): Pick<Demand, 'joinSeconds' | 'mates' | 'refillSeconds'> {
-  const { n, hostNetwork, placement } = plan
+  const { n, hostNetwork } = plan
   const pairUs = known.joinPairUs.value + (plan.keyBytes + plan.valueBytes) * known.joinByteUs.value
   const diskBytesPerSecond = plan.hostIops * plan.iopsUse * known.joinRequestBytes.value
   const joinSeconds = pairs * Math.max(pairUs / 1e6, pairBytes / hostNetwork, pairBytes / diskBytesPerSecond)
   if (n === 1) return { joinSeconds, mates: 0, refillSeconds: undefined }
-  const mates = (placement === 'teams' ? n : hosts) - 1
+  const mates = matesOf(plan, hosts)
   const spare = Math.max(hostNetwork - network, refillShareMin * hostNetwork)
   return { joinSeconds, mates, refillSeconds: Math.max(joinSeconds, (pairs * pairBytes) / mates / spare) }
 }
@@ -205,37 +212,42 @@ const putMessages = (n: number): number => 2 + 2 * (n - 1)
 const replicasAsked = (n: number, r: number): number => r + known.askAllShare.value * (n - r)
 const getMessages = (n: number, r: number): number => 2 * replicasAsked(n, r)
 
-/** The measured time grows with the number of bus messages. @param cost see `requestCost` */
-function putTime({ n, valueBytes }: CapacityPlan, cost: number): number {
+/** The measured time grows with the number of bus messages. */
+function putTime({ n, valueBytes }: CapacityPlan, routing: Routing): number {
   const value = Math.max(0, valueBytes - valueBytesMeasured) * n * known.putByteUs.value
-  return (known.putUs.value * cost * putMessages(n)) / putMessages(measured.replicas) + value
+  return known.putUs.value * requestCost(routing, putMessages(n) / putMessages(measured.replicas)) + value
 }
 
-function getTime({ n, r, valueBytes }: CapacityPlan, cost: number): number {
+function getTime({ n, r, valueBytes }: CapacityPlan, routing: Routing): number {
   const value = Math.max(0, valueBytes - valueBytesMeasured) * r * known.getByteUs.value
-  return (known.getUs.value * cost * getMessages(n, r)) / getMessages(measured.replicas, measured.reads) + value
+  return known.getUs.value * requestCost(routing, getMessages(n, r) / getMessages(measured.replicas, measured.reads)) + value
 }
 
 /**
- * NATS messages per request. A thread sends one to each host that it addresses in a turn. The more hosts there are, the fewer
+ * NATS messages per request. A thread sends one to each host that it addresses in a turn. The more mates it has, the fewer
  * messages share a NATS message.
  */
-function batchesOf(perBatch: number, messages: number, hosts: number): number {
+function batchesOf(perBatch: number, messages: number, mates: number): number {
   const turn = perBatch * measured.peers
   const hit = (peers: number): number => (peers <= 1 ? 1 : peers * (1 - (1 - 1 / peers) ** turn))
-  return (messages * hit(Math.max(measured.peers, hosts - 1))) / turn
+  return (messages * hit(Math.max(measured.peers, mates))) / turn
 }
 
-function putBytes({ n, valueBytes }: CapacityPlan, hosts: number): number {
-  const messages = putMessages(n)
-  const head = known.putBytes.value - measured.replicas * valueBytesMeasured
-  const batches = batchesOf(known.putMessagesPerBatch.value, messages, hosts)
-  return (head * messages) / putMessages(measured.replicas) + n * valueBytes + batches * known.natsBytes.value
+/** A hop to another host carries the value once more. Its request and its reply share no batch. */
+function hopBytes({ valueBytes }: CapacityPlan, routing: Routing, headBytes: number): number {
+  return foreignShare(routing) * (valueBytes + 2 * (headBytes + known.natsBytes.value))
 }
 
-function getBytes({ n, r, valueBytes }: CapacityPlan, hosts: number): number {
-  const messages = getMessages(n, r)
-  const head = known.getBytes.value - valueBytesMeasured
-  const batches = batchesOf(known.getMessagesPerBatch.value, messages, hosts)
-  return (head * messages) / getMessages(measured.replicas, measured.reads) + valueBytes + batches * known.natsBytes.value
+function putBytes(plan: CapacityPlan, routing: Routing): number {
+  const messages = putMessages(plan.n)
+  const head = (known.putBytes.value - measured.replicas * valueBytesMeasured) / putMessages(measured.replicas)
+  const batches = batchesOf(known.putMessagesPerBatch.value, messages, matesOf(plan, routing.hosts))
+  return head * messages + plan.n * plan.valueBytes + batches * known.natsBytes.value + hopBytes(plan, routing, head)
+}
+
+function getBytes(plan: CapacityPlan, routing: Routing): number {
+  const messages = getMessages(plan.n, plan.r)
+  const head = (known.getBytes.value - valueBytesMeasured) / getMessages(measured.replicas, measured.reads)
+  const batches = batchesOf(known.getMessagesPerBatch.value, messages, matesOf(plan, routing.hosts))
+  return head * messages + plan.valueBytes + batches * known.natsBytes.value + hopBytes(plan, routing, head)
 }

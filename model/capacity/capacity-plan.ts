@@ -1,5 +1,6 @@
 import { limits } from '../limits.ts'
 import { type Placement, placements } from '../ring/teams.ts'
+import { type Caller, callers } from './request-cost.ts'
 import { type KeyOrder, keyOrders } from './table-pages.ts'
 
 /** Expected load of a cluster and the resources of its hosts. Bytes, seconds, and shares from 0 to 1. */
@@ -13,6 +14,7 @@ export interface CapacityPlan {
   readonly compressTo: number
   readonly readsPerSecond: number
   readonly writesPerSecond: number
+  readonly caller: Caller
   readonly n: number
   readonly r: number
   /** W decides what a client waits for. All N owners receive each write, so no figure here depends on it. */
@@ -48,10 +50,12 @@ export interface CapacityPlan {
 }
 
 const anyOrder: KeyOrder = 'any'
+const plainNats: Caller = 'nats'
 const inTeams: Placement = 'teams'
 
 /** A host with four cores, 16 GB of memory, a 500 GB SSD and a gigabit network. Keys, sizes and rates have no default. */
 export const capacityDefaults = Object.freeze({
+  caller: plainNats,
   n: 3,
   r: 2,
   w: 2,
@@ -85,8 +89,11 @@ interface Bound {
   readonly isInteger?: boolean
 }
 
+/** The members of a plan that are numbers. */
+export type CapacityFigure = Exclude<keyof CapacityPlan, 'caller' | 'keyOrder' | 'placement'>
+
 /** Accepted range of each figure. Beyond these the formulae are meaningless. */
-export const capacityBounds: Readonly<Record<Exclude<keyof CapacityPlan, 'keyOrder' | 'placement'>, Bound>> = Object.freeze({
+export const capacityBounds: Readonly<Record<CapacityFigure, Bound>> = Object.freeze({
   keys: { least: 1, most: 1e13, isInteger: true },
   keyBytes: { least: 1, most: limits.keyBytesMax },
   valueBytes: { least: 0, most: limits.pairBytesCeiling },
@@ -119,12 +126,13 @@ export const capacityBounds: Readonly<Record<Exclude<keyof CapacityPlan, 'keyOrd
 /** @throws {RangeError} with the name of the figure, its value and the accepted range */
 export function checkedCapacityPlan(plan: CapacityPlan): CapacityPlan {
   for (const [name, { least, most, isInteger }] of Object.entries(capacityBounds)) {
-    const value = plan[name as keyof typeof capacityBounds]
+    const value = plan[name as CapacityFigure]
     if (value >= least && value <= most && (isInteger !== true || Number.isInteger(value))) continue
     throw new RangeError(
       `${name} is ${value}: use ${isInteger === true ? 'a whole number' : 'a number'} from ${least} to ${most}`
     )
   }
+  if (!callers.includes(plan.caller)) throw new RangeError(`caller is ${plan.caller}: expected ${callers.join(' or ')}`)
   if (!keyOrders.includes(plan.keyOrder)) throw new RangeError(`keyOrder is ${plan.keyOrder}: expected ${keyOrders.join(' or ')}`)
   if (!placements.includes(plan.placement))
     throw new RangeError(`placement is ${plan.placement}: expected ${placements.join(' or ')}`)

@@ -2,7 +2,7 @@ import { limits } from '../limits.ts'
 import { capacityConstants as known } from './capacity-constants.ts'
 import { type Demand, demandOf, totalOf } from './capacity-demand.ts'
 import { type CapacityPlan, checkedCapacityPlan } from './capacity-plan.ts'
-import { doublingCostMax, measuredCosts } from './request-cost.ts'
+import { callers, measuredCosts, usableCores } from './request-cost.ts'
 
 export const capacityResources = ['cpu', 'memory', 'disk', 'network', 'iops'] as const
 export type CapacityResource = (typeof capacityResources)[number]
@@ -56,7 +56,7 @@ export function capacityOf(plan: CapacityPlan, hosts: number): CapacityEstimate 
 
 function usedOf(plan: CapacityPlan, host: Demand): Record<CapacityResource, ResourceUse> {
   return {
-    cpu: { needed: host.cpu, allowed: plan.hostCpu * plan.cpuUse },
+    cpu: { needed: host.cpu, allowed: usableCores(plan.caller, plan.hostCpu) * plan.cpuUse },
     memory: { needed: totalOf(host.memory), allowed: plan.hostMemory * plan.memoryUse },
     disk: { needed: totalOf(host.disk), allowed: plan.hostDisk * plan.diskUse },
     network: { needed: host.network, allowed: plan.hostNetwork * plan.networkUse },
@@ -69,9 +69,7 @@ function mostUsed(use: Readonly<Record<CapacityResource, ResourceUse>>): Capacit
   return capacityResources.reduce((most, one) => (share(one) > share(most) ? one : most))
 }
 
-function costsText(kind: keyof typeof measuredCosts): string {
-  return measuredCosts[kind].map(([size, cost]) => `${cost} at ${size}`).join(', ')
-}
+const basesText = callers.map(caller => `${caller} ${measuredCosts.base[caller]}`).join(', ')
 
 /** The formulae with their constants filled in, as shown by the command and in the documentation. */
 export const capacityFormulae: readonly (readonly [name: string, formula: string])[] = Object.freeze([
@@ -114,9 +112,10 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
     'memory table',
     `2 × ${known.segmentSeconds.value} s of writes × (key + record + ${known.memoryEntryBytes.value} B), at most ${known.memoryTableBytesMax.value / 2 ** 20} MiB a data thread`
   ],
+  ['forwarded share', 'by caller: nats 1 − n ÷ (hosts × data threads), owner 0, client 0, http 1'],
   [
     'cost of size',
-    `for hosts (${costsText('hosts')}) × for data threads (${costsText('threads')}); a doubling multiplies it by 1 to ${doublingCostMax.hosts} for hosts, or to ${doublingCostMax.threads} for threads; beyond these sizes, it adds their average`
+    `base (${basesText}) × bus messages ÷ those at n = 3 and r = 2 + forwarded share × ${measuredCosts.hop}; from docs/performance.md, More hosts and threads`
   ],
   [
     'CPU of a put',
@@ -129,7 +128,8 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
     `${known.loadFactor.value} ÷ (hosts − failures); in teams at least ${known.loadFactor.value} ÷ hosts × n ÷ (n − min(failures, ⌊n ÷ 2⌋))`
   ],
   ['cores', '(puts a second × µs + gets a second × µs) × request share'],
-  ['network', 'bytes of puts and gets, by the same share, one way'],
+  ['usable cores', `all of a host; for http at most 1 ÷ ${measuredCosts.httpThreadShare}, the share of its one HTTP thread`],
+  ['network', 'bytes of puts and gets, by the request share, one way; for nats and http, 1 − n ÷ hosts of them travel once more'],
   [
     'log flushes',
     `one for each write, at most ${known.flushesMax.value} a second on a data thread, and ${known.flushShareMax.value.toFixed(2)} of the allowed IOPS`

@@ -1,47 +1,54 @@
-/** At least two measurements, ascending by size. */
-type Measurements = readonly (readonly [size: number, cost: number])[]
-export type Costs = Readonly<Record<'hosts' | 'threads', Measurements>>
+/** Plain NATS at any host, plain NATS at the data thread that owns the key, the TypeScript client, and HTTP. */
+export const callers = ['nats', 'owner', 'client', 'http'] as const
+export type Caller = (typeof callers)[number]
 
 /**
- * CPU of a request, summed over all hosts, relative to three hosts with one data thread each. These are the figures of the
- * model in docs/performance.md, More hosts and threads.
+ * CPU of all hosts, relative to a plain NATS request among three hosts with one data thread each. The measurements are in
+ * docs/performance.md, More hosts and threads.
  */
-export const measuredCosts: Costs = Object.freeze({
-  hosts: [
-    [3, 1],
-    [6, 1.4],
-    [12, 2.1]
-  ],
-  threads: [
-    [1, 1],
-    [4, 2.1]
-  ]
+export const measuredCosts = Object.freeze({
+  /** Forwarding a request to the thread that owns its key, at its dearest: no two requests share a batch. */
+  hop: 1.0,
+  /** A request without that hop. */
+  base: Object.freeze<Record<Caller, number>>({ nats: 1, owner: 1, client: 1.1, http: 1.9 }),
+  /** The share of an HTTP request's CPU that falls to the api thread. */
+  httpThreadShare: 0.5
 })
 
-/**
- * Measurements are noisy, so the cost never falls, and a doubling multiplies it by less than it does the cores. Then a larger
- * cluster always serves more. A second data thread takes a host from two cores to only three.
- */
-export const doublingCostMax = Object.freeze({ hosts: 1.9, threads: 1.45 })
-
-/**
- * CPU of a request, relative to three hosts with one data thread each. In a larger cluster, more requests arrive at a thread that
- * does not own their key, and fewer messages share a batch.
- */
-export function requestCost(hosts: number, threads = 1, costs = measuredCosts): number {
-  return costAt(costs.hosts, hosts, doublingCostMax.hosts) * costAt(costs.threads, threads, doublingCostMax.threads)
+/** What decides the way of a request. */
+export interface Routing {
+  readonly caller: Caller
+  readonly hosts: number
+  /** Data threads of a host. */
+  readonly threads: number
+  readonly n: number
 }
 
-/** Between two measurements, each doubling has the same factor. Beyond them, it adds what the measured ones added on average. */
-function costAt(measurements: Measurements, size: number, factorMax: number): number {
-  const [first, firstCost] = measurements[0]!
-  if (size <= first) return firstCost
-  let [from, cost] = [first, firstCost]
-  for (const [to, toCost] of measurements.slice(1)) {
-    const factor = Math.min(factorMax, Math.max(1, toCost / cost) ** (1 / Math.log2(to / from)))
-    cost *= factor ** Math.log2(Math.min(size, to) / from)
-    if (size <= to) return cost
-    from = to
-  }
-  return cost + ((cost - firstCost) * Math.log(size / from)) / Math.log(from / first)
+export function asksOwners(caller: Caller): boolean {
+  return caller === 'owner' || caller === 'client'
+}
+
+/** The share of the requests that arrive at a host which does not own their key. */
+export function foreignShare({ caller, hosts, n }: Routing): number {
+  return asksOwners(caller) ? 0 : Math.max(0, 1 - n / hosts)
+}
+
+/** The share of the requests that arrive at a thread which does not own their key. One hop takes them to one that does. */
+export function forwardedShare(routing: Routing): number {
+  if (asksOwners(routing.caller)) return 0
+  // The api thread owns no key. A nats-server picks any data thread of its host.
+  return routing.caller === 'http' ? 1 : 1 - (1 - foreignShare(routing)) / routing.threads
+}
+
+/**
+ * CPU of a request, in the unit of `measuredCosts`.
+ * @param replicaWork the work of its replicas, relative to N=3 and R=2
+ */
+export function requestCost(routing: Routing, replicaWork = 1): number {
+  return measuredCosts.base[routing.caller] * replicaWork + forwardedShare(routing) * measuredCosts.hop
+}
+
+/** How many of a host's cores these callers can keep busy. A host has only one api thread. */
+export function usableCores(caller: Caller, cores: number): number {
+  return caller === 'http' ? Math.min(cores, 1 / measuredCosts.httpThreadShare) : cores
 }

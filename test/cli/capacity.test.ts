@@ -133,3 +133,45 @@ t.test('capacity: a load that needs thousands of hosts → a warning, which a sm
     [false, true]
   )
 })
+
+async function answerTo(...words: string[]) {
+  const terminal = new TestTerminal()
+  await run(terminal, 'capacity', ...load, ...words, '--json')
+  return JSON.parse(terminal.out)
+}
+
+t.test('capacity: a large load → it assumes plain NATS, and says what callers that ask the owners need', async t => {
+  const large = ['--reads-per-second', '200k']
+  const [plain, owner] = [await answerTo(...large), await answerTo(...large, '--caller', 'owner')]
+  t.strictSame([plain.plan.caller, plain.hosts_if_asking_owners, owner.forwarded_share], ['nats', owner.hosts, 0])
+  const adviceFor = async (caller: string) => {
+    const terminal = new TestTerminal()
+    await run(terminal, 'capacity', ...load, ...large, '--caller', caller)
+    const text = terminal.out.replaceAll(/\s+/g, ' ')
+    return [text.includes(`ask the owners need ${owner.hosts} hosts`), text.includes('serves HTTP')]
+  }
+  t.strictSame(await adviceFor('nats'), [true, false])
+  t.strictSame(await adviceFor('http'), [true, true])
+  t.strictSame(await adviceFor('client'), [false, false])
+})
+
+t.test('quantities: a decimal point before a scale → exactly the number that its digits name', async t => {
+  const hundredths = Array.from({ length: 10_000 }, (_, at) => at)
+  for (const [letter, scale] of Object.entries({ k: 10, M: 1e4, G: 1e7, T: 1e10 }))
+    t.strictSame(
+      hundredths.filter(each => quantityOf(`${each / 100}${letter}`, 'count') !== each * scale),
+      [],
+      letter
+    )
+})
+
+t.test('capacity: a figure that may lack its unit, or has no effect → a warning, also if no cluster is large enough', async t => {
+  const warningsOf = async (words: string) => (await answerTo(...words.split(' '))).warnings
+  t.strictSame(await warningsOf('--network 10G'), ['--network 10G is read as bytes a second: write 10Gbit or 10GB.'])
+  t.strictSame(await warningsOf('--growth-per-year 5 --years 1'), ['--growth-per-year 5 is read as 500 %: write 5% or 500%.'])
+  t.strictSame(await warningsOf('--growth-per-year 0.3'), ['--growth-per-year has no effect without --years.'])
+  t.strictSame(await warningsOf('--network 10G --network 10Gbit --growth-per-year 200% --years 1'), [])
+  const terminal = new TestTerminal()
+  t.equal(await run(terminal, 'capacity', ...load, '--growth-per-year', '30', '--years', '3'), 1)
+  t.match(terminal.err, /3000%/)
+})

@@ -4,7 +4,7 @@ import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.t
 import { type ChangesPulled, feedServerOf } from '../../actors/feed/feed-protocol.ts'
 import { addressOf, type Message, refTo, threadAddressOf } from '../../bus/bus.ts'
 import type { LoadSample } from '../../model/autoscale/load.ts'
-import { requestCost } from '../../model/capacity/request-cost.ts'
+import { forwardedShare } from '../../model/capacity/request-cost.ts'
 import { keyOfText } from '../../model/key.ts'
 import { ringOf } from '../../model/ring/ring.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
@@ -37,9 +37,10 @@ class ZonedRig extends AutoscalerRig {
     return new Set(this.owners.flat()).size
   }
 
-  /** `load` is the CPU of each of three hosts. */
+  /** `load` is the CPU of each of three hosts. The price of a hop is the rig's own, which the autoscaler does not know. */
   override cpuOf(name: string): number {
-    return this.load * requestCost(this.size) * this.#shareOf(name)
+    const cost = 1 + 0.8 * forwardedShare({ caller: 'nats', hosts: this.size, threads: 1, n: 3 })
+    return this.load * cost * this.#shareOf(name)
   }
 
   override sampleOf(name: string, atMs: number): LoadSample {

@@ -141,7 +141,7 @@ t.test(
   }
 )
 
-/** Runs a cluster whose hosts share the load. Each requested step is complete at the next look. */
+/** Runs a cluster whose hosts share the load, without hops. Each requested step is complete at the next look. */
 function run(
   given: AutoscaleSettings,
   hosts: number,
@@ -153,7 +153,7 @@ function run(
   const counts: number[] = []
   const decisions: Decision[] = []
   for (let look = 1; look <= looks; look++) {
-    const cpu = (loadAt(look) * requestCost(count)) / count
+    const cpu = loadAt(look) / count
     const names = Array.from({ length: count }, (_, at) => ({ name: `host-${at}`, isUp: true, load: { ...idle, cpu } }))
     const decision = decide(given, memory, { atMs: look * lookMs, hosts: names, needed: 3, isMoving: false })
     memory = decision.memory
@@ -173,7 +173,7 @@ t.test(
         const { decisions, counts } = run(settings, hosts, () => total, 400)
         const steps = new Set(decisions.filter(({ step }) => step !== 'hold').map(({ step }) => step))
         const last = counts.at(-1)!
-        const isEnough = (total * requestCost(last)) / last <= 0.6001 || last === settings.hostsMax
+        const isEnough = total / last <= 0.6001 || last === settings.hostsMax
         return steps.size <= 1 && isEnough && last >= 3 && last <= settings.hostsMax
       }),
       { numRuns: 200 }
@@ -185,11 +185,11 @@ t.test(
   'autoscaler: a short spike → no change; a lasting one → the hosts that it needs in one step, and they leave afterwards',
   async t => {
     t.ok(run(settings, 3, look => (look === 20 || look === 21 ? 9 : 0.9), 100).counts.every(count => count === 3))
-    const { counts, decisions } = run(settings, 3, look => (look > 20 && look < 200 ? 2.7 / requestCost(5) : 0.9), 500)
-    t.equal(Math.max(...counts), 5, 'a load of 2.7 cores at a target of 0.6')
+    const { counts, decisions } = run(settings, 3, look => (look > 20 && look < 200 ? 3.2 : 0.9), 500)
+    t.equal(Math.max(...counts), 6, 'a load of 3.2 cores at a target of 0.6')
     t.equal(
       counts.find(count => count > 3),
-      5
+      6
     )
     t.equal(counts.at(-1), 3)
     const at = decisions.flatMap(({ step }, look) => (step === 'hold' ? [] : [look * lookMs]))
@@ -236,19 +236,20 @@ function observed(count: number, load: Partial<HostLoad>, waiting = 0, atMs = 1)
 }
 
 t.test(
-  'autoscaler: the size of a step → CPU counts with the cost of the new size, disk without, and p99 adds one host',
+  'autoscaler: the size of a step → CPU counts with more hops but never with fewer, disk without, and p99 adds one host',
   async t => {
     const wanted = (count: number, load: Partial<HostLoad>) =>
       decide(settings, { ...ready, growing: 9, shrinking: 9 }, observed(count, load)).memory.wanted?.hosts
-    const fillsFive = (0.6 * 5) / 3 / requestCost(5)
+    const costAt = (hosts: number) => requestCost({ caller: 'nats', hosts, threads: 1, n: 3 })
+    const fillsEight = (0.6 * (8 / 6) * costAt(6)) / costAt(8)
     t.same(
-      [0.9, 1.001, 9].map(times => wanted(3, { cpu: fillsFive * times })),
-      [5, 6, 6],
-      'at most twice as many'
+      [0.9, 1.001].map(times => wanted(6, { cpu: fillsEight * times })),
+      [8, 9]
     )
+    t.equal(wanted(3, { cpu: 9 }), 6, 'at most twice as many')
     t.equal(wanted(3, { disk: 0.85, diskData: 0.85 }), 4)
     t.equal(wanted(3, { p99Ms: 5_000 }), 4)
-    const fitsThree = 0.7 * 0.6 * (3 / 4) * requestCost(4)
+    const fitsThree = 0.7 * 0.6 * (3 / 4)
     t.same(
       [0.99, 1.01].map(times => wanted(4, { cpu: fitsThree * times })),
       [3, undefined]

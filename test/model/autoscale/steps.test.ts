@@ -2,7 +2,7 @@ import t from 'tap'
 import { type AutoscaleSettings, decide, type Decision, firstMemory } from '../../../model/autoscale/autoscale.ts'
 import { type KnownLayouts, layoutOf } from '../../../model/autoscale/layout.ts'
 import { type HostLoad, loadBetween, type LoadSample } from '../../../model/autoscale/load.ts'
-import { requestCost } from '../../../model/capacity/request-cost.ts'
+import { forwardedShare } from '../../../model/capacity/request-cost.ts'
 import type { Member } from '../../../model/membership/membership.ts'
 import { ringOf, type RingOptions } from '../../../model/ring/ring.ts'
 import { defaultZone, placements, seated } from '../../../model/ring/teams.ts'
@@ -41,6 +41,9 @@ const stored =
   (copy: number): Load =>
   share => ({ disk: copy * share, diskData: copy * share })
 
+/** Real prices of a hop: none, one with batches, and dearer ones. The autoscaler does not know which applies. */
+const hops = [0, 0.4, 1, 2.5]
+
 /** A ring whose changes are complete at once. */
 class Scaled {
   members: Member[] = []
@@ -63,6 +66,11 @@ class Scaled {
   add(zone: string, uid = this.added.length + 1): void {
     this.members.push(...seated(this.members, [newHost(`h${uid}`, uid, { zone })], this.shape))
     this.added.push(this.members.at(-1)!)
+  }
+
+  /** The CPU of a plain NATS request, at that price of a hop. */
+  costAt(hop: number): number {
+    return 1 + hop * forwardedShare({ caller: 'nats', hosts: this.members.length, threads: 1, n: this.shape.replicas })
   }
 
   look(load: Load): Decision {
@@ -95,12 +103,13 @@ class Scaled {
 
 t.test('autoscaler: any zones and a steady load → it comes to rest, keeps each zone, and undoes no step', async () => {
   const zones = fc.oneof(fc.stringMatching(/^\.{3,9}$/), fc.stringMatching(/^[a-d]{3,9}$/), fc.stringMatching(/^(abc){1,3}$/))
+  const loads = fc.record({ cpu: fc.nat(100), copy: fc.nat(150), hop: fc.constantFrom(...hops) })
   fc.assert(
-    fc.property(zones, fc.constantFrom(...placements), fc.nat(100), fc.nat(150), (letters, placement, cpu, copy) => {
+    fc.property(zones, fc.constantFrom(...placements), loads, (letters, placement, { cpu, copy, hop }) => {
       const ring = new Scaled(letters, {}, { placement })
       const signs = ring
         .settle((share, host) => ({
-          cpu: (cpu / 100) * share * requestCost(ring.members.length),
+          cpu: (cpu / 100) * share * ring.costAt(hop),
           ...stored(copy / 100)(share, host)
         }))
         .map(step => step[0])
@@ -115,6 +124,35 @@ t.test('autoscaler: any zones and a steady load → it comes to rest, keeps each
     }),
     { numRuns: 150 }
   )
+})
+
+t.test('autoscaler: a daily load, whatever a hop really costs → it only grows until noon, and only shrinks after it', async t => {
+  const morning = Array.from({ length: 41 }, (_, at) => 0.05 + at * 0.02)
+  for (const zones of ['.', '...', 'abc'])
+    for (const hop of hops) {
+      const ring = new Scaled(zones, { hostsMin: 1, hostsMax: 18 }, { replicas: zones.length })
+      const at =
+        (cpu: number): Load =>
+        share => ({ cpu: cpu * share * ring.costAt(hop) })
+      const signsOf = (loads: number[]) => [...new Set(loads.flatMap(cpu => ring.settle(at(cpu))).map(step => step[0]))]
+      const rising = signsOf(morning)
+      const isEnough = ring.look(at(morning.at(-1)!)).pressure! <= 1
+      const falling = signsOf(morning.toReversed())
+      t.strictSame([rising, isEnough, falling, ring.members.length], [['+'], true, ['-'], zones.length], `${zones}, hop ${hop}`)
+    }
+})
+
+t.test('autoscaler: hosts with eight threads forward most requests already → a smaller step than for hosts with one', async t => {
+  const [one, eight] = [1, 8].map(threads => {
+    const ring = new Scaled('...')
+    ring.members = ring.members.map(host => ({ ...host, threads }))
+    return ring.look(() => ({ cpu: 0.82 })).zones.length
+  })
+  t.strictSame([one, eight], [3, 2])
+})
+
+t.test('autoscaler: room for one more host, whose hops might take all that it adds → it is still requested', async t => {
+  t.equal(new Scaled('...', { hostsMax: 4 }).look(() => ({ cpu: 0.7 })).step, 'grow')
 })
 
 t.test('autoscaler: three zones → a newcomer for each zone that is short, and no leave that would fill a disk', async t => {

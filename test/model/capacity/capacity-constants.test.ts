@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { capacityConstants as known } from '../../../model/capacity/capacity-constants.ts'
-import { measuredCosts } from '../../../model/capacity/request-cost.ts'
 import { tablePages } from '../../../model/capacity/table-pages.ts'
 import { limits } from '../../../model/limits.ts'
 import { encodeSiblings } from '../../../model/versions/siblings-codec.ts'
@@ -63,14 +62,6 @@ function publishedRows(heading: string): string[][] {
         .map(cell => cell.replaceAll('*', '').trim())
     )
 }
-
-t.test('capacity: the costs of more hosts and threads → those of docs/performance.md', async t => {
-  const rows = publishedRows('More hosts and threads')
-  const column = rows[0]!.indexOf('cost in the model')
-  const costOf = (cluster: string): number => Number.parseFloat(rows.find(([name]) => name === cluster)?.[column] ?? '')
-  for (const [hosts, cost] of measuredCosts.hosts.slice(1)) t.equal(cost, costOf(`${hosts} hosts`))
-  for (const [threads, cost] of measuredCosts.threads.slice(1)) t.equal(cost, costOf(`3 hosts with ${threads} threads`))
-})
 
 t.test('capacity: the CPU of a get and a put → that of the first row of docs/performance.md', async t => {
   const [head = [], first = []] = publishedRows('Figures')

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { capacityOf, type CapacityEstimate, estimateCapacity } from '../../../model/capacity/capacity.ts'
 import { capacityDefaults, type CapacityPlan } from '../../../model/capacity/capacity-plan.ts'
-import { type Costs, requestCost } from '../../../model/capacity/request-cost.ts'
+import { callers } from '../../../model/capacity/request-cost.ts'
 import { limits } from '../../../model/limits.ts'
 import fc from '../../properties.ts'
 
@@ -27,6 +27,7 @@ const anyPlan: fc.Arbitrary<CapacityPlan> = fc
     years: fc.integer({ min: 0, max: 3 }),
     hotShare: fc.double({ min: 0, max: 1, noNaN: true }),
     rewritten: fc.double({ min: 0, max: 1, noNaN: true }),
+    caller: fc.constantFrom(...callers),
     keyOrder: fc.constantFrom('any' as const, 'ascending' as const),
     placement: fc.constantFrom('teams' as const, 'spread' as const),
     failures: fc.integer({ min: 0, max: 3 }),
@@ -78,6 +79,8 @@ for (const [name, most] of workInputs) {
         if (raised.r > raised.n) return true
         // A larger team has more mates to take over.
         if (name === 'n' && less.placement === 'teams' && less.failures > 0) return true
+        // With more replicas, fewer requests are forwarded.
+        if (name === 'n') return hostsOf({ ...raised, caller: 'owner' }) >= hostsOf({ ...less, caller: 'owner' })
         return hostsOf(raised) >= hostsOf(less)
       }),
       { numRuns: 40 }
@@ -98,7 +101,9 @@ t.test('capacity: any plan, larger hosts → never more of them', async () => {
 t.test('capacity: any plan → never fewer hosts with r = n or w = n, never more with twice the cores', async () => {
   fc.assert(
     fc.property(anyPlan, drawn => {
-      const roomy = { ...drawn, hostMemory: 1e14, hostDisk: 1e16, hostIops: 1e9 }
+      // A second data thread brings hops to plain NATS requests that had none.
+      const hostCpu = drawn.caller === 'nats' ? Math.max(3, drawn.hostCpu) : drawn.hostCpu
+      const roomy = { ...drawn, hostCpu, hostMemory: 1e14, hostDisk: 1e16, hostIops: 1e9 }
       const cores = hostsOf({ ...roomy, hostCpu: roomy.hostCpu * 2 }) <= hostsOf(roomy)
       return cores && hostsOf({ ...drawn, r: drawn.n }) >= hostsOf(drawn) && hostsOf({ ...drawn, w: drawn.n }) >= hostsOf(drawn)
     }),
@@ -164,9 +169,11 @@ t.test(
 )
 
 t.test('capacity: requests take three quarters of the mates’ network → a refill takes twice as long as a join', async t => {
-  const hostNetwork = capacityOf(plan, 12).host.network / 0.75
+  // Its network is so slow that it also sets the time of a join.
+  const light = { ...plan, readsPerSecond: 4_000, writesPerSecond: 1_000 }
+  const hostNetwork = capacityOf(light, 12).host.network / 0.75
   const refill = (changes: Partial<CapacityPlan>) => {
-    const { mates, refillSeconds, joinSeconds } = capacityOf({ ...plan, hostNetwork, ...changes }, 12).host
+    const { mates, refillSeconds, joinSeconds } = capacityOf({ ...light, hostNetwork, ...changes }, 12).host
     return [mates, refillSeconds && (refillSeconds / joinSeconds).toFixed(1)]
   }
   t.same(refill({}), [2, '2.0'])
@@ -242,47 +249,4 @@ t.test('capacity: more keys, threads or hosts → more partitions, as far as the
   t.equal(partitions(5e9, 100, 4), 2_048, 'the time of a ring')
   t.equal(partitions(5e9, 3, 2), 1_024, 'the vnodes of a thread')
   t.equal(partitions(1e13, 3, 1_000), limits.partitionsMax)
-})
-
-t.test('capacity: more hosts and threads → the CPU of a request follows its cost', async t => {
-  const putUs = (hosts: number, threads: number) =>
-    capacityOf({ ...plan, valueBytes: 100, hostCpu: threads + 1 }, hosts).host.putUs
-  t.equal((putUs(12, 4) / putUs(3, 1)).toFixed(6), requestCost(12, 4).toFixed(6))
-})
-
-function costsOf(six: number, twelve: number, fourThreads: number): Costs {
-  return {
-    hosts: [
-      [3, 1],
-      [6, six],
-      [12, twelve]
-    ],
-    threads: [
-      [1, 1],
-      [4, fourThreads]
-    ]
-  }
-}
-
-t.test('request cost: measurements → it meets them, unless they fall or double', async t => {
-  const curve = (costs: Costs): string => [1, 3, 6, 12, 24].map(hosts => requestCost(hosts, 1, costs).toFixed(2)).join(' ')
-  t.equal(curve(costsOf(1.3, 1.8, 1)), '1.00 1.00 1.30 1.80 2.20')
-  t.equal(curve(costsOf(1.6, 1.3, 1)), '1.00 1.00 1.60 1.60 1.90')
-  t.equal(curve(costsOf(2.2, 3, 1)), '1.00 1.00 1.90 3.00 4.00')
-  t.equal(requestCost(6, 4, costsOf(1.5, 2, 1.4)).toFixed(2), '2.10')
-})
-
-t.test('request cost: any measurements → one more host or thread never makes a request cheaper, and serves more', async () => {
-  const anyCost = fc.integer({ min: 5, max: 60 }).map(tenths => tenths / 10)
-  const isSane = (cost: (size: number) => number, spareCores: number): boolean =>
-    Array.from({ length: 100 }, (_, at) => at + 1).every(size => {
-      const factor = cost(size + 1) / cost(size)
-      return factor >= 1 && factor < 1 + 1 / (size + spareCores)
-    })
-  fc.assert(
-    fc.property(anyCost, anyCost, anyCost, (six, twelve, fourThreads) => {
-      const costs = costsOf(six, twelve, fourThreads)
-      return isSane(hosts => requestCost(hosts, 1, costs), 0) && isSane(threads => requestCost(3, threads, costs), 1)
-    })
-  )
 })
