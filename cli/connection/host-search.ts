@@ -7,6 +7,7 @@ import { nearServerOf } from '../../api/client/connection/near-server.ts'
 import { loginIn } from '../../bus/nats/nats-login.ts'
 import { type Greeting, greetingOf, tlsFor } from '../../bus/nats/server-search.ts'
 import { fault } from '../../model/fault.ts'
+import { limits } from '../../model/limits.ts'
 import { pause } from '../../runtime/time/clock.ts'
 import { systemClock } from '../../runtime/time/system-clock.ts'
 import type { SilentHost } from '../text/silent-host.ts'
@@ -158,14 +159,17 @@ export class HostSearch {
 
   /** Another host that answers: first from those already found, then from the ring. @returns undefined if there is none */
   async another(tried: ReadonlySet<HostContact>): Promise<HostContact | undefined> {
-    const untried = (): HostContact | undefined => this.contacts.find(contact => !tried.has(contact))
-    const servers = this.#ringServers().slice(0, atOnceMax)
+    const untried = (): HostContact | undefined => this.contacts.find(contact => !tried.has(contact) && isConnected(contact))
+    // If all hosts found so far have ended, as after their leave, even one that was too slow before is worth waiting for.
+    const isCutOff = tried.size === 0 && !this.contacts.some(isConnected)
+    if (isCutOff) for (const { server, error } of this.#attempts.values()) if (error !== undefined) this.#attempts.delete(server)
+    const servers = this.#ringServers().slice(0, isCutOff ? limits.planChangesMax : atOnceMax)
     if (untried() === undefined && servers.length > 0) {
       const attempts = this.#contact(servers)
-      await this.#firstOf(attempts, firstWaitMs)
+      await this.#firstOf(attempts, isCutOff ? this.#settings.connectTimeoutMs : firstWaitMs)
       await this.#giveUpOnLate(untried() === undefined ? attempts : [])
     }
-    return untried()
+    return untried() ?? (isCutOff ? this.contacts[0] : undefined)
   }
 
   /** A host that answered before has stopped answering. From now on, others are asked first. */
@@ -271,6 +275,10 @@ export class HostSearch {
     const detail = `no answer from ${servers} within ${this.#settings.connectTimeoutMs} ms: ${reasons}; name more hosts of the cluster, as in --servers nats://HOST:PORT,nats://OTHER:PORT`
     return errorOf(fault('timeout', detail))
   }
+}
+
+function isConnected({ connection }: HostContact): boolean {
+  return connection.current !== undefined
 }
 
 /** Nothing listens at the address, or it cannot be reached. */

@@ -30,15 +30,17 @@ async function frozenServer(t: Test): Promise<string> {
 /**
  * Starts a server that replies to ring requests and to some admin requests, and ignores the others.
  * @param replies by the name of the admin request
+ * @param others addresses of further hosts in its ring
  */
-async function hostWith(t: Test, name: string, replies: Readonly<Record<string, unknown>>) {
-  const { ports, door } = await natsServerFor(t, { name, cluster: 'carillon' })
+async function hostWith(t: Test, name: string, replies: Readonly<Record<string, unknown>>, others: readonly string[] = []) {
+  const server = await natsServerFor(t, { name, cluster: 'carillon' })
+  const { ports, door } = server
   const address = `nats://127.0.0.1:${ports.client}`
   const connection = await connect({ servers: address, user: door.user, pass: door.password })
   t.teardown(() => connection.close())
   const requests: string[] = []
-  const view = ringOfHosts([name])
-  const ring = { ...view, hosts: view.hosts.map(host => ({ ...host, nats: address })) }
+  const view = ringOfHosts([name, ...others.map((_, at) => `other-${at}`)])
+  const ring = { ...view, hosts: view.hosts.map((host, at) => ({ ...host, nats: [address, ...others][at] })) }
   connection.subscribe('carillon.ring', { callback: (_, message) => void message.respond(JSON.stringify(ring)) })
   connection.subscribe('carillon.admin.>', {
     callback: (_, message) => {
@@ -48,7 +50,7 @@ async function hostWith(t: Test, name: string, replies: Readonly<Record<string, 
     }
   })
   await connection.flush()
-  return { address, requests }
+  return { address, requests, server }
 }
 
 t.test(
@@ -102,6 +104,17 @@ t.test(
     t.equal([...silentHost.requests, ...healthy.requests].filter(name => name === 'bucket-set').length, before + 1)
   }
 )
+
+t.test('admin requests: the asked host and 20 more of its ring have left → the one that stays answers', async t => {
+  const staying = await hostWith(t, 'staying', { plan: { plan: null } })
+  const ports = await Promise.all([1, 2, 3, 4, 5].map(ownPorts))
+  const gone = ports.flatMap(each => Object.values(each).map(port => `nats://127.0.0.1:${port}`))
+  const asked = await hostWith(t, 'asked', {}, [...gone, staying.address])
+  const cluster = await connectCluster({ ...options, connectTimeoutMs: 10_000, servers: [asked.address] })
+  t.teardown(() => cluster.close())
+  await asked.server.stop()
+  t.same(await cluster.admin('plan', {}, 2_000), { plan: null })
+})
 
 t.test('admin requests: reads and idempotent ones → may be repeated; other changes → may not', async t => {
   for (const name of ['cluster', 'explain', 'keys', 'plan', 'repair', 'backup-page']) t.ok(mayRepeat(name, {}), name)
