@@ -11,6 +11,7 @@ import { type Metrics, silentMetrics, durationBounds, type Histogram, metricSeri
 import { Gate } from '../access/gate.ts'
 import type { StoreCore } from '../client/store-core.ts'
 import type { DoorTraces } from '../door-traces.ts'
+import { enteredRequests } from '../entered-requests.ts'
 import { methodsOf } from './allowed-methods.ts'
 import { credentialsMissing, declareNeeds, requireAccess } from './authentication.ts'
 import { batchRoutes } from './batch-routes.ts'
@@ -84,7 +85,6 @@ const nameCharactersMax = 64
 
 /** Adds an answered request to the load of its client, which is identified by its `Carillon-Client` header or its address. */
 function countClient(clients: LoadCounts, request: HttpRequest, reply: HttpReply): void {
-  if (!isAboutKeys(request.routeOptions.url)) return
   const address = request.ip.replace(/^::ffff:/, '')
   const given = request.headers[nameHeader]
   const name = typeof given === 'string' ? given.trim().slice(0, nameCharactersMax) : ''
@@ -192,9 +192,13 @@ async function addSteps(
   // Without `Cache-Control`, browsers and proxies guess how long a reply is valid, and may serve stale data.
   const headers = { 'cache-control': 'no-store', ...forBrowsers }
   const measure = measureRequests(metrics)
+  const entered = enteredRequests(metrics, 'http')
   const answered: Step = (request, reply) => {
     measure(request, reply)
-    countClient(clients, request, reply)
+    if (isAboutKeys(request.routeOptions.url)) {
+      entered.add(request.operations)
+      countClient(clients, request, reply)
+    }
     endTrace(request, reply)
   }
   takeBodies(app, 'application/json', settings, withoutByteOrderMark)

@@ -45,6 +45,7 @@ export function serveBatch(state: State, incoming: Incoming, context: DoorContex
   const { texts, terms } = batch
   const results = new BatchResults(texts.length, limits.busMessageBytesMax - headerBytesMax)
   clientOf(state, reply).add(texts.length - 1, 0)
+  state.entered.add(texts.length - 1)
   for (const [index, text] of texts.entries()) {
     // The first operation was counted with the message.
     const operation = (index === 0 ? undefined : excessOf(state, incoming, nowMs)) ?? batchOperationOf(text, terms)

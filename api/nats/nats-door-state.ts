@@ -19,6 +19,7 @@ import type { CoordinatorHandle, Routes } from '../client/requests/routes.ts'
 import type { DoorTrace, DoorTraces } from '../door-traces.ts'
 import { JobIntake } from '../jobs/job-intake.ts'
 import type { SessionRead } from '../session/session-read.ts'
+import { enteredRequests } from '../entered-requests.ts'
 import type { DoorConnection, Incoming } from './connection.ts'
 import type { KvRequest } from './kv-request.ts'
 import type { RequestQueue } from './request-queue.ts'
@@ -116,6 +117,7 @@ export interface State {
   readonly withheld: Counter
   /** Counts the requests that the door itself refuses for overload. */
   readonly shed: Counter
+  readonly entered: Counter
   /** Numbers the groups of requests that are started together. Those of a group prefer the same coordinators. */
   turn: number
   routes: Routes | undefined
@@ -170,6 +172,7 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     retries: new RetryBudget(limits.repeatsPerSuccess, limits.repeatsSavedMax),
     withheld: withheldRepeats(context.metrics),
     shed: context.metrics.counter('requests_refused_total', 'Requests that were refused, by code', { code: 'overloaded' }),
+    entered: enteredRequests(context.metrics, 'nats'),
     turn: 1,
     routes: undefined,
     table: {},

@@ -136,6 +136,7 @@ function subscribe(state: State, context: DoorContext): void {
     const about = parseKvSubject(cluster, subject)
     const incoming = { subject, about, headers: isMalformed ? undefined : sent, data, reply, startedMs: context.now() }
     clientOf(state, reply).add(1, data.length)
+    state.entered.add()
     const why = excess(state, incoming) ?? (isMalformed ? sent : undefined)
     if (why !== undefined) refuse(state, incoming, why, context)
     else enqueue(state, incoming, context)

@@ -21,6 +21,7 @@ whether one could. Hosts that are away count as one problem, with their effects 
   hosts         down, silent, not ready, or cut off            slow; waiting for a plan; no direct links
   newcomers     held back: no room, or a doubtful zone or dc   blocked by a host that is down
   moves         wait for room on a disk
+  clients                                                      a fifth of the hosts get under half their share
   deletions                                                    purges or expiry are held up
   versions      no common wire version                         different releases; an outdated nats-server
   clocks        more than 500 ms apart

@@ -7,6 +7,8 @@ export interface HostTotals {
   readonly writes: Buckets
   readonly deletes: number
   readonly directReads: number
+  /** Requests that plain NATS and HTTP clients sent to this host. */
+  readonly entered: number
   readonly failed: number
   readonly refused: number
   /** Requests refused because a client or a bucket exceeded its own limit. */
@@ -66,7 +68,8 @@ export const historyFigures = Object.freeze([
   'disk_bytes',
   'hints_pending',
   'actor_restarts',
-  'data_bytes'
+  'data_bytes',
+  'entered_per_second'
 ] as const)
 
 export type HistoryFigure = (typeof historyFigures)[number]
@@ -76,7 +79,7 @@ export type IntervalFigures = Readonly<Record<HistoryFigure, number>>
 /** Totals of a host that has just started. */
 export function noTotals(atMs: number): HostTotals {
   const none: Buckets = { bounds: [], counts: [] }
-  const counters = { deletes: 0, directReads: 0, failed: 0, refused: 0, limited: 0, crashes: 0, cpuSeconds: 0 }
+  const counters = { deletes: 0, directReads: 0, entered: 0, failed: 0, refused: 0, limited: 0, crashes: 0, cpuSeconds: 0 }
   const gauges = { inFlight: 0, memoryBytes: 0, diskUsedBytes: 0, diskBytes: 0, dataBytes: 0, hintsPending: 0 }
   return { atMs, gets: none, writes: none, loopDelays: none, background: { work: {}, held_back: {} }, ...counters, ...gauges }
 }
@@ -109,7 +112,8 @@ export function figuresBetween(before: HostTotals, after: HostTotals): IntervalF
     disk_bytes: after.diskBytes > 0 ? after.diskBytes : Number.NaN,
     hints_pending: after.hintsPending,
     actor_restarts: Math.max(0, after.crashes - before.crashes),
-    data_bytes: after.dataBytes > 0 ? after.dataBytes : Number.NaN
+    data_bytes: after.dataBytes > 0 ? after.dataBytes : Number.NaN,
+    entered_per_second: rate(after.entered - before.entered)
   }
 }
 

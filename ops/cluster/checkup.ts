@@ -38,7 +38,19 @@ export interface HostCheckup {
   readonly uncompared?: readonly Uncompared[]
   /** Why the autoscaler is stuck; only set at its host, and only while it is. */
   readonly autoscaler_stuck?: string
+  /** Absent until the host has run for `enteredMinutes`. Releases up to 0.7.0 leave it out. */
+  readonly entered?: EnteredLoad
 }
+
+/** The requests that plain NATS and HTTP clients send to a host. */
+export interface EnteredLoad {
+  /** The median of the last `enteredMinutes`, so that neither a burst nor a pause counts. */
+  readonly per_second: number
+  /** Number of the host's data threads. */
+  readonly threads: number
+}
+
+export const enteredMinutes = 5
 
 /** The partition that has gone uncompared with a peer for the longest time. */
 export interface Uncompared {
@@ -143,8 +155,17 @@ async function checkupOfHost(
     hints,
     limited: history?.kind === 'host-history' ? limitedIn(history) : null,
     uncompared: work?.kind === 'work' ? work.items.flatMap(uncomparedIn) : [],
-    ...(stuck !== undefined && { autoscaler_stuck: stuck })
+    ...(stuck !== undefined && { autoscaler_stuck: stuck }),
+    ...(history?.kind === 'host-history' && enteredIn(history, host.threads))
   }
+}
+
+export function enteredIn({ figures, interval_seconds: seconds }: HistoryShown, threads: number): Pick<HostCheckup, 'entered'> {
+  const count = Math.ceil((60 * enteredMinutes) / seconds)
+  const rates = (figures as Partial<typeof figures>).entered_per_second?.slice(-count) ?? []
+  if (rates.length < count) return {}
+  const sorted = rates.map(rate => rate ?? 0).sort((a, b) => a - b)
+  return { entered: { per_second: sorted[Math.floor(count / 2)]!, threads } }
 }
 
 function stuckIn({ kind, summary, children }: ActorDescription): string[] {

@@ -159,6 +159,13 @@ export const checkRows = {
     cause: 'limits keep one client or bucket from slowing down the others',
     remedy: 'see who it is with carillon log --level warn; raise the limit, or let that client send less'
   }),
+  clients_uneven: checkRow({
+    severity: 'warning',
+    mayRefuse: false,
+    cause: 'clients keep their connections when hosts join or restart',
+    remedy:
+      'give your clients and load balancers the addresses of all hosts, and let them connect again: see docs/growing.md#spread-the-clients'
+  }),
   autoscaler_stuck: checkRow({
     severity: 'warning',
     mayRefuse: false,

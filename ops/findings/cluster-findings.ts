@@ -8,6 +8,7 @@ import { holdRemedy, holdText } from '../cluster/deletion-holds.ts'
 import { awayNames, isAway, isUp } from '../cluster/host-states.ts'
 import type { ReachOfHosts } from '../reach/reach.ts'
 import { reachTroubles } from '../reach/reach-words.ts'
+import { entryFindings } from './entry-findings.ts'
 import { type Finding, ranked } from './finding.ts'
 import { found, type HealthReason, reasonFindings, reasonOf } from './health-table.ts'
 import { stallFindings } from './log-findings.ts'
@@ -87,6 +88,7 @@ export function clusterFindings(facts: ClusterFacts, silent: readonly SilentHost
     ...(checkup?.holds ?? []).flatMap(hold => holdFindings(hold, about.hosts)),
     ...(checkup?.hosts ?? []).flatMap(host => restartFindings(host, nowMs)),
     ...(checkup?.hosts ?? []).flatMap(limitFindings),
+    ...entryFindings(checkup?.hosts ?? [], about.hosts, ring.replicas),
     ...(checkup?.hosts ?? []).flatMap(autoscalerFindings),
     ...(checkup?.hosts ?? []).flatMap(host => settingFindings(host, about.hosts, ring)),
     // Without a quorum, neither jobs nor groups can be read.

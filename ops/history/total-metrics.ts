@@ -32,6 +32,7 @@ export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: 
     writes: buckets('request_seconds', ({ operation }) => operation === 'put'),
     deletes: sum('deletes_total'),
     directReads: sum('gets_direct_total') + sum('read_cache_hits_total'),
+    entered: sum('requests_entered_total'),
     failed: refusals(isFailure),
     // A full mailbox refuses requests before the coordinator sees them.
     refused:

@@ -81,6 +81,37 @@ t.test('doctor: everything well → no findings', async t => {
   t.same(shortOf({ local }), [])
 })
 
+/** The requests a second that enter at a, b, c and d. */
+function entering(rates: readonly number[], hosts: Changes['hosts'] = {}, threads = [1, 1, 1, 1]): ClusterFacts {
+  const checkups = rates.map((rate, at) => ['abcd'[at]!, { entered: { per_second: rate, threads: threads[at]! } }] as const)
+  return clusterWith({ hosts, checkups: Object.fromEntries(checkups) })
+}
+
+t.test('doctor: busy clients pass a host by → a warning with the shares, unless there is a good reason', async t => {
+  const uneven = (cluster: ClusterFacts) =>
+    findingsOf({ nowMs, cluster, silent: [], local: undefined })
+      .filter(({ code }) => code === 'clients_uneven')
+      .map(({ severity, detail }) => `${severity}: ${detail}`)
+  const rates = [600, 800, 500, 100]
+  t.same(uneven(entering(rates)), [
+    'warning: 95 % of plain NATS and HTTP requests enter at 3 of 4 hosts: in the last 5 minutes, most went to b (40 %), a (30 %), c (25 %), and few to d (5 %)'
+  ])
+  const quiet = {
+    idle: entering([0, 0, 0, 0]),
+    'light load': entering([499, 400, 400, 0]),
+    'light load for eight threads': entering(rates, {}, [8, 8, 8, 8]),
+    'nearly even': entering([900, 900, 900, 500]),
+    'even, with one large host': entering([900, 900, 900, 900], { d: { weight: 8 } }, [1, 1, 1, 8]),
+    'by weight': entering(rates, { d: { weight: 0.2 } }),
+    'by threads': entering([8_000, 8_000, 8_000, 1_000], {}, [8, 8, 8, 1]),
+    'by partitions': entering(rates, { d: { partitions: 2 } }),
+    'an earlier release, or just restarted': entering([900, 900, 0]),
+    'a host leaves': entering(rates, { d: { state: 'leaving' } }),
+    'three hosts and a spare': entering([900, 0, 0, 0], { d: { state: 'joining', waiting: true } })
+  }
+  for (const [name, cluster] of Object.entries(quiet)) t.same(uneven(cluster), [], name)
+})
+
 const inOneDay = nowMs + 86_400_000
 const day = 86_400
 const crash = { at: '2026-06-01T11:50:00Z', error: 'no room\n  at put', message_kind: null }

@@ -41,7 +41,16 @@ interface Trouble {
 function factsOf(trouble: Trouble): ClusterFacts {
   const { reasons = [], hosts = [], machines = [], checkups = [], pairs = [], jobs = [], groups = [] } = trouble
   // The address of this machine keeps the doctor from checking it.
-  const host = { state: 'up', dc: 'dc1', zone: 'zone1', http: 'http://localhost', nats: '', partitions: 3, version: '1.0.0' }
+  const host = {
+    state: 'up',
+    dc: 'dc1',
+    zone: 'zone1',
+    weight: 1,
+    http: 'http://localhost',
+    nats: '',
+    partitions: 3,
+    version: '1.0.0'
+  }
   const checked = { reached: true, unreachable: [], restarted: [], hints: [], limited: 0 }
   return {
     about: {
@@ -147,6 +156,7 @@ const hints = [{ target: 'b', pending: 1, oldest_ms: 900_000 }]
 
 /** Between them, these have each finding at each of its severities. */
 const troubles: Readonly<Record<string, Trouble>> = {
+  'a host without clients': { checkups: [900, 900, 900, 0].map(rate => ({ entered: { per_second: rate, threads: 1 } })) },
   mild: {
     hosts: [{ zones_expected: ['east'] }, { zone: 'east' }, { version: '1.1.0' }, { state: 'joining', waiting: true }],
     machines: [

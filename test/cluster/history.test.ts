@@ -1,3 +1,4 @@
+import { connect } from 'nats'
 import t from 'tap'
 import { until } from '../../bench/targets/waiting.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
@@ -11,7 +12,7 @@ const sampledMs = 60_000
 
 t.test('history: a host serves requests → the sums of its history are the counters of /metrics', async t => {
   const cluster = await startCluster(t, { hosts: 1 })
-  const { httpPort } = cluster.hosts[0]!
+  const { httpPort, natsPort } = cluster.hosts[0]!
   const history = () => ask<HostHistoryShown>(httpPort, '/api/v1/history')
   const counter = async (series: string): Promise<number> => {
     const page = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()
@@ -47,6 +48,7 @@ t.test('history: a host serves requests → the sums of its history are the coun
   // Reads go on, because the host probes itself.
   t.ok(readsBefore <= sum && sum <= (await reads()), `${readsBefore} ≤ ${sum}`)
   // The client sent 30 puts, 30 gets and 11 deletes. The hosts' own tests do not count.
+  t.equal(summed(shown, 'entered_per_second'), 71)
   const busiest = await ask<BusiestOfHosts>(httpPort, '/api/v1/busiest')
   fits(t, busiest.clients, [{ client: '127.0.0.1', hour: { requests: 71, errors: 0, share: 1 } }])
   fits(t, busiest.buckets, [{ bucket: 'default', hour: { requests: 71, share: 1 } }])
@@ -56,4 +58,10 @@ t.test('history: a host serves requests → the sums of its history are the coun
   t.ok(last('memory_bytes') > 2 ** 24)
   t.ok(last('disk_bytes') >= last('disk_used_bytes') && last('disk_used_bytes') > 0)
   t.ok(last('event_loop_delay_ms') >= 5)
+
+  const connection = await connect({ servers: `127.0.0.1:${natsPort}` })
+  t.teardown(() => connection.close())
+  const operations = ['a', 'b', 'c'].map(key => ({ op: 'get', key }))
+  await connection.request('carillon.kv.batch.default', JSON.stringify({ operations }), { timeout: sampledMs })
+  t.equal(await counter('requests_entered_total{protocol="nats"}'), 3)
 })

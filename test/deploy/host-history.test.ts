@@ -1,4 +1,6 @@
 import t from 'tap'
+import { enteredRequests } from '../../api/entered-requests.ts'
+import { enteredIn } from '../../ops/cluster/checkup.ts'
 import { HostHistory } from '../../ops/history/host-history.ts'
 import { totalsOf } from '../../ops/history/total-metrics.ts'
 import type { HistoryFigure, IntervalFigures } from '../../model/history/host-totals.ts'
@@ -70,6 +72,20 @@ t.test('history: requests in three intervals → rates and latencies of each, an
   t.equal(Math.round(countOf(shown, 'gets_per_second')), 71)
   t.equal(history.shown(1).times.length, 1)
   t.equal(history.shown(1).times[0], shown.times[2])
+})
+
+t.test('history: requests enter over NATS and HTTP → their usual rate after five minutes, whatever a burst adds', async t => {
+  const { history, metrics, pass } = rig()
+  const enteredAfter = async (intervals: number, count: number) => {
+    for (let at = 0; at < intervals; at++) {
+      for (const protocol of ['nats', 'http'] as const) enteredRequests(metrics, protocol).add(count)
+      await pass(intervalMs)
+    }
+    return enteredIn(history.shown(limits.historySamplesMax), 1).entered?.per_second
+  }
+  t.equal(await enteredAfter(29, 50), undefined)
+  t.equal(await enteredAfter(6, 5_000), 10)
+  t.equal(await enteredAfter(10, 5_000), 1_000)
 })
 
 t.test('history: more than an hour passes → the last hour remains, in order', async t => {
