@@ -214,7 +214,7 @@ const change = grouped('Change', [
   {
     name: 'leave',
     needs: 'admin.plan.stage',
-    summary: 'stage the departure of a host',
+    summary: 'stage the departure of one or more hosts',
     load: () => import('./commands/leave.ts')
   },
   {

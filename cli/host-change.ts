@@ -12,7 +12,7 @@ import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
 import { ignoreRoomHelp, stageChange } from './text/plan-text.ts'
 import { jsonLine } from './text/silent-host.ts'
 
-interface Flags extends AdminFlags, WaitFlags {
+export interface Flags extends AdminFlags, WaitFlags {
   readonly abort?: boolean
   readonly now?: boolean
   readonly acceptLoss?: boolean
@@ -34,6 +34,8 @@ export interface HostChange {
   readonly datacenter?: string
   /** Help text of `--accept-loss`. */
   readonly acceptLoss?: string
+  /** Carries the command out if it names more than one host. */
+  readonly several?: (terminal: Terminal, flags: Flags, cluster: Cluster, hosts: readonly string[]) => Promise<void>
 }
 
 const pollMs = 500
@@ -42,14 +44,15 @@ const withinSecondsDefault = 3_600
 /** With `--wait`, exits with status 1 if the change did not complete. */
 export function defineChange(command: Command, terminal: Terminal, change: HostChange): void {
   command.description(change.description)
-  if (change.datacenter === undefined) command.argument('HOST', 'name of the host')
-  else command.argument('[HOST]', 'name of the host').option('--datacenter <NAME>', change.datacenter)
+  if (change.several === undefined) command.argument('[HOST]', 'name of the host')
+  else command.argument('<HOST...>', 'names of the hosts')
+  if (change.datacenter !== undefined) command.option('--datacenter <NAME>', change.datacenter)
   command.option('--abort', change.abort)
   if (change.now !== undefined) command.option('--now', change.now)
   if (change.acceptLoss !== undefined) command.option('--accept-loss', change.acceptLoss)
   command.option('--ignore-room', ignoreRoomHelp)
   addWaitOptions(command, 'wait until the change is complete, and report what it waits for', withinSecondsDefault)
-  addAdminOptions(command).action((named: string | undefined, flags: Flags) => {
+  addAdminOptions(command).action((named: string | string[] | undefined, flags: Flags) => {
     const { datacenter } = flags
     if (datacenter !== undefined && (named !== undefined || flags.wait === true))
       throw new UsageError('--datacenter takes no HOST or --wait: it removes all hosts there, and always waits')
@@ -60,15 +63,18 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
     if (flags.acceptLoss === true) refuseUnused(command, ['--abort'], 'with --accept-loss')
     if (flags.abort === true) refuseUnused(command, ['--ignore-room'], 'with --abort')
     if (datacenter !== undefined) refuseUnused(command, ['--ignore-room'], 'with --datacenter')
-    const host = named ?? ''
+    const hosts = [named ?? []].flat()
+    const [host = ''] = hosts
     return withCluster(terminal, flags, async cluster => {
       if (datacenter !== undefined) return removeDatacenter(terminal, flags, cluster, datacenter)
-      if (change.now !== undefined && flags.now !== true) {
+      const isStaged = change.now !== undefined && flags.now !== true
+      if (isStaged) {
         if (flags.wait === true || flags.abort === true)
           throw new UsageError('--wait and --abort need --now: for a staged change use carillon commit --wait or carillon abort')
         refuseUnused(command, ['--ignore-room'], 'without --now: give it to carillon commit')
-        return stageChange(terminal, flags, cluster, { change: 'leave', host })
       }
+      if (change.several !== undefined && hosts.length > 1) return change.several(terminal, flags, cluster, hosts)
+      if (isStaged) return stageChange(terminal, flags, cluster, { change: 'leave', host })
       const ask = (order: ChangeOrder) => requestChange(cluster, change, host, order, flags)
       let shown = await ask(flags.abort === true ? 'give-up' : 'begin')
       if (shown.warning !== undefined && flags.json !== true) await terminal.output.write(`warning: ${shown.warning}\n`)

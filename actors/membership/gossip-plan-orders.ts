@@ -4,7 +4,7 @@ import { limits } from '../../model/limits.ts'
 import { removalCommandOf } from '../../model/moves/lost-hosts.ts'
 import { isDoubted, isGone, type Member } from '../../model/membership/membership.ts'
 import { planIn, progressOf, turnsIn, turnsLeft } from '../../model/moves/plan.ts'
-import { type PlanSetting, whyNotPlanned } from '../../model/moves/plan-rules.ts'
+import { changeOf, isOpen, type PlanSetting, whyNotPlanned } from '../../model/moves/plan-rules.ts'
 import { beingRemoved, changesOf, ticketOf } from '../../model/moves/ring-change.ts'
 import type { Plan, StagedChange } from '../../model/moves/staged-plan.ts'
 import { whyNotLeave } from '../../model/moves/readiness.ts'
@@ -176,11 +176,11 @@ function stage(
       'bad_request',
       `${self.name} is ${self.standing} and cannot keep a plan: send the request to a host that is up; if none is, carillon doctor names the way back`
     )
-  const change = changeOf(state, wanted)
+  const change = changeOf(ringRowsOf(state), wanted)
   if ('code' in change) return change
   for (const subject of needlessSelvesOf(state, change))
     takeRingEvent(state, { kind: 'declare-dead', subject, order: 'replace' }, context)
-  const changes = [...(plan?.changes ?? []).filter(staged => isOpen(state, staged)), change]
+  const changes = [...(plan?.changes ?? []).filter(staged => isOpen(ringRowsOf(state), staged)), change]
   const why = whyNotPlanned(changes, settingOf(state))
   if (why !== undefined) return why
   const id = plan?.id ?? ticketOf(ringRowsOf(state))
@@ -200,15 +200,6 @@ function isDone(state: GossipState, change: StagedChange): boolean {
   return member !== undefined && !isGone(member.state) && progressOf(change, ringRowsOf(state)) === 'done'
 }
 
-/**
- * False if the change is done, or names a host that is gone, for example because it lost its disk. Such a change could never be
- * committed, and would block the others.
- */
-function isOpen(state: GossipState, change: StagedChange): boolean {
-  const progress = progressOf(change, ringRowsOf(state))
-  return progress !== 'done' && progress !== 'void'
-}
-
 /** Stages and commits changes in one step, so that an operator cannot add to them in between. */
 function submit(
   state: GossipState,
@@ -222,7 +213,7 @@ function submit(
     return fault('bad_request', `${self.name} is ${self.standing} and cannot keep a plan: wait until it is up`)
   const changes: StagedChange[] = []
   for (const each of wanted) {
-    const change = changeOf(state, each)
+    const change = changeOf(ringRowsOf(state), each)
     if ('code' in change) return change
     changes.push(change)
   }
@@ -235,45 +226,6 @@ function submit(
   setSelf(state, { ...self, plan: submitted }, context)
   context.log.info({ plan: id, changes: wanted }, 'committed a plan by the autoscaler')
   return undefined
-}
-
-/** Replaces host names by uids. If two hosts have the same name, the later one is meant. */
-function changeOf(state: GossipState, wanted: WantedChange): StagedChange | Fault {
-  const uidOf = (name: string): number | undefined => named(ringRowsOf(state), name)?.uid
-  const uid = uidOf(wanted.host)
-  if (uid === undefined) return unknownHostFault(state, wanted.host)
-  switch (wanted.kind) {
-    case 'weight':
-      return { kind: 'weight', uid, weight: wanted.weight }
-    case 'replace': {
-      // If the host died while it came back without its disk, its former self still has the place.
-      const rows = ringRowsOf(state)
-      const old =
-        named(
-          rows.filter(row => row.standing !== 'joining' || row.state !== 'down'),
-          wanted.replaced
-        ) ?? named(rows, wanted.replaced)
-      if (old === undefined) return unknownHostFault(state, wanted.replaced)
-      return { kind: 'replace', uid, replaced: old.uid, isDead: old.state === 'down' }
-    }
-    default:
-      return { kind: wanted.kind, uid }
-  }
-}
-
-function named(members: readonly Member[], name: string): Member | undefined {
-  return members
-    .filter(member => member.name === name && !isGone(member.state))
-    .sort((a, b) => b.incarnation - a.incarnation || b.uid - a.uid)[0]
-}
-
-function unknownHostFault(state: GossipState, name: string): Fault {
-  const known = ringRowsOf(state)
-    .filter(member => !isGone(member.state))
-    .map(member => member.name)
-    .sort()
-  const named = JSON.stringify(name.slice(0, 64))
-  return fault('not_found', `there is no host ${named} in this datacenter: there are ${known.join(', ')}`)
 }
 
 function replyWithPlan(state: GossipState, replyTo: Ref<PlanReply>, context: GossipContext): void {

@@ -8,6 +8,7 @@ import type { HostState, Member } from '../../model/membership/membership.ts'
 import type { Promised } from '../../model/moves/ring-change.ts'
 import type { StagedChange } from '../../model/moves/staged-plan.ts'
 import type { Placement } from '../../model/ring/teams.ts'
+import type { WantedChange } from '../../model/moves/staged-plan.ts'
 import type { DescribeReach } from './reach-protocol.ts'
 import type { HintsListed, Refused } from '../coordinator/coordinator-protocol.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
@@ -279,13 +280,7 @@ export interface ClocksReply {
   readonly clocks: readonly HostClockOffset[]
 }
 
-/** A change to stage, with host names. */
-export type WantedChange =
-  | { readonly kind: 'join'; readonly host: string }
-  | { readonly kind: 'leave'; readonly host: string }
-  | { readonly kind: 'weight'; readonly host: string; readonly weight: number }
-  /** `host`, which is waiting or joining, takes the place of `replaced`. */
-  | { readonly kind: 'replace'; readonly host: string; readonly replaced: string }
+export type { WantedChange }
 
 /** What an operator, or the autoscaler, wants of the plan. */
 export type PlanOrder =

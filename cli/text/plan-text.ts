@@ -48,7 +48,7 @@ export async function stageChange(
   await printPlan(terminal, flags, cluster, plan && committed ? { ...plan, state: committed.state } : plan)
 }
 
-function planTimeoutMs(timeoutMs: number): number {
+export function planTimeoutMs(timeoutMs: number): number {
   return Math.max(timeoutMs, planTimeoutMsMin)
 }
 

@@ -1,10 +1,10 @@
 import { type Fault, fault } from '../fault.ts'
 import { limits } from '../limits.ts'
 import { displacedOf, isGone, type Member, ringMembers } from '../membership/membership.ts'
-import { afterChange, namedIn } from './plan.ts'
+import { afterChange, namedIn, progressOf } from './plan.ts'
 import { addHostRemedy } from './readiness.ts'
 import { atTurn, beingRemoved } from './ring-change.ts'
-import { isWeight, type StagedChange } from './staged-plan.ts'
+import { isWeight, type StagedChange, type WantedChange } from './staged-plan.ts'
 
 /** What a plan is checked against. */
 export interface PlanSetting {
@@ -128,4 +128,51 @@ function whyNotSteady(member: Member, members: readonly Member[]): Fault | undef
   if (members.some(other => other.removing === uid && !isGone(other.state)))
     return bad(`${name} has been declared dead and is being removed: wait until that is done`)
   return undefined
+}
+
+/**
+ * False if the change is done, or names a host that is gone, for example because it lost its disk. Such a change could never be
+ * committed, and would block the others.
+ */
+export function isOpen(members: readonly Member[], change: StagedChange): boolean {
+  const progress = progressOf(change, members)
+  return progress !== 'done' && progress !== 'void'
+}
+
+/** Replaces host names by uids. If two hosts have the same name, the later one is meant. */
+export function changeOf(members: readonly Member[], wanted: WantedChange): StagedChange | Fault {
+  const uidOf = (name: string): number | undefined => memberNamed(members, name)?.uid
+  const uid = uidOf(wanted.host)
+  if (uid === undefined) return unknownHostFault(members, wanted.host)
+  switch (wanted.kind) {
+    case 'weight':
+      return { kind: 'weight', uid, weight: wanted.weight }
+    case 'replace': {
+      // If the host died while it came back without its disk, its former self still has the place.
+      const old =
+        memberNamed(
+          members.filter(row => row.standing !== 'joining' || row.state !== 'down'),
+          wanted.replaced
+        ) ?? memberNamed(members, wanted.replaced)
+      if (old === undefined) return unknownHostFault(members, wanted.replaced)
+      return { kind: 'replace', uid, replaced: old.uid, isDead: old.state === 'down' }
+    }
+    default:
+      return { kind: wanted.kind, uid }
+  }
+}
+
+function memberNamed(members: readonly Member[], name: string): Member | undefined {
+  return members
+    .filter(member => member.name === name && !isGone(member.state))
+    .sort((a, b) => b.incarnation - a.incarnation || b.uid - a.uid)[0]
+}
+
+function unknownHostFault(members: readonly Member[], name: string): Fault {
+  const known = members
+    .filter(member => !isGone(member.state))
+    .map(member => member.name)
+    .sort()
+  const named = JSON.stringify(name.slice(0, 64))
+  return fault('not_found', `there is no host ${named} in this datacenter: there are ${known.join(', ')}`)
 }

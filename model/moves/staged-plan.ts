@@ -14,6 +14,14 @@ export type StagedChange =
    */
   | { readonly kind: 'replace'; readonly uid: number; readonly replaced: number; readonly isDead: boolean }
 
+/** A change to stage, with host names. */
+export type WantedChange =
+  | { readonly kind: 'join'; readonly host: string }
+  | { readonly kind: 'leave'; readonly host: string }
+  | { readonly kind: 'weight'; readonly host: string; readonly weight: number }
+  /** `host`, which is waiting or joining, takes the place of `replaced`. */
+  | { readonly kind: 'replace'; readonly host: string; readonly replaced: string }
+
 /**
  * The changes that an operator or the autoscaler has staged. The plan is stored in the row of the host that received it, its
  * keeper. So every host can show it, and it survives a restart of the keeper. Each host starts its own change once the rows show

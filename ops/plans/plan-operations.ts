@@ -114,6 +114,23 @@ export const planOperations = {
     errors,
     handle: async (admin, _, { body }) => ({ plan: await admin.plans.stage(body) })
   }),
+  'plan.leave': operation({
+    summary: 'Stage the leaves of several hosts, which are checked together: {"hosts"}',
+    notes: 'Refused like a single change. With `commit`, also if other changes are staged, or with 507 if the disks lack room.',
+    route: 'POST /api/v1/plan/leave',
+    right: 'operator',
+    effect: 'changes',
+    parameters: {
+      hosts: parameter.requiredJson<readonly string[]>(texts('Names of the hosts')),
+      commit: parameter.flag('Begin at once'),
+      ignore_room: ignoreRoom
+    },
+    reply: planReply(202),
+    errors: [...errors, 507],
+    handle: async (admin, values) => ({
+      plan: await admin.plans.leave(values.hosts, values.commit, values.ignore_room)
+    })
+  }),
   'plan.commit': operation({
     summary: 'Carry out the staged changes in order',
     notes: 'A plan that the disks have no room for is refused with 507, and stays staged.',

@@ -16,9 +16,10 @@ import { isWholeNumber } from '../../model/value-checks.ts'
 import { durationMsOf } from '../age-text.ts'
 import { type PartitionSize, sizesOf } from '../buckets/partition-sizes.ts'
 import { type MatesShown, matesShown } from '../cluster/mates-text.ts'
-import { badRequest, errorOf } from '../../api/client/errors.ts'
+import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { checkMembers, type Members } from '../../api/request-members.ts'
+import { leavesOf, othersStaged, whyNotLeaves } from './leaves.ts'
 import { type HostTransfer, transfersOf } from './moves.ts'
 
 /** One change of a plan, with host names. */
@@ -173,6 +174,31 @@ export class PlanAdmin {
   /** @param given a change as a user sent it @returns the plan including the change, as `shown` */
   async stage(given: Members): Promise<PlanShown | null> {
     return this.#shown(await this.#order({ what: 'stage', change: wantedChangeOf(given) }))
+  }
+
+  /** @param hosts as a user sent them @returns the plan including the leaves, as `shown` */
+  async leave(hosts: unknown, commits: boolean, ignoresRoom: boolean): Promise<PlanShown | null> {
+    const leaves = leavesOf(hosts, commits, ignoresRoom)
+    let reply = await this.#order({ what: 'tell' })
+    const why = whyNotLeaves(leaves, reply, this.#host)
+    if (why !== undefined) throw errorOf(why)
+    const staged: string[] = []
+    try {
+      for (const host of leaves.hosts) {
+        reply = await this.#order({ what: 'stage', change: { kind: 'leave', host } })
+        staged.push(host)
+      }
+      if (commits) {
+        if (planIn(reply.members)?.plan.changes.length !== staged.length) throw errorOf(othersStaged)
+        reply = await this.#order({ what: 'commit', ignoresRoom })
+      }
+    } catch (error) {
+      if (staged.length === 0 || !(error instanceof StoreError)) throw error
+      // Since the check, a host has failed, or another operator has changed the plan.
+      const detail = `stopped after staging the leave of ${staged.join(', ')} (see carillon plan): ${error.fault.detail}`
+      throw errorOf(fault(error.code, detail, { outcome: 'indeterminate' }))
+    }
+    return this.#shown(reply)
   }
 
   /** @param given bytes per second as a user sent them */

@@ -1,0 +1,82 @@
+import t from 'tap'
+import { keyOfText } from '../../model/key.ts'
+import { Site } from '../../simulation/operator/site.ts'
+import { fits, rejectsWith } from '../patterns.ts'
+import { servingCluster } from '../simulation/serving-cluster.ts'
+import { TestCluster } from './test-cluster.ts'
+import { run, TestTerminal } from './test-terminal.ts'
+
+const keys = Array.from({ length: 64 }, (_, index) => keyOfText('b', `k${index}`))
+const value = 'v'.repeat(2_000)
+
+/** The command, on six simulated hosts. It asks the first that runs. */
+function sixHosts() {
+  const { cluster, client } = servingCluster({ seed: 1, hosts: 6, partitions: 16, threads: 1, diskHighWater: 0.8 })
+  for (const key of keys) client.put('h1', key, value, undefined, { level: 'all' })
+  const site = new Site(cluster)
+  const admin = (name: 'plan', request: object) => site.admin(site.running[0]!, name, request)
+  return {
+    cluster,
+    site,
+    lost: () => keys.filter(key => client.values(site.running[0]!, key)?.join() !== value),
+    staged: async () => (await admin('plan', { brief: true })).plan?.changes.map(({ host }) => host),
+    async leave(words: string) {
+      const terminal = Object.assign(new TestTerminal(Object.assign(new TestCluster(), { admin })), { clock: site.clock })
+      return { status: await run(terminal, 'leave', ...words.split(' ')), out: terminal.out, err: terminal.err }
+    }
+  }
+}
+
+t.test('leave: three hosts with --now --wait, the keeper among them → it goes last, and all keys stay', async t => {
+  const { site, leave, lost } = sixHosts()
+  const { status, out } = await leave('h1 h5 h6 --now --wait --json')
+  fits(t, JSON.parse(out), { changes: ['h5', 'h6', 'h1'].map(host => ({ change: 'leave', host, stands: 'done' })) })
+  t.same([status, site.running, lost()], [0, ['h2', 'h3', 'h4'], []])
+})
+
+t.test('leave: one of several hosts cannot leave → none is staged', async t => {
+  const { cluster, site, leave, staged } = sixHosts()
+  cluster.kill('h6', true)
+  site.wait(20_000)
+  for (const [words, err] of [
+    ['h2 h3 h2', /"h2" is named twice/],
+    ['h2 h9', /there is no host "h9"/],
+    ['h2 h6', /h6 is down/],
+    ['h2 h3 h4 h5', /only 2 hosts would remain/],
+    ['h2 h3 --now --abort', /no plan lets h2, h3 leave/]
+  ] as const) {
+    fits(t, await leave(words), { status: 1, err })
+    t.equal(await staged(), undefined, words)
+  }
+  for (const request of [{ hosts: [] }, { hosts: 'h2' }, { hosts: [2] }, { hosts: ['h2'], ignore_room: true }])
+    await rejectsWith(t, site.admin('h1', 'plan.leave', request as never), { code: 'bad_request' })
+})
+
+t.test('leave: another operator has staged a change → it counts, and is neither committed nor aborted', async t => {
+  const { site, leave, staged } = sixHosts()
+  await site.admin('h2', 'plan.stage', { change: 'leave', host: 'h6' })
+  fits(t, await leave('h3 h4 h5'), { status: 1, err: /only 2 hosts/ })
+  fits(t, await leave('h4 h5 --now'), { status: 1, err: /other changes are staged/ })
+  t.same(await staged(), ['h6'])
+  fits(t, await leave('h4 h5'), { status: 0, out: /^plan of 3 changes, staged; kept by h2/ })
+  fits(t, await leave('h4 h5 --now --abort'), { status: 1, err: /further changes \(leave h6\)/ })
+  fits(t, await leave('h4 h5 h6 --now --abort'), { status: 0, out: 'no plan\n' })
+})
+
+t.test('leave: another operator stages at the same moment → nothing begins, and the error says what is staged', async t => {
+  const { site } = sixHosts()
+  const leaves = site.admin('h1', 'plan.leave', { hosts: ['h4', 'h5'], commit: true })
+  const other = site.admin('h1', 'plan.stage', { change: 'leave', host: 'h6' })
+  await rejectsWith(t, leaves, { message: /stopped after staging the leave of h4, h5 .*other changes are staged/ })
+  await other
+  fits(t, await site.admin('h1', 'plan', { brief: true }), { plan: { state: 'staged' } })
+})
+
+t.test('leave: the disks lack room for all leaves → --now stages nothing, unless it has --ignore-room', async t => {
+  const { cluster, site, leave, staged } = sixHosts()
+  for (const { name, disk } of cluster.machines) cluster.resize(name, 2 * disk.dataBytes)
+  site.wait(30_000)
+  fits(t, await leave('h4 h5 h6 --now'), { status: 1, err: /add --ignore-room.*storage_full/ })
+  t.equal(await staged(), undefined)
+  fits(t, await leave('h4 h5 h6 --now --ignore-room'), { status: 0, out: /^plan of 3 changes, under way/ })
+})
