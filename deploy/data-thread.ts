@@ -82,6 +82,12 @@ function observeThread(metrics: Metrics, { store, opened, bus, clients, endpoint
   figure('bus_near_links', 'Earlier name of bus_direct_links', links)
   figure('bus_messages_out_total', 'Messages sent to other threads and hosts', () => bus.figures().messagesOut)
   figure('bus_batches_out_total', 'Batches sent to other threads and hosts', () => bus.figures().batchesOut)
+  figure('bus_client_batches_out_total', 'Batches sent to TypeScript clients', () => clients?.figures().batchesOut ?? 0)
+  figure(
+    'bus_batches_via_server_total',
+    'Batches for threads and clients that went through a nats-server instead of a direct link',
+    () => bus.figures().batchesViaServer + (clients?.figures().batchesViaServer ?? 0)
+  )
   figure(
     'bus_held_bytes',
     'Bytes that wait because their receivers are behind',

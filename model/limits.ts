@@ -113,8 +113,6 @@ export const limits = Object.freeze({
   youngHeapMbMax: 96,
   /** Most data threads of a host. */
   dataThreadsMax: 64,
-  /** Threads to which a thread or client connects directly. Batches for all others go through the nats-servers. */
-  directLinksMax: 64,
   /** Reads in one message of a client that queries the owners directly. */
   peekListMax: 512,
   /** Open HTTP connections of one host. Each takes about 20 KB. */

@@ -23,7 +23,7 @@ import { HostsTime, RingSource } from './connection/ring-source.ts'
 import { nearServerOf, reachable } from './connection/near-server.ts'
 import { StoreCore } from './store-core.ts'
 import { Store, type StorePorts } from './store.ts'
-import { lazily } from '../../runtime/descriptors.ts'
+import { isAtReserve, lazily } from '../../runtime/descriptors.ts'
 
 const loadLogin = lazily(() => import('./connection/certificate-login.ts'), 'fewModules', shortageError)
 const loadSpans = lazily(() => import('./requests/client-spans.ts'), 'fewModules', shortageError)
@@ -259,7 +259,7 @@ function linksOf(
   if (application === undefined && isOnOwnNats(settings)) return undefined
   const peerSettings = { ...settings, ...application }
   return {
-    linksMax: limits.directLinksMax,
+    isFull: () => isAtReserve('links'),
     endpoints,
     reach: address => reachable(address, peerSettings),
     serverOf: host => nearServerOf(view(), host, peerSettings)

@@ -53,7 +53,7 @@ const idleMsMax = 30_000
 const idleCheckMs = 10_000
 /** Detects the loss of idle connections. Traffic reveals it sooner. */
 const pingIntervalMs = 1_500
-/** Maximum number of threads that are tracked. Above this limit, all are forgotten. */
+/** Maximum number of threads that are tracked, and so of connections. Above this limit, all are forgotten. */
 const slotsMax = 4096
 
 /** State of the connection to one thread. */
@@ -83,8 +83,8 @@ export interface DirectSlot {
 export interface DirectOptions {
   /** Set if the threads' endpoints may have other TLS than the nats-servers. */
   readonly endpoints?: { readonly tls: TlsMaterial | undefined } | undefined
-  /** Maximum number of threads with a direct connection. */
-  readonly linksMax: number
+  /** Whether the process lacks the descriptors for a further connection. Its batches then go through the nats-servers. */
+  readonly isFull?: () => boolean
   /** Adjusts the address that a thread announces; undefined: do not use it. */
   reach(address: LinkAddress): LinkAddress | undefined
   /** Address of a host's nats-server, for threads that announce no address. */
@@ -92,8 +92,6 @@ export interface DirectOptions {
 }
 
 export interface DirectLinksOptions {
-  /** Maximum number of threads with a direct connection. Batches for others go through the nats-servers. */
-  readonly linksMax: number
   /** @returns undefined if the thread accepts no connections, or its address must not be used */
   locate(thread: ThreadAddress): Promise<LinkAddress | undefined>
   readonly name: string
@@ -196,7 +194,6 @@ export class DirectLinks {
 
   #openIfDue(slot: DirectSlot, nowMs: number): void {
     if (++slot.batches < batchesBefore || slot.isOpening || nowMs < slot.retryAtMs || this.#isClosed) return
-    if (this.#open >= this.#options.linksMax) return
     this.#open++
     slot.isOpening = true
     this.#timer ??= setInterval(() => this.#closeIdle(), idleCheckMs).unref()

@@ -71,6 +71,8 @@ export interface NatsBusFigures extends BusFigures {
   readonly heldBytes: number
   /** Direct connections to other threads. */
   readonly directLinks: number
+  /** Those of `batchesOut` that went through a nats-server. */
+  readonly batchesViaServer: number
 }
 
 /**
@@ -101,6 +103,7 @@ export class NatsBus implements Bus {
   caller: string | undefined = undefined
   #messagesOut = 0
   #batchesOut = 0
+  #batchesViaServer = 0
   #batchesIn = 0
   #bytesOut = 0
   #bytesIn = 0
@@ -141,8 +144,7 @@ export class NatsBus implements Bus {
     const { name = connectionName(thread), scheme, tls } = this.#options
     const { endpoints = { tls } } = direct
     return new DirectLinks({
-      linksMax: direct.linksMax,
-      locate: to => this.#locate(to, direct),
+      locate: to => this.#locate(to, direct).then(address => (direct.isFull?.() === true ? undefined : address)),
       name,
       // Other hosts must show a certificate for their own name.
       serverTls: tls && withNames(tls, []),
@@ -318,6 +320,7 @@ export class NatsBus implements Bus {
       // A lost credit note must not look like a lost message.
       const reply = messages === 0 ? '' : replyOf(route, this.#flush, this.#nowMs, via === this.#home)
       via.publish(subject, reply, frame)
+      if (via === this.#home) this.#batchesViaServer++
       return true
     } catch (error) {
       this.#refused += messages
@@ -369,6 +372,7 @@ export class NatsBus implements Bus {
       messagesOut: this.#messagesOut,
       messagesIn: this.#inbox.messages,
       batchesOut: this.#batchesOut,
+      batchesViaServer: this.#batchesViaServer,
       batchesIn: this.#batchesIn,
       bytesOut: this.#bytesOut,
       bytesIn: this.#bytesIn,

@@ -83,6 +83,6 @@ export class EmbeddedBus extends EncodedBus {
   }
 
   override figures() {
-    return { ...super.figures(), heldBytes: 0, directLinks: 0 }
+    return { ...super.figures(), heldBytes: 0, directLinks: 0, batchesViaServer: 0 }
   }
 }

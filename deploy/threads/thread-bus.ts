@@ -5,7 +5,7 @@ import { threadAddressOf } from '../../bus/bus.ts'
 import { codecRegistry } from '../../bus/codec.ts'
 import { NatsBus } from '../../bus/nats/nats-bus.ts'
 import { subjectScheme } from '../../bus/subjects/subject.ts'
-import { limits } from '../../model/limits.ts'
+import { isAtReserve } from '../../runtime/descriptors.ts'
 import type { Log } from '../../runtime/log.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
 import { serverAccessOf } from '../nats/bus-login.ts'
@@ -38,7 +38,7 @@ export async function threadBus(
     thread: address,
     codec: door === 'a' ? codecRegistry(wireCodecs) : codecRegistry([...clientCodecs, ...feedCodecs], { plain: false }),
     waitForServer: true,
-    ...(isDirect ? { direct: { linksMax: limits.directLinksMax, reach: address => address, endpoints: settings } } : {}),
+    ...(isDirect ? { direct: { isFull: () => isAtReserve('links'), reach: address => address, endpoints: settings } } : {}),
     onMalformed: error => log.warn({ error: error.message }, 'a message that could not be decoded was dropped'),
     onStatus: status =>
       log[status.type === 'reconnected' ? 'info' : 'warn']({ bus: door }, `bus ${status.type}: ${status.detail}`)

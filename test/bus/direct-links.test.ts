@@ -20,7 +20,7 @@ const a = threadAddressOf('a', 'data-0')
 const b = threadAddressOf('b', 'data-0')
 const secret = { user: 'host', password: 'between hosts' }
 const turnMs = 20
-const direct = { linksMax: 8, reach: (address: LinkAddress) => address }
+const direct = { reach: (address: LinkAddress) => address }
 
 interface End {
   readonly bus: NatsBus
@@ -76,6 +76,36 @@ t.test('direct links: one thread has an endpoint → one connection carries mess
   fits(t, [busA.connections(), busB.connections()], [[{ peer: 'b', isOpen: true }], []])
   t.same(atA.unreachableThreads, [])
 })
+
+t.test(
+  'direct links: nine hosts of eight threads → a link to each once descriptors are free, and no batch passes the server',
+  async t => {
+    const server = await natsServerFor(t)
+    const peers: End[] = []
+    for (let index = 0; index < 72; index++) {
+      const peer = await endAt(t, server, threadAddressOf(`host-${index >> 3}`, `data-${index % 8}`))
+      const endpoint = await endpointFor(t)
+      peer.bus.receiveAt(endpoint, { url: urlOf(endpoint), ...secret }, secret)
+      peers.push(peer)
+    }
+    let [isFull, attempts, rounds] = [true, 0, 0]
+    const { bus } = await endAt(t, server, a, { direct: { ...direct, isFull: () => (attempts++, isFull) } })
+    /** Sends a batch to each peer. @returns how many of them went through the server */
+    const sendToAll = (): number => {
+      const before = bus.figures().batchesViaServer
+      for (const peer of peers) bus.send(envelopeTo({ address: addressOf(peer.bus.thread, 'x') }, numberedMessage(1, rounds)))
+      bus.flush()
+      rounds++
+      return bus.figures().batchesViaServer - before
+    }
+    await until('two attempts for each thread', () => (sendToAll(), attempts >= 2 * peers.length))
+    t.strictSame([sendToAll(), bus.connections()], [peers.length, []], 'a lack of descriptors does not look like a blocked port')
+    isFull = false
+    await until('no batch passes the server', () => sendToAll() === 0)
+    t.equal(bus.figures().directLinks, peers.length)
+    await until('all messages', () => peers.every(({ got }) => got.messages.length === rounds))
+  }
+)
 
 t.test('direct links: the endpoint closes under load → messages go over the servers, and none is lost', async t => {
   const server = await natsServerFor(t)
@@ -152,7 +182,7 @@ t.test(
       () => undefined
     ]) {
       let attempts = 0
-      const counted = { linksMax: 8, reach: (address: LinkAddress) => (attempts++, reach(address)) }
+      const counted = { reach: (address: LinkAddress) => (attempts++, reach(address)) }
       const { bus } = await endAt(t, server, a, { direct: counted })
       const before = atB.messages.length
       await sendUntil(
@@ -180,7 +210,7 @@ t.test(
     await endpoint.close()
     for (const whileAway of [undefined, { ...closed, isServer: true }]) {
       let address: LinkAddress | undefined
-      const links = new DirectLinks({ linksMax: 1, name: 'a', locate: async () => address, opened() {}, endsSoon() {} })
+      const links = new DirectLinks({ name: 'a', locate: async () => address, opened() {}, endsSoon() {} })
       t.teardown(() => links.close(0))
       const slot = links.slotOf(b)
       const reports: unknown[] = []
@@ -198,7 +228,7 @@ t.test(
 t.test('direct links: a thread refuses the credentials three times → no attempt for ten minutes', async t => {
   const endpoint = await endpointFor(t)
   const locate = async () => ({ url: urlOf(endpoint), ...secret })
-  const links = new DirectLinks({ linksMax: 1, name: 'a', locate, opened() {}, endsSoon() {} })
+  const links = new DirectLinks({ name: 'a', locate, opened() {}, endsSoon() {} })
   t.teardown(() => links.close(0))
   const slot = links.slotOf(b)
   const triesAt = async (seconds: number): Promise<boolean> => {
