@@ -1,7 +1,8 @@
 import { median } from './peers/figures.ts'
 import type { Row } from './question.ts'
+import { closeAll, openCallers } from './scale/callers.ts'
 import { type MixedFigures, mixedLoad, warmUp } from './scale/mixed-load.ts'
-import { chosenShapes, type ShapedCluster, startShape } from './scale/shaped-cluster.ts'
+import { chosenShapes, dataThreadsOf, type ShapedCluster, startShape } from './scale/shaped-cluster.ts'
 import { short } from './targets/judgement.ts'
 import { failuresOf } from './targets/paced-load.ts'
 import { askTargets, say } from './targets/setting.ts'
@@ -32,10 +33,12 @@ await askTargets('How much does a cluster serve when it is offered more than its
   const seconds = bench.option('seconds', setting.isQuick ? 0.5 : 5)
   for (const shape of chosenShapes(setting.isQuick ? '3,kv3' : '3,6,kv3')) {
     const cluster = await startShape(shape, setting)
-    await warmUp(cluster, bench, setting)
+    // Each data thread compiles its own code.
+    const compileSeconds = shape.system === 'Carillon' ? dataThreadsOf(shape) * bench.option('warm-up', 5) : 0
+    await warmUp(cluster.name, setting.isQuick ? 0.5 : 5 + compileSeconds, each => load(cluster, each))
     const floods = new Map<number, Flood[]>(multiples.map(multiple => [multiple, []]))
     for (let round = 1; round <= setting.rounds; round++) {
-      const capacity = (await mixedLoad(cluster, seconds * capacityShare)).servedPerSecond
+      const capacity = (await load(cluster, seconds * capacityShare)).servedPerSecond
       if (capacity === 0) throw new Error(`${cluster.name}: no request was served, even without overload`)
       say(`round ${round} of ${setting.rounds}: the capacity is ${short(capacity)} requests a second`)
       for (const [multiple, list] of floods) {
@@ -48,23 +51,27 @@ await askTargets('How much does a cluster serve when it is offered more than its
   }
 })
 
+/** Each load has new connections, since a flooded server may close them. */
+async function load({ site }: ShapedCluster, seconds: number, rate?: number): Promise<MixedFigures> {
+  const callers = await openCallers(site, 'nats')
+  return mixedLoad(callers, site.pids, seconds, rate).finally(() => closeAll(callers))
+}
+
 async function flood(cluster: ShapedCluster, capacity: number, multiple: number, seconds: number): Promise<Flood> {
   const before = await countsOf(cluster)
-  const figures = await mixedLoad(cluster, seconds, capacity * multiple)
+  const figures = await load(cluster, seconds, capacity * multiple)
   const work = await countsOf(cluster)
   for (const [column, count] of Object.entries(work)) work[column] = (count - before[column]!) / figures.served
   return { ...figures, capacity, work }
 }
 
-async function countsOf({ metric }: ShapedCluster): Promise<Record<string, number>> {
-  const counts: Record<string, number> = {}
-  if (metric !== undefined) for (const [column, name] of Object.entries(counters)) counts[column] = await metric(name)
-  return counts
+async function countsOf(cluster: ShapedCluster): Promise<Record<string, number>> {
+  return (await cluster.metrics?.(counters)) ?? {}
 }
 
 /** Whether nearly all of a short load at full speed succeeds. A flooded server may not even accept a connection. */
 function isServing(cluster: ShapedCluster): Promise<boolean> {
-  return mixedLoad(cluster, probeSeconds).then(
+  return load(cluster, probeSeconds).then(
     ({ served, sent }) => served >= sent * recoveredShare,
     () => false
   )

@@ -1,84 +1,92 @@
-import { execFileSync } from 'node:child_process'
-import { availableParallelism } from 'node:os'
 import { hasFlag } from './flag-value.ts'
 import type { Row } from './question.ts'
-import { type MixedFigures, mixedLoad, warmUp } from './scale/mixed-load.ts'
-import { chosenShapes, dataThreadsOf, type Shape, type ShapedCluster, startShape } from './scale/shaped-cluster.ts'
+import { callerKinds, chosenCallers } from './scale/callers.ts'
+import { LoadedCluster, type Totals } from './scale/loaded-cluster.ts'
+import { type MixedFigures, warmUp } from './scale/mixed-load.ts'
+import { chosenShapes, dataThreadsOf } from './scale/shaped-cluster.ts'
 import { short } from './targets/judgement.ts'
 import { failuresOf } from './targets/paced-load.ts'
 import { askTargets } from './targets/setting.ts'
 
 /*
- * `node build/bench/scale.js [--quick] [--plain] [--clusters 6,12,3x4,6/3,kv6,kv12] [--seconds S] [--rounds 5] [--warm-up 5] [--json]`
+ * `node build/bench/scale.js [--quick] [--plain] [--clusters 6,12,24,3x4,12/3,kv12] [--callers owners,client,nats,http,light-nats,
+ * light-clients] [--seconds 0.25] [--rounds 4] [--warm-up 2] [--json]`
  * Each cluster takes turns with three new hosts of the same system, so that both meet the machine in the same state. `cost` is the
- * ratio of their CPU for a request. `throughput` follows from it, if cores grow with the data threads.
+ * ratio of their CPU for a request, with the same kind of caller. The other figures are for one request, and those that begin with
+ * `three_` are of the three hosts. `--seconds` of a turn and `--warm-up` are for each data thread.
  *
- * Hosts that share cores behave unlike hosts with cores of their own. So after the plain figure, both clusters are changed into a
- * model of those, unless `--plain` is given. The model needs `chrt` of util-linux. It does not slow the disk, the network or the
- * nats-servers.
+ * Hosts that share cores behave unlike hosts with cores of their own. So Carillon's clusters are changed into a model of those,
+ * unless `--plain` is given. The model needs `chrt` of util-linux. It does not slow the disk, the network or the nats-servers.
  */
 const baseHosts = 3
-/** The load takes the rest. */
-const hostsShareOfCores = 0.75
-
-interface Round {
-  readonly base: MixedFigures
-  readonly larger: MixedFigures
-}
+/** The first callers also warm up the code that all of them use. */
+const firstWarmUps = 3
+/** Smaller clusters get turns as long as one of this size, so that their CPU at rest counts for little. */
+const turnThreadsMin = 8
 
 await askTargets('How much more does a request cost with more hosts or threads?', async (bench, setting) => {
-  const isPlain = hasFlag('--plain')
-  const roundCount = bench.option('rounds', setting.isQuick ? 1 : 5)
-  for (const shape of chosenShapes(setting.isQuick ? '3x2,kv4' : '6,12,3x4,6/3,kv6,kv12')) {
-    const isModelled = shape.system === 'Carillon' && !isPlain
-    const larger = await startShape(shape, setting, isModelled)
-    const base = await startShape({ ...shape, hosts: baseHosts, threads: 1, clusters: 1 }, setting, isModelled)
-    // A turn is as long for both, so that the same share of their postponed work falls outside it.
-    const seconds = bench.option('seconds', setting.isQuick ? 0.3 : dataThreadsOf(shape) / baseHosts)
-    const coldUs = await warmUp(larger, bench, setting)
-    await warmUp(base, bench, setting)
-    bench.row(rowOf(larger.name, shape, await takeTurns(larger, base, seconds, roundCount), coldUs))
-    if (isModelled) {
-      // With a core of its own, a thread would have had more time to compile its code.
-      for (const cluster of [larger, base]) await warmUp(cluster, bench, setting)
-      for (const cluster of [larger, base]) await modelOwnCores(cluster)
-      bench.row(rowOf(`${larger.name}: the model`, shape, await takeTurns(larger, base, seconds, roundCount)))
+  const { isQuick } = setting
+  const [isPlain, kinds] = [hasFlag('--plain'), chosenCallers()]
+  const rounds = bench.option('rounds', isQuick ? 1 : 4)
+  const seconds = bench.option('seconds', isQuick ? 0.05 : 0.25)
+  const warmUpSeconds = bench.option('warm-up', isQuick ? 0.05 : 2)
+  for (const shape of chosenShapes(isQuick ? '3x2,kv4' : '6,12,24,3x4,12/3,kv12')) {
+    const isCarillon = shape.system === 'Carillon'
+    const larger = await LoadedCluster.start(shape, setting, isCarillon && !isPlain)
+    const base = await LoadedCluster.start(
+      { ...shape, hosts: baseHosts, threads: 1, clusters: 1 },
+      setting,
+      isCarillon && !isPlain
+    )
+    // A door spares new hosts for a while after its first request. That time passes while the other callers are measured.
+    for (const kind of isCarillon ? (['nats', 'http'] as const) : []) await larger.open(kind).then(() => larger.load(seconds))
+    for (const kind of isCarillon ? kinds : (['nats'] as const)) {
+      const nameOf = ({ cluster }: LoadedCluster): string => `${cluster.name}: ${callerKinds[kind].name}`
+      for (const each of [larger, base]) {
+        const times = isCarillon ? dataThreadsOf(each.cluster) * (kind === kinds[0] ? firstWarmUps : 1) : firstWarmUps
+        await each.open(kind)
+        await warmUp(nameOf(each), times * warmUpSeconds, step => each.load(step))
+      }
+      const [ofLarger, ofBase] = await takeTurns([larger, base], seconds, rounds)
+      bench.row(rowOf(nameOf(larger), ofLarger!, ofBase!))
     }
     await Promise.all([larger.stop(), base.stop()])
   }
 })
 
-async function modelOwnCores(cluster: ShapedCluster): Promise<void> {
-  // A host with a quarter of a core gossips, hedges and ends its turns a quarter as often. This matters most with many hosts.
-  await cluster.slowClocks!(Math.max(1, dataThreadsOf(cluster) / (hostsShareOfCores * availableParallelism())))
-  // With SCHED_BATCH, a thread that wakes up does not interrupt the one that runs. See sched(7).
-  for (const pid of cluster.pids) execFileSync('chrt', ['--all-tasks', '--batch', '--pid', '0', String(pid)])
+interface Measured {
+  readonly turns: readonly MixedFigures[]
+  /** It includes the time between the turns, in which hosts catch up with their tables. */
+  readonly perRequest: Totals
 }
 
-async function takeTurns(larger: ShapedCluster, base: ShapedCluster, seconds: number, count: number): Promise<Round[]> {
-  // The first turn after a change or a long rest does not count.
-  for (const cluster of [larger, base]) await mixedLoad(cluster, seconds / 2)
-  const rounds: Round[] = []
-  while (rounds.length < count) rounds.push({ larger: await mixedLoad(larger, seconds), base: await mixedLoad(base, seconds) })
-  return rounds
+async function takeTurns(clusters: readonly LoadedCluster[], seconds: number, rounds: number): Promise<Measured[]> {
+  const countsBefore = await Promise.all(clusters.map(each => each.counts()))
+  const usageBefore = clusters.map(each => each.usage())
+  const turns = clusters.map((): MixedFigures[] => [])
+  for (let round = 0; round < rounds; round++)
+    for (const [at, each] of clusters.entries())
+      turns[at]!.push(await each.load(seconds * Math.max(turnThreadsMin, dataThreadsOf(each.cluster))))
+  return Promise.all(
+    clusters.map(async (each, at) => {
+      const before = { ...usageBefore[at], ...countsBefore[at] }
+      const after = Object.entries({ ...each.usage(), ...(await each.counts()) })
+      const served = turns[at]!.reduce((sum, turn) => sum + turn.served, 0)
+      return {
+        turns: turns[at]!,
+        perRequest: Object.fromEntries(after.map(([name, total]) => [name, (total - before[name]!) / served]))
+      }
+    })
+  )
 }
 
-/** CPU for a request in all turns together. A median would leave out the turns in which hosts write their tables. */
-function costUsOf(turns: readonly MixedFigures[]): number {
-  return turns.reduce((sum, { costUs, served }) => sum + costUs * served, 0) / turns.reduce((sum, { served }) => sum + served, 0)
-}
-
-function rowOf(what: string, shape: Shape, rounds: readonly Round[], coldUs?: number): Row {
-  const largerUs = costUsOf(rounds.map(({ larger }) => larger))
-  const baseUs = costUsOf(rounds.map(({ base }) => base))
+function rowOf(what: string, larger: Measured, base: Measured): Row {
   return {
     what,
-    cost: largerUs / baseUs,
-    throughput: dataThreadsOf(shape) / baseHosts / (largerUs / baseUs),
-    rounds: rounds.map(({ base, larger }) => short(larger.costUs / base.costUs)).join(' '),
-    cost_us: largerUs,
-    three_hosts_us: baseUs,
-    cold_to_warm: coldUs && coldUs / largerUs,
-    ...failuresOf(rounds.flatMap(({ base, larger }) => [base, larger]))
+    cost: larger.perRequest['cost_us']! / base.perRequest['cost_us']!,
+    rounds: larger.turns.map(({ costUs }, round) => short(costUs / base.turns[round]!.costUs)).join(' '),
+    ...larger.perRequest,
+    ...Object.fromEntries(Object.entries(base.perRequest).map(([name, figure]) => [`three_${name}`, figure])),
+    ...failuresOf([...larger.turns, ...base.turns])
   }
 }

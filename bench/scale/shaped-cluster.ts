@@ -1,22 +1,18 @@
 import { mkdirSync, mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as wait } from 'node:timers/promises'
 import { flagValue } from '../flag-value.ts'
 import { createBucketAndFindLeader, natsKvRecipe, natsServerPath, urlOf } from '../peers/nats-kv.ts'
-import { kvOperations } from '../peers/nats-kv-target.ts'
-import type { NatsRequester } from '../peers/nats-requester.ts'
 import { programVersion } from '../peers/program.ts'
 import { type RunningPeer, startPeer } from '../peers/replicas.ts'
-import type { Reply } from '../peers/target.ts'
 import { say, type TargetSetting } from '../targets/setting.ts'
 import { TargetCluster } from '../targets/target-cluster.ts'
-import type { TargetHost } from '../targets/target-host.ts'
+import { metricIn, type TargetHost } from '../targets/target-host.ts'
+import type { Site } from './callers.ts'
 import type { Slowdown } from './slow-clocks.ts'
 
 const [hostsMin, hostsMax, threadsMax] = [3, 24, 16]
-/** Time for the order to slow the clocks to reach all hosts. */
-const slowdownAheadMs = 1_000
-const noPayload = new Uint8Array(0)
+/** Keys grow with a cluster. Otherwise more sets of a larger one would replace each other before they reach a table. */
+const keysPerThread = 6_000
 
 export interface Shape {
   readonly system: 'Carillon' | 'NATS KV'
@@ -31,24 +27,12 @@ export function dataThreadsOf({ hosts, threads }: Shape): number {
   return hosts * threads
 }
 
-/** Requests to one bucket. A get of a missing key succeeds. */
-interface Requests {
-  get(key: string): Promise<unknown>
-  /** Replaces whatever the key holds. */
-  put(key: string, value: Uint8Array): Promise<unknown>
-}
-
-/** A running cluster of either system, as plain NATS clients use it. */
+/** A running cluster of either system. */
 export interface ShapedCluster extends Shape {
   readonly name: string
-  readonly servers: readonly string[]
-  readonly pids: readonly number[]
-  /** The buckets that share the keys. */
-  buckets(requester: NatsRequester): readonly Requests[]
-  /** Sum of a metric over all hosts. Only Carillon has it. */
-  metric?(name: string): Promise<number>
-  /** From now on, a second of the hosts lasts `factor` seconds. */
-  slowClocks?(factor: number): Promise<void>
+  readonly site: Site
+  /** Sums of metrics over all hosts, each under the name that it is given here. Only Carillon has them. */
+  metrics?(names: Readonly<Record<string, string>>): Promise<Record<string, number>>
   stop(): Promise<void>
 }
 
@@ -74,22 +58,35 @@ export function chosenShapes(fallback: string): Shape[] {
   })
 }
 
+/** The variables that make a process load a module of this folder first. */
+export function preloading(file: string): NodeJS.ProcessEnv {
+  return { NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --import ${new URL(file, import.meta.url).href}` }
+}
+
+/** The variables that make a second of a process last `factor` seconds. */
+export function slowClocks(factor: number): NodeJS.ProcessEnv {
+  return { ...preloading('slow-clocks.js'), SLOW_CLOCKS: JSON.stringify({ factor, fromMs: Date.now() } satisfies Slowdown) }
+}
+
 /**
  * Starts an empty cluster, which stops at the latest when the benchmark ends.
- * @param canSlow whether Carillon's hosts get `slowClocks`
+ * @param variables for Carillon's hosts
  */
-export async function startShape(shape: Shape, setting: TargetSetting, canSlow = false): Promise<ShapedCluster> {
+export async function startShape(
+  shape: Shape,
+  setting: TargetSetting,
+  variables: NodeJS.ProcessEnv = {}
+): Promise<ShapedCluster> {
   say(`starting ${shape.hosts} hosts of ${shape.system}`)
-  if (shape.system === 'Carillon') return startCarillon(shape, setting, canSlow)
+  if (shape.system === 'Carillon') return startCarillon(shape, setting, variables)
   const cluster = await startKvServers(shape)
   setting.atEnd(() => cluster.stop())
   return cluster
 }
 
-async function startCarillon(shape: Shape, { data, atEnd }: TargetSetting, canSlow: boolean): Promise<ShapedCluster> {
+async function startCarillon(shape: Shape, { data, atEnd }: TargetSetting, variables: NodeJS.ProcessEnv): Promise<ShapedCluster> {
   const { threads, clusters } = shape
-  const preload = `${process.env['NODE_OPTIONS'] ?? ''} --import ${new URL('./slow-clocks.js', import.meta.url).href}`
-  const environment = { CARILLON_THREADS: String(threads), ...(canSlow && { NODE_OPTIONS: preload }) }
+  const environment = { CARILLON_THREADS: String(threads), ...variables }
   const hosts: TargetHost[] = []
   // The data is not needed again, and with slow clocks a clean stop would take long.
   const stop = async (): Promise<void> => void (await Promise.all(hosts.map(host => host.stop('SIGKILL'))))
@@ -99,32 +96,25 @@ async function startCarillon(shape: Shape, { data, atEnd }: TargetSetting, canSl
     const folder = mkdtempSync(join(data, 'hosts-'))
     hosts.push(...(await TargetCluster.start(folder, shape.hosts / clusters, undefined, undefined, '', environment)).hosts)
   }
-  const slowClocks = async (factor: number): Promise<void> => {
-    const slowdown: Slowdown = { kind: 'slow-clocks', factor, fromMs: Date.now() + slowdownAheadMs }
-    for (const host of hosts) host.send(slowdown)
-    await wait(slowdownAheadMs)
-  }
   return {
     ...shape,
-    ...(canSlow && { slowClocks }),
     name: `Carillon, ${shape.hosts} hosts${threads > 1 ? ` with ${threads} threads` : ''}${clusters > 1 ? ` in ${clusters} clusters` : ''}`,
-    servers: hosts.map(host => host.nats),
-    pids: hosts.flatMap(host => host.pids),
-    buckets: requester => [
-      {
-        get: key => requester.request(`carillon.kv.get.bench.${key}`, noPayload).then(rejectFailure),
-        put: (key, value) => requester.request(`carillon.kv.set.bench.${key}`, value).then(rejectFailure)
-      }
-    ],
-    metric: async name => (await Promise.all(hosts.map(host => host.metric(name)))).reduce((sum, each) => sum + each),
+    site: siteOf(hosts, threads, clusters),
+    async metrics(names) {
+      const text = (await Promise.all(hosts.map(async host => (await host.ask('/metrics')).text()))).join('\n')
+      return Object.fromEntries(Object.entries(names).map(([column, name]) => [column, metricIn(text, name)]))
+    },
     stop
   }
 }
 
-/** Rejects with a bare code: in overload, the stack traces of errors would take CPU from the hosts. */
-function rejectFailure({ head }: Reply): Promise<never> | undefined {
-  const status = /^Nats-Service-Error-Code: *(\d+)/m.exec(head)?.[1]
-  return status === undefined || status === '404' ? undefined : Promise.reject({ code: `status_${status}` })
+export function siteOf(hosts: readonly TargetHost[], threads = 1, clusters = 1): Site {
+  return {
+    doors: hosts.map(({ nats, place }) => ({ nats, http: `http://127.0.0.1:${place.httpPort}` })),
+    threads,
+    keys: (keysPerThread * hosts.length * threads) / clusters,
+    pids: hosts.flatMap(host => host.pids)
+  }
 }
 
 /** One server orders all writes of a bucket, so there are as many buckets as servers. */
@@ -136,9 +126,13 @@ async function startKvServers(shape: Shape): Promise<ShapedCluster> {
     return {
       ...shape,
       name: `NATS KV ${await programVersion(path)}, ${shape.hosts} servers`,
-      servers: ports.slice(0, shape.hosts).map(urlOf),
-      pids: running.processes().map(({ pid }) => pid),
-      buckets: requester => buckets.map(bucket => kvOperations(requester, bucket)),
+      site: {
+        doors: ports.slice(0, shape.hosts).map(port => ({ nats: urlOf(port) })),
+        threads: 1,
+        keys: keysPerThread * shape.hosts,
+        kvBuckets: buckets,
+        pids: running.processes().map(({ pid }) => pid)
+      },
       stop: () => running.stop()
     }
   }

@@ -7,7 +7,8 @@ import type { WorkShown } from '../../ops/repair/work.ts'
 import { cpuUs, inheritedEnvironment } from './processes.ts'
 import { until } from './waiting.ts'
 
-const readyMsMax = 120_000
+/** With the slow clocks of a large cluster, a join takes minutes. */
+const readyMsMax = 600_000
 const stopMsMax = 30_000
 /** A dozen hosts that start on two cores answer slowly. */
 const askMsMax = 20_000
@@ -107,11 +108,6 @@ export class TargetHost {
     await until(`all processes of ${this.name} have exited`, () => tree.every(pid => !isAlive(pid)), stopMsMax)
   }
 
-  /** Sends a message to its process. */
-  send(message: object): void {
-    this.#child?.send(message)
-  }
-
   /** Process ids of the host and its child processes. */
   get pids(): number[] {
     return this.#child === undefined ? [] : this.#tree(this.#child.pid!)
@@ -140,9 +136,7 @@ export class TargetHost {
 
   /** Sum of a metric over all threads of this host. @param name a prefix of `name{labels}` */
   async metric(name: string): Promise<number> {
-    const response = await this.ask('/metrics')
-    const lines = (await response.text()).split('\n').filter(line => line.startsWith(`carillon_${name}`))
-    return lines.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(' ') + 1)), 0)
+    return metricIn(await (await this.ask('/metrics')).text(), name)
   }
 
   /** Sends a request over HTTP, with the cluster's token unless there is another one in the headers. */
@@ -151,6 +145,12 @@ export class TargetHost {
     const url = `http://127.0.0.1:${this.place.httpPort}${path}`
     return fetch(url, { ...request, headers, signal: AbortSignal.timeout(askMsMax) })
   }
+}
+
+/** Sum of a metric in the text of `/metrics`. @param name a prefix of `name{labels}` */
+export function metricIn(text: string, name: string): number {
+  const lines = text.split('\n').filter(line => line.startsWith(`carillon_${name}`))
+  return lines.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(' ') + 1)), 0)
 }
 
 function isAlive(pid: number): boolean {

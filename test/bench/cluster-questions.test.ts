@@ -1,21 +1,32 @@
 // test: soak, alone, seconds 600
 import t from 'tap'
+import { callerKinds } from '../../bench/scale/callers.ts'
 import { answerOf } from '../../bench/targets/answer.ts'
 import { fits } from '../patterns.ts'
 
 const linuxOnly = { skip: process.platform !== 'linux' && 'needs Linux' }
 
 t.test(
-  'scale: more threads, and more servers of NATS KV → a cost by each method, and the version of the peer',
+  'scale: more threads, and more servers of NATS KV → a cost for each kind of caller, and the version of the peer',
   linuxOnly,
   async t => {
     const { rows } = await answerOf('scale.js', ['--quick'])
-    const methods = ['', ': the model']
+    const callers = Object.values(callerKinds).map(({ name }) => `Carillon, 3 hosts with 2 threads: ${name}`)
     t.same(
       rows.map(({ what }) => what.replace(/2\.\d+\.\d+/, 'VERSION')),
-      [...methods.map(method => `Carillon, 3 hosts with 2 threads${method}`), 'NATS KV VERSION, 4 servers']
+      [...callers, 'NATS KV VERSION, 4 servers: plain NATS']
     )
     for (const { what, cost } of rows) t.ok(Number(cost) > 0, what)
+  }
+)
+
+t.test(
+  'hop: at the owner, forwarded, and without batches → next to no batches, some, and two for each request',
+  linuxOnly,
+  async t => {
+    const { rows } = await answerOf('hop.js', ['--quick'])
+    const [, atOwner, forwarded, alone] = rows.map(row => Number(row['batches']))
+    t.ok(atOwner! < forwarded! && forwarded! < 1 && alone! >= 2, JSON.stringify(rows))
   }
 )
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { NatsRequester } from '../../bench/peers/nats-requester.ts'
-import { startShape } from '../../bench/scale/shaped-cluster.ts'
+import { slowClocks, startShape } from '../../bench/scale/shaped-cluster.ts'
 import { until } from '../../bench/targets/waiting.ts'
 
 const linuxOnly = { skip: process.platform !== 'linux' && 'needs Linux' }
@@ -12,10 +12,9 @@ t.test('slow clocks: a real host at a third of the pace → a value with a TTL o
   const data = mkdtempSync(join(tmpdir(), 'carillon-slow-'))
   t.teardown(() => rmSync(data, { recursive: true, force: true }))
   const setting = { isQuick: true, pairs: 0, seconds: 0, rounds: 0, data, atEnd: (end: () => Promise<void>) => t.teardown(end) }
-  const cluster = await startShape({ system: 'Carillon', hosts: 1, threads: 1, clusters: 1 }, setting, true)
-  const requester = await NatsRequester.connect({ servers: cluster.servers })
+  const cluster = await startShape({ system: 'Carillon', hosts: 1, threads: 1, clusters: 1 }, setting, slowClocks(3))
+  const requester = await NatsRequester.connect({ servers: cluster.site.doors.map(door => door.nats) })
   t.teardown(() => requester.close())
-  await cluster.slowClocks!(3)
 
   const fromMs = performance.now()
   await requester.request('carillon.kv.set.b.key', Buffer.from('value'), 'Carillon-TTL: 1\r\n')

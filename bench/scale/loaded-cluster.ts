@@ -1,0 +1,111 @@
+import { type ChildProcess, execFileSync, fork } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
+import { availableParallelism, getPriority, setPriority } from 'node:os'
+import { statOf } from '../peers/process-cpu.ts'
+import { cpuUs } from '../targets/processes.ts'
+import type { TargetSetting } from '../targets/setting.ts'
+import type { CallerOrder } from './caller-process.ts'
+import type { CallerKind } from './callers.ts'
+import type { MixedFigures } from './mixed-load.ts'
+import { dataThreadsOf, type Shape, type ShapedCluster, slowClocks, startShape } from './shaped-cluster.ts'
+
+/** The callers take the rest. */
+const hostsShareOfCores = 0.75
+/** It gives the callers' process the weight of nine threads. */
+const hostsNice = 10
+const niceMax = 19
+const counters = {
+  batches: 'bus_batches_out_total',
+  client_batches: 'bus_client_batches_out_total',
+  via_server: 'bus_batches_via_server_total',
+  flushes: 'store_flushes_total'
+}
+
+export type Totals = Readonly<Record<string, number>>
+
+/** A cluster with the process of its callers. */
+export class LoadedCluster {
+  readonly cluster: ShapedCluster
+  readonly #callers: ChildProcess
+  /** Seconds that one second of the hosts and callers lasts. */
+  readonly #slowness: number
+
+  private constructor(cluster: ShapedCluster, callers: ChildProcess, slowness: number) {
+    this.cluster = cluster
+    this.#callers = callers
+    this.#slowness = slowness
+  }
+
+  /** @param isModelled whether the hosts behave as if they had cores of their own */
+  static async start(shape: Shape, setting: TargetSetting, isModelled: boolean): Promise<LoadedCluster> {
+    // A host with a quarter of a core gossips, hedges and ends its turns a quarter as often. This matters most with many hosts.
+    const slowness = isModelled ? Math.max(1, dataThreadsOf(shape) / (hostsShareOfCores * availableParallelism())) : 1
+    const variables = isModelled ? slowClocks(slowness) : {}
+    const cluster = await startShape(shape, setting, variables)
+    const env = { ...process.env, ...variables }
+    const callers = fork(new URL('./caller-process.js', import.meta.url), { env, serialization: 'advanced' })
+    const loaded = new LoadedCluster(cluster, callers, slowness)
+    setting.atEnd(() => loaded.stop())
+    await loaded.#reply()
+    // The callers stand for many machines. With the share of one thread, most requests would wait in their process.
+    for (const task of cluster.site.pids.flatMap(tasksOf)) setPriority(task, Math.min(niceMax, getPriority() + hostsNice))
+    // With SCHED_BATCH, a thread that wakes up does not interrupt the one that runs. See sched(7).
+    for (const pid of isModelled ? [...cluster.site.pids, callers.pid] : [])
+      execFileSync('chrt', ['--all-tasks', '--batch', '--pid', '0', String(pid)])
+    return loaded
+  }
+
+  async open(callers: CallerKind): Promise<void> {
+    await this.#order({ kind: 'open', site: this.cluster.site, callers })
+  }
+
+  /** @param seconds by the real clock */
+  load(seconds: number): Promise<MixedFigures> {
+    return this.#order({ kind: 'load', site: this.cluster.site, seconds: seconds / this.#slowness }) as Promise<MixedFigures>
+  }
+
+  /** What the hosts have counted so far. Asking costs them CPU. */
+  async counts(): Promise<Totals> {
+    return (await this.cluster.metrics?.(counters)) ?? {}
+  }
+
+  /** What the system has counted so far. `writes` are the system calls of hosts and nats-servers, to sockets and files alike. */
+  usage(): Totals {
+    const { pids } = this.cluster.site
+    const writesOf = (pid: number): number => Number(/^syscw: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'latin1'))![1])
+    // Before Node 24, threads have no names.
+    const apiThreads = pids
+      .flatMap(pid => tasksOf(pid).map(task => statOf(readFileSync(`/proc/${pid}/task/${task}/stat`, 'latin1'))))
+      .filter(stat => stat?.command === 'api')
+    return {
+      cost_us: cpuUs(pids),
+      api_thread_us: apiThreads.reduce((sum, stat) => sum + stat!.cpuMicroseconds, 0),
+      callers_us: cpuUs([this.#callers.pid!]),
+      writes: pids.reduce((sum, pid) => sum + writesOf(pid), 0)
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#callers.kill('SIGKILL')
+    await this.cluster.stop()
+  }
+
+  #order(order: CallerOrder): Promise<unknown> {
+    this.#callers.send(order)
+    return this.#reply()
+  }
+
+  #reply(): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const ended = (): void => reject(new Error(`the callers of ${this.cluster.name} have ended: see their output above`))
+      this.#callers.once('exit', ended).once('message', reply => {
+        this.#callers.off('exit', ended)
+        resolve(reply)
+      })
+    })
+  }
+}
+
+function tasksOf(pid: number): number[] {
+  return readdirSync(`/proc/${pid}/task`).map(Number)
+}
