@@ -1,4 +1,5 @@
 import type { HostConnection } from '../bus/nats/host-connection.ts'
+import { assuredShareOf } from '../actors/moves/transfer-budget.ts'
 import { dataTree } from '../actors/tree.ts'
 import { type ThreadResources, storeResources } from '../actors/vnode/shared/store-resources.ts'
 import type { HostRoom } from '../model/load/room-gauge.ts'
@@ -128,7 +129,11 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
   const system = new ActorSystem<ThreadResources>({
     bus: new StartingBus(http?.bus ?? faultyBus ?? bus, systemClock, () => resources.shared.ring.epoch !== ''),
-    demand: { requests: () => resources.shared.reader.requests, isDiskSlow },
+    demand: {
+      requests: () => resources.shared.reader.requests,
+      isDiskSlow,
+      assuredShare: work => assuredShareOf(work, resources.shared.ring.news?.view.pace)
+    },
     gateways: new Map(door && [[clientHost, door]]),
     resources: { onLost: key => seat.tell(recordLost, key), ...resources },
     metrics,

@@ -3,6 +3,15 @@ import type { TransferPace } from '../ring/ring-view.ts'
 /** A smaller transfer does not show how fast a host is. */
 const measuredBytesMin = 64 * 1024
 
+/** The part of a data thread's time that moves get although requests wait. Higher: a move ends sooner, and delays them more. */
+const assuredShares = Object.freeze({ usual: 1 / 3, paced: 2 / 3 })
+
+/** See `Demand.assuredShare`. If an operator has set a rate, transfers may take more to reach it. */
+export function assuredShareOf(work: string, pace: TransferPace | undefined): number {
+  if (work === 'transfer' && (pace?.bytesPerSecond ?? 0) > 0) return assuredShares.paced
+  return work === 'transfer' || work === 'strays' ? assuredShares.usual : 0
+}
+
 /** Limits how fast a host fetches partitions, and measures the actual speed. All times are from the thread's clock. */
 export class TransferBudget {
   #pace: TransferPace | undefined

@@ -35,12 +35,15 @@ export interface Demand {
   /** Number of requests so far. */
   requests(): number
   isDiskSlow(): boolean
+  /** The part of the thread's time that a kind of work may take even if the share is smaller. Default: 0. */
+  assuredShare?(work: string): number
 }
 
 const noDemand: Demand = { requests: () => 0, isDiskSlow: () => false }
 
 /** One kind of work. */
 interface Work {
+  readonly name: string
   /** Oldest first. May hold timers that were cancelled. */
   readonly waiting: Timer[]
   /** Time used, for fairness. A kind that had nothing to do does not save up. */
@@ -103,7 +106,7 @@ export class Budget {
 
   #begin(name: string): Work {
     const labels = { work: name }
-    const work: Work = { waiting: [], usedMs: 0, spentMs: 0 }
+    const work: Work = { name, waiting: [], usedMs: 0, spentMs: 0 }
     const seconds = (): number => work.spentMs / 1_000
     this.#metrics.observe('background_seconds_total', 'Time spent on background work, by kind', seconds, labels)
     this.#metrics.observe('background_waiting', 'Slices that wait for the budget', () => work.waiting.length, labels)
@@ -139,7 +142,9 @@ export class Budget {
     work.usedMs += Math.min(tookMs, sliceMsMax)
     work.spentMs += tookMs
     this.#window.usedMs += tookMs
-    this.#creditMs -= Math.min(tookMs, sliceMsMax)
+    // Credit grows by the share, so work that is assured of more pays less.
+    const price = this.#share / Math.max(this.#share, this.#demand.assuredShare?.(work.name) ?? 0)
+    this.#creditMs -= Math.min(tookMs, sliceMsMax) * price
     this.#clock.defer(this.#step)
   }
 

@@ -32,7 +32,12 @@ function busyThread(slicesMs: Record<string, number>) {
   const metrics = new MetricRegistry()
   const disk = { isSlow: false }
   let requests = 0
-  const system = new ActorSystem({ clock, metrics, demand: { requests: () => requests, isDiskSlow: () => disk.isSlow } })
+  const assuredShare = (work: string): number => (work === 'move' ? 1 / 3 : 0)
+  const system = new ActorSystem({
+    clock,
+    metrics,
+    demand: { requests: () => requests, isDiskSlow: () => disk.isSlow, assuredShare }
+  })
   let spent: Record<string, number> = {}
   let waitMs = 0
   const worker = system.spawn<null, Job>('worker', {
@@ -114,6 +119,14 @@ for (const cause of ['cpu', 'disk']) {
     t.end()
   })
 }
+
+t.test('budget: work that is assured of 1/3 → it gets that while requests wait for the disk, and more without them', t => {
+  const { disk, run } = busyThread({ move: 1 })
+  disk.isSlow = true
+  t.ok(isNear(run(0.125).spent.move, 1 / 3))
+  t.ok(isNear(run().spent.move, 4 / 5))
+  t.end()
+})
 
 t.test('budget: more requests than the thread can serve → background work goes on', t => {
   t.ok(busyThread({ scrub: 1 }).run(2.5).spent.scrub! > 0.005)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { TransferBudget } from '../../../actors/moves/transfer-budget.ts'
+import { assuredShareOf, TransferBudget } from '../../../actors/moves/transfer-budget.ts'
 
 t.test('transfer budget: limited to 1 MB/s, four pages of 500 KB arrive at once → the next one waits 2 s', async t => {
   const budget = new TransferBudget()
@@ -34,4 +34,11 @@ t.test('transfer budget: measured rate → leaves out the time spent waiting, an
   budget.end(2_200)
   t.equal(budget.bytes, 1_000_000)
   t.equal(budget.measuredBytesPerSecond, 5_000_000)
+})
+
+t.test('transfer budget: a plan has a rate → only the share of transfers rises', async t => {
+  const sharesAt = (bytesPerSecond: number): number[] =>
+    ['transfer', 'strays', 'scrub'].map(work => assuredShareOf(work, { isPaused: false, bytesPerSecond }))
+  t.same(sharesAt(0), [1 / 3, 1 / 3, 0])
+  t.same(sharesAt(2 ** 30), [2 / 3, 1 / 3, 0])
 })
