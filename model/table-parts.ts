@@ -3,6 +3,8 @@
  * @see docs/decisions/0064-parts.md
  */
 
+/** By default, a smaller table is not divided. */
+export const largeTableBytes = 2 ** 30
 /** Each part costs memory, and two flushes for each segment. With fewer, each compaction of one needs more room. */
 const partsMin = 16
 export const partsMax = 256
@@ -57,4 +59,11 @@ export function partGroupOf(partition: number): number {
 export function byPart(a: number, b: number): number {
   for (let parts = partsMin; parts <= partsMax; parts *= 2) if (a % parts !== b % parts) return (a % parts) - (b % parts)
   return a - b
+}
+
+/** The parts before and after one, in the order of `byPart`; −1 at either end. */
+export function neighboursOf(part: number, parts: number): [before: number, after: number] {
+  const order = [...Array(parts).keys()].sort(byPart)
+  const at = order.indexOf(part)
+  return [order[at - 1] ?? -1, order[at + 1] ?? -1]
 }

@@ -7,7 +7,7 @@ import { groupBucket, type Key, pointerBucketOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { DiskFacts } from '../../model/machine-facts.ts'
 import { arrivalOf } from '../../model/moves/ring-change.ts'
-import { byPart, partGroupOf } from '../../model/table-parts.ts'
+import { byPart, largeTableBytes, partGroupOf } from '../../model/table-parts.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Metrics } from '../../runtime/metrics/metrics.ts'
 import type { ListsAdopted } from '../feed/list-protocol.ts'
@@ -248,8 +248,10 @@ function plan(state: TransferState, context: TransferContext): void {
     rest(run, context)
     state.active.delete(run.id)
   }
-  // If more hosts join, this one first loses the partitions in whose lists it comes last. So those are copied last.
-  const placeOf = ({ partition }: Run): number => view.future[partition]?.indexOf(self) ?? 0
+  // If more hosts join, this one first loses the partitions in whose lists it comes last. So those are copied last, unless
+  // the tables are large: their parts would be read from the disk once for each place in the lists.
+  const isLarge = view.hosts.some(({ disk }) => (disk?.dataBytes ?? 0) >= largeTableBytes)
+  const placeOf = ({ partition }: Run): number => (isLarge ? 0 : (view.future[partition]?.indexOf(self) ?? 0))
   runs.sort((a, b) => placeOf(b) - placeOf(a) || byPart(a.partition, b.partition))
   state.sources = new Set(runs.map(run => run.source))
   state.isCovered = partition =>

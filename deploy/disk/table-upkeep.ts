@@ -1,7 +1,7 @@
 import { isFault } from '../../model/fault.ts'
 import { keptFreeBytes } from '../../model/load/high-water.ts'
 import type { Undivided } from '../../model/machine-facts.ts'
-import { compactedPartsMax, partCommitBytes } from '../../model/table-parts.ts'
+import { compactedPartsMax, largeTableBytes, partCommitBytes } from '../../model/table-parts.ts'
 import type { Log } from '../../runtime/log.ts'
 import { errorOf } from '../../runtime/supervision/crash.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../../runtime/time/clock.ts'
@@ -16,7 +16,7 @@ const lookMs = 2_000
 /** After a failure, the pause grows from the first to the second. */
 const retryMs = Object.freeze({ first: 10_000, most: 3_600_000 })
 /** By default a table divides at this share of the memory, since all of it is then still cached, but not below this size. */
-const dividedAt = Object.freeze({ memoryShare: 1 / 4, bytesMin: 2 ** 30 })
+const dividedAt = Object.freeze({ memoryShare: 1 / 4, bytesMin: largeTableBytes })
 /** A growing table looks at the other hosts whenever it has gained this much. */
 const growthBytes = 16 * 1024 * 1024
 /** A part is compacted once this share of it is free, or already at the lower one if the disk is short of room. */
