@@ -294,8 +294,11 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     return this.#append(new Entry(partition, key, record, durability === 'flushed', completion), completion)
   }
 
-  erase(partition: number, key: Key, completion: Completion): boolean {
-    return this.#append(new Entry(partition, key, undefined, false, completion), completion)
+  erase(partition: number, key: Key, completion: Completion, recordBytes = 0): boolean {
+    const entry = new Entry(partition, key, undefined, false, completion)
+    if (!this.#append(entry, completion)) return false
+    entry.section!.erasedBytes += recordBytes
+    return true
   }
 
   #append(entry: Entry, completion: Completion): boolean {
@@ -446,9 +449,11 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
 
   makeRoom(): boolean {
     const bytesMax = Math.min(this.#memoryBytesMax * limits.bulkMemoryShare, 3 * this.#room.measure())
+    // Erasures are small, but the table writer reads their records. If many gathered, those would have left the page cache.
+    const { changedBytes } = this.#memory
     // One segment gathers while two are on their way to the table.
-    if (this.#memory.newestBytes >= bytesMax / 3) this.#log.sealPlanned()
-    return this.#memory.bytes < bytesMax
+    if ((changedBytes[0] ?? 0) >= bytesMax / 3) this.#log.sealPlanned()
+    return changedBytes.reduce((sum, bytes) => sum + bytes, 0) < bytesMax
   }
 
   figures(): StoreFigures {

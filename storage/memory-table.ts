@@ -44,6 +44,8 @@ export class Section {
   /** Size and number of the entries in `partitions`. Entries that were replaced do not count. */
   bytes = 0
   pairs = 0
+  /** Size of the records that its entries erase, as far as it is known. */
+  erasedBytes = 0
 
   constructor(number: number) {
     this.number = number
@@ -171,6 +173,11 @@ export class MemoryTable {
     let bytes = 0
     for (let at = 0; at < this.#sections.length; at++) bytes += this.#sections[at]!.bytes
     return bytes
+  }
+
+  /** For each section, newest first: the bytes that it adds to the table, and those that it takes out. */
+  get changedBytes(): number[] {
+    return this.#sections.map(({ pairs, bytes, erasedBytes }) => (pairs === 0 ? 0 : bytes + erasedBytes))
   }
 
   get pairs(): number {

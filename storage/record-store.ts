@@ -108,8 +108,12 @@ export interface RecordStore {
    * @returns false if the write is refused at once and was never visible to reads; `completion` is still called
    */
   write(partition: number, key: Key, record: Uint8Array, durability: Durability, completion: Completion): boolean
-  /** Erases the pair. For purged tombstones and partitions that moved away, never for a user's delete. @returns as `write` */
-  erase(partition: number, key: Key, completion: Completion): boolean
+  /**
+   * Erases the pair. For purged tombstones and partitions that moved away, never for a user's delete.
+   * @param recordBytes size of its record, which `makeRoom` counts
+   * @returns as `write`
+   */
+  erase(partition: number, key: Key, completion: Completion, recordBytes?: number): boolean
   /**
    * A count that rises whenever changes are refused after reads have already shown them. It rises in the same turn in which reads
    * stop showing them: before their completions, and before any action based on the remaining data.

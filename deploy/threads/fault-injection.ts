@@ -78,8 +78,8 @@ export class FaultyStore implements RecordStore {
     return this.#store.write(partition, key, record, durability, completion)
   }
 
-  erase(partition: number, key: Key, completion: Completion): boolean {
-    return this.#store.erase(partition, key, completion)
+  erase(partition: number, key: Key, completion: Completion, recordBytes?: number): boolean {
+    return this.#store.erase(partition, key, completion, recordBytes)
   }
 
   get failures(): number {

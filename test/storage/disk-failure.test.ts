@@ -210,6 +210,16 @@ void t.test(
   }
 )
 
+void t.test('bulk writes: a large record is erased → no room until the table has dropped it', async t => {
+  const harness = new LmdbHarness({ ...slow, memoryTableBytesMax: 160_000 })
+  t.teardown(() => harness.end())
+  const store = await harness.open()
+  await new Promise(settled => store.erase(0, keyOfText('b', 'large'), { settled }, 40_000))
+  t.notOk(store.makeRoom())
+  await until('room', () => store.makeRoom())
+  t.equal(store.figures().memoryTableBytes, 0)
+})
+
 void t.test(
   'store: a disk of 8 MiB → segments are sealed early and not kept, so the log leaves the room to the table',
   isRoot ? {} : { skip: 'SKIPPED: mounting a small tmpfs needs root' },

@@ -78,7 +78,7 @@ export class VnodeRecords {
 
   /** For a record that is purged or handed over, never for a client's delete. @returns as `commit` */
   erase(key: Key, before: Uint8Array | undefined, done: Completion, { resources }: VnodeContext): boolean {
-    if (!resources.store.erase(this.#partition, key, done)) return false
+    if (!resources.store.erase(this.#partition, key, done, before?.length)) return false
     this.#tree.changed(key, before, undefined)
     resources.shared.indexes.erased(this.#partition, key)
     return true
